@@ -52,12 +52,12 @@ export const RATE_BUCKETS_MAX = 100_000;
 export const RATE_DEBT_S_MAX = 60;
 /** Seconds of its rate that a tenant has as credit for acquiring sets. It refills in a minute. */
 export const SET_CREDIT_S = 10;
-/** The least rate for watches that catch up, audit pages and lists of own leases. */
+/** Watches that catch up, audit pages and lists of own leases get at least this rate. */
 export const BULK_RATE_LEAST = 1_000;
-/** The cost of a tenant's costly, unapplied operations: its rate ÷ the share, or the least. */
+/** A tenant's unapplied operations may cost its rate ÷ the share, but at least the second value. */
 export const UNAPPLIED_RATE_SHARE = 20;
 export const UNAPPLIED_COST_LEAST = 64;
-/** … and of a tenant without a rate. Full: LIMIT `operations`. */
+/** Those of a tenant without a rate may cost this much. Full: LIMIT `operations`. */
 export const UNAPPLIED_COST_UNRATED = 8_192;
 /** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
 export const LIGHT_SESSION_RESULTS_MAX = 16;
@@ -102,7 +102,7 @@ export const WATCH_OUT_BYTES_MAX = 1 << 20;
 export const WATCH_ROWS_MAX = 512;
 /** Events and snapshot rows that one turn visits for watches that are catching up. */
 export const WATCH_CATCH_UP_MAX = 16_384;
-/** The cost that a watch is charged for making the history replay from an earlier revision. */
+/** A watch is charged this cost for making the history replay from an earlier revision. */
 export const WATCH_SWEEP_COST = 500;
 /** Events after which a turn pauses an entry, so that watches get them before the ring wraps. */
 export const WATCH_ENTRY_EVENTS_MAX = 6_144;
@@ -119,7 +119,7 @@ export const HOT_RANKS_MAX = 3;
 /** A digest flush hashes this many more records each turn, and all the rest after so many turns. */
 export const DIGEST_RECORDS_STEP = 1_024;
 export const DIGEST_TURNS_MAX = 128;
-/** Time after which a turn hashes no further records for it. */
+/** A turn stops hashing records for the digest after this time. */
 export const DIGEST_US_MAX = 15_000;
 
 /** A learner that lacks more entries is not made a voter: a majority would wait for it. */

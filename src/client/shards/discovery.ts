@@ -22,7 +22,7 @@ const LISTENER: ConnectionListener = {
 interface Answer {
   readonly endpoint: Endpoint;
   readonly clusterId: string;
-  /** Undefined if the node knows of no shards. */
+  /** The map is undefined if the node knows of no shards. */
   readonly map: ShardMap | undefined;
 }
 
@@ -66,7 +66,7 @@ export async function discover(
     return { connection, found: markHandled(found) };
   });
   const first = await Promise.any(probes.map(({ found }) => found)).catch(ignore);
-  // The layout explains its own addresses, so a stopped shard causes no wait.
+  // Probes of addresses in the layout are not awaited, so a stopped shard causes no wait.
   const listed = first?.shards.flatMap((shard) => shard.addresses) ?? [];
   const unlisted = probes.filter(({ connection }) => !listed.includes(connection.address));
   await Promise.allSettled(unlisted.map(({ found }) => found));

@@ -6,7 +6,7 @@ const PLACED_ID = /^[0-9a-f]{32}([0-3][0-9a-f])?$/;
 
 export interface PlacedId {
   readonly bytes: Uint8Array;
-  /** Undefined if the id has no such digits. */
+  /** The shard number is undefined if the id has only 32 digits. */
   readonly shard: number | undefined;
 }
 
@@ -14,7 +14,7 @@ export function placedId(hex: string, shard: number): string {
   return shard === 0 ? hex : hex + shard.toString(16).padStart(2, '0');
 }
 
-/** A listed session, wait or lease, with the shard in its ids. */
+/** Returns a listed session, wait or lease with the shard's number appended to its ids. */
 export function withPlacedIds<Row>(row: Row, shard: number): Row {
   if (shard === 0) return row;
   const placed = { ...row } as Record<string, unknown>;

@@ -46,21 +46,21 @@ interface Wait extends Resolver<undefined> {
 }
 
 export class ShardMapCache {
-  /** It has the client's counters and timers, and never a sample. */
+  /** This context has the client's counters and timers, but no sample of a cluster's time. */
   readonly context: ClientContext;
-  /** Every shard that was used, also those that have been replaced. */
+  /** This list has every shard that was used, including those that have been replaced. */
   readonly opened: Shard[];
   layout: Layout = { shards: [], tables: [initialTable('')] };
   isSharded = false;
   isClosed = false;
   readonly #plan: ShardPlan;
-  /** By number. */
+  /** The shards in use, indexed by their numbers. */
   #current: (Shard | undefined)[];
   #home = 0;
   /** The program's endpoints, by the id of the cluster that answered there. */
   #given: ReadonlyMap<string, readonly Endpoint[]> = new Map();
   readonly #reloads = new Map<Shard, Promise<void>>();
-  /** What each shard itself has last said. */
+  /** The tables that each shard itself has last reported. */
   readonly #ownTables = new WeakMap<Shard, Layout['tables']>();
   readonly #waits = new Set<Wait>();
   #silenceTimer: Timer | undefined;
@@ -92,7 +92,7 @@ export class ShardMapCache {
     return liveShards(this.layout).map(({ number }) => this.#orMain(number));
   }
 
-  /** Undefined if the shard is unknown or removed. */
+  /** Returns undefined if the shard is unknown or removed. */
   numbered(number: number): Shard | undefined {
     return this.#current[number] ?? this.#open(number);
   }
@@ -101,7 +101,7 @@ export class ShardMapCache {
     return this.#current[shard.number] === shard;
   }
 
-  /** One Cell of a name's ownership record. */
+  /** Returns one Cell of a name's ownership record. */
   cellOf(cell: number, name: string): number {
     const length = encodeName(name);
     const table = tableOf(this.layout.tables, NAME, 0, length);
@@ -142,7 +142,7 @@ export class ShardMapCache {
     if (map !== undefined && map.shards.length > 0) this.#merge(shard, map);
   }
 
-  /** A load that all callers share, until MAP_RELOAD_GAP_MS after its end. */
+  /** Loads a shard's map. All callers share that load until MAP_RELOAD_GAP_MS after its end. */
   reload(shard: Shard): Promise<void> {
     const running = this.#reloads.get(shard);
     if (running !== undefined) return running;
@@ -154,7 +154,7 @@ export class ShardMapCache {
     return loading;
   }
 
-  /** Asks the others about a shard that does not answer. It may have lost names, or be restored. */
+  /** Asks the other shards about a silent one, which may have lost names or been restored. */
   suspect(silent: Shard): void {
     const nowMs = this.context.clock.nowMs();
     if (nowMs < this.#nextSurveyMs) return;

@@ -12,13 +12,13 @@ export interface ListPlan {
   readonly prefix: string;
   readonly limit: number | null;
   readonly stale: boolean;
-  /** Of each page. */
+  /** Each page has this deadline. */
   readonly deadlineMs: number;
 }
 
 interface Part {
   readonly shard: Shard;
-  /** What is left of its page, the first name last. */
+  /** The rest of the shard's page, in reverse order. */
   locks: LockSummary[];
   cursor: string | null;
   hasMore: boolean;
@@ -38,7 +38,7 @@ export class MergedList {
     if (owners.length === 1) this.#startAt(owners);
   }
 
-  /** The next locks, perhaps none. Undefined at the end. */
+  /** Resolves with the next locks, which may be none, or with undefined at the end of the list. */
   async next(): Promise<LockSummary[] | undefined> {
     const { router, plan } = this;
     const isDrained = ({ locks, hasMore }: Part): boolean => hasMore && locks.length === 0;
@@ -64,7 +64,7 @@ export class MergedList {
     this.#parts = owners.map((shard) => ({ shard, locks: [], cursor: this.after, hasMore: true }));
   }
 
-  /** Drops all parts if the owners have changed. */
+  /** Reads the next page of a part. It drops all parts if the owners have changed. */
   async #fill(part: Part): Promise<void> {
     const { router, plan } = this;
     assert(part.hasMore && part.locks.length === 0, 'a page replaces only one that is used up');

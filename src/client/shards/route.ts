@@ -1,4 +1,4 @@
-/** The way of one request from shard to shard: where it goes next, and when. */
+/** Decides to which shard one request goes next, and when. */
 import { shardName, shardNumbered } from '../../schema/shards/layout.js';
 import { Cell } from '../../schema/shards/table.js';
 import { HOPS_WITHOUT_PAUSE, MOVING_BACKOFF_MS, MOVING_BACKOFF_MS_MAX } from '../bounds.js';
@@ -29,11 +29,11 @@ function withOwner({ number, details, outcome }: HoldfastError, owner: string): 
 }
 
 export class Route {
-  /** To be sent with a free-form id. */
+  /** A request with a free-form id sends this epoch, to show that it has made its detour. */
   checkedEpoch: number | null = null;
   /** True if this call made up its free-form id, so that no other call can have sent it. */
   hasOwnId = false;
-  /** An attempt under a free-form id was lost. It may still arrive after a WRONG_SHARD. */
+  /** True if an attempt under a free-form id was lost. It may still arrive after a WRONG_SHARD. */
   mayHaveEffect = false;
   pauses = 0;
   #hops = 0;
@@ -81,7 +81,7 @@ export class Route {
     this.#leftAtMs = mapCache.context.clock.nowMs();
   }
 
-  /** `error` for a request that ends between two shards. */
+  /** Returns `error`, with an unknown outcome if an earlier attempt may have taken effect. */
   failure(error: unknown): unknown {
     const isHidden = this.mayHaveEffect && error instanceof HoldfastError;
     return isHidden ? withOutcome(error, 'unknown') : error;
@@ -104,7 +104,8 @@ export class Route {
     const named = mapCache.numbered(redirect.shard);
     if (named === undefined) mapCache.suspect(from);
     named?.leader.seek();
-    // An older hint than the client's own is not worth a wait for a shard that may be stopped.
+    // If the redirect is older than the client's map, the request does not wait for a shard that
+    // may be stopped.
     const isOlder = redirect.epoch < mapCache.cellOf(Cell.Epoch, name);
     this.shard = named === undefined || (isOlder && !named.leader.hasLeader) ? expected : named;
   }

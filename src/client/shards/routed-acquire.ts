@@ -1,5 +1,5 @@
 /**
- * An acquire that its first shard cannot decide at once.
+ * Takes an acquire from shard to shard when its first shard cannot decide it at once.
  *
  * A sequence gets here only when it can have no effect any more, so each hop takes a new one. A
  * free-form id stays the same on every hop.
@@ -18,7 +18,7 @@ import { needsOneShard, type Router } from './router.js';
 import type { SessionParts } from './session-parts.js';
 import type { Shard } from './shard.js';
 
-/** Undefined is the shared session, and null is none. */
+/** Undefined selects the shared session, and null selects no session. */
 export type SessionChoice = SessionParts | null | undefined;
 
 type Send = (
@@ -31,7 +31,7 @@ type Send = (
 
 export class RoutedAcquire {
   readonly #route: Route;
-  /** The deadline and the wait together. */
+  /** The time that is left of the deadline and the wait together. */
   readonly #total: TimeLeft;
   #refused: Refused | undefined;
 
@@ -173,7 +173,7 @@ export class RoutedAcquire {
   }
 }
 
-/** Each shard has its own time. While `main` owns every name, no other can be meant. */
+/** Rejects `notAfterMs` unless it is clear whose time it is in, since each shard has its own. */
 export function checkNotAfter(router: Router, { fields }: OwnedPlan): void {
   if (fields.notAfter == null || router.isPinned) return;
   if (router.ownersUnder('').some(({ number }) => number !== 0)) throw needsOneShard('notAfterMs');

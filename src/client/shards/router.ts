@@ -47,7 +47,7 @@ export class Router implements RouteSource {
     return new TimeLeft(this.mapCache.context.clock, ms);
   }
 
-  /** The shard whose number an id ends in. Rejects BAD_REQUEST `field`. */
+  /** Resolves with the shard whose number an id ends in. Rejects BAD_REQUEST `field`. */
   async ofId(field: string, given: number | undefined, timeLeft: TimeLeft): Promise<Shard> {
     const { mapCache, pinned } = this;
     const number = given ?? pinned?.number ?? 0;
@@ -130,8 +130,8 @@ export class Router implements RouteSource {
   }
 
   /**
-   * The shards with names under `prefix`, each confirmed by its own map. A shard that gave a slot
-   * away has the higher epoch for it, so no owner is missed.
+   * Resolves with the shards that have names under `prefix`, each confirmed by its own map. A shard
+   * that gave a slot away has the higher epoch for it, so no owner is missed.
    */
   async confirmedOwners(prefix: string, timeLeft: TimeLeft, stale = false): Promise<Shard[]> {
     const { mapCache } = this;

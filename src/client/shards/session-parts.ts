@@ -6,7 +6,7 @@ import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import type { SessionCore } from '../session/session-core.js';
 
-/** What a session needs of a shard. */
+/** A session uses only this part of a shard. */
 interface Shard extends ClientDependencies {
   readonly sessions: { open(options: { readonly ttlMs: number }): Promise<SessionCore> };
 }
@@ -16,7 +16,7 @@ export class SessionParts {
   readonly #opening = new Map<Shard, Promise<SessionCore>>();
 
   constructor(
-    /** Identifies the client that opened it. */
+    /** Identifies the client that opened the session. */
     readonly mapCache: object,
     shard: Shard,
     readonly first: SessionCore,

@@ -1,6 +1,7 @@
 /**
- * What a client has for one shard, or for a cluster without shards. It connects at its first call.
- * The context is its own, because a sample of another shard's time gives a wrong safe deadline.
+ * A client's connection, sessions and streams for one shard, or for a cluster without shards. It
+ * connects at its first call. Each shard has its own context, because a sample of another shard's
+ * time gives a wrong safe deadline.
  */
 import { MAIN } from '../../schema/shards/layout.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -16,7 +17,7 @@ import { Sessions } from '../session/sessions.js';
 import { AuditStreams } from '../streams/audit.js';
 import { YieldRequests } from '../streams/yield-requests.js';
 
-/** What the shards of one client have in common. */
+/** The options that all shards of one client share. */
 export interface ShardPlan extends Omit<LeaderPlan, 'addresses'> {
   readonly context: ClientContext;
   readonly leaseUsers: LeaseUsers | undefined;

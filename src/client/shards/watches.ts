@@ -113,8 +113,8 @@ class RoutedWatch {
   }
 
   /**
-   * Slots that arrive end a stream. But a restore of their giver can take them back on the way, and
-   * no shard of this watch would notice that.
+   * Polls the map during a move. Hash slots that arrive end a stream. But a restore of their source
+   * can take them back on the way, and no shard of this watch would notice that.
    */
   async #followUnfinishedMove(): Promise<void> {
     const { mapCache } = this.router;

@@ -9,13 +9,13 @@ import { RequestHead } from '../http/request-head.js';
 
 export interface Hop {
   readonly method: string;
-  /** Without --http-prefix, because every node also answers without its own. */
+  /** The path omits --http-prefix, because every node also answers without its own prefix. */
   readonly path: string;
   readonly query: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
   readonly routing: Routing;
-  /** How long the request may queue after its deadline. */
+  /** The request may wait in a lock's queue for this long beyond its deadline. */
   readonly waitMs: number;
   readonly isStream: boolean;
 }
@@ -33,9 +33,9 @@ export interface HopError {
 export interface HopReply {
   readonly status: number;
   readonly node: NodeInfo;
-  /** Those that only some responses have. */
+  /** The optional headers to pass on, which are retry-after and www-authenticate. */
   readonly headers: Headers;
-  /** The body; of a stream, at least its first message. */
+  /** The body. For a stream, it holds at least the first message. */
   readonly text: string;
   readonly error: HopError | null;
   /** The rest of a stream, paused. */
@@ -45,7 +45,9 @@ export interface HopReply {
 const HOP_PATH = /^\/hop\/([0-9a-f]{32})\/(\d{1,16})\/([01])\/([\w-]*)(\/v1\/.*)$/;
 const FIRST_MESSAGE = /event: (\w+)\ndata: ([^\n]*)\n\n/;
 
-/** Any other cluster, of any version, has no such path, and so cannot run the request. */
+/**
+ * Returns the path of a hop. It names the cluster, so that no other cluster can run the request.
+ */
 export function hopTarget({ path, query, routing }: Hop, clusterId: string): string {
   const name = Buffer.from(routing.lockName ?? '').toString('base64url');
   const fields = `${routing.checkedEpoch ?? 0}/${routing.partial ? 1 : 0}/${name}`;
@@ -84,7 +86,10 @@ export function replyOf(status: number, headers: Headers, text: string): HopRepl
   };
 }
 
-/** Reads up to a stream's first message, which may be a redirect. Null if there is none. */
+/**
+ * Reads up to a stream's first message, which may be a redirect. Resolves with null if there is
+ * none.
+ */
 export function streamReplyOf(headers: Headers, rest: Readable): Promise<HopReply | null> {
   return new Promise((resolve) => {
     let text = '';
@@ -102,7 +107,10 @@ export function streamReplyOf(headers: Headers, rest: Readable): Promise<HopRepl
   });
 }
 
-/** Runs a hop on this node, with the caller's own credentials. Null if it ends without a reply. */
+/**
+ * Runs a hop on this node, with the caller's own credentials. Resolves with null if it gets no
+ * reply.
+ */
 export function localHop(
   call: HttpCall,
   hop: Hop,

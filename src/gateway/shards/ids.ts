@@ -7,7 +7,7 @@ const ID = /^([0-9a-f]{32})([0-9a-f]{2})?$/i;
 /** A quote inside a JSON string is escaped, so this matches no text of a user. */
 const ID_MEMBER = /[{,]"(?:lease|session)_id":"[0-9a-fA-F]{32}(?=")/g;
 
-/** The 32 digits that a shard knows, and the shard if the id names one. Null if it is no id. */
+/** Splits an id into its 32 digits and its shard number, if any. Returns null for other text. */
 export function splitId(text: unknown): { id: string; shard: number | null } | null {
   const [, id, digits] = (typeof text === 'string' && ID.exec(text)) || [];
   return id === undefined ? null : { id, shard: digits ? Number.parseInt(digits, 16) : null };

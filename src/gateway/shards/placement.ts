@@ -31,7 +31,10 @@ export function badParameter(field: string, message: string): RoutingError {
   return new RoutingError(ErrorCode.BadRequest, `${field}: ${message}`, { field });
 }
 
-/** Where a name lives would reveal a tenant's prefixes, so only such a caller may learn it. */
+/**
+ * True if a rule of the caller covers the name. Other callers must not learn the name's shard,
+ * which would reveal a tenant's prefixes.
+ */
 export function concerns({ rules }: Rights, name: string): boolean {
   const bytes = Buffer.from(name);
   return rules.some(({ prefix }) => startsWithText(bytes, 0, bytes.length, prefix));
@@ -58,14 +61,14 @@ function advice(map: ShardState, numbers = choices(map).map(({ number }) => numb
   return `give ?shard= with one of ${numbers.map((each) => shardName(map, each)).join(', ')}`;
 }
 
-/** Why the request means nothing without `?shard=`; '' if it does. */
+/** Returns why the request needs `?shard=`, or '' if it does not. */
 function whyShardIsNeeded({ route, hasNotAfter }: RoutedRequest): string {
   if (route.command && isConfigChange(route.command)) return 'this change must go to every shard';
   if (route.id === 'audit') return 'each shard has its own audit stream';
   return hasNotAfter ? 'not_after is in the time of one shard' : '';
 }
 
-/** The refusal of a request that means nothing without `?shard=`, and lacks it; else null. */
+/** Returns the error for a request that needs `?shard=` and lacks it, or else null. */
 export function missingShard(request: RoutedRequest, map: ShardState): RoutingError | null {
   const why = request.shard === null ? whyShardIsNeeded(request) : '';
   return why === '' ? null : badParameter('shard', `${why}; ${advice(map)}`);
@@ -76,7 +79,7 @@ function missingName({ path }: Route, map: ShardState): RoutingError | null {
   return badParameter('name', `give ?name= with the lock of the request, or ${advice(map)}`);
 }
 
-/** The shard that `?shard=` or an id gives; null for neither. */
+/** Returns the shard that `?shard=` or an id names, or null if neither does. */
 function statedShard(request: RoutedRequest, map: ShardState): number | RoutingError | null {
   const { route, shard, name, hasSession } = request;
   const chosen = choices(map).find((each) => each.name === shard)?.number;
@@ -90,7 +93,7 @@ function statedShard(request: RoutedRequest, map: ShardState): number | RoutingE
     return new RoutingError(ErrorCode.CrossShard, 'the ids and ?shard= must all be of one shard');
   }
   if (stated === null || choices(map).some(({ number }) => number === stated)) return stated;
-  // A removed shard was empty. This one then reports the lease or session as unknown.
+  // A removed shard was empty, so this shard reports the lease or session as unknown.
   if (!map.isSharded || shardNumbered(map, stated) !== undefined) return map.self;
   // The shard may be newer than this node's layout, and then the lease or session may be live.
   const message = `the id is of the shard number ${stated}, which this node does not know`;
@@ -148,7 +151,8 @@ function redirectOf(name: string, map: ShardState, rights: Rights): RoutingError
 
 /**
  * The node that placed a hop may have an old map. Where the replica does not check ownership, the
- * node that serves the hop therefore checks the placement against its own. Null if it stands.
+ * node that serves the hop therefore checks the placement against its own. Returns null if the
+ * placement is right.
  */
 export function recheckHop(
   { routing, head }: HttpCall,

@@ -64,9 +64,11 @@ function isNodeUnfit(result: HopReply | HopFailure): boolean {
 export class RemoteHops {
   private readonly agent = agentWith(() => this.withoutIdentity());
   private readonly tlsAgent = agentWith(() => ({ ...this.withoutIdentity(), isTlsRequired: true }));
-  /** By shard, the position of the address to try first. */
+  /** Maps a shard to the position of the address to try first. */
   private readonly preferred = new Map<number, number>();
-  /** Kept while it is current, because the TLS context is cached by its identity. */
+  /**
+   * This object is reused until the CA changes, because it is the key of the cached TLS context.
+   */
   private authority = { ca: '' };
 
   constructor(
@@ -79,7 +81,7 @@ export class RemoteHops {
     this.tlsAgent.destroy();
   }
 
-  /** The addresses that may be sent such a request. A token leaves this host only under TLS. */
+  /** Returns the addresses that a request may go to. A token leaves this host only under TLS. */
   endpointsOf(shard: ShardRecord, hasToken: boolean): Endpoint[] {
     const all = shard.http.flatMap((address) => parseEndpoint(address) ?? []);
     const isAnySafe = !hasToken || this.credentials().tls !== null;

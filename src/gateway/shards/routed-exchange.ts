@@ -88,7 +88,7 @@ export class RoutedExchange {
     return new RoutingError(ErrorCode.ShardMoving, message, { retry_after_ms: HOP_PAUSE_MS_MAX });
   }
 
-  /** The answer to a request whose hop ended without a reply. */
+  /** Returns the error for a request whose hop ended without a reply. */
   lost({ mayHaveTakenEffect, reason }: HopFailure): RoutingError {
     const shard = `the shard ${shardName(this.parts.map(), this.shard)}`;
     if (!mayHaveTakenEffect) {
@@ -136,7 +136,9 @@ export class RoutedExchange {
     return reply instanceof HopFailure ? this.lost(reply) : reply;
   }
 
-  /** The detour of an acquire whose session or `not_after` means nothing to the previous owner. */
+  /**
+   * Makes the detour as a lookup, since the previous owner cannot read a session or `not_after`.
+   */
   private async lookUp(): Promise<HopReply | RoutingError> {
     const { hop, key, name } = this.request;
     const path = `/v1/requests/${encodeURIComponent(key)}`;
@@ -145,14 +147,14 @@ export class RoutedExchange {
     const reply = await this.ask({ ...hop, ...read, path, routing });
     if (reply instanceof RoutingError || reply.status !== 200) return reply;
     const { state, code } = JSON.parse(reply.text) as { state: string; code?: string };
-    // Only the owner says this, so the lock has gone back.
+    // Only the owner answers `unknown`, so the lock has moved back to this shard.
     if (state === 'unknown') return this.refuseOtherOwner(this.shard);
     if (code === 'CANCELLED') return new RoutingError(ErrorCode.Cancelled, '');
     const message = 'this request id was used before the lock moved; look its result up';
     return new RoutingError(ErrorCode.RequestMismatch, message);
   }
 
-  /** Why this node cannot ask that shard for the caller; '' if it can. */
+  /** Returns why this node cannot ask that shard for the caller, or '' if it can. */
   private obstacleTo(record: ShardRecord): string {
     const hasToken = this.token !== null;
     if (!hasToken && this.caller.identity.principal !== PRINCIPAL_BUILT_IN) {
@@ -173,7 +175,7 @@ export class RoutedExchange {
     });
   }
 
-  /** The 421 with which the caller can take the next hop itself. */
+  /** Returns the 421 with which the caller can take the next hop itself. */
   private misdirected(why: string): RoutingError {
     const map = this.parts.map();
     const shard = shardName(map, this.shard);

@@ -34,7 +34,7 @@ type Members = Record<string, unknown>;
 
 const LOCK_PATH = /^\/v1\/(admin\/)?(locks|elections)\/\{name\}/;
 const ID_PARAMETERS = ['lease_id', 'session_id', 'held_by', 'session_ids'];
-/** A timer cannot be much longer. */
+/** A wait is capped at this, because Node's timers overflow at 2^31 ms. */
 const WAIT_MS_MAX = 2_000_000_000;
 
 function take(query: URLSearchParams, name: string): string | null {
@@ -66,7 +66,7 @@ function lockOf(route: Route, subject: string, query: URLSearchParams, members: 
   return route.id === 'report-refusal' ? members['name'] : null;
 }
 
-/** Also draws the request id if the caller gave none, so that every hop has the same. */
+/** Parses a request. It draws a request id if the caller gave none, so that all hops share one. */
 export function readRequest(
   call: HttpCall,
   { route, subject, isSocket }: { route: Route; subject: string; isSocket: boolean },

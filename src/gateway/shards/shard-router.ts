@@ -1,6 +1,6 @@
 /**
- * Stands before the routes of a cluster with shards. It admits an authenticated request, has it
- * taken to its shard, and gives that shard's answer to the caller.
+ * Routes the HTTP requests of a cluster with shards. It admits an authenticated request, forwards
+ * it to its shard, and gives that shard's answer to the caller.
  */
 
 import type { Readable } from 'node:stream';
@@ -53,7 +53,7 @@ export interface Arrival {
   readonly caller: HttpCaller;
   readonly route: Route;
   readonly subject: string;
-  /** Present for the upgrade to a WebSocket. */
+  /** This callback is set only if the request is an upgrade to a WebSocket. */
   readonly accept?: (listener: SocketListener) => void;
 }
 
@@ -63,9 +63,11 @@ export class ShardRouter {
   /** The open WebSockets of streams. */
   socketCount = 0;
   private readonly parts: ExchangeParts;
-  /** For each unanswered request, what answers it when the node stops. */
+  /** Each unanswered request has a callback here, which answers it when the node stops. */
   private readonly pending = new Set<() => void>();
-  /** Requests and streams that began at another shard. Each takes a connection. */
+  /**
+   * The number of open requests and streams that went to another shard. Each takes a connection.
+   */
   private proxied = 0;
   private readonly proxiedByTenant = new Map<string, number>();
   private hasCaughtUp = false;
@@ -86,7 +88,9 @@ export class ShardRouter {
     this.parts.remote.close();
   }
 
-  /** Without a map, true only for a request that may name a shard. */
+  /**
+   * True if the router handles the call. Without a map, it takes only those that may name a shard.
+   */
   takes({ routing, head: { query, secret } }: HttpCall, route: Route, subject: string): boolean {
     if (routing !== null) return false;
     const isAsked = query !== '' && (takesName(route) || /(^|&)shard=/.test(query));
@@ -167,7 +171,7 @@ export class ShardRouter {
     this.finish(arrival, exchange, request.key).finally(release).catch(call.onError);
   }
 
-  /** Returns what gives the place back, or null after it has refused the call. */
+  /** Counts the call as proxied. Returns a function that undoes this, or null after a refusal. */
   private reserve({ call, caller: { identity }, route }: Arrival): (() => void) | null {
     const { command, kind } = route;
     const isHigh = command

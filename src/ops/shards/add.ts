@@ -25,9 +25,12 @@ const LEVEL_POLL_MS = 100;
 
 export interface AddPlan {
   readonly name: string;
-  /** Client addresses. If the members advertise them, the layout gets those of all members. */
+  /**
+   * The client addresses of the new shard. If the members advertise them, the layout gets those of
+   * all members.
+   */
   readonly at: readonly string[];
-  /** The wall clock. */
+  /** The present time on the operator's wall clock. */
   readonly unixSeconds: number;
   readonly http?: readonly string[] | undefined;
   readonly askNode?: AskNode | undefined;
@@ -80,7 +83,7 @@ async function mainRecord(main: Shard, { askNode, unixSeconds }: AddPlan): Promi
   return base > base_time * REVISIONS_PER_SECOND ? { ...record, base, base_time } : record;
 }
 
-/** The number that the cluster gets. It has one already if an earlier `add` was interrupted. */
+/** Returns the new shard's number. It has one already if an earlier `add` was interrupted. */
 async function numberFor(set: ShardSet, main: Shard, joiner: Shard, name: string): Promise<number> {
   const { map, link } = joiner;
   const where = `the cluster at ${link.addresses.join()}`;
@@ -101,7 +104,7 @@ async function numberFor(set: ShardSet, main: Shard, joiner: Shard, name: string
   return number;
 }
 
-/** It needs every shard, so that no two of them give the same number to different clusters. */
+/** Every shard must answer, so that no two of them give the same number to different clusters. */
 export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
   const { name, at, isDryRun } = plan;
   if (!SHARD_NAME.test(name) || name === MAIN) {

@@ -12,7 +12,7 @@ type Kind = 'locks' | 'prefixes' | 'principals';
 export interface Busy {
   readonly name: string;
   readonly events_per_s: number;
-  /** Of all events, from 0 to 1. */
+  /** The share of all events, from 0 to 1. */
   readonly share: number;
   readonly shards: readonly string[];
 }

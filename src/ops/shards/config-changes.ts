@@ -19,7 +19,7 @@ function orNil(text: string): Uint8Array | null {
   return text === '' ? null : textBytes(text);
 }
 
-/** One command for each rule that has verbs which `others` lack. */
+/** Returns one command for each rule that has verbs which `others` lack. */
 function rulesBeyond(
   command: CommandRow,
   subject: string,
@@ -53,7 +53,7 @@ function removeWith(command: CommandRow): NonNullable<Changer<unknown>['trim']> 
   return (name, _, wanted) => (wanted ? [] : [[command, { subject: textBytes(name) }]]);
 }
 
-/** Each comes after the kinds that it refers to. */
+/** Each kind of record comes after the kinds that it refers to. */
 const CHANGERS: { readonly [Kind in keyof ConfigRecords]: Changer<ConfigRecords[Kind]> } = {
   role: {
     add: (subject, { rules }, present) =>

@@ -14,13 +14,13 @@ import { readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
 import type { Dial } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 
-/** Who runs a command, and with what clock and network. */
+/** The operator who runs a command, with the clock and the network that the command uses. */
 export interface Operator {
   readonly clock: Clock;
   readonly dial: Dial;
-  /** With other credentials, for a cluster that does not have the operator's own yet. */
+  /** This dial has other credentials, for a cluster that does not know the operator's yet. */
   readonly joinDial?: Dial | undefined;
-  /** How long each request may take. */
+  /** Each request may take this long. */
   readonly deadlineMs: number;
   readonly actor: string;
   readonly reason: string;
@@ -30,7 +30,7 @@ export class ShardLink {
   private readonly context: ClientContext;
   private readonly leader: Leader;
 
-  /** It connects at the first request, and then stays with the cluster that answered. */
+  /** A link connects at its first request, and then stays with the cluster that answered. */
   constructor(
     readonly operator: Operator,
     readonly addresses: readonly string[],

@@ -18,7 +18,7 @@ export function slotsIn(transfers: readonly Transfer[]): number {
   return transfers.reduce((sum, { slots }) => sum + slots, 0);
 }
 
-/** The fewest slots that must move until `targets` have equal shares, but at most `slotsMax`. */
+/** Plans the fewest slots that give `targets` equal shares, but moves at most `slotsMax`. */
 export function transfersOf(
   { tables }: Layout,
   prefix: string,
@@ -43,7 +43,9 @@ export function transfersOf(
   return transfers;
 }
 
-/** Equal for prefixes that differ in case, in outer slashes or in the order of adjacent letters. */
+/**
+ * Returns the same text for prefixes that differ in case, outer slashes or the order of letters.
+ */
 function skeletonOf(prefix: string): string {
   const bare = prefix.toLowerCase().replace(/^\/+|\/+$/g, '');
   return bare.replace(/[a-z]+/g, (word) => [...word].sort().join(''));
@@ -57,7 +59,7 @@ function doubtAbout(text: string, { tables }: Layout, slots: number): string | n
   return slots === 0 ? 'is not in the layout, and its names are there already' : null;
 }
 
-/** A prefix can never be removed, so one that looks like a slip needs `isMeant`. */
+/** A prefix can never be removed, so one that looks like a typing mistake needs `isMeant`. */
 export function checkNewPrefix(text: string, view: Layout, slots: number, isMeant: boolean): void {
   const bytes = textBytes(tablePrefixOf(text));
   if (bytes.length > NAME_BYTES_MAX || !isPrintable(bytes, 0, bytes.length)) {

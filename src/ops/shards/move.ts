@@ -34,22 +34,22 @@ const ALL_HASH_SLOTS = addHashSlots(noHashSlots(), 0, HASH_SLOTS);
 
 export interface MovePlan {
   readonly prefix: string;
-  /** Names of shards. Several get equal shares. */
+  /** The names of the target shards, which get equal shares. */
   readonly to: readonly string[];
   readonly timeoutMs: number;
   readonly slotsMax?: number | undefined;
   readonly isAtomic?: boolean;
-  /** How long each source may refuse new acquires, once. */
+  /** Each source may refuse new acquires once, for this long. */
   readonly pauseMs?: number;
   readonly isNewPrefixMeant?: boolean;
   readonly allowsOldClients?: boolean;
   readonly isDryRun?: boolean;
   /** Ends the move after the present step. */
   readonly signal?: AbortSignal;
-  /** Called after the checks and before any change. It rejects to cancel the move. */
+  /** The move calls this after its checks and before any change. A rejection cancels the move. */
   confirm?(outline: MoveOutline): Promise<void>;
   onProgress?(moved: number, total: number): void;
-  /** Called once for each thing that the move has to wait out. */
+  /** The move calls this once for each grace period or detour that it has to wait out. */
   onWait?(reason: string): void;
 }
 
@@ -73,7 +73,7 @@ class Move {
   private readonly prefix: string;
   private readonly tablePrefix: Uint8Array;
   private readonly targets: readonly number[];
-  /** For each source that was paused: a target of it, and the time that the pause has left. */
+  /** Maps each paused source to one of its targets, and to the time that the pause has left. */
   private readonly pauses = new Map<Shard, { toShard: number; left: TimeLeft }>();
   private readonly waits = new Set<string>();
   private moved = 0;
@@ -197,7 +197,7 @@ class Move {
     }
   }
 
-  /** Up to twice as many as the source has left to give, because not all of them will drain. */
+  /** Returns up to twice as many slots as the source has yet to give, as not all will drain. */
   private slotsToPause({ map }: Shard): HashSlotSet {
     const slots = noHashSlots();
     let left = 2 * slotsIn(this.transfers.filter(({ from }) => from === map.shard));
@@ -230,7 +230,7 @@ class Move {
     this.waits.add(what);
   }
 
-  /** Empty for an operator who may not list locks. */
+  /** Returns some locks in use at a shard, or none if the operator may not list locks. */
   private async locksAt({ link, map }: Shard): Promise<string[]> {
     const query = { prefix: this.tablePrefix, limit: LIST_ROWS_MAX, partial: true };
     const [rows] = await link.ask(Commands.List, query).catch((error) => {
@@ -253,7 +253,7 @@ async function demandNoOldClients(source: Shard): Promise<void> {
   );
 }
 
-/** Resolves also if slots remain. Until the checks have passed, nothing is changed. */
+/** The move resolves even if slots remain. It changes nothing until its checks have passed. */
 export async function movePrefix(set: ShardSet, plan: MovePlan): Promise<Moved> {
   return new Move(set, plan).run();
 }

@@ -29,7 +29,7 @@ interface Copy {
   readonly slots: HashSlotSet;
 }
 
-/** The layout that all should have, without ownership records. */
+/** Returns the layout that all shards should have, without ownership records. */
 export function wantedLayout(set: ShardSet, added: readonly string[] = []): Layout {
   const known = set.available.flatMap(({ map }) => map.tables.map(({ prefix }) => prefix));
   return {
@@ -59,8 +59,8 @@ export async function writeLayout(set: ShardSet, shard: Shard, layout: Layout): 
 }
 
 /**
- * The ownership records of `newest` that `map` lacks. Its own come first, because nobody serves
- * them yet.
+ * Returns the ownership records of `newest` that `map` lacks. The shard's own come first, because
+ * nobody serves them yet.
  */
 function copiesFor(map: ShardMap, newest: Layout): Copy[] {
   const copies = new Map<string, Copy>();
@@ -85,7 +85,7 @@ function copiesFor(map: ShardMap, newest: Layout): Copy[] {
   return [...copies.values()].sort((left, right) => rank(left) - rank(right));
 }
 
-/** The attached shards that lack something which another one has. */
+/** Returns the attached shards that lack something which another one has. */
 export function staleShards(set: ShardSet): Shard[] {
   const { view } = set;
   return set.attached.filter(
@@ -96,7 +96,7 @@ export function staleShards(set: ShardSet): Shard[] {
   );
 }
 
-/** The newest ownership records of maps that all have the same digest. */
+/** Returns the newest ownership records of maps that all have the same digest. */
 export function newestOwnership(shards: readonly Shard[]): Layout {
   assert(
     new Set(shards.map(({ map }) => map.digest)).size === 1,
@@ -151,9 +151,9 @@ export async function writeOwnership(
 }
 
 export interface Reconciliation {
-  /** It rejects if one of these fails. Any other that fails is left in `set.faults`. */
+  /** `reconcile` rejects if one of these shards fails. Other failures are left in `set.faults`. */
   readonly needed: readonly Shard[];
-  /** Default: every attached shard. */
+  /** Only these shards take part. The default is every attached shard. */
   readonly among?: readonly Shard[];
   /** Prefixes to add to the layout. */
   readonly prefixes?: readonly string[];

@@ -5,12 +5,12 @@ import { messageOf } from '../../collections/error-message.js';
 import { type Layout, liveShards, type ShardRecord } from '../../schema/shards/layout.js';
 import { OptionError } from '../terminal/option-error.js';
 
-/** The state of the shards does not allow the command. */
+/** Returns the error for a command that the state of the shards does not allow. */
 export function conflict(message: string): HoldfastError {
   return new HoldfastError(ErrorCode.Conflict, { message });
 }
 
-/** The same error, with `context` before its message. */
+/** Returns the same error, with `context` before its message. */
 export function within(context: string, error: unknown): HoldfastError {
   const message = `${context}: ${messageOf(error)}`;
   if (!(error instanceof HoldfastError)) throw error;

@@ -25,13 +25,15 @@ const PROBE_MS = 1_000;
 const CHANGED = 'another command has changed the layout; run holdfast shard rejoin again';
 
 export interface RejoinPlan {
-  /** The wall clock. */
+  /** The present time on the operator's wall clock. */
   readonly unixSeconds: number;
-  /** Default: the greatest TTL plus lock delay at any shard or in any restored state. */
+  /**
+   * The default grace is the greatest TTL plus lock delay at any shard or in any restored state.
+   */
   readonly graceMs?: number | undefined;
   readonly askNode?: AskNode;
   readonly isDryRun?: boolean;
-  /** Called after the checks and before any change. It rejects to cancel the rejoin. */
+  /** The rejoin calls this after its checks and before any change. A rejection cancels it. */
   confirm?(outline: Rejoined): Promise<void>;
 }
 
@@ -39,15 +41,15 @@ export interface Rejoined {
   /** The names of all shards, and of the restored ones among them. */
   readonly shards: readonly string[];
   readonly restored: readonly string[];
-  /** The shard whose configuration they get. */
+  /** The restored shards get the configuration of this shard. */
   readonly configFrom: string;
-  /** Their new tokens are higher. */
+  /** Every new token of a restored shard is above this revision. */
   readonly base: number;
   readonly graceMs: number;
 }
 
 /**
- * A revision above any that a lost shard can have reached. No counter grows faster than
+ * Returns a revision above any that a lost shard can have reached. No counter grows faster than
  * REVISIONS_PER_SECOND, and a move only copies a counter, so each earlier base bounds them all.
  */
 export function baseAt(
@@ -100,7 +102,7 @@ async function exchangeOwnership(
   }
 }
 
-/** It needs every shard, because any of them may have the only copy of an ownership record. */
+/** Every shard must answer, because any of them may have the only copy of an ownership record. */
 export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rejoined> {
   if (set.shards.length === 0) throw conflict('this cluster has no shards');
   const all = liveShards(set).map(({ number }) => set.demand(number));

@@ -40,7 +40,7 @@ async function outwaitDetours(set: ShardSet, plan: RemovePlan): Promise<void> {
 }
 
 /**
- * It needs every shard, because afterwards no rejoin asks the removed one for its ownership
+ * Every shard must answer, because afterwards no rejoin asks the removed one for its ownership
  * records.
  */
 export async function removeShard(set: ShardSet, plan: RemovePlan): Promise<void> {
@@ -55,8 +55,8 @@ export async function removeShard(set: ShardSet, plan: RemovePlan): Promise<void
   demandEmpty(set, record);
   if (isDryRun) return;
   set.put({ ...record, state: 'closed' });
-  // Ownership records are read after each shard has closed it, so they include a give that came
-  // just before.
+  // Ownership records are read after each shard has marked it closed, so they include a give that
+  // came just before.
   await reconcile(set, { needed });
   demandEmpty(set, record);
   await outwaitDetours(set, plan);

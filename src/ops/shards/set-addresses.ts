@@ -5,7 +5,7 @@ import { type ShardRecord, shardRecordOf } from '../../schema/shards/layout.js';
 import { OptionError } from '../terminal/option-error.js';
 import type { ShardSet } from './shard-set.js';
 
-/** Puts them into the command's layout, for `reconcile`. Returns the shard's record. */
+/** Puts the addresses into the command's layout, for `reconcile`. Returns the shard's record. */
 export function setAddresses(
   set: ShardSet,
   old: ShardRecord,

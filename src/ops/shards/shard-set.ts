@@ -31,14 +31,14 @@ export function nameOf({ map }: Shard): string {
 export class ShardSet {
   /** The union of the layouts. It is empty for a cluster without shards. */
   shards: readonly ShardRecord[] = [];
-  /** Why a shard is not available, by its number. */
+  /** Maps the number of an unavailable shard to its error. */
   readonly faults = new Map<number, HoldfastError>();
   private readonly found = new Map<number, Shard>();
   private readonly links: ShardLink[] = [];
 
   constructor(readonly operator: Operator) {}
 
-  /** Those that have answered and were not removed, in the order of their numbers. */
+  /** The shards that have answered and were not removed, in the order of their numbers. */
   get available(): Shard[] {
     const numbers = this.shards.length === 0 ? [0] : liveShards(this).map(({ number }) => number);
     return numbers.flatMap((number) => this.found.get(number) ?? []);
@@ -48,7 +48,7 @@ export class ShardSet {
     return this.available.filter(({ map }) => map.attached);
   }
 
-  /** For each slot, the newest ownership record that any attached shard has. */
+  /** The view has, for each hash slot, the newest ownership record of any attached shard. */
   get view(): Layout {
     const first: Layout = { shards: this.shards, tables: [initialTable('')] };
     return this.attached.reduce((view, { map }) => mergeMaps(view, map) ?? view, first);
@@ -86,7 +86,7 @@ export class ShardSet {
     }
   }
 
-  /** A link that is closed with this set. */
+  /** Returns a new link, which is closed with this set. */
   link(addresses: readonly string[], operator = this.operator, clusterId?: string): ShardLink {
     const link = new ShardLink(operator, addresses, clusterId);
     this.links.push(link);

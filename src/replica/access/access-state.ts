@@ -7,7 +7,7 @@ import { Identities } from './identities.js';
 import { Notes } from './notes.js';
 import { TokenUses } from './token-uses.js';
 
-/** For a replica that runs without a server: no token is valid, and nothing is reported. */
+/** A replica without a server uses this port, which accepts no token and reports nothing. */
 const NO_SECURITY: SecurityPort = {
   wasAuthEnabled: false,
   hashToken: () => '',
@@ -24,9 +24,9 @@ export class AccessState {
   readonly uses: TokenUses;
   /** True once this node has applied everything that it had before it started, or is current. */
   isCaughtUp = false;
-  /** Wall clock ms at which the first token of an open connection expires. */
+  /** The first token of an open connection expires at this wall clock time, in ms. */
   nextExpiryMs = Number.POSITIVE_INFINITY;
-  /** Set when the connections must be checked again before anything is served. */
+  /** True when the connections must be checked again before anything is served. */
   isReviewDue = true;
   /** The connections that the current review has not reached. */
   unreviewed = new Set<Connection>();

@@ -19,7 +19,7 @@ import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 import type { AccessContext } from './context.js';
 import { UNAUTHENTICATED_MESSAGE } from './logins.js';
 
-/** What a caller needs in order to keep or end a lease whose id or session secret it has. */
+/** A caller needs these commands to keep or end a lease whose id or session secret it has. */
 const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
   CommandKind.Ping,
   CommandKind.Members,
@@ -43,7 +43,7 @@ export function rightsOf({ access }: AccessContext, { identity }: Connection): R
   return access.identities.isOpen ? ALL_RIGHTS : identity.rights;
 }
 
-/** For a request without a lock name. */
+/** Checks the verb of a request that has no lock name. */
 export function hasVerb({ kind, rights }: Identity, verb: Verb): boolean {
   return verb === 'self' ? kind !== 'holder' && kind !== 'nobody' : rights.has(verb);
 }
@@ -100,7 +100,7 @@ function mayLock(
   return [name, ...moreNames].every((each) => rights.allows('lock', each));
 }
 
-/** What was granted before authentication was turned on can be renewed without a verb. */
+/** A lease or session from before authentication was turned on can be renewed without a verb. */
 function mayRenew(state: AccessContext, identity: Identity, command: Command): boolean {
   const { machine } = state;
   const { principal, rights } = identity;
@@ -137,7 +137,7 @@ export function mayRunQuery(
   return isUnnamedExplain(query) && identity.rights.has(verb);
 }
 
-/** It asks only about the caller's own request or lease. */
+/** True for an `explain` that names no lock, but only the caller's own request or lease. */
 export function isUnnamedExplain({ command, name, hasLease, requestKind }: Query): boolean {
   const hasSubject = hasLease || requestKind !== RequestKind.None;
   return command === CommandKind.Explain && hasSubject && decodeText(name) === UNNAMED_LOCK;

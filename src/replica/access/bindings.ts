@@ -6,7 +6,10 @@ import { Buffer } from 'node:buffer';
 import { type BindingRecord, bindingName } from '../../core/locks/access/records.js';
 import type { Claims } from '../base/signed-token.js';
 
-/** The texts of a claim. A name that begins with a slash is a JSON Pointer (RFC 6901). */
+/**
+ * Returns the values of a claim as text. A name that begins with a slash is a JSON Pointer (RFC
+ * 6901).
+ */
 function valuesOf(claims: Claims, name: string): string[] {
   const decode = (step: string): string => step.replaceAll('~1', '/').replaceAll('~0', '~');
   let found: unknown = claims;
@@ -28,9 +31,9 @@ function byPrecedence(left: BindingRecord, right: BindingRecord): number {
   );
 }
 
-/** It is valid for one version of the access table. */
+/** An index of the bindings, which is valid for one version of the access table. */
 export class Bindings {
-  /** By issuer and claim: the lengths of the prefixes that are bound. */
+  /** Maps an issuer and a claim to the lengths of the prefixes that are bound. */
   private readonly lengths = new Map<string, Map<string, Set<number>>>();
 
   constructor(private readonly records: ReadonlyMap<string, BindingRecord>) {
@@ -41,7 +44,7 @@ export class Bindings {
     }
   }
 
-  /** The principal's name; '' for none. */
+  /** Returns the name of the bound principal, or '' if there is none. */
   ofClaims(issuers: readonly string[], claims: Claims): string {
     return this.best(issuers, (claim) => valuesOf(claims, Buffer.from(claim, 'latin1').toString()));
   }

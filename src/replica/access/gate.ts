@@ -1,4 +1,4 @@
-/** Authentication and authorization for what does not arrive as a command: routes and backups. */
+/** Authentication and authorization for HTTP routes and backups, which are not commands. */
 
 import { wordsOf } from '../../collections/bytes.js';
 import { type IssuerRecord, Switch } from '../../core/locks/access/records.js';
@@ -79,7 +79,7 @@ export class AccessGate implements AccessPolicy {
     return this.state.access.identities.knows(credential);
   }
 
-  /** The names of a lease that `identity` may use: none if it has ended, null if it is unknown. */
+  /** Returns the names of a lease that `identity` may use: [] if it has ended, null if unknown. */
   namesOfLease({ principal }: Identity, id: Uint8Array): readonly Uint8Array[] | null {
     const [id0 = 0, id1 = 0, id2 = 0, id3 = 0] = Int32Array.from(wordsOf(id));
     const lease = this.state.machine.readLease(principal, id0, id1, id2, id3);
@@ -107,7 +107,9 @@ export class AccessGate implements AccessPolicy {
     return addressRetryMs(this.state, address, isHighPriority);
   }
 
-  /** The same for a failed login. */
+  /**
+   * Counts a failed login against its address. Returns 0, or the ms until the next may be tried.
+   */
   failedLoginRetryMs(origin: Origin): number {
     return failedLoginRetryMs(this.state, origin);
   }

@@ -29,7 +29,7 @@ import { ADMIN_RULES, Rights } from '../connections/rights.js';
 import type { SecurityPort } from '../ports.js';
 import { Bindings } from './bindings.js';
 
-/** Takes the same time wherever two hashes differ. */
+/** Compares two hashes in constant time. */
 function isSameHash(left: string, right: string): boolean {
   let difference = left.length ^ right.length;
   for (let at = 0; at < left.length; at += 1) {
@@ -38,7 +38,7 @@ function isSameHash(left: string, right: string): boolean {
   return difference === 0;
 }
 
-/** It is valid for one version of the table. */
+/** An instance is valid for one version of the access table. */
 export class Identities {
   readonly version: number;
   /** True when every caller may do everything. */
@@ -46,7 +46,7 @@ export class Identities {
   /** True while authentication is required but off, so that nobody is admitted. */
   readonly isClosed: boolean;
   private index: Bindings | null = null;
-  /** An HTTP caller presents the same token with each request. */
+  /** Verdicts are cached, because an HTTP caller presents the same token with each request. */
   private readonly workloads = new WeakMap<Verified, Identity | TokenFault>();
   private readonly identities = new Map<string, Identity>();
   private readonly rights = new Map<string, Rights>();
@@ -65,7 +65,7 @@ export class Identities {
     this.isOpen = !table.cluster.isAuthEnabled && !isUnsure && !this.isClosed;
   }
 
-  /** NOBODY for a credential that is not valid at `unixMs`. */
+  /** Returns NOBODY for a credential that is not valid at `unixMs`. */
   identify(credential: Credential, unixMs: number): Identity {
     const { tokenHash, signed, isNode } = credential;
     if (isNode) return NODE;
@@ -105,7 +105,7 @@ export class Identities {
     return this.table.get('principal', this.certified(credential)) !== undefined;
   }
 
-  /** The wall clock time in ms at which the credential expires; Infinity if it does not. */
+  /** Returns the wall clock time in ms at which the credential expires, or Infinity. */
   expiryOf({ tokenHash, signed }: Credential): number {
     if (tokenHash === null || this.isOpen) return Number.POSITIVE_INFINITY;
     if (signed?.verified) return signed.verified.expiryMs;
@@ -115,7 +115,7 @@ export class Identities {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Why a credential is not valid. It is for the operator's log, and holds no secret. */
+  /** Returns why a credential is not valid. The text is for the node's log, and holds no secret. */
   causeOf(credential: Credential, fault: TokenFault | null): string {
     const { tokenHash, certificateName, certificateUris } = credential;
     if (this.isClosed) return 'authentication is required and is not on yet';
@@ -136,7 +136,9 @@ export class Identities {
     return `the token ${tokenHash.slice(0, TOKEN_ID_DIGITS)} of the principal ${name} has expired`;
   }
 
-  /** Why a JSON Web Token is not valid; null if it is, and for any other credential. */
+  /**
+   * Returns why a JSON Web Token is not valid. A valid one, or any other credential, gives null.
+   */
   faultOf({ signed }: Credential, unixMs: number): TokenFault | null {
     const workload = signed && this.judge(signed, unixMs);
     return typeof workload === 'string' ? workload : null;
@@ -171,7 +173,7 @@ export class Identities {
     return identity === NOBODY ? 'unbound' : identity;
   }
 
-  /** The name that a certificate stands for; '' for none. A bound URI beats the common name. */
+  /** Returns a certificate's principal name, or ''. A bound URI beats the common name. */
   private certified({ certificateName, certificateUris }: Credential): string {
     return (certificateUris && this.bindings.ofUris(certificateUris)) || (certificateName ?? '');
   }

@@ -6,7 +6,7 @@ import { TOKEN_FAULTS } from '../base/signed-token.js';
 import type { Credential } from '../connections/identity.js';
 import type { AccessContext } from './context.js';
 
-/** The same for every cause, so that a caller learns nothing about tokens or principals. */
+/** Every cause gets this message, so that a caller learns nothing about tokens or principals. */
 export const UNAUTHENTICATED_MESSAGE =
   'no valid credentials: give a bearer token or a client certificate; the node’s log has the cause';
 
@@ -30,7 +30,7 @@ export function presentToken(
 }
 
 /**
- * What to tell a caller whose credential names nobody.
+ * Returns the refusal for a caller whose credential names nobody.
  *
  * @param origin the caller, for the log and the metrics; null to leave no trace
  */

@@ -26,7 +26,7 @@ interface Recent {
 }
 
 export class Notes {
-  /** By caller, then by what was asked. */
+  /** The recent notes are keyed by their caller, and then by the request. */
   private readonly recent = new Map<number, Map<string, Recent>>();
 
   constructor(

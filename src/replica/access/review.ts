@@ -23,7 +23,10 @@ import type { AccessContext } from './context.js';
 import { Identities } from './identities.js';
 import { refuseLogin } from './logins.js';
 
-/** False while anonymous callers have a role, or each of their leases could cause a review. */
+/**
+ * Returns false while anonymous callers have a role, because each of their leases could otherwise
+ * cause a review.
+ */
 function hasHolders({ machine }: AccessContext): boolean {
   const { isAuthEnabled, anonymousRole } = machine.access.cluster;
   if (!isAuthEnabled || anonymousRole !== '') return false;
@@ -59,8 +62,8 @@ function needsReview(state: AccessContext): boolean {
 }
 
 /**
- * Call it before serving anything. It completes a review that it begins, but not one that a turn
- * has begun, so between turns call `reviewConnection` too.
+ * Brings identities up to date. Call it before serving anything. It completes a review that it
+ * begins, but not one that a turn has begun, so between turns call `reviewConnection` too.
  */
 export function followAccess(state: AccessContext): void {
   if (beginIfDue(state)) finishReview(state);
@@ -90,7 +93,9 @@ function finishReview(state: AccessContext): void {
   assert(!state.access.isReviewing, 'a finished review has reached every connection');
 }
 
-/** Call it before checking this quota: a new account counts only the reviewed connections. */
+/**
+ * Finishes the review before a quota is checked, as a new account counts only reviewed connections.
+ */
 export function completeCount(
   state: AccessContext,
   { accounts }: Connection,
@@ -167,7 +172,7 @@ export function reviewConnection(state: AccessContext, connection: Connection): 
   endForbiddenWatches(state, connection);
 }
 
-/** From now on the connection acts as `identity`. */
+/** Makes the connection act as `identity`, and moves it to that identity's accounts. */
 export function bind(state: AccessContext, connection: Connection, identity: Identity): void {
   const { access, watches } = state;
   assert(

@@ -16,7 +16,7 @@ import { reachableMembers } from '../base/context.js';
 import { describeLevel } from '../members/feature-level.js';
 import type { AccessContext } from './context.js';
 
-/** Said of a member that uses plain text, and of one that is not connected at all. */
+/** This text describes a member that uses plain text, and also one that is not connected. */
 export const NO_TLS_LINK = 'is not connected by TLS';
 
 function exposure({ access }: AccessContext, addresses: readonly string[]): string | null {
@@ -24,7 +24,7 @@ function exposure({ access }: AccessContext, addresses: readonly string[]): stri
   return address && `${address} is not a loopback address, so authentication needs tls=required`;
 }
 
-/** Why a node with these addresses may not be added; null if it may. */
+/** Returns why a node with these addresses may not be added, or null if it may. */
 export function unsafeMember(
   state: AccessContext,
   { action, peer, client }: MemberQuery,
@@ -44,7 +44,7 @@ function hasOnlyExpiredTokens({ machine, access }: AccessContext): boolean {
   return tokens.length > 0 && tokens.every(({ expiresAt }) => expiresAt > 0 && expiresAt <= unixMs);
 }
 
-/** The field to blame and the reason, or null if the command may be logged. */
+/** Returns the faulty field and the reason, or null if the command may be logged. */
 export function unsafeChange(state: AccessContext, command: Command): [string, string] | null {
   const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
   const needsTls = (field: string): [string, string] | null => {

@@ -1,5 +1,5 @@
 /**
- * Has the last use of each token logged, so that an operator can tell which ones to revoke. To keep
+ * Logs the last use of each token, so that an operator can tell which ones to revoke. To keep
  * the log small, a use is reported only if the recorded one is an hour old.
  */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
@@ -13,7 +13,7 @@ import type { SecurityPort } from '../ports.js';
 
 const PRECISION_MS = 3_600_000;
 const REPORT_MS = 1_000;
-/** An open connection counts as a use, so all of them are looked at this often. */
+/** An open connection counts as a use, so all connections are scanned this often. */
 const SWEEP_MS = 300_000;
 
 export class TokenUses {

@@ -7,9 +7,11 @@ export const NO_QUOTA: QuotaRecord = {};
 
 export class Account {
   quota = NO_QUOTA;
-  /** True when it may use only a share of what all tenants have in common. */
+  /**
+   * True when the account may use only a share of the resources that all tenants have in common.
+   */
   hasShare = false;
-  /** Its connections, those of them that are sockets of clients, and their watches. */
+  /** The account counts its connections, the client sockets among them, and their watches. */
   users = 0;
   sockets = 0;
   watches = 0;
@@ -32,7 +34,10 @@ export class Account {
     this.summedAt = -1;
   }
 
-  /** What its principals have in the applied state. A sum is reused within one applied index. */
+  /**
+   * Returns what the account's principals have in the applied state. A sum is reused within one
+   * applied index.
+   */
   counts(usage: Usage, appliedIndex: number): PrincipalCounts {
     const { principals } = this;
     if (principals.length === 1) return usage.of(principals[0] as number);

@@ -7,9 +7,9 @@ export const Tally = {
   Sessions: 3,
   FreeResults: 4,
   SessionResults: 5,
-  /** The estimated tokens of those that cost more than one. */
+  /** The estimated cost of the operations that cost more than 1. */
   Work: 6,
-  /** The memory that they may add. */
+  /** The memory that the operations may add. */
   Bytes: 7,
 } as const;
 export type Tally = (typeof Tally)[keyof typeof Tally];
@@ -24,7 +24,7 @@ interface EntryTallies {
 
 export class InFlight {
   private readonly totals = ZEROS.slice();
-  /** In the order in which they were opened. */
+  /** The entries are in the order in which they were opened. */
   private readonly entries: EntryTallies[] = [];
 
   get isEmpty(): boolean {
@@ -58,10 +58,10 @@ export class InFlight {
   }
 
   /** Adds to the work of the operation that was counted last. */
-  addWork(tokens: number): void {
+  addWork(cost: number): void {
     const { counts } = this.entries.at(-1) as EntryTallies;
-    counts[Tally.Work] = (counts[Tally.Work] as number) + tokens;
-    this.totals[Tally.Work] = this.count(Tally.Work) + tokens;
+    counts[Tally.Work] = (counts[Tally.Work] as number) + cost;
+    this.totals[Tally.Work] = this.count(Tally.Work) + cost;
   }
 
   /** Forgets the entries up to `index`. */

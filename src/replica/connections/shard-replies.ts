@@ -76,7 +76,7 @@ export function ownsAll({ machine }: ReplyContext, prefixes: readonly Uint8Array
   });
 }
 
-/** The same for a list or a watch of prefixes, which would otherwise miss locks without a sign. */
+/** Refuses a list or watch of prefixes with names in other shards, which it would silently miss. */
 export function refuseForeignPrefixes(
   state: ReplyContext,
   { connection, correlation, query }: PendingRead,

@@ -1,5 +1,5 @@
 /**
- * What each principal, tenant and source address uses of this node, and which quota applies to it.
+ * Tracks what each principal, tenant and source address uses of this node, and its quota.
  * Without authentication and without quotas there are no accounts.
  */
 
@@ -28,15 +28,15 @@ function isSameList(left: readonly unknown[], right: readonly unknown[]): boolea
 }
 
 export class Accounts {
-  /** The operations of all callers. */
+  /** The operations in flight of all callers together. */
   readonly inFlight = new InFlight();
-  /** Acquires by lock name, counted only where a quota bounds waits. */
+  /** Acquires in flight are counted by lock name, but only where a quota bounds waits. */
   readonly acquires = new Map<string, InFlight>();
-  /** By session slot: the entry of a request that was admitted because it frees a result. */
+  /** Maps a session's slot to the log index of a request that was admitted to free a result. */
   readonly freeing = new Map<number, number>();
-  /** By principal and owner: the entry of the newest acquire in flight. */
+  /** Maps a principal and an owner to the log index of their newest acquire in flight. */
   readonly owners = new Map<string, number>();
-  /** By principal: the visits of its latest deadlock search. */
+  /** Maps a principal to the number of records that its latest deadlock search visited. */
   readonly searchVisits = new Map<number, number>();
   /** True if any quota has a rate. */
   hasRates = false;
@@ -44,15 +44,15 @@ export class Accounts {
   private readonly payers = new Map<number, readonly Payer[]>();
   readonly buckets = new RateBuckets();
   readonly reserve = new ConnectionReserve();
-  /** The commands that add a token. */
+  /** The commands in flight that add a bearer token. */
   readonly newTokens = new InFlight();
-  /** Sockets with an account, which excludes the gateway's connections within this process. */
+  /** The number of sockets with an account. The gateway's in-process connections do not count. */
   sockets = 0;
   private readonly byKey = new Map<string, Account>();
   private quotas: ReadonlyMap<string, QuotaRecord> = new Map();
   private isAuthEnabled = false;
   private tenants = new Map<string, number[]>();
-  /** All that the accounts were configured from. The table replaces a quota that changes. */
+  /** The accounts were configured from these values. A quota that changes is a new object. */
   private inputs: readonly unknown[] = [];
   /** The lengths of the prefixes that have a quota, the longest first. */
   private lockLengths: readonly number[] = [];
@@ -86,13 +86,13 @@ export class Accounts {
     return !isSameList(inputs, before);
   }
 
-  /** The subject's own quota, else that of `*`. */
+  /** Returns the subject's own quota, or else the quota of `*`. */
   quotaOf(scope: QuotaScope, subject: string): QuotaRecord {
     if (this.quotas.size === 0) return NO_QUOTA;
     return this.quotaAt(scope, `${scope}:${subject}`);
   }
 
-  /** Who pays for the work of this principal. */
+  /** Returns the principal and the tenant whose rates are charged for this principal's work. */
   payersOf(principal: number): readonly Payer[] {
     if (!this.hasRates) return NO_PAYERS;
     return this.payers.get(principal) ?? this.findPayers(principal);
@@ -115,7 +115,7 @@ export class Accounts {
     return this.quotas.get(key) ?? this.quotas.get(`${scope}:*`) ?? NO_QUOTA;
   }
 
-  /** The quota of the longest prefix of this name. */
+  /** Returns the quota of the longest prefix of this name. */
   lockQuotaOf(bytes: Uint8Array, offset: number, length: number): QuotaRecord {
     for (const prefixBytes of this.lockLengths) {
       if (prefixBytes > length) continue;

@@ -6,7 +6,7 @@ import type { PendingBatch, PendingBatches } from '../batches/pending.js';
 import type { ReplyContext } from '../connections/context.js';
 import type { Accounts } from './accounts.js';
 
-/** The limit that an operation would exceed, and whose it is: an account's key, or ''. */
+/** A limit that an operation would exceed. `key` names its account, and is '' for the cluster. */
 export interface Excess {
   readonly field: string;
   readonly key: string;
@@ -27,7 +27,7 @@ export interface QuotaContext extends ChargeContext {
   readonly watches: { readonly count: number };
 }
 
-/** The index up to which no admitted operation is in flight. */
+/** Returns the log index up to which no admitted operation is in flight. */
 export function settledIndex({ pending, open, appliedIndex }: QuotaContext): number {
   // Operations that were refused after their admission are in no entry.
   return pending.operations + open.count === 0 ? Number.POSITIVE_INFINITY : appliedIndex;

@@ -14,15 +14,17 @@ import { Tally } from '../connections/in-flight.js';
 import type { Excess, QuotaContext } from './context.js';
 import { isBeyondShare } from './share.js';
 
-/** Sessions and results are only counted, so a tenant pays for them as if they were large. */
+/** The sizes of sessions and results are not tracked, so a tenant is charged for large ones. */
 const SESSION_BYTES = ROW_BYTES.session + METADATA_BYTES_MAX;
 const RESULT_UNIT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
 /** A renewal may always set this much, so that a holder can report its progress at the bound. */
 const SHORT_METADATA_BYTES = 64;
-/** A take-over leaves a session behind. It saves leases, so it may pass the bound this far. */
+/**
+ * A take-over leaves a session behind. It saves leases, so it may exceed the bound by this factor.
+ */
 const TAKE_OVER_MARGIN = 1.125;
 
-/** The memory that a command may add; 0 if it is never refused for that. */
+/** Returns the bytes that a command may add, or 0 if the memory bound never refuses it. */
 export function bytesAddedBy({ machine, command }: QuotaContext): number {
   if (command.kind === CommandKind.Renew) {
     const isLong = command.metadataOffset >= 0 && command.metadataBytes > SHORT_METADATA_BYTES;
@@ -42,8 +44,8 @@ export function bytesAddedBy({ machine, command }: QuotaContext): number {
 }
 
 /**
- * The state as it counts against the bound. Only newer locks displace idle ones, so these count
- * for at most half of it. Otherwise they could stop the cluster for good.
+ * Returns the bytes that count against the bound. Only newer locks displace idle ones, so idle
+ * locks count for at most half of the bound. Otherwise they could stop the cluster for good.
  */
 export function countedBytes({
   machine,
@@ -53,7 +55,7 @@ export function countedBytes({
   return machine.stateBytes - Math.max(0, machine.idleBytes - stateBytesMax / 2);
 }
 
-/** The accounts and the cluster's tallies must be settled. */
+/** Returns the memory limit that the command would exceed. All tallies must be settled first. */
 export function overMemory(state: QuotaContext, accounts: readonly Account[]): Excess | null {
   const limit = state.options.stateBytesMax;
   if (limit === undefined) return null;

@@ -18,7 +18,7 @@ import {
 import type { Excess, QuotaContext } from './context.js';
 import { isBeyondShare } from './share.js';
 
-/** Room under a quota is made by the caller itself, at a time that the node cannot know. */
+/** This retry-after is a guess, because the node cannot know when a caller will free its quota. */
 export const RETRY_LIMIT_MS = 1_000;
 
 const LIMIT_NAMES: Readonly<Record<string, string>> = {
@@ -26,7 +26,7 @@ const LIMIT_NAMES: Readonly<Record<string, string>> = {
   request: 'stored results of request ids',
 };
 
-/** For example `the tenant shop has reached its limit of 500 leases`. */
+/** Returns a message such as `the tenant shop has reached its limit of 500 leases`. */
 function describeExcess({ accounts }: QuotaContext, { field, key, limit }: Excess): string {
   const [scope = '', subject = ''] = key.split(/:(.*)/s);
   // A lock's key has one character for each byte of its name.
@@ -97,7 +97,7 @@ export function chargeRequest(
   return waitMs;
 }
 
-/** For HTTP requests, which share their connection to the replica with other addresses. */
+/** Charges an HTTP request to its address, because several addresses share its connection. */
 export function addressRetryMs(state: QuotaContext, address: string, isHigh: boolean): number {
   const { rate } = state.accounts.quotaOf('address', address);
   if (rate === undefined) return 0;
@@ -137,7 +137,7 @@ export function refuseConnection(
   return true;
 }
 
-/** The key of an account that may not have another watch; null if there is none. */
+/** Returns the key of an account that may not have another watch, or null if there is none. */
 export function fullOfWatches(state: QuotaContext, { accounts }: Connection): string | null {
   const full = accounts.find(({ quota, hasShare, watches }) => {
     if (quota.watches !== undefined) return watches >= quota.watches;

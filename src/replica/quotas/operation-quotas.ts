@@ -76,7 +76,7 @@ export function tryCharge(
   }
   const isInSession = command.requestKind === RequestKind.Sequence;
   if (excess !== null && isInSession && growthOf(state).addsAcknowledged) {
-    // Not LIMIT: this retry was decided, and its caller must not conclude that it had no effect.
+    // This retry was decided, and LIMIT would tell its caller that it had no effect.
     const message = 'send or acknowledge the earlier sequences of the session first';
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, message, RETRY_IN_FLIGHT_MS);
     return false;
@@ -126,7 +126,7 @@ function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
   return false;
 }
 
-/** How many more acquires like this one the lock would grant at once. */
+/** Returns how many more acquires like this one the lock would grant at once. */
 function roomIn(lock: LockReading | null, { mode, permits, capacity }: Command): number {
   if (lock !== null && lock.waiters > 0) return 0;
   if (mode === Mode.Semaphore) {
@@ -139,7 +139,7 @@ function roomIn(lock: LockReading | null, { mode, permits, capacity }: Command):
   return held === Mode.Exclusive ? 0 : Number.POSITIVE_INFINITY;
 }
 
-/** For each name, the waiters that an acquire would find in the queue; negative if it has room. */
+/** Returns the waiters ahead of an acquire for each name. A negative number means a free place. */
 function waitersAhead(state: QuotaContext, command: Command): number[] {
   return Array.from({ length: command.nameCount }, (_, at) => {
     const { bytes } = command;
@@ -241,7 +241,7 @@ function overClusterBound(state: QuotaContext, tallies: number): Excess | null {
   if ((tallies & SESSION_RESULTS) === 0 || sessionResults(state) < sessionResultsMax(state)) {
     return null;
   }
-  // Sessions that do acknowledge their results go on in the reserve.
+  // A session that acknowledges its results may continue, using the reserve.
   const isLight = growthOf(state).stored < LIGHT_SESSION_RESULTS_MAX;
   const reserves = isLight ? 2 : reservesOf(command.kind);
   const isFull = sessionResults(state) >= withReserves(sessionResultsMax(state), reserves);
@@ -274,8 +274,9 @@ function growthOf({ machine, command }: QuotaContext): SessionGrowth & { readonl
 }
 
 /**
- * A retry adds nothing, and its caller may hold a lease whose reply was lost. Acknowledgements
- * travel with requests, so a session at a bound may have one in flight that frees a result.
+ * True if the operation is admitted beyond the limit. A retry adds nothing, and its caller may hold
+ * a lease whose reply was lost. Acknowledgements travel with requests, so a session at a bound may
+ * have one in flight that frees a result.
  */
 function isExempt(state: QuotaContext, { field }: Excess): boolean {
   const { command, raft } = state;

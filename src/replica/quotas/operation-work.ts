@@ -40,7 +40,7 @@ function unappliedBound({ quota: { rate }, hasShare }: Account): number {
   return hasShare ? UNAPPLIED_COST_UNRATED : Number.POSITIVE_INFINITY;
 }
 
-/** The limit that keeps a costly operation out. The accounts must be settled. */
+/** Returns the limit that a costly operation would exceed. The accounts must be settled first. */
 export function overWork(state: QuotaContext, accounts: readonly Account[]): Excess | null {
   const { kind, principal } = state.command;
   const debt = debtOf(state, principal, kind);
@@ -88,7 +88,10 @@ function noteOwner(state: QuotaContext): boolean {
   return isInFlight || state.machine.hasOwner(principal, bytes.subarray(at, at + ownerBytes));
 }
 
-/** A search may also reach the waits of other tenants, which only the latest one can show. */
+/**
+ * Estimates the visits of a deadlock search. Only the latest search shows how many waits of other
+ * tenants it reaches.
+ */
 function visitsOf(state: QuotaContext, account: Account): number {
   const { leases, waits } = account.counts(state.machine.usage, state.appliedIndex);
   const own = waits + (leases + account.inFlight.count(Tally.Acquires)) / LEASES_PER_VISIT;
@@ -103,7 +106,7 @@ function visitsOf(state: QuotaContext, account: Account): number {
 export class WorkMeter {
   /** True while the open entry is measured. */
   isOn = false;
-  /** The operation that is being measured, 0 for none, and the machine's counts before it. */
+  /** These fields hold the measured operation (kind 0 is none) and the machine's earlier counts. */
   private kind = 0;
   private principal = 0;
   private names = 0;

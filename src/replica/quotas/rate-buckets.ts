@@ -35,7 +35,7 @@ export class RateBuckets {
   private readonly indebted = new Map<string, Bucket>();
   private turnedUs = 0;
 
-  /** A new bucket is full. */
+  /** Returns the bucket of `key`. A new bucket starts full. */
   of(key: string, nowUs: number): Bucket {
     const known = this.young.get(key);
     if (known !== undefined) return known;
@@ -57,7 +57,7 @@ export class RateBuckets {
     return bucket.balance - left;
   }
 
-  /** 0 if the bucket owes nothing, else the ms after which to ask again. */
+  /** Returns 0 if the bucket owes nothing, else the ms after which to ask again. */
   debtMs(key: string, rate: number, nowUs: number): number {
     return this.indebted.has(key) ? this.of(key, nowUs).waitMs(rate, nowUs, 0) : 0;
   }

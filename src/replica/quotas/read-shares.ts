@@ -1,6 +1,6 @@
 /**
- * Keeps one tenant from occupying every place for waiting reads. Who has how many is counted only
- * while most places are taken, and then once a turn.
+ * Keeps one tenant from occupying every place for waiting reads. The reads of each tenant are
+ * counted only while most places are taken, and then once a turn.
  */
 
 import type { Account } from '../connections/account.js';

@@ -22,7 +22,7 @@ const OWN_BUCKETS: ReadonlyMap<number, number> = new Map([
   [CommandKind.Watch, BULK_RATE_LEAST],
   [CommandKind.Audit, BULK_RATE_LEAST],
 ]);
-/** In the place of a command, it selects the bucket of ordinary requests. */
+/** This value, in place of a command kind, selects the bucket of ordinary requests. */
 export const ANY_COMMAND = 0;
 
 function bucketOf(payer: Payer, kind: number): Payer {
@@ -56,7 +56,7 @@ export function chargeWork(
 }
 
 /**
- * The same for acquiring a set, which uses up a credit first, so that a job can take its locks at
+ * Charges for acquiring a set. A set uses up a credit first, so that a job can take its locks at
  * once. The credit is what a slow bucket holds and may owe.
  */
 export function chargeSet({ accounts, nowUs }: ChargeContext, principal: number, work: Work): void {
@@ -69,7 +69,7 @@ export function chargeSet({ accounts, nowUs }: ChargeContext, principal: number,
   }
 }
 
-/** Who is in debt for the principal's commands of this kind, and when to ask again; or null. */
+/** Returns the payer that is in debt for this kind of command and when to ask again, or null. */
 export function debtOf(
   { accounts, options }: ChargeContext,
   principal: number,

@@ -1,4 +1,7 @@
-/** What a shard refuses before the log. Ownership itself is decided when an entry is applied. */
+/**
+ * Rejects the commands that a shard must not log. Ownership itself is decided when an entry is
+ * applied.
+ */
 import { CommandKind, isConfigChange } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';

@@ -11,7 +11,7 @@ import { type PrincipalCounts, ROW_BYTES } from './usage.js';
 
 /** A lease or a wait needs these rows for each of its names. */
 export const NAME_ROW_BYTES = ROW_BYTES.claim + ROW_BYTES.lock;
-/** Pages that are part of any node's base: one for each size class, and the cached empty ones. */
+/** Every node has these pages anyway: one for each size class, and the cached empty ones. */
 const PAGES_SPARE = 32;
 
 /** Counts a new lease or wait for its principal, whose counts it returns. */
@@ -37,7 +37,7 @@ export function refundClaim(state: MachineState, claims: ClaimTable, row: number
   return counts;
 }
 
-/** By how much a renewal would lengthen the metadata of its lease; 0 without such a lease. */
+/** Returns the bytes that a renewal would add to its lease's metadata, or 0 without a lease. */
 export function metadataGrowth({ leases, store, access }: MachineState, renewal: Command): number {
   const lease = leases.find(renewal.lease0, renewal.lease1, renewal.lease2, renewal.lease3);
   if (lease === NONE || !access.mayUse(leases.principal[lease] as number, renewal.principal)) {
@@ -47,7 +47,9 @@ export function metadataGrowth({ leases, store, access }: MachineState, renewal:
   return Math.max(0, renewal.metadataBytes - (old === 0 ? 0 : store.lengthOf(old)));
 }
 
-/** Everything in the tables, including what belongs to nobody: idle locks and ended sessions. */
+/**
+ * Returns the bytes of all tables, including idle locks and ended sessions, which have no owner.
+ */
 export function stateBytes(state: MachineState): number {
   const { store, locks, leases, waits, sessions, results, owners } = state;
   // A page is freed only with its last string. Copies of the state have no such gaps.
