@@ -40,7 +40,7 @@ const LAYERS_WANTED_MAX = 12;
 const SWEEPS = 4;
 
 /** A box, or the lane of an edge. Its size and centre are measured along its layer. */
-interface Place {
+interface LayerItem {
   readonly layer: number;
   readonly isBox: boolean;
   readonly before: Step[];
@@ -51,8 +51,8 @@ interface Place {
 
 /** The part of an edge between two neighbouring layers. */
 interface Step {
-  readonly from: Place;
-  readonly to: Place;
+  readonly from: LayerItem;
+  readonly to: LayerItem;
 }
 
 function sum(values: readonly number[]): number {
@@ -89,19 +89,19 @@ function layersOf({ nodes, edges }: Group, boxesMax: number): number[] {
   return depths.map((depth) => used.indexOf(depth));
 }
 
-function addSlot(layers: Place[][], layer: number, isBox: boolean): Place {
-  const place = { layer, isBox, before: [], after: [], size: 0, centre: 0 };
+function addItem(layers: LayerItem[][], layer: number, isBox: boolean): LayerItem {
+  const item = { layer, isBox, before: [], after: [], size: 0, centre: 0 };
   layers[layer] ??= [];
-  layers[layer].push(place);
-  return place;
+  layers[layer].push(item);
+  return item;
 }
 
 /** Adds the lanes of an edge. Its steps are in the order of the layers, whichever way it leads. */
-function addSteps(layers: Place[][], boxes: readonly Place[], edge: Edge): Step[] {
-  const last = boxes[Math.max(edge.from, edge.to)] as Place;
+function addSteps(layers: LayerItem[][], boxes: readonly LayerItem[], edge: Edge): Step[] {
+  const last = boxes[Math.max(edge.from, edge.to)] as LayerItem;
   const steps: Step[] = [];
-  for (let from = boxes[Math.min(edge.from, edge.to)] as Place; from !== last; ) {
-    const to = from.layer + 1 === last.layer ? last : addSlot(layers, from.layer + 1, false);
+  for (let from = boxes[Math.min(edge.from, edge.to)] as LayerItem; from !== last; ) {
+    const to = from.layer + 1 === last.layer ? last : addItem(layers, from.layer + 1, false);
     const step = { from, to };
     from.after.push(step);
     to.before.push(step);
@@ -111,29 +111,29 @@ function addSteps(layers: Place[][], boxes: readonly Place[], edge: Edge): Step[
   return steps;
 }
 
-function lengthOf(layer: readonly Place[]): number {
+function lengthOf(layer: readonly LayerItem[]): number {
   return sum(layer.map(({ size }) => size + SLOT_GAP)) - SLOT_GAP;
 }
 
 /** Gives each box `size`, or more if its ports need that. */
-function sizeBoxes(layer: readonly Place[], size: number): void {
-  for (const place of layer.filter(({ isBox }) => isBox)) {
-    place.size = Math.max(size, PORT_GAP * (Math.max(place.before.length, place.after.length) + 1));
+function sizeBoxes(layer: readonly LayerItem[], size: number): void {
+  for (const item of layer.filter(({ isBox }) => isBox)) {
+    item.size = Math.max(size, PORT_GAP * (Math.max(item.before.length, item.after.length) + 1));
   }
 }
 
 /** The width at which the boxes of a horizontal row fill the page. */
-function sharedWidth(layer: readonly Place[], pageWidth: number): number {
+function sharedWidth(layer: readonly LayerItem[], pageWidth: number): number {
   const free = pageWidth - SLOT_GAP * (layer.length - 1);
   const width = Math.floor(free / layer.filter(({ isBox }) => isBox).length);
   return clamp(width, BOX_WIDTH_MIN, BOX_WIDTH_MAX);
 }
 
 /**
- * Sorts a layer by the wanted centres, and moves each place as near to its own as there is room.
+ * Sorts a layer by the wanted centres, and moves each item as near to its own as there is room.
  */
-function arrange(layer: Place[], length: number, wantedOf: (place: Place) => number): void {
-  for (const place of layer) place.centre = wantedOf(place);
+function arrange(layer: LayerItem[], length: number, wantedOf: (item: LayerItem) => number): void {
+  for (const item of layer) item.centre = wantedOf(item);
   layer.sort((left, right) => left.centre - right.centre);
   const room = length - lengthOf(layer);
   let end = 0;
@@ -143,25 +143,25 @@ function arrange(layer: Place[], length: number, wantedOf: (place: Place) => num
   });
   // Slots do not overlap as long as their shifts from the packed positions do not decrease.
   const shifts = layer.map(({ centre }, at) => clamp(centre - (packed[at] ?? 0), 0, room));
-  for (const [at, place] of layer.entries()) {
+  for (const [at, item] of layer.entries()) {
     const shift = (Math.max(...shifts.slice(0, at + 1)) + Math.min(...shifts.slice(at))) / 2;
-    place.centre = (packed[at] ?? 0) + shift;
+    item.centre = (packed[at] ?? 0) + shift;
   }
 }
 
-/** Moves each place towards its neighbours, which removes most crossings. */
-function untangle(layers: readonly Place[][], length: number): void {
-  const towards = (place: Place, others: readonly Place[]): number =>
-    others.length === 0 ? place.centre : sum(others.map(({ centre }) => centre)) / others.length;
-  const byLater = (place: Place): number =>
+/** Moves each item towards its neighbours, which removes most crossings. */
+function untangle(layers: readonly LayerItem[][], length: number): void {
+  const towards = (item: LayerItem, others: readonly LayerItem[]): number =>
+    others.length === 0 ? item.centre : sum(others.map(({ centre }) => centre)) / others.length;
+  const byLater = (item: LayerItem): number =>
     towards(
-      place,
-      place.after.map(({ to }) => to),
+      item,
+      item.after.map(({ to }) => to),
     );
-  const byEarlier = (place: Place): number =>
+  const byEarlier = (item: LayerItem): number =>
     towards(
-      place,
-      place.before.map(({ from }) => from),
+      item,
+      item.before.map(({ from }) => from),
     );
   for (const layer of layers) arrange(layer, length, () => length / 2);
   for (let sweep = 0; sweep < SWEEPS; sweep += 1) {
@@ -174,14 +174,14 @@ function untangle(layers: readonly Place[][], length: number): void {
   }
 }
 
-/** Where `step` meets a place, among the `steps` on that side of it. */
-function portOf({ centre, size }: Place, steps: readonly Step[], step: Step): number {
+/** Where `step` meets an item, among the `steps` on that side of it. */
+function portOf({ centre, size }: LayerItem, steps: readonly Step[], step: Step): number {
   const gap = Math.min(2 * PORT_GAP, size / (steps.length + 1));
   return centre + gap * (steps.indexOf(step) - (steps.length - 1) / 2);
 }
 
 /** Edges that run far along the layers need a wider gap to stay apart. */
-function gapAfter(layer: readonly Place[], gapMax: number): number {
+function gapAfter(layer: readonly LayerItem[], gapMax: number): number {
   const runs = layer.flatMap(({ after }) => after.map(({ from, to }) => to.centre - from.centre));
   return Math.floor(clamp(Math.max(0, ...runs.map(Math.abs)) / 3, LAYER_GAP_MIN, gapMax));
 }
@@ -194,10 +194,10 @@ export function layOut(group: Group, pageWidth: number): Layout {
   const isHorizontal = columnWidth >= BOX_WIDTH_WANTED;
   const fitting = Math.floor((pageWidth + SLOT_GAP) / (BOX_WIDTH_WANTED + SLOT_GAP));
   const boxesMax = Math.max(fitting, Math.ceil(group.nodes.length / LAYERS_WANTED_MAX));
-  const layers: Place[][] = [];
+  const layers: LayerItem[][] = [];
   const numbers = isHorizontal ? unbounded : layersOf(group, boxesMax);
-  const places = numbers.map((layer) => addSlot(layers, layer, true));
-  const paths = group.edges.map((edge) => addSteps(layers, places, edge));
+  const items = numbers.map((layer) => addItem(layers, layer, true));
+  const paths = group.edges.map((edge) => addSteps(layers, items, edge));
   for (const layer of layers) {
     sizeBoxes(layer, isHorizontal ? BOX_HEIGHT : sharedWidth(layer, pageWidth));
   }
@@ -208,12 +208,12 @@ export function layOut(group: Group, pageWidth: number): Layout {
   const gapMax = isHorizontal ? (pageWidth - columns * thickness) / (columns - 1) : LAYER_GAP_MAX;
   const gaps = layers.slice(0, -1).map((layer) => gapAfter(layer, gapMax));
   const starts = layers.map((_, at) => at * thickness + sum(gaps.slice(0, at)));
-  const startOf = ({ layer }: Place): number => starts[layer] ?? 0;
+  const startOf = ({ layer }: LayerItem): number => starts[layer] ?? 0;
   const point = (across: number, along: number): Point =>
     isHorizontal ? [across, along] : [along, across];
-  const boxes = places.map((place): Box => {
-    const [x, y] = point(startOf(place), place.centre - place.size / 2);
-    const [width, height] = point(thickness, place.size);
+  const boxes = items.map((item): Box => {
+    const [x, y] = point(startOf(item), item.centre - item.size / 2);
+    const [width, height] = point(thickness, item.size);
     return { x, y, width, height };
   });
   const routes = group.edges.map((edge, at) => {

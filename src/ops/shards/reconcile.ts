@@ -145,7 +145,7 @@ export async function writeOwnership(
     ),
   );
   if (isBelowEpoch || copiesFor(map, newest).length > 0) {
-    throw conflict('the rows that were copied to it do not read back');
+    throw conflict('the ownership records that were copied to it do not read back');
   }
   return true;
 }

@@ -88,7 +88,7 @@ export const SHARD_COMMANDS = {
     ...CHANGE,
     number: 85,
     meaning:
-      'Stores a row that was read at another shard, in the slots whose epoch is lower. If this ' +
+      'Stores an ownership record from another shard in the slots whose epoch is lower. If this ' +
       'shard becomes the owner, its revision first rises to the epoch.',
     fields: [
       DIGEST,
@@ -117,7 +117,7 @@ export const SHARD_QUERIES = {
   ShardMap: {
     number: 112,
     verb: 'self',
-    meaning: 'Returns the layout, and a page of the rows of the prefixes that concern the caller.',
+    meaning: 'Returns the layout, and a page of the ownership records that concern the caller.',
     fields: [POSITION, optional('stale', 'bool', 'true: answer from this node’s state')],
     replyFields: [
       needed('answer', 'map', 'shard, attached, revision, digest, shards, tables, next_position'),
