@@ -14,7 +14,7 @@ const isUpdate = process.env['HOLDFAST_UPDATE_GOLDEN'] === '1';
 
 for (const [directory, Script, least] of [
   ['raft', RaftScript, 11],
-  ['locks', LockScript, 12],
+  ['locks', LockScript, 15],
   ['watches', LockScript, 3],
 ] as const) {
   const files = filesBelow(`test/golden/${directory}`);

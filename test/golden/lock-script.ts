@@ -1,5 +1,5 @@
 /**
- * Runs lock and watch scripts on a simulated cluster. README.md lists the commands.
+ * Runs lock and watch scripts on simulated clusters. README.md lists the commands.
  *
  * Requests and replies have the names of the schema. Times and log indexes are left out of the
  * output, and ids are numbered in the order in which they appear: #1, #2.
@@ -10,8 +10,12 @@ import type { CommandRow, FieldRow } from '../../src/schema/define.js';
 import { codeName, ERROR_CODE_MIN, ErrorCode, errorRow } from '../../src/schema/errors.js';
 import { leaseEndName } from '../../src/schema/events.js';
 import { HEAD_ROWS, QUEUED_FIELDS } from '../../src/schema/fields.js';
+import { addHashSlots, hashSlotOf, noHashSlots } from '../../src/schema/shards/hash-slot.js';
+import { layoutDigest, MAIN, type ShardRecord } from '../../src/schema/shards/layout.js';
+import { ownershipOf } from '../../src/schema/shards/table.js';
 import type { Json } from '../../src/views/event-json.js';
 import { eventOf } from '../../src/views/event-json.js';
+import { VERSION_WITH_SHARDS } from '../../src/wire/client/handshake.js';
 import { SimClient } from '../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../sim/sim-cluster.js';
 import { hashOf } from '../sim/sim-security.js';
@@ -32,7 +36,8 @@ interface Caller {
 
 export class LockScript implements Interpreter {
   private readonly world = new World(1);
-  private readonly cluster = new SimCluster(this.world, {});
+  /** By the name of their shard, in the order of the shards' numbers. */
+  private readonly clusters = new Map([[MAIN, new SimCluster(this.world, {})]]);
   private readonly callers = new Map<string, Caller>();
   private readonly ids: Uint8Array[] = [];
   private readonly secrets: Uint8Array[] = [];
@@ -43,6 +48,8 @@ export class LockScript implements Interpreter {
     const [first = '', second = '', ...rest] = line.split(' ');
     if (first === 'wait') this.advance(Number(second));
     else if (first === 'crash-leader') this.crashLeader();
+    else if (first === 'add-shard') this.addShard(second);
+    else if (first === 'ownership') this.showOwnership(second, rest[0] ?? '');
     else if (second === 'connect') this.connect(first, rest);
     else if (second === 'disconnect') this.caller(first).client.disconnect();
     else this.send(first, second, rest);
@@ -56,15 +63,44 @@ export class LockScript implements Interpreter {
     this.world.run(this.world.nowUs + ms * US_PER_MS);
   }
 
-  private leader(): SimNode {
-    const { world, cluster } = this;
+  private cluster(shard = MAIN): SimCluster {
+    const cluster = this.clusters.get(shard);
+    if (cluster === undefined) throw new Error(`no such shard: ${shard}`);
+    return cluster;
+  }
+
+  private leader(cluster = this.cluster()): SimNode {
+    const { world } = this;
     world.run(world.nowUs + ELECTION_MS_MAX * US_PER_MS, () => cluster.serving() !== undefined);
     return cluster.serving()!;
   }
 
   private crashLeader(): void {
-    this.cluster.crash(this.leader(), true);
+    this.cluster().crash(this.leader(), true);
     this.leader();
+  }
+
+  /** Starts a cluster, and tells every shard of every other. A shard must hear of itself first. */
+  private addShard(name: string): void {
+    const clusterId = new Uint8Array(16).fill(this.clusters.size);
+    this.clusters.set(name, new SimCluster(this.world, { clusterId, host: name }));
+    const records = [...this.clusters].map(([shard, cluster], number) =>
+      recordOf(shard, number, cluster),
+    );
+    for (const own of records) {
+      for (const record of [own, ...records.filter((other) => other !== own)]) {
+        const fields = [`request=add-${record.name}`, `shard_record=${JSON.stringify(record)}`];
+        this.send(`operator@${own.name}`, 'shard_layout', [...fields, 'actor=ops', 'reason=setup']);
+        this.advance(STEP_MS);
+      }
+    }
+  }
+
+  private showOwnership(shard: string, name: string): void {
+    const { tables } = this.leader(this.cluster(shard)).parts!.machine.shards;
+    const { owner, previous, epoch, detourMs } = ownershipOf(tables, Buffer.from(name));
+    const record = `owner=${owner} previous=${previous} epoch=${epoch} detour_ms=${detourMs}`;
+    this.output.push([shard, `${name} ${record}`]);
   }
 
   private caller(name: string): Caller {
@@ -72,15 +108,18 @@ export class LockScript implements Interpreter {
   }
 
   private connect(name: string, words: readonly string[]): Caller {
-    const leader = this.leader();
-    const follower = this.cluster.nodes.find((node) => node !== leader && node.replica !== null);
+    const [, shard] = name.split('@');
+    const cluster = this.cluster(shard);
+    const leader = this.leader(cluster);
+    const follower = cluster.nodes.find((node) => node !== leader && node.replica !== null);
     this.callers.get(name)?.client.disconnect();
-    const caller = { client: new SimClient(this.cluster, this.callers.size + 1), sent: new Map() };
+    const caller = { client: new SimClient(cluster, this.callers.size + 1), sent: new Map() };
     caller.client.onReply = (reply) => {
       const command = caller.sent.get(Number(reply[0]));
       for (const text of command ? this.describe(command, reply) : [])
         this.output.push([name, text]);
     };
+    if (shard !== undefined) caller.client.versionMax = VERSION_WITH_SHARDS;
     caller.client.token = words.find((word) => word.startsWith('token='))?.slice(6) ?? null;
     caller.client.onClose = () => {
       if (this.callers.get(name) === caller) this.output.push([name, 'closed by the node']);
@@ -109,9 +148,12 @@ export class LockScript implements Interpreter {
     if (text.startsWith('[')) return text.slice(1, -1).split(',');
     if (text.startsWith('#')) return this.ids[Number(text.slice(1)) - 1];
     if (/^secret\d+$/.test(text)) return this.secrets[Number(text.slice(6)) - 1];
-    const [, part, token = ''] = /^(hash|id)\((.*)\)$/.exec(text) ?? [];
-    if (part === 'hash') return Buffer.from(hashOf(token), 'hex');
-    if (part === 'id') return hashOf(token).slice(0, 16);
+    const [, part, inner = ''] = /^(hash|id|slot|digest)\((.*)\)$/.exec(text) ?? [];
+    if (part === 'slot') return addHashSlots(noHashSlots(), hashSlotOf(Buffer.from(inner)));
+    if (part === 'digest')
+      return layoutDigest(this.leader(this.cluster(inner)).parts!.machine.shards);
+    if (part === 'hash') return Buffer.from(hashOf(inner), 'hex');
+    if (part === 'id') return hashOf(inner).slice(0, 16);
     return /^(\d+|true|false)$/.test(text) ? JSON.parse(text) : text;
   }
 
@@ -150,6 +192,11 @@ export class LockScript implements Interpreter {
     const known = this.ids.findIndex((id) => hexOf(id) === hexOf(value));
     return `#${known >= 0 ? known + 1 : this.ids.push(Uint8Array.from(value))}`;
   }
+}
+
+function recordOf(name: string, number: number, { clusterId }: SimCluster): ShardRecord {
+  const place = { cluster_id: hexOf(clusterId), addresses: [`${name}:1`], http: [] };
+  return { number, name, state: 'active', base: 0, base_time: 0, version: 0, ...place };
 }
 
 function describeLock(row: unknown): string {

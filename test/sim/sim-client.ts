@@ -7,7 +7,7 @@ import { pooledCopy } from './sim-network.js';
 const packr = new Packr({ useRecords: false, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: 'number' });
 const DELAY_US = 60;
-const HELLO = [1, 1, 'sim'] as const;
+const HELLO = 1;
 
 /** One decoded reply: [correlation, code, cluster time, replay, ...fields]. */
 export type Reply = readonly [number, number, number | null, boolean, ...unknown[]];
@@ -21,6 +21,8 @@ export class SimClient {
   delayUs: readonly [number, number] = [DELAY_US, DELAY_US];
   /** The bearer token of its next connection. */
   token: string | null = null;
+  /** The protocol version of its next connection; from 2 it gets WRONG_SHARD. */
+  versionMax = 1;
   /** It speaks as a member of the cluster. */
   isNode = false;
   /** The node has closed the connection. The client may go on sending, as a hostile one would. */
@@ -72,7 +74,13 @@ export class SimClient {
     connection.origin = { ...connection.origin, isMember: this.isNode };
     this.connection = connection;
     this.cluster.whenAwake(node, () => node.replica?.connectionOpened(connection));
-    return this.send([...HELLO, this.token, ...(this.isNode ? [null, true] : [])]);
+    return this.send([
+      HELLO,
+      this.versionMax,
+      'sim',
+      this.token,
+      ...(this.isNode ? [null, true] : []),
+    ]);
   }
 
   /** The connection breaks: replies on their way are lost. */
