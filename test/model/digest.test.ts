@@ -146,7 +146,7 @@ function digestAfter(...commands: ModelCommand[]): string {
   return machine.digest();
 }
 
-t.test('a rule changes the digest, by all that it says, until it is taken away', async (t) => {
+t.test('every field of a rule changes the digest, until the rule is removed', async (t) => {
   const without = digestAfter(reportOf('r1'), reportOf('r2'));
   const wider = disable('a', true, 'd');
   const rules = [

@@ -52,4 +52,4 @@ async function checkGrace(t: Test, kind: LogKind): Promise<void> {
 }
 
 t.test('a grace period and its shortening follow the rules', (t) => checkGrace(t, 'locks'));
-t.test('so do all primitives that queue in a grace period', (t) => checkGrace(t, 'primitives'));
+t.test('all primitives queue correctly in a grace period', (t) => checkGrace(t, 'primitives'));

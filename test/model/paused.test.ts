@@ -56,7 +56,7 @@ t.test('an interrupted acquire is not refused for results that it caused itself'
   t.strictSame(compare(settings, log, 1), { codes: [OutcomeCode.Queued], repeats: 1 });
 });
 
-t.test('a mark far ahead is refused while it covers a pending wait, and only then', async (t) => {
+t.test('an acknowledgement far ahead is refused only if it covers a pending wait', async (t) => {
   const waits = [inSession(1, 10), inSession(2, 10), inSession(3, 20)];
   const far = inSession(5_001, 0, 5_000);
   const log = [entryAt(0, open('s'), acquire('a', 'holder'), ...waits), entryAt(10, far, far)];

@@ -19,7 +19,7 @@ import { ProductionMachine } from './production-machine.js';
 
 const RULES_MAX = 256;
 
-t.test('the 257th name or prefix is refused, and heard again it is refused again', async (t) => {
+t.test('the 257th disabled name or prefix is refused, also on a retry', async (t) => {
   const settings = { ...smallSettings(), freeResultsMax: 1_000, resultRetentionMs: 100_000 };
   const naive = new NaiveMachine(settings);
   const production = new ProductionMachine(settings);

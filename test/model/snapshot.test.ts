@@ -32,7 +32,7 @@ function isRestartDue(stamp: number, entry: number): boolean {
   return Math.imul(stamp + 7 * entry, 0x9e3779b1) >>> 28 < 4;
 }
 
-t.test('a restored machine answers, tells and digests like the one that wrote', async (t) => {
+t.test('a restored machine has the original’s replies, events and digest', async (t) => {
   let restarts = 0;
   let chunks = 0;
   checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, 'all', (log) => {

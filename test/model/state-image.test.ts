@@ -11,7 +11,7 @@ const CHUNK_BYTES = 500;
 
 t.setTimeout(0);
 
-t.test('also with delays and blocked sets, and after a grace period', async (t) => {
+t.test('images also match with delays, blocked sets and a past grace period', async (t) => {
   const memory = new ImageMemory();
   let images = 0;
   checkLogs(t, runsOr(sized(30, 200)), ENTRIES_MAX, 'primitives', (log) => {

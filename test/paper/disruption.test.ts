@@ -9,7 +9,7 @@ import { ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, HEARTBEAT_TICKS } from '../../s
 import { Cluster } from './cluster.js';
 import { leaderWith, messageOf, raftWith, take, takeDurable, tickToCampaign } from './single.js';
 
-t.test('§9.6: a campaign begins with a question that raises nobody’s term', (t) => {
+t.test('§9.6: a campaign begins with a PreVote that raises nobody’s term', (t) => {
   const raft = raftWith({ term: 3, log: [1, 3] });
   tickToCampaign(raft);
   t.equal(raft.role, Role.PreCandidate);
@@ -30,7 +30,7 @@ t.test('§9.6: a campaign begins with a question that raises nobody’s term', (
   t.end();
 });
 
-t.test('§9.6: a node may say yes to several, since it is no vote', (t) => {
+t.test('§9.6: a node may grant several PreVotes, since they are not votes', (t) => {
   const raft = raftWith({ term: 3, votedFor: 2 });
   for (const from of [2, 3]) {
     raft.step(messageOf(MessageKind.PreVote, from, 1, { term: 4 }));
@@ -39,7 +39,7 @@ t.test('§9.6: a node may say yes to several, since it is no vote', (t) => {
   t.end();
 });
 
-t.test('§9.6: a refused question ends the campaign without a new term', (t) => {
+t.test('§9.6: a refused PreVote ends the campaign without a new term', (t) => {
   const raft = raftWith({ term: 3 });
   tickToCampaign(raft);
   take(raft);
@@ -51,7 +51,7 @@ t.test('§9.6: a refused question ends the campaign without a new term', (t) => 
   t.end();
 });
 
-t.test('§9.6: answers to a question about an earlier term are not counted', (t) => {
+t.test('§9.6: replies to a PreVote for an earlier term are not counted', (t) => {
   const raft = raftWith({ term: 3 });
   tickToCampaign(raft);
   take(raft);
@@ -69,7 +69,7 @@ t.test('§9.6: answers to a question about an earlier term are not counted', (t)
   t.end();
 });
 
-t.test('§9.6: a refusal of a later term teaches it', (t) => {
+t.test('§9.6: a node adopts the later term of a PreVote refusal', (t) => {
   const raft = raftWith({ term: 3 });
   tickToCampaign(raft);
   take(raft);
@@ -96,7 +96,7 @@ t.test('§9.6: a node that was cut off comes back without disturbing anybody', (
   t.end();
 });
 
-t.test('§4.2.3: who hears a leader ignores votes and questions, of later terms too', (t) => {
+t.test('§4.2.3: a node with a live leader ignores votes and PreVotes of any term', (t) => {
   for (const kind of [MessageKind.Vote, MessageKind.PreVote]) {
     const raft = raftWith({ term: 1 });
     raft.step(messageOf(MessageKind.Heartbeat, 2, 1, { term: 1 }));
@@ -151,7 +151,7 @@ t.test('§6.2: a leader that a bare majority answers stays', (t) => {
   t.end();
 });
 
-t.test('§6.2: answers of learners keep no leader in its role', (t) => {
+t.test('§6.2: replies from learners do not keep a leader in office', (t) => {
   const cluster = new Cluster({ voters: 3, learners: 2 });
   cluster.elect(1);
   for (const id of [2, 3]) cluster.isolate(id);
@@ -197,7 +197,7 @@ t.test('PreVote and CheckQuorum: a node with a later term and a shorter log rejo
   t.end();
 });
 
-t.test('PreVote and CheckQuorum: terms apart after the leader is gone do not wedge', (t) => {
+t.test('PreVote and CheckQuorum: differing terms do not block an election', (t) => {
   for (const terms of [
     [9, 2, 2],
     [2, 9, 3],

@@ -154,7 +154,7 @@ t.test('§5.2: a candidate asks for votes only when its own is on disk', (t) => 
   t.end();
 });
 
-t.test('§5.2: a candidate asks for votes only when the log it boasts of is on disk', (t) => {
+t.test('§5.2: a candidate asks for votes only when the log it claims is on disk', (t) => {
   // Else a vote given to entries that a crash takes back could elect a log without them.
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(2);
@@ -305,7 +305,7 @@ t.test('§5.2: a restart keeps term and vote', (t) => {
   t.end();
 });
 
-t.test('§5.2: a vote that a crash took back was never heard', (t) => {
+t.test('§5.2: a vote that a crash erased was never sent', (t) => {
   const cluster = new Cluster({ voters: 3 });
   cluster.step(messageOf(MessageKind.Vote, 2, 1, { term: 7 }));
   cluster.crash(1);

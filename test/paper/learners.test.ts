@@ -55,7 +55,7 @@ t.test('§4.2.1: a learner asks for reads like a follower', (t) => {
   t.end();
 });
 
-t.test('§4.1: a member put in force as voter counts from then on', (t) => {
+t.test('§4.1: a member counts as a voter as soon as its promotion applies', (t) => {
   const cluster = new Cluster({ voters: 3, learners: 1 });
   cluster.elect(1);
   cluster.propose(1, 'a');

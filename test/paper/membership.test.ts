@@ -117,7 +117,7 @@ t.test('§4.1: what the log says is in force again after a restart', (t) => {
   t.end();
 });
 
-t.test('§4.2.1: who joins gets the whole log before it is asked', (t) => {
+t.test('§4.2.1: a joining node gets the whole log before it counts', (t) => {
   const cluster = new Cluster({ voters: 3, spares: 1 });
   cluster.elect(1);
   for (let i = 0; i < 5; i += 1) cluster.propose(1);
@@ -162,7 +162,7 @@ t.test('§4.2.2: a leader that is removed leads until that is committed, then ha
   t.end();
 });
 
-t.test('§4.2.2: who alone has its own removal campaigns, and does not count itself', (t) => {
+t.test('§4.2.2: a node that alone has its removal campaigns, not counting itself', (t) => {
   const cluster = new Cluster({ voters: 2 });
   cluster.elect(1);
   cluster.run(5);
@@ -194,7 +194,7 @@ t.test('§4.2.2: nobody waits for a time-out when the leader leaves', (t) => {
   t.end();
 });
 
-t.test('§4.2.3: who was removed and does not know it disturbs nobody', (t) => {
+t.test('§4.2.3: a removed node that does not know it disturbs nobody', (t) => {
   const cluster = new Cluster({ voters: 4 });
   cluster.elect(1);
   cluster.run(5);
@@ -210,7 +210,7 @@ t.test('§4.2.3: who was removed and does not know it disturbs nobody', (t) => {
   t.end();
 });
 
-t.test('who is removed is sent the entry that says so, and nothing after it', (t) => {
+t.test('a removed member gets the entry that removes it, but no later ones', (t) => {
   const raft = leaderWith({ voters: [1, 2, 3] });
   for (const from of [2, 3]) {
     raft.step(messageOf(MessageKind.AppendReply, from, 1, { term: raft.term, index: 1 }));
@@ -229,7 +229,7 @@ t.test('who is removed is sent the entry that says so, and nothing after it', (t
   t.end();
 });
 
-t.test('a transfer to who is removed is given up', (t) => {
+t.test('a transfer to a removed member is abandoned', (t) => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(3);

@@ -32,7 +32,7 @@ t.test('§10.2.1: a majority of followers commits before the disk of the leader'
   t.end();
 });
 
-t.test('one completion speaks for every append before it', (t) => {
+t.test('one disk completion covers every earlier append', (t) => {
   const raft = leaderWith();
   const ids = [1, 2, 3].map(() => {
     raft.propose(EntryKind.Batch, EMPTY);
@@ -96,7 +96,7 @@ t.test('a completion of entries that were cut meanwhile makes no others durable'
   t.end();
 });
 
-t.test('what was on the disk and is cut is not durable any more', (t) => {
+t.test('truncated entries no longer count as durable', (t) => {
   const raft = raftWith({ log: [1, 1, 1] });
   t.equal(raft.durableIndex, 3);
   const fields = { term: 2, index: 1, logTerm: 1, entries: entriesOf([2], 2) };
@@ -109,7 +109,7 @@ t.test('what was on the disk and is cut is not durable any more', (t) => {
   t.end();
 });
 
-t.test('within one turn: what is cut before it was handed over never reaches the disk', (t) => {
+t.test('entries that are appended and cut in one turn never reach the disk', (t) => {
   const raft = raftWith({ log: [1] });
   const append = (term: number, index: number, logTerm: number, terms: number[]): void => {
     const entries = entriesOf(terms, index + 1);

@@ -58,7 +58,7 @@ t.test('§6.4: the index is that of the moment of the question', (t) => {
   t.end();
 });
 
-t.test('§6.4: who confirms a later round confirms the earlier ones', (t) => {
+t.test('§6.4: confirming a later round also confirms the earlier ones', (t) => {
   const raft = servingLeader();
   for (const context of [11, 12, 13]) raft.readIndex(context);
   take(raft);
@@ -243,7 +243,7 @@ t.test('a follower answers its read once, though the answer comes twice', (t) =>
   t.end();
 });
 
-t.test('an answer to a read of a former life does not answer a read of this one', (t) => {
+t.test('a reply to a read from before a restart answers no new read', (t) => {
   // The host numbers its reads from 1 again after a restart.
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);

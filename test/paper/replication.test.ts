@@ -410,7 +410,7 @@ t.test('§5.3: a follower behind the snapshot is offered it, and nothing else', 
   t.end();
 });
 
-t.test('§5.3: who answers an append of an earlier term does not send its leader back', (t) => {
+t.test('§5.3: a reply to an earlier term’s append does not rewind the leader', (t) => {
   // 1. Node 1 leads term 1 and sends an append that is delayed. 2. It steps down and wins term 2
   // with the vote of node 2. 3. The append arrives, and node 2 tells its sender of term 2.
   const log = Array(10).fill(1);

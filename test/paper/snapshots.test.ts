@@ -48,7 +48,7 @@ t.test('§7: a log that holds the entry of the snapshot keeps it, and commits up
   t.end();
 });
 
-t.test('§7: a log that lacks it, or has another term there, asks the host to fetch', (t) => {
+t.test('§7: a log without the snapshot’s entry and term asks for a fetch', (t) => {
   for (const log of [
     [1, 1],
     [1, 1, 1, 1],

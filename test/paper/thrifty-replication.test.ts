@@ -66,7 +66,7 @@ t.test('a leader with a slow disk chooses a majority without itself', async (t) 
   t.equal(proposeThrifty(raft), '2×1 3×1 4×1');
 });
 
-t.test('what is kept back is bounded in bytes', async (t) => {
+t.test('entries deferred for a follower are bounded in bytes', async (t) => {
   const raft = leader();
   t.equal(proposeThrifty(raft, new Uint8Array(DEFERRED_BYTES_MAX)), '3×1 5×1');
   t.equal(proposeThrifty(raft), '2×2 3×1 4×2 5×1 6×2');

@@ -43,7 +43,7 @@ t.test('§3.10: a target that lags is brought up to date first', (t) => {
   t.end();
 });
 
-t.test('§3.10: while it runs nothing is proposed', (t) => {
+t.test('§3.10: nothing is proposed during a transfer', (t) => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.cut(1, 3);
@@ -54,7 +54,7 @@ t.test('§3.10: while it runs nothing is proposed', (t) => {
   t.end();
 });
 
-t.test('§3.10: it is given up after an election time-out, and the leader goes on', (t) => {
+t.test('§3.10: a transfer ends after an election time-out, and the leader stays', (t) => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.cut(1, 3);
@@ -74,7 +74,7 @@ t.test('§3.10: it is given up after an election time-out, and the leader goes o
   t.end();
 });
 
-t.test('§3.10: asking again does not keep it alive, and CheckQuorum goes on beside it', (t) => {
+t.test('§3.10: a repeated request extends no transfer, and CheckQuorum goes on', (t) => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(1);
@@ -126,7 +126,7 @@ t.test('§3.10: a follower passes the request on to the leader', (t) => {
   t.end();
 });
 
-t.test('§3.10: what cannot begin says so', (t) => {
+t.test('§3.10: a transfer that cannot start reports that', (t) => {
   const leader = leaderWith({ learners: [4] });
   t.notOk(leader.transfer(4), 'a learner does not lead');
   t.notOk(leader.transfer(9), 'nor does a stranger');

@@ -23,19 +23,16 @@ t.test('the run is sound, and has refusals for tokens and for verbs', async (t) 
   t.ok(codes.has(ErrorCode.Unauthenticated) && codes.has(ErrorCode.Forbidden));
 });
 
-t.test(
-  'a request that was logged or answered for an unknown token, or without its verb',
-  async (t) => {
-    for (const fields of [{ tokenHash: 'unknown' }, { name: 'elsewhere' }]) {
-      const alter = (isLogged: boolean) => (attempt: Attempt) =>
-        (attempt.id !== '') === isLogged ? { ...attempt, ...fields } : attempt;
-      t.match(problemsWith(alter(true)), /is logged for/);
-      t.match(problemsWith(alter(false)), /was answered/);
-    }
-  },
-);
+t.test('it detects a request served for an unknown token or without its verb', async (t) => {
+  for (const fields of [{ tokenHash: 'unknown' }, { name: 'elsewhere' }]) {
+    const alter = (isLogged: boolean) => (attempt: Attempt) =>
+      (attempt.id !== '') === isLogged ? { ...attempt, ...fields } : attempt;
+    t.match(problemsWith(alter(true)), /is logged for/);
+    t.match(problemsWith(alter(false)), /was answered/);
+  }
+});
 
-t.test('a valid token that was refused, unless the node knew no leader', async (t) => {
+t.test('it detects a refused valid token, unless the node knew no leader', async (t) => {
   const refuse = (wasInTouch: boolean) => (attempt: Attempt) => {
     const reply = attempt.reply && {
       ...attempt.reply,
@@ -48,7 +45,7 @@ t.test('a valid token that was refused, unless the node knew no leader', async (
   t.equal(problemsWith(refuse(false)), '');
 });
 
-t.test("the use of another principal's lease", async (t) => {
+t.test('it detects the use of another principal’s lease', async (t) => {
   const entries = ledger.entries.map((entry) => {
     const outcomes = entry.outcomes.map((outcome) => {
       return outcome.code === ErrorCode.StaleLease ? { ...outcome, code: ErrorCode.Ok } : outcome;

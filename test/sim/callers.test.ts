@@ -22,7 +22,7 @@ function isolate(cluster: SimCluster, node: SimNode): void {
   }
 }
 
-t.test('I5: who leads again tells the callers of its present term the real result', (t) => {
+t.test('I5: a re-elected leader gives its current callers their real results', (t) => {
   const world = new World(31);
   const cluster = new SimCluster(world, { settings: SETTINGS });
   const first = serving(cluster);
@@ -65,7 +65,7 @@ t.test('I5: who leads again tells the callers of its present term the real resul
   t.end();
 });
 
-t.test('one caller in a hurry does not cost the others of its batch their request', (t) => {
+t.test('one caller’s short deadline does not fail the others in its batch', (t) => {
   const world = new World(32);
   const cluster = new SimCluster(world, { settings: SETTINGS });
   const leader = serving(cluster);

@@ -74,7 +74,7 @@ function event(kind: number, revision: number, fields: Partial<SeenEvent> = {}):
   return { kind, revision, lock: 'l', ...numbers, ...fields };
 }
 
-t.test('linearizability: a history that one lock could have given', (t) => {
+t.test('linearizability: a valid history of one lock passes', (t) => {
   const sound = historyOf(
     grant('a', 0, 10, 1),
     get(12, 14, 1),
@@ -87,7 +87,7 @@ t.test('linearizability: a history that one lock could have given', (t) => {
   t.end();
 });
 
-t.test('linearizability: a read that is stale', (t) => {
+t.test('linearizability: a stale read is detected', (t) => {
   const grants = [grant('a', 0, 10, 1), release('b', 15, 30, 1), grant('c', 35, 40, 3)];
   t.same(checkLinearizability(historyOf(...grants, get(36, 50, 0))).problems, [], 'in time');
   const stale = historyOf(...grants, get(41, 50, 1));
@@ -95,7 +95,7 @@ t.test('linearizability: a read that is stale', (t) => {
   t.end();
 });
 
-t.test('linearizability: two holders at once', (t) => {
+t.test('linearizability: two holders at once are detected', (t) => {
   const held = operation({ id: 'c', session: '', ttlMs: 1_000, sentUs: 0 });
   held.answers.push(answer(10, { token: 1 }));
   const second = historyOf(held, grant('d', 20, 30, 2));
@@ -119,7 +119,7 @@ t.test('linearizability: two holders at once', (t) => {
   t.end();
 });
 
-t.test('linearizability: a token that nobody can have got', (t) => {
+t.test('linearizability: a token that was never granted is detected', (t) => {
   matchExactly(t, checkLinearizability(historyOf(get(0, 10, 7))).problems, [/nobody/, /.*/]);
   const untold = operation({ id: 'x', sentUs: 0, isAbandoned: true });
   t.same(checkLinearizability(historyOf(untold, get(5, 10, 7))).problems, []);
@@ -136,7 +136,7 @@ t.test('linearizability: only an id that was forgotten can be two requests', (t)
   t.end();
 });
 
-t.test('linearizability: an id with three lives has two grants that nobody was told of', (t) => {
+t.test('linearizability: an id used three times may hide two unreported grants', (t) => {
   const third = historyOf(get(5, 6, 3), get(7, 8, 7), grant('x', 0, 20, 9), get(21, 22, 9));
   const livesOf = (lives: number) => ({ livesOf: () => lives, rateMax: 1.03 });
   matchExactly(t, checkLinearizability(third, livesOf(2)).problems, [/nobody/]);
@@ -144,7 +144,7 @@ t.test('linearizability: an id with three lives has two grants that nobody was t
   t.end();
 });
 
-t.test('linearizability: an id with two lives of which nobody was told has two grants', (t) => {
+t.test('linearizability: an id used twice without replies may have two grants', (t) => {
   const untold = operation({ id: 'x', sentUs: 0, isAbandoned: true });
   const twice = historyOf(untold, get(5, 6, 3), get(7, 8, 7));
   const livesOf = (lives: number) => ({ livesOf: () => lives, rateMax: 1.03 });
@@ -153,7 +153,7 @@ t.test('linearizability: an id with two lives of which nobody was told has two g
   t.end();
 });
 
-t.test('linearizability: a grant that only a cancel told of, in a later life of its id', (t) => {
+t.test('linearizability: a cancel may report the grant of a reused id', (t) => {
   const timedOut = operation({
     id: 'x',
     sentUs: 0,
@@ -170,7 +170,7 @@ t.test('linearizability: a grant that only a cancel told of, in a later life of 
   t.end();
 });
 
-t.test('forgetting: kept until retention and not_after are over, then a new request', (t) => {
+t.test('forgetting: an id is new only after its retention and not_after', (t) => {
   const acquire = (stampMs: number, code: number, replay: boolean, notAfter: number | null) => {
     const fields = [36, 'x', null, null, null, 'l', 500, 0];
     const empty = [null, null, null, null, null, null];
@@ -204,7 +204,7 @@ t.test('forgetting: kept until retention and not_after are over, then a new requ
   t.end();
 });
 
-t.test('cluster time: ahead of true time, or behind it, by more than a stamp is rounded', (t) => {
+t.test('cluster time: drift from true time beyond rounding is detected', (t) => {
   const entry = (index: number, madeMs: number, stampMs: number): LedgerEntry => {
     const lists = { outcomes: [], completions: [], events: [] };
     const nothing = { data: new Uint8Array(0), hasDeadlines: true, ...lists };
@@ -227,7 +227,7 @@ t.test('cluster time: ahead of true time, or behind it, by more than a stamp is 
   t.end();
 });
 
-t.test('tokens: one for two requests, and one that falls in true time', (t) => {
+t.test('tokens: a shared token, and one that falls in true time, are detected', (t) => {
   matchExactly(t, checkTokens(historyOf(grant('a', 0, 9, 4), grant('b', 1, 9, 4))).problems, [
     /4 for b/,
   ]);
@@ -237,7 +237,7 @@ t.test('tokens: one for two requests, and one that falls in true time', (t) => {
   t.end();
 });
 
-t.test('exclusion: granted twice, ended by another, tokens that fall', (t) => {
+t.test('exclusion: double grants, foreign ends and falling tokens are detected', (t) => {
   const first = event(1, 1, { token: 1 });
   matchExactly(t, checkExclusion([first, event(1, 2, { token: 2 })]).problems, [/I1/]);
   matchExactly(t, checkExclusion([first, event(2, 2, { token: 9 })]).problems, [/I4/]);
@@ -247,7 +247,7 @@ t.test('exclusion: granted twice, ended by another, tokens that fall', (t) => {
   t.end();
 });
 
-t.test('fifo: barging, overtaking, a place that is not there', (t) => {
+t.test('fifo: barging, overtaking and an unknown place are detected', (t) => {
   const [one, two] = [event(3, 1, { place: 1 }), event(3, 2, { place: 2 })];
   matchExactly(t, checkQueues([one, event(1, 2, { token: 2 })]).problems, [/barges/]);
   matchExactly(t, checkQueues([one, two, event(1, 3, { token: 3, place: 2 })]).problems, [
@@ -264,7 +264,7 @@ t.test('fifo: barging, overtaking, a place that is not there', (t) => {
   t.end();
 });
 
-t.test('trespass: a lease that answers to another principal', (t) => {
+t.test('trespass: a lease that obeys another principal is detected', (t) => {
   const owned = { ...grant('a', 0, 9, 4), principal: 1 };
   const foreign = (fields: Partial<Answer>): History => {
     const answers = [answer(20, fields)];
@@ -292,7 +292,7 @@ t.test('idempotency: an id with a not_after is kept until then', (t) => {
   t.end();
 });
 
-t.test('idempotency: another result under the same id', (t) => {
+t.test('idempotency: a different result under the same id is detected', (t) => {
   const twice = grant('a', 0, 9, 4);
   twice.answers.push(answer(12, { token: 5 }));
   matchExactly(t, checkIdempotency(historyOf(twice), RETENTION_MS).problems, [/a was 0/]);
@@ -302,7 +302,7 @@ t.test('idempotency: another result under the same id', (t) => {
   t.end();
 });
 
-t.test('beliefs: two holders at one moment of true time', (t) => {
+t.test('beliefs: two holders at one moment of true time are detected', (t) => {
   const history = new History();
   const belief = { client: 'c', lock: 'l', token: 1, fromUs: 0, untilUs: 100 };
   history.beliefs.push(belief, { ...belief, token: 2, fromUs: 100, untilUs: 200 });

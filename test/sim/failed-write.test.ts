@@ -82,7 +82,7 @@ t.test('a sync that fails while a snapshot is fetched ends the node', (t) => {
   t.end();
 });
 
-t.test('an error that is not of the device is no end of a node: it fails the run', (t) => {
+t.test('an error that is not from the device fails the run, not just the node', (t) => {
   const { world, follower } = setUp(t, 300);
   const { media } = follower.disk;
   media.sync = () => {

@@ -66,7 +66,7 @@ const toldTokens = new Set(
   run.history.operations.filter(isTold('acquire')).map(({ answers }) => answers.at(-1)?.token),
 );
 
-t.test('a sound run gives none of them anything to say', async (t) => {
+t.test('a sound run passes every log checker', async (t) => {
   t.same(problems, []);
   t.ok(run.areClocksSound);
   const looked = (verdict: Verdict): number => verdict.seen;
@@ -77,7 +77,7 @@ t.test('a sound run gives none of them anything to say', async (t) => {
   t.ok(looked(checkPulses(entries, run.stalls, run.healedUs)) > 10);
 });
 
-t.test('durability: a grant that was told and is not in the log, or is another', async (t) => {
+t.test('durability: a reported grant that is missing from the log is detected', async (t) => {
   const isToldGrant = ({ kind, token }: SeenEvent): boolean =>
     kind === GRANTED && toldTokens.has(token);
   const lost = eventsWith(isToldGrant, () => []);
@@ -93,7 +93,7 @@ t.test('durability: a grant that was told and is not in the log, or is another',
   ]);
 });
 
-t.test('answers: a field that the log does not have, another’s result, a refusal', async (t) => {
+t.test('answers: a reply that does not match the log is detected', async (t) => {
   const deadline = historyWith(isTold('acquire'), (answer) => ({ deadline: answer.deadline + 1 }));
   matchExactly(t, checkAnswers(entries, deadline).problems, [/was told .* the log says/]);
   const renewed = historyWith(isTold('renew'), (answer) => ({ ttlMs: answer.ttlMs + 1 }));
@@ -104,36 +104,33 @@ t.test('answers: a field that the log does not have, another’s result, a refus
   matchExactly(t, checkAnswers(entries, refused).problems, [/was refused, the log says/]);
 });
 
-t.test('deadlines: a lease that expired before the time that was promised', async (t) => {
+t.test('deadlines: a lease that expires early is detected', async (t) => {
   const isExpired = ({ kind, cause, token }: SeenEvent): boolean =>
     kind === ENDED && cause === EXPIRED && toldTokens.has(token);
   const early = eventsWith(isExpired, (event) => [{ ...event, stampMs: 1 }]);
   matchExactly(t, checkDeadlines(early, run.history).problems, [/expired at 1, told \d+/]);
 });
 
-t.test(
-  'model: an outcome, an event or a completion that docs/reference/semantics.md does not have',
-  async (t) => {
-    const isGrant = ({ outcomes }: LedgerEntry): boolean =>
-      outcomes.some(({ code, kind, token }) => code === OK && kind === 36 && token > 0);
-    const wrong = logWith(isGrant, ({ outcomes }) => ({
-      outcomes: outcomes.map((outcome) => ({ ...outcome, deadline: outcome.deadline + 1 })),
-    }));
-    matchExactly(t, checkModel(wrong, run.settings).problems, [/operation \d+ /]);
-    const quiet = logWith(
-      ({ events }) => events.length > 0,
-      () => ({ events: [] }),
-    );
-    matchExactly(t, checkModel(quiet, run.settings).problems, [/, events: /]);
-    const waited = logWith(
-      ({ completions }) => completions.length > 0,
-      () => ({ completions: [] }),
-    );
-    matchExactly(t, checkModel(waited, run.settings).problems, [/, completions: /]);
-  },
-);
+t.test('model: results and events that contradict the semantics are detected', async (t) => {
+  const isGrant = ({ outcomes }: LedgerEntry): boolean =>
+    outcomes.some(({ code, kind, token }) => code === OK && kind === 36 && token > 0);
+  const wrong = logWith(isGrant, ({ outcomes }) => ({
+    outcomes: outcomes.map((outcome) => ({ ...outcome, deadline: outcome.deadline + 1 })),
+  }));
+  matchExactly(t, checkModel(wrong, run.settings).problems, [/operation \d+ /]);
+  const quiet = logWith(
+    ({ events }) => events.length > 0,
+    () => ({ events: [] }),
+  );
+  matchExactly(t, checkModel(quiet, run.settings).problems, [/, events: /]);
+  const waited = logWith(
+    ({ completions }) => completions.length > 0,
+    () => ({ completions: [] }),
+  );
+  matchExactly(t, checkModel(waited, run.settings).problems, [/, completions: /]);
+});
 
-t.test('pulses and cluster time: a leader that lets time stand, or runs ahead', async (t) => {
+t.test('pulses and cluster time: a stalled or fast leader clock is detected', async (t) => {
   const later = (ms: number, { madeUs }: LedgerEntry): Partial<LedgerEntry> => {
     return { madeUs: madeUs + ms * US_PER_MS };
   };

@@ -120,7 +120,7 @@ t.test('operators: a refusal leaves one event and ends nothing', (t) => {
   t.end();
 });
 
-t.test('operators: nobody is taken for a disabled name, and who is refused is covered', (t) => {
+t.test('operators: DISABLED is returned exactly for the names that a rule covers', (t) => {
   const rule = entry([disable(null, 'l', 1)], event(KIND.disabled, 1, { place: 1 }));
   const taken = entry([acquire('l/x', { token: 2 })]);
   matchExactly(t, problemsOf(rule, taken), [/l\/x is disabled since 1, an acquire of it gave 0/]);
@@ -198,7 +198,7 @@ function historyOf(operations: readonly Operation[], beliefs: readonly Belief[] 
   return history;
 }
 
-t.test('beliefs: who was forced may go on until it is told, and nobody else', (t) => {
+t.test('beliefs: only a forced-out holder may go on, until it is notified', (t) => {
   const belief = { client: 'c', lock: 'l', token: 1, fromUs: 0, untilUs: 200 };
   const both = [belief, { ...belief, client: 'd', token: 4, fromUs: 100, untilUs: 300 }];
   const forced = forcedEnds([{ ...END, stampMs: 90 }]);

@@ -105,7 +105,7 @@ function everywhere(
   }
 }
 
-t.test('what a start goes on from survives the power', (t) => {
+t.test('the snapshot that a node starts from survives a power loss', (t) => {
   const fetchIt = (room: Room): void => {
     fetch(room.disk, room.source, room.snapshotSender);
   };
@@ -126,7 +126,7 @@ t.test('what a start goes on from survives the power', (t) => {
   t.end();
 });
 
-t.test('a fetch that goes on after a kill makes a snapshot that survives the power', (t) => {
+t.test('a fetch that resumes after a kill survives a power loss', (t) => {
   let resumed = 0;
   const fetchIt = (room: Room): void => {
     fetch(room.disk, room.source, room.snapshotSender);
@@ -141,7 +141,7 @@ t.test('a fetch that goes on after a kill makes a snapshot that survives the pow
   t.end();
 });
 
-t.test('one that is published again at its index is there at every moment', (t) => {
+t.test('a snapshot that is published again at its index is never missing', (t) => {
   let gone = 0;
   const again = ({ disk }: Room): void => makeSnapshot(disk, OLD);
   everywhere(t, again, ({ disk }, prng, about) => {

@@ -64,7 +64,7 @@ t.test('under load cluster time runs within 1 % of real time', (t) => {
   t.end();
 });
 
-t.test(`${LEASES} leases, clocks at opposite ends of rho: nobody believes too long`, (t) => {
+t.test(`${LEASES} leases, clocks at the drift limits: none is held too long`, (t) => {
   let smallestUs = Number.POSITIVE_INFINITY;
   let judged = 0;
   for (const [nodeRate, clientRate] of [[1 + RHO, 1 - RHO] as const, [1 - RHO, 1 + RHO] as const]) {
@@ -121,7 +121,7 @@ function changeLeader(cluster: SimCluster, how: 'transfer' | 'crash'): number {
 }
 
 for (const how of ['transfer', 'crash'] as const) {
-  t.test(`twenty leader changes at half a TTL (${how}): renewed lives, orphan dies`, (t) => {
+  t.test(`over twenty leader changes (${how}), only the unrenewed lease expires`, (t) => {
     const ttlMs = 2_000;
     const world = new World(13);
     const cluster = new SimCluster(world);

@@ -42,7 +42,7 @@ function found({ problems, seen, checker }: Verdict): number {
   return problems.length;
 }
 
-t.test('one holder', async (t) => {
+t.test('the checker "one holder" detects its violations', async (t) => {
   const both = sample(150, [1, 1, 'held'], [2, 2, 'held']);
   t.equal(found(checkOneHolder(both, leases())), 1);
   t.equal(found(checkOneHolder(both, leases(true))), 0, 'after a forced release');
@@ -55,7 +55,7 @@ t.test('one holder', async (t) => {
   t.equal(found(checkOneHolder(shared, leases())), 1, 'one lease in two processes');
 });
 
-t.test('held is alive', async (t) => {
+t.test('the checker "held is alive" detects its violations', async (t) => {
   const check = (samples: Sample[], isForced = false): number =>
     found(checkHeldIsAlive(samples, leases(isForced), 1_000));
   t.equal(check(sample(99, [1, 1, 'held'])), 0);
@@ -67,13 +67,13 @@ t.test('held is alive', async (t) => {
   t.equal(check(sample(1_100, [1, 1, 'held']), true), 1, 'long after it');
 });
 
-t.test('safe deadline', async (t) => {
+t.test('the checker "safe deadline" detects its violations', async (t) => {
   const forecast = { atUs: 0, processId: 1, token: 1, earliestExpiryUs: 100 };
   t.equal(found(checkSafeDeadlines([{ ...forecast, believedUntilUs: 100 }])), 0);
   t.equal(found(checkSafeDeadlines([{ ...forecast, believedUntilUs: 101 }])), 1);
 });
 
-t.test('orphans', async (t) => {
+t.test('the checker "orphans" detects its violations', async (t) => {
   const check = (held: number[], leftToExpire: string[], fromUs = 150): number => {
     const census = { fromUs, atUs: 200, held: new Set(held), leftToExpire: new Set(leftToExpire) };
     return found(checkOrphans([census], leases()));
@@ -85,13 +85,13 @@ t.test('orphans', async (t) => {
   t.equal(check([], [], 50), 0, 'one has ended since, and the other is new');
 });
 
-t.test('call deadlines', async (t) => {
+t.test('the checker "call deadlines" detects its violations', async (t) => {
   t.equal(found(checkCallDeadlines(call({ tookMs: 101 }))), 0);
   t.equal(found(checkCallDeadlines(call({ tookMs: 120 }))), 1);
   t.equal(found(checkCallDeadlines(call({ code: '' }))), 1, 'a call that never settled');
 });
 
-t.test('independence', async (t) => {
+t.test('the checker "independence" detects its violations', async (t) => {
   const cancelled = { code: 'CANCELLED' };
   t.equal(found(checkIndependence(call({ ...cancelled, ownCodes: ['CANCELLED'] }), false)), 0);
   t.equal(found(checkIndependence(call(cancelled), true)), 1, "by another call's signal");
@@ -101,12 +101,12 @@ t.test('independence', async (t) => {
   t.equal(found(checkIndependence(call({ code: 'FOREIGN' }), true)), 1);
 });
 
-t.test('progress', async (t) => {
+t.test('the checker "progress" detects its violations', async (t) => {
   t.equal(found(checkProgress([{ processId: 1, what: 'read', isDone: true }])), 0);
   t.equal(found(checkProgress([{ processId: 1, what: 'read', isDone: false }])), 1);
 });
 
-t.test('streams', async (t) => {
+t.test('the checker "streams" detects its violations', async (t) => {
   const events = ['a', 'a', 'b', 'a', 'a'].map((lock, at) => ({ kind: 1, lock, revision: at + 1 }));
   const check = (...revisions: number[]): number =>
     found(checkStreams([{ processId: 1, what: 'watch', prefix: 'a', revisions }], events));
@@ -117,7 +117,7 @@ t.test('streams', async (t) => {
   t.equal(check(5, 6), 1, 'an event that was not committed');
 });
 
-t.test('leftovers', async (t) => {
+t.test('the checker "leftovers" detects its violations', async (t) => {
   t.equal(found(checkLeftovers([{ processId: 1, timers: 0, sockets: 0 }])), 0);
   t.equal(found(checkLeftovers([{ processId: 1, timers: 1, sockets: 0 }])), 1);
   t.equal(found(checkLeftovers([{ processId: 1, timers: 0, sockets: 1 }])), 1);

@@ -26,7 +26,7 @@ function found({ problems, seen }: Verdict): number {
   return seen === 0 ? -1 : problems.length;
 }
 
-t.test('guarded updates', async (t) => {
+t.test('the checker "guarded updates" detects its violations', async (t) => {
   const usual = { atUs: 0, processId: 1, lock: 'a', token: 5, isAccepted: true, isCurrent: true };
   const check = (...rows: Partial<Access>[]): number => {
     const accesses = rows.map((row) => ({ ...usual, kind: 'exclusive', basedOn: 0, ...row }));
@@ -42,7 +42,7 @@ t.test('guarded updates', async (t) => {
   t.equal(check({}, { ...read, isAccepted: false, isCurrent: false }), 0, 'a stale one is');
 });
 
-t.test('renewals', async (t) => {
+t.test('the checker "renewals" detects its violations', async (t) => {
   const lost = tenures({ unrenewedUs: 150 });
   t.equal(found(checkRenewals(tenures(), leases(), 100)), 0);
   t.equal(found(checkRenewals(lost, leases(), 100)), 1);
@@ -52,7 +52,7 @@ t.test('renewals', async (t) => {
   t.equal(found(checkRenewals(lost, forcedLater, 100)), 1, 'before a force');
 });
 
-t.test('lock delays', async (t) => {
+t.test('the checker "lock delays" detects its violations', async (t) => {
   const check = (isUnfinished: boolean, cause: number, delayMs: number, holdMsMin = 0): number => {
     const options = { ...OPTIONS, lockDelayMs: 400, holdMsMin };
     const end = { cause, atMs: 2_000, freeAtMs: 2_000 + delayMs };
@@ -68,7 +68,7 @@ t.test('lock delays', async (t) => {
   t.equal(check(false, LeaseEnd.Released, 400, 1_400), 0, 'a minimum hold is not a lock delay');
 });
 
-t.test('promises', async (t) => {
+t.test('the checker "promises" detects its violations', async (t) => {
   const options = { holdMsMin: 30, holdMsMax: 900, lockDelayMs: 50 };
   const check = (claim: Claim, token = 5, held = options): number =>
     found(checkPromises([{ atUs: 0, processId: 1, token, claim }], leases({ options: held })));
@@ -94,7 +94,7 @@ t.test('promises', async (t) => {
   t.equal(check({ kind: 'withLock', leaseEnd: 'taken_over' }), 1);
 });
 
-t.test('deadlocks in order', async (t) => {
+t.test('the checker "deadlocks in order" detects its violations', async (t) => {
   // Each letter is a caller, and the first of a queue holds the lock.
   const check = (forMs: number, ...queues: string[]): number => {
     const first = { atUs: 0, queues: queues.map((queue) => [...queue]) };

@@ -37,7 +37,7 @@ t.test('a seed that fails without the bug is passed over, and its control runs o
   t.equal(readFileSync(path.join(untouched, 'test/sim/ran'), 'utf8'), '5 7 3 ');
 });
 
-t.test('a crash is no catch', async (t) => {
+t.test('a crash does not count as catching the bug', async (t) => {
   const failing = imageOf("return { problems: ['fifo: overtaken'] };");
   const clean = imageOf('return { problems: [] };');
   matchExactly(t, await compare(failing, clean), { seed: 1, checker: 'fifo' });

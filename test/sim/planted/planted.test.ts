@@ -41,7 +41,7 @@ t.test('every bug has a recorded seed, and every recorded seed a bug', (t) => {
   t.end();
 });
 
-t.test('a patch that does not compile is told from a bug', (t) => {
+t.test('a patch that does not compile is not mistaken for a caught bug', (t) => {
   const types = new TypeCheck();
   const [first] = PLANTS as [Plant];
   const patches = patchesOf(first);

@@ -85,7 +85,7 @@ function changed(revision: number, more: Json): Json[] {
   return ROWS.map((each) => (each['revision'] === revision ? { ...each, ...more } : each));
 }
 
-t.test('a stream that is as it was told passes, and each rule can fail', async (t) => {
+t.test('a correctly delivered stream passes, and each rule can fail', async (t) => {
   t.same(problemsOf(ROWS), []);
   const matches = (rows: readonly Json[], wanted: RegExp): void => {
     t.match(problemsOf(rows).join('\n'), wanted);
@@ -105,7 +105,7 @@ t.test('a stream that is as it was told passes, and each rule can fail', async (
   t.match(problemsOf(expired, promised).join('\n'), /deadlines: 4 expired at 500, told 900/);
 });
 
-t.test('nodes that tell different things, too little, or too late are found', async (t) => {
+t.test('nodes that deliver different, too few or late events are detected', async (t) => {
   const at = { revision: 5, mayBeginLate: 5 };
   const node = (nodeId: number, rows: readonly Json[], findings: string[] = []) => {
     return { nodeId, rows, findings };
@@ -146,7 +146,7 @@ t.test('a watch that lost, repeated or changed an event is found', async (t) => 
   t.match(said(a, b, c, d), /nothing was told from 5 on/);
 });
 
-t.test('a node may lack what lies before a snapshot that it installed, and no more', async (t) => {
+t.test('a node may lack only the events before a snapshot that it installed', async (t) => {
   const whole = ROWS.map((each, at) => ({ ...each, log_index: 10 * (at + 1) }));
   const said = (rows: readonly Json[], more: object, known = whole): string => {
     const streams = [{ nodeId: 2, rows, findings: [], ...more }];

@@ -3,7 +3,7 @@ import path from 'node:path';
 import t from 'tap';
 import { FencedFile } from '../../chaos/fenced-file.js';
 
-t.test('a write that does not follow from what is in the file is a lost update', async (t) => {
+t.test('a write that is not based on the file’s content is a lost update', async (t) => {
   const name = path.join(t.testdir(), 'counter');
   const file = new FencedFile(name);
   t.equal(file.read(1), 0);

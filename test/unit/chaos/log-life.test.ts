@@ -46,7 +46,7 @@ t.test('a snapshot that the product discards fails a run of any length', async (
   t.match(said({ runMs: 1_000, timelines: [timeline] }), /discarded/);
 });
 
-t.test('only an install or a harmed disk excuses history', async (t) => {
+t.test('only a snapshot install or a damaged disk excuses missing history', async (t) => {
   const after = (text: string): number[] => {
     const { historyBaseIndex, problems } = new DiskTimeline(MADE + text, false);
     return [historyBaseIndex, problems.length];
@@ -58,7 +58,7 @@ t.test('only an install or a harmed disk excuses history', async (t) => {
   t.same(after(line('the history cannot be read: …', { reason: 'missing' })), [0, 1]);
 });
 
-t.test('gathered rows keep their gaps, and two words on one revision are found', async (t) => {
+t.test('collected rows keep their gaps, and conflicts at a revision are found', async (t) => {
   const gathered = new GatheredStream();
   gathered.take(1, [{ revision: 3 }]);
   gathered.take(2, [{ revision: 1 }, { revision: 3 }]);

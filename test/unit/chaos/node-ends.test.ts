@@ -6,7 +6,7 @@ import { matchExactly } from '../../repo/match-exactly.js';
 const EIO = 'holdfast: node 1 ends: Input/output error\n';
 const ASSERTION = 'holdfast: a fault ends this node: AssertionError: two holders\n';
 
-t.test('an end is a violation unless what was done to that process explains it', async (t) => {
+t.test('a node’s exit is a violation unless an injected fault explains it', async (t) => {
   let [output, end] = ['', ''];
   const ends = new NodeEnds({
     nodeIds: [1],

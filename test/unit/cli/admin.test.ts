@@ -21,7 +21,7 @@ async function shown(words: readonly string[]) {
   return { status: await program.run(words), out, err };
 }
 
-t.test('what is missing is said, and nobody is asked', async (t) => {
+t.test('a missing argument is reported before any node is contacted', async (t) => {
   const why = ['--reason', 'it hangs'];
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
     [['force-release', 'a', ...why], /--token: name the lease: --token N, --lease ID/],
@@ -66,7 +66,7 @@ t.test('the inventory is a table for people, and nothing when it is empty', asyn
   t.same(inventoryLines('waits', []), []);
 });
 
-t.test('a forced release says how soon its holder hears of it at the latest', async (t) => {
+t.test('a forced release reports by when its holder will notice', async (t) => {
   const forced = {
     barrierToken: 43,
     token: 41,
@@ -83,7 +83,7 @@ t.test('a forced release says how soon its holder hears of it at the latest', as
   t.match(overdue, /within about 0ms of/);
 });
 
-t.test('every kind of event has words, in a watch and in the audit stream', async (t) => {
+t.test('every kind of event has a text, in a watch and in the audit stream', async (t) => {
   const event = {
     revision: 7,
     name: 'jobs/a',

@@ -83,7 +83,7 @@ t.test('every spelling of a file gives the options of the same flags', async (t)
   }
 });
 
-t.test('a flag overrides its variable, and that the file', async (t) => {
+t.test('a flag overrides its variable, and the variable overrides the file', async (t) => {
   const file = `${PLAIN}log-level: warn\nencryption-key-command: vault read\n`;
   const env = {
     ...{ HOLDFAST_ZONE: 'env', HOLDFAST_HISTORY_MIB: '2\r', HOLDFAST_REDACT_NAMES: 'false' },

@@ -12,17 +12,14 @@ function silence(...reasons: readonly string[]): HoldfastError {
   return new HoldfastError(ErrorCode.NoQuorum, { message: 'nobody', details: { silent } });
 }
 
-t.test(
-  'what every node refuses at once is hopeless, what one is silent about is not',
-  async (t) => {
-    t.ok(isHopeless(silence('refused', 'host name not found')));
-    t.notOk(isHopeless(silence('refused', 'no answer')));
-    t.notOk(isHopeless(new HoldfastError(ErrorCode.NoQuorum)), 'a node has answered');
-    t.notOk(isHopeless(new Error('refused')));
-  },
-);
+t.test('an error is hopeless only if every node refused at once', async (t) => {
+  t.ok(isHopeless(silence('refused', 'host name not found')));
+  t.notOk(isHopeless(silence('refused', 'no answer')));
+  t.notOk(isHopeless(new HoldfastError(ErrorCode.NoQuorum)), 'a node has answered');
+  t.notOk(isHopeless(new Error('refused')));
+});
 
-t.test('a cluster that is down, and an address that is wrong, are told what to do', async (t) => {
+t.test('errors for a stopped cluster and a wrong address include advice', async (t) => {
   const down = withAdvice(silence('refused', 'refused'));
   matchExactly(t, down, {
     code: 'NO_QUORUM',
@@ -33,7 +30,7 @@ t.test('a cluster that is down, and an address that is wrong, are told what to d
   t.equal(withAdvice(other), other);
 });
 
-t.test('a value out of range is told with option, value and range', async (t) => {
+t.test('an out-of-range error names the option, the value and the range', async (t) => {
   const refused = new HoldfastError(ErrorCode.BadRequest, { details: { field: 'ttl_ms' } });
   const range = ['leaseTtlMsLeast', 'leaseTtlMsGreatest'] as const;
   matchExactly(t, explainField(refused, { ttl_ms: { option: '--ttl', text: '500ms', range } }), {
@@ -49,7 +46,7 @@ t.test('a value out of range is told with option, value and range', async (t) =>
   t.equal(explainField(refused, { wait_ms: wait }), refused, 'another field');
 });
 
-t.test('a session is explained by itself: beside a lock it is refused', async (t) => {
+t.test('explain refuses a session together with a lock', async (t) => {
   let err = '';
   const program = new Program(COMMANDS, {
     standardOutput: { write: () => t.fail('nobody is asked') },

@@ -6,7 +6,7 @@ function parseHttpOptions(flags: ServeArguments) {
   return { httpEngine, httpNames, httpPrefix };
 }
 
-t.test('the defaults', async (t) => {
+t.test('the HTTP options have their defaults', async (t) => {
   t.strictSame(parseHttpOptions({}), { httpEngine: 'auto', httpNames: [], httpPrefix: '' });
 });
 

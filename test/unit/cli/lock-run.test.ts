@@ -307,7 +307,7 @@ for (const sharesGroup of GROUP_MODES) {
   });
 }
 
-t.test('a filter of the output gets no TERM until its time is over', async (t) => {
+t.test('a filter of the job’s output gets no TERM until its time is up', async (t) => {
   const directory = t.testdir({ filter: stubborn('$1') });
   const other =
     `trap ': > ${directory}/other; exit' TERM; ` +

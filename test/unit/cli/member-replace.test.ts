@@ -52,25 +52,25 @@ async function changesFrom(before: readonly MemberRecord[], ...refusals: ErrorCo
   return changes;
 }
 
-t.test('run again, it goes on where it was and does not remove the new node', async (t) => {
+t.test('a second run resumes, and does not remove the new node', async (t) => {
   t.same(await changesFrom([OLD]), [Removed, Added, Promoted]);
   t.same(await changesFrom([]), [Added, Promoted]);
   t.same(await changesFrom([{ ...NEW, isLearner: true }]), [Promoted]);
   t.same(await changesFrom([NEW]), []);
 });
 
-t.test('a leader that is busy is asked again: that says nothing of who has the id', async (t) => {
+t.test('a busy leader is asked again, and is not read as a taken node id', async (t) => {
   t.same(await changesFrom([{ ...NEW, isLearner: true }], ErrorCode.Overloaded), [Promoted]);
   t.same(await changesFrom([OLD], ErrorCode.Overloaded), [Removed, Added, Promoted]);
 });
 
-t.test('an outcome that is not known is asked for again: a change names a state', async (t) => {
+t.test('a change with an unknown outcome is retried, since it is idempotent', async (t) => {
   const unknown = ErrorCode.UnknownOutcome;
   t.same(await changesFrom([OLD], unknown), [Removed, Added, Promoted], 'it had no effect');
   t.same(await changesFrom([{ ...NEW, isLearner: true }], unknown), [Promoted], 'it had');
 });
 
-t.test('when the time is over, an unknown outcome is not told as one without effect', async (t) => {
+t.test('after the timeout, an unknown outcome is not reported as no effect', async (t) => {
   const refusals: ErrorCode[] = [ErrorCode.UnknownOutcome];
   const request = () => Promise.reject(new HoldfastError(refusals.shift() ?? ErrorCode.NoQuorum));
   const leader = {
@@ -86,7 +86,7 @@ t.test('when the time is over, an unknown outcome is not told as one without eff
   t.equal(refusals.length, 0);
 });
 
-t.test('a disk that is a member’s already is refused before anybody is removed', async (t) => {
+t.test('a member’s disk is refused before any member is removed', async (t) => {
   t.same(await changesFrom([{ ...NEW, peer: 'elsewhere:1' }]), ['refused'], 'its own');
   t.same(await changesFrom([OLD, { ...NEW, nodeId: 4 }]), ['refused'], 'another one’s');
 });

@@ -71,7 +71,7 @@ t.test('an advertised wildcard address is warned of', async (t) => {
   }
 });
 
-t.test('what cannot be served is refused with the option to look at', async (t) => {
+t.test('invalid options are refused with the name of the flag to check', async (t) => {
   const cases: readonly [Partial<ServeArguments>, string][] = [
     [{ nodeId: '0' }, '--node-id'],
     [{ nodeId: '65536' }, '--node-id'],
@@ -155,7 +155,7 @@ t.test('spans go where the option says, else where OpenTelemetry does, else nowh
   }
 });
 
-t.test('how much log is kept follows how often it is compacted, unless it is said', async (t) => {
+t.test('the log kept depends on the compaction interval, unless it is set', async (t) => {
   const cases: readonly [Partial<ServeArguments>, number, number, number][] = [
     [{}, 100_000, 10_000, 512],
     [{ snapshotEntries: '60' }, 60, 60, 512],
@@ -214,7 +214,7 @@ t.test('property: any text is a whole number in range or an OptionError', async 
   );
 });
 
-t.test('a port that differs from the one in the list is doubted, not refused', async (t) => {
+t.test('a port that differs from the member list gets a warning, not an error', async (t) => {
   t.same(optionWarnings(parseServeOptions(COMPLETE)), []);
   const other = parseServeOptions({ ...COMPLETE, peer: '0.0.0.0:17601', client: '0.0.0.0:7402' });
   t.same(optionWarnings(other), [

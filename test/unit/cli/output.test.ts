@@ -2,7 +2,7 @@
 import t from 'tap';
 import { formatTable, ProcessOutput } from '../../../src/ops/terminal/output.js';
 
-t.test('what a caller wrote forges no row and drives no terminal', async (t) => {
+t.test('a caller’s text cannot forge a row or control the terminal', async (t) => {
   const rows = [
     ['a\nb', 'é'],
     ['\u001b[2J', '\u009b'],
@@ -30,7 +30,7 @@ t.test('failures and remarks are escaped too, and JSON keeps the true value', as
   );
 });
 
-t.test('nor does it in any other line of a result', async (t) => {
+t.test('a caller’s text is escaped in every other line of a result too', async (t) => {
   const written: string[] = [];
   const sink = { write: (text: string) => written.push(text) };
   new ProcessOutput(false, sink, sink).result({}, ['request x\n99  payroll  granted']);

@@ -64,7 +64,7 @@ t.test('words and options reach the command', async (t) => {
   t.equal(input?.output.isJson, false);
 });
 
-t.test('what is not given is absent', async (t) => {
+t.test('an option that is not given is absent', async (t) => {
   const { inputs } = await show(['thing', 'a']);
   t.equal(inputs[0]?.text('ttl-ms'), undefined);
   t.same(inputs[0]?.list('setting'), []);
@@ -96,7 +96,7 @@ t.test('unknown words and options are refused with 64 and never ignored', async 
   }
 });
 
-t.test('what is wrong with a command line is one line, in words or as JSON', async (t) => {
+t.test('a usage error is one line, as text or as JSON', async (t) => {
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
     [['thing'], /^missing required argument 'NAME'; usage: holdfast thing \[options\] NAME/],
     [['thing', 'a', '--frob'], /^unknown option '--frob'.*see holdfast thing --help$/],
@@ -163,7 +163,7 @@ t.test('help and version go to standard output and succeed', async (t) => {
   t.equal(version.out, '1.2.3\n');
 });
 
-t.test('a bad value is 64, in words and as JSON', async (t) => {
+t.test('a bad value exits with 64, as text and as JSON', async (t) => {
   const work: Work = async () => {
     throw new OptionError('--ttl-ms', 'give a time');
   };
@@ -197,7 +197,7 @@ t.test('a refusal of the cluster keeps its code, and has a status of its own', a
   }
 });
 
-t.test('a fault shows its stack and is 71', async (t) => {
+t.test('a bug prints its stack and exits with 71', async (t) => {
   const shown = await show(['thing', 'a'], async () => {
     throw new TypeError('broken');
   });
@@ -232,7 +232,7 @@ t.test('an error of the cluster brings its field and its holder into the JSON', 
   });
 });
 
-t.test('what the operating system refuses is no fault of the program', async (t) => {
+t.test('an operating system error is not reported as a bug', async (t) => {
   const shown = await show(['thing', 'a'], async () => {
     throw Object.assign(new Error('EMFILE: too many open files, open'), {
       code: 'EMFILE',

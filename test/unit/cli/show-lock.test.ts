@@ -26,7 +26,7 @@ const FREE: LockView = {
   disabled: null,
 };
 
-t.test('a lease that its session renews is held until now, and ends from now on', async (t) => {
+t.test('a lease in a session counts as renewed now, and expires a TTL later', async (t) => {
   const holder = {
     token: 24,
     sinceMs: 86_000,
@@ -57,7 +57,7 @@ t.test('a name that nobody uses is free, and has no revision', async (t) => {
   t.match(lockLines({ ...FREE, waiters: 2 })[0], 'a  free, and waited for');
 });
 
-t.test('who waits is shown by position: a place is a revision, and no rank', async (t) => {
+t.test('waiters are shown by queue position, not by their revision', async (t) => {
   const waiter = { sinceMs: 90_000, untilMs: 120_000, principal: 1 };
   const queue = [
     { ...waiter, place: 25, metadata: new TextEncoder().encode('worker-7') },
@@ -119,7 +119,7 @@ t.test('status shows a node once, though it was asked by two names', async (t) =
   t.same(ids(withoutTwins(rows)), [1, null, 2]);
 });
 
-t.test('without a leader, status says what the others know', async (t) => {
+t.test('without a leader, status reports what the other nodes know', async (t) => {
   t.match(explainLeaderless([]), /no node answers/);
   t.match(explainLeaderless([status(1, 0)]), /no leader with a majority/);
   t.match(explainLeaderless([status(1, 3)]), /node 3 leads, according to node 1.* not answer/);
@@ -138,7 +138,7 @@ t.test('status names the disks that fill up, and what is refused for them', asyn
   ]);
 });
 
-t.test('transfer names the voters when the node is none', async (t) => {
+t.test('transfer lists the voters when the target is not one', async (t) => {
   const members = [1, 2].map((nodeId) => ({
     nodeId,
     address: `127.0.0.1:740${nodeId}`,
@@ -165,7 +165,7 @@ t.test('empty endpoints are refused, never taken for the local cluster', async (
   t.throws(() => endpointsOf(undefined, ''), { option: 'HOLDFAST_ENDPOINTS', code: 'USAGE' });
 });
 
-t.test('status says who holds the feature level, and nothing once it has risen', async (t) => {
+t.test('status names the members that hold the feature level back, if any', async (t) => {
   const at = (featureLevel: number, ...levels: number[]): string => {
     const counters = Object.fromEntries(
       levels.map((level, i) => [`feature_level_${i + 1}`, level]),

@@ -65,7 +65,7 @@ t.test('the verdict counts voters, and the failures that a majority survives', a
   }
 });
 
-t.test('a missing member has its id, and differs from an endpoint that is none', async (t) => {
+t.test('a missing member is shown with its id, unlike a non-member endpoint', async (t) => {
   script([1, 2, 7], membersOf([1, 2, 3], [4]));
   const { verdict, out, json } = await status([3, 8, 7, 2]);
   t.equal(verdict, '2 of 3 up, and 0 of 1 learner; serving; tolerates no further failure');

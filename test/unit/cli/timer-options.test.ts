@@ -7,7 +7,7 @@ const ticks = (heartbeatMs?: string, electionTimeoutMs?: string): number[] => {
   return [heartbeatTicks, electionTicks];
 };
 
-t.test('a timer that is not given follows the other only as far as it must', (t) => {
+t.test('an unset timer is adjusted to the other one only as far as needed', (t) => {
   t.strictSame(ticks(), [5, 30]);
   t.strictSame(ticks('100', '1000'), [10, 100]);
   t.strictSame(ticks('20'), [2, 30]);

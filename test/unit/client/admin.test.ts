@@ -27,7 +27,7 @@ function answerAdmin(cluster: FakeCluster, answer: () => FakeReply): (readonly u
   return asked;
 }
 
-t.test('each command is one named request with who asks and why', async (t) => {
+t.test('each admin command is one request with an id, an actor and a reason', async (t) => {
   const { clock, cluster, client } = await connected();
   const asked = answerAdmin(cluster, () => cluster.ok([43, 41, 100, 900, 1, new Uint8Array(0)]));
   const { admin } = client;
@@ -70,7 +70,7 @@ t.test('each command is one named request with who asks and why', async (t) => {
   await advanced(clock, client.close());
 });
 
-t.test('a lost answer is asked for again by the same id, from the next leader', async (t) => {
+t.test('after a lost reply, the same request id is sent to the next leader', async (t) => {
   const { clock, cluster, client } = await connected();
   const ids: unknown[] = [];
   cluster.interfere = ({ command, elements, wire }, nodeId) => {
@@ -120,7 +120,7 @@ t.test('a refusal says who holds, and since when a lock is disabled', async (t) 
   await advanced(clock, client.close());
 });
 
-t.test('what is missing or wrong is said before anything is sent', async (t) => {
+t.test('missing or invalid arguments are rejected before anything is sent', async (t) => {
   const { clock, cluster, client } = await connected();
   const sent = cluster.requests.length;
   const admin = client.admin as unknown as Record<
@@ -165,7 +165,7 @@ t.test('what is missing or wrong is said before anything is sent', async (t) => 
   await rejected(client.admin.disable({ name: 'a' }, WHO), 'SHUTTING_DOWN');
 });
 
-t.test('an observer of an election is told nothing of what operators say', async (t) => {
+t.test('an election observer receives no operator events', async (t) => {
   const base = { revision: 1, name: 'primary', token: 0, place: 0, cause: null };
   const said = (['disabled', 'refused', 'fenced', 'expelled', 'enabled'] as const).map((type) => {
     return { ...base, type, principal: 1, clusterTimeMs: 1 };

@@ -58,7 +58,7 @@ t.test('an earlier time wins, a later one changes nothing, cancel forgets both',
   t.equal(clock.timers, 0);
 });
 
-t.test('whatever is asked, a timer is between 1 ms and the greatest single timer', (t) => {
+t.test('every timer is between 1 ms and the longest that Node supports', (t) => {
   fc.assert(
     fc.property(fc.double({ min: -1e9, max: 1e15, noNaN: true }), (ms) => {
       const clock = new RecordingClock();

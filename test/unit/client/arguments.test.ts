@@ -79,7 +79,7 @@ t.test('a mistyped option is refused by every call, never ignored', async (t) =>
   await advanced(clock, client.close());
 });
 
-t.test('what the cluster refuses is told by the option’s name', async (t) => {
+t.test('a refusal by the cluster names the option, not the protocol field', async (t) => {
   const { clock, cluster, client } = await connected();
   cluster.interfere = () => ({ reply: refusal(ErrorCode.BadRequest, ['ttl_ms']) });
   const acquiring = client.acquire('a', { session: null, ttlMs: 1 });
@@ -114,7 +114,7 @@ t.test('LOCK_BUSY names the holder, and how long its lease has', async (t) => {
   await advanced(clock, client.close());
 });
 
-t.test('nobody answers: each address once, with the reason, and no outcome to fear', async (t) => {
+t.test('with no node reachable, the error lists each address and has no effect', async (t) => {
   const clock = new FakeClock();
   const cluster = new FakeCluster(clock);
   for (const endpoint of cluster.endpoints) cluster.network.down.add(endpoint);

@@ -7,7 +7,7 @@ import { advanced, connected, rejected, watchRejections } from './fixture.js';
 
 const unhandled = watchRejections();
 
-t.test('close ends what is pending with a typed error and gives everything back', async (t) => {
+t.test('close rejects pending calls with a typed error and releases everything', async (t) => {
   const { clock, cluster, client } = await connected();
   const lease = await advanced(clock, client.acquire('a'));
   const alone = await advanced(clock, client.acquire('b', { session: null }));
@@ -113,7 +113,7 @@ t.test('get shows holder and queue, list goes page by page in byte order', async
   await advanced(clock, Promise.all([client.close(), waiting]));
 });
 
-t.test('check, members, status, ping and transfer ask what they say', async (t) => {
+t.test('check, members, status, ping and transfer send their commands', async (t) => {
   const { clock, cluster, client } = await connected();
   const lease = await advanced(clock, client.acquire('a'));
   t.same(await advanced(clock, client.check('a', lease.token)), {
@@ -135,7 +135,7 @@ t.test('check, members, status, ping and transfer ask what they say', async (t) 
   await advanced(clock, client.close());
 });
 
-t.test('lookup tells what became of a request', async (t) => {
+t.test('lookup returns the outcome of a request', async (t) => {
   const { clock, client } = await connected();
   const named = { session: null, requestId: 'job-7' };
   t.same(await advanced(clock, client.lookup('job-7')), { state: 'unknown' });
@@ -207,7 +207,7 @@ t.test('options that can never be right are refused before anything is sent', as
   await advanced(clock, client.close());
 });
 
-t.test('options stand where the protocol has their places', async (t) => {
+t.test('options are encoded at their positions in the protocol', async (t) => {
   const { clock, cluster, client } = await connected();
   const acquiring = client.acquire('a', {
     session: null,
@@ -247,7 +247,7 @@ t.test('options stand where the protocol has their places', async (t) => {
   await advanced(clock, client.close());
 });
 
-t.test('a million ms are a million ms: long deadlines and waits are not cut', async (t) => {
+t.test('long deadlines and waits are not shortened', async (t) => {
   const { clock, cluster, client } = await connected();
   const other = await advanced(clock, client.acquire('a', { session: null, ttlMs: 86_400_000 }));
   const acquiring = client.acquire('a', { waitMs: 3_600_000, ttlMs: 1_000 });

@@ -18,7 +18,7 @@ function handClock(t: Test) {
   return { now, clock, uptimes };
 }
 
-t.test('the uptime is read once a millisecond, however often the clock is', async (t) => {
+t.test('the uptime is read at most once a millisecond', async (t) => {
   const { now, clock, uptimes } = handClock(t);
   for (let read = 0; read < 1_024; read += 1) {
     clock.read();

@@ -173,7 +173,7 @@ t.test('a set and a leadership are released within the given deadline', async (t
   t.equal(cluster.live.length, 0);
 });
 
-t.test('a page size above a node’s is asked for in the node’s pages', async (t) => {
+t.test('a page size above the node’s limit is fetched in several pages', async (t) => {
   const { clock, cluster, client } = await connected();
   await advanced(clock, client.list('', { pageSize: 1_000 })[Symbol.asyncIterator]().next());
   t.equal(cluster.seen(CommandKind.List)[0]?.fault, '');

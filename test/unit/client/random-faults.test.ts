@@ -165,30 +165,27 @@ const SEEDS = sized(4, 12);
 const MOMENTS = 400;
 
 for (let seed = 1; seed <= SEEDS; seed += 1) {
-  t.test(
-    `seed ${seed}: no client believes what is not so, and nothing is left behind`,
-    async (t) => {
-      const run = new Run(seed);
-      await run.play(MOMENTS);
-      await run.rest();
-      t.ok(run.believed > 50, `${run.believed} beliefs were checked`);
-      t.equal(run.underWay, 0, 'every promise has settled');
-      t.same(
-        run.cluster.live.map(({ name, token }) => `${name} ${token}`),
-        [],
-        'no lease is left that nobody believes in',
-      );
-      t.equal(run.cluster.waits.length, 0, 'nor a place in a queue');
-      for (const client of run.clients) {
-        const lease = await advanced(run.clock, client.acquire('lock/0', { ttlMs: 2_000 }));
-        t.equal(lease.state, 'held', 'each client works again');
-        await advanced(run.clock, lease.release());
-        await advanced(run.clock, client.close());
-      }
-      await settle();
-      t.equal(run.clock.timers, 0);
-    },
-  );
+  t.test(`seed ${seed}: no client wrongly holds a lock, and nothing is left behind`, async (t) => {
+    const run = new Run(seed);
+    await run.play(MOMENTS);
+    await run.rest();
+    t.ok(run.believed > 50, `${run.believed} beliefs were checked`);
+    t.equal(run.underWay, 0, 'every promise has settled');
+    t.same(
+      run.cluster.live.map(({ name, token }) => `${name} ${token}`),
+      [],
+      'no lease is left that nobody believes in',
+    );
+    t.equal(run.cluster.waits.length, 0, 'nor a place in a queue');
+    for (const client of run.clients) {
+      const lease = await advanced(run.clock, client.acquire('lock/0', { ttlMs: 2_000 }));
+      t.equal(lease.state, 'held', 'each client works again');
+      await advanced(run.clock, lease.release());
+      await advanced(run.clock, client.close());
+    }
+    await settle();
+    t.equal(run.clock.timers, 0);
+  });
 }
 
 t.test('no rejection went unhandled', (t) => {

@@ -75,32 +75,29 @@ function tracesOf(cluster: FakeCluster, command: number): (string | null)[] {
   });
 }
 
-t.test(
-  'each request is a span below what the program does, its trace id on the wire',
-  async (t) => {
-    const { clock, cluster, client, named, tracer } = await fixture(t);
-    const span = tracer.startSpan('nightly job');
-    const { traceId, spanId } = span.spanContext();
-    await context.with(trace.setSpan(context.active(), span), async () => {
-      const lease = await advanced(clock, client.acquire('jobs/nightly'));
-      await advanced(clock, client.get('jobs/nightly'));
-      await advanced(clock, lease.release());
-    });
-    for (const command of [CommandKind.SessionOpen, CommandKind.Acquire, CommandKind.Release]) {
-      t.same(tracesOf(cluster, command), [traceId]);
-    }
-    for (const name of ['session_open', 'acquire', 'get', 'release']) {
-      const [found, ...more] = named(name);
-      t.equal(more.length, 0, name);
-      t.equal(found?.spanContext().traceId, traceId);
-      t.equal(found?.parentSpanContext?.spanId, spanId);
-      t.equal(found?.attributes['holdfast.code'], 'OK');
-      t.match(found?.attributes['holdfast.node'], /^10\.0\.0\.1:7400$/);
-    }
-    t.equal(named('acquire')[0]?.attributes['holdfast.lock'], 'jobs/nightly');
-    t.equal(named('get')[0]?.attributes['holdfast.lock'], 'jobs/nightly');
-  },
-);
+t.test('each request is a child of the program’s span, and sends its trace id', async (t) => {
+  const { clock, cluster, client, named, tracer } = await fixture(t);
+  const span = tracer.startSpan('nightly job');
+  const { traceId, spanId } = span.spanContext();
+  await context.with(trace.setSpan(context.active(), span), async () => {
+    const lease = await advanced(clock, client.acquire('jobs/nightly'));
+    await advanced(clock, client.get('jobs/nightly'));
+    await advanced(clock, lease.release());
+  });
+  for (const command of [CommandKind.SessionOpen, CommandKind.Acquire, CommandKind.Release]) {
+    t.same(tracesOf(cluster, command), [traceId]);
+  }
+  for (const name of ['session_open', 'acquire', 'get', 'release']) {
+    const [found, ...more] = named(name);
+    t.equal(more.length, 0, name);
+    t.equal(found?.spanContext().traceId, traceId);
+    t.equal(found?.parentSpanContext?.spanId, spanId);
+    t.equal(found?.attributes['holdfast.code'], 'OK');
+    t.match(found?.attributes['holdfast.node'], /^10\.0\.0\.1:7400$/);
+  }
+  t.equal(named('acquire')[0]?.attributes['holdfast.lock'], 'jobs/nightly');
+  t.equal(named('get')[0]?.attributes['holdfast.lock'], 'jobs/nightly');
+});
 
 t.test('a request that is sent again is one span, under one trace id', async (t) => {
   const { clock, cluster, client, named } = await fixture(t);
@@ -138,7 +135,7 @@ t.test('a trace id that the caller names is sent, and has the span', async (t) =
   t.equal(named('acquire')[0]?.spanContext().traceId, 'cd'.repeat(16));
 });
 
-t.test('what the client does by itself begins a trace of its own', async (t) => {
+t.test('the client’s background requests start their own traces', async (t) => {
   const { clock, cluster, client, named, tracer } = await fixture(t);
   const span = tracer.startSpan('nightly job');
   const { traceId } = span.spanContext();
@@ -176,7 +173,7 @@ t.test('an error of the cluster is the code of the span; a busy lock is no failu
   t.equal(failed?.attributes['holdfast.outcome'], 'none');
 });
 
-t.test('without a provider nothing is sent and nothing is made', async (t) => {
+t.test('without a provider, no span is created and no trace id is sent', async (t) => {
   const { clock, cluster, client } = await connected();
   await advanced(clock, client.acquire('a', { session: null }));
   t.same(tracesOf(cluster, CommandKind.Acquire), [null]);
@@ -216,7 +213,7 @@ t.test('the standard variables say whether the global provider is used', async (
   await advanced(clock, client.close());
 });
 
-t.test('what is no provider is refused', async (t) => {
+t.test('a value that is not a tracer provider is refused', async (t) => {
   const clock = new FakeClock();
   for (const tracerProvider of [{}, null, 7]) {
     const options = { tracerProvider } as unknown as ConnectOptions;

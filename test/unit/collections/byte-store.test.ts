@@ -16,7 +16,7 @@ const length = fc.oneof(
   fc.constantFrom(0, 1, 5, 6, 7, 14, 510, 512, 518, 1_024, 1_030, STRING_BYTES_MAX),
 );
 
-t.test('what is stored is read back, whatever is stored and released around it', async (t) => {
+t.test('stored bytes are read back intact after other stores and releases', async (t) => {
   const step = fc.record({ isRelease: fc.boolean(), length, seed: fc.nat(), pick: fc.nat() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 400, size: 'max' }), (steps) => {
@@ -88,14 +88,14 @@ t.test('an empty string has a handle of its own', async (t) => {
   t.strictSame(store.copyOf(first), new Uint8Array(0));
 });
 
-t.test('a copy is the caller’s', async (t) => {
+t.test('changing a copy does not change the store', async (t) => {
   const store = new ByteStore();
   const handle = stored(store, 'name');
   store.copyOf(handle).fill(0);
   t.ok(store.equals(handle, Buffer.from('name'), 0, 4));
 });
 
-t.test('a broken contract asserts', async (t) => {
+t.test('misuse fails an assertion', async (t) => {
   const store = new ByteStore();
   const source = new Uint8Array(4_096);
   t.throws(() => store.store(source, 0, STRING_BYTES_MAX + 1), { name: 'AssertionError' });
@@ -129,7 +129,7 @@ t.test('a freed slot is the next to be used', async (t) => {
   t.strictSame([...again].sort(), [...freed].sort());
 });
 
-t.test('room is bounded by what lives, and empty pages serve any size', async (t) => {
+t.test('memory is bounded by the live data, and empty pages serve any size', async (t) => {
   const store = new ByteStore();
   const source = new Uint8Array(STRING_BYTES_MAX);
   for (const size of [6, 20, 100, 600, STRING_BYTES_MAX, 0]) {
@@ -174,7 +174,7 @@ t.test('a page is opened only when no page of the class has room', async (t) => 
   t.ok(handles.every((handle) => store.equals(handle, source, 0, STRING_BYTES_MAX)));
 });
 
-t.test('millions of cycles over thousands of names keep to the room of one', async (t) => {
+t.test('millions of cycles over thousands of names use the memory of one', async (t) => {
   const store = new ByteStore();
   const prng = new Prng(5);
   const source = new Uint8Array(600);

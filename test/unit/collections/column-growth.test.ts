@@ -34,7 +34,7 @@ t.test('a row far ahead enlarges all columns as often as it needs', async (t) =>
   t.strictSame(lengths, [8 * ROWS, 32 * ROWS, 8 * ROWS]);
 });
 
-t.test('an array that is no column is a fault', async (t) => {
+t.test('an array that is not a column is refused', async (t) => {
   const grow = () => new ColumnGrowth(ROWS).grow(ROWS, columnsOf({ key: new Int32Array(4) }));
   t.throws(grow, { name: 'AssertionError' });
 });

@@ -98,7 +98,7 @@ t.test('the order that comes out does not depend on the order that went in', asy
   }
 });
 
-t.test('a slot that is pushed twice, or asked for without a deadline, is a fault', async (t) => {
+t.test('pushing a slot twice, or reading one without a deadline, throws', async (t) => {
   const wheel = new DeadlineWheel((slot) => slot);
   wheel.push(1, 10);
   t.throws(() => wheel.push(1, 20), /a slot without a deadline/);

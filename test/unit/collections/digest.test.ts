@@ -86,7 +86,7 @@ t.test('tag, key, order, count and a trailing zero each change the hash', async 
   }
 });
 
-t.test('number is two words, and different numbers are different words', async (t) => {
+t.test('a number hashes as two words, and different numbers differ', async (t) => {
   const whole = fc.oneof(
     fc.integer({ min: -1, max: 5 }),
     fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
@@ -200,7 +200,7 @@ t.test('each bit of a record reaches each bit of the hash', async (t) => {
   }
 });
 
-t.test('close records collide no more often than chance has it', async (t) => {
+t.test('similar records collide no more often than by chance', async (t) => {
   const hash = newHash();
   const records = 200_000;
   const lanes = Array.from({ length: 4 }, () => new Set<number>());

@@ -142,7 +142,7 @@ t.test('no insert copies more than a few entries, and all are found meanwhile', 
   t.equal(lost, 0);
 });
 
-t.test('room asked for at the start is room that does not grow', async (t) => {
+t.test('an index with enough initial capacity does not grow', async (t) => {
   const index = new HashIndex(10_000);
   const sizeOf = (): number => (index as unknown as { entries: Int32Array }).entries.length;
   const before = sizeOf();

@@ -155,7 +155,7 @@ t.test('pages by the last name neither repeat nor skip', async (t) => {
   );
 });
 
-t.test('names that are prefixes of one another are apart', async (t) => {
+t.test('names that are prefixes of one another stay distinct', async (t) => {
   const pair = new Pair();
   const names = ['a', 'a/', 'a/b', 'a/b/', 'a//', 'aa', 'a\u00ff', `${'a'.repeat(512)}`];
   names.forEach((text, slot) => {
@@ -168,7 +168,7 @@ t.test('names that are prefixes of one another are apart', async (t) => {
   t.ok(pair.agrees(Buffer.from('a'), false), 'removing one leaves the others');
 });
 
-t.test('an empty index lists nothing, and a broken contract asserts', async (t) => {
+t.test('an empty index lists nothing, and misuse fails an assertion', async (t) => {
   const pair = new Pair();
   t.strictSame(pair.listed(new Uint8Array(0), false), []);
   t.strictSame(pair.listed(Buffer.from('a'), true), []);

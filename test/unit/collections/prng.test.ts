@@ -44,7 +44,7 @@ t.test('numbers are those of xoshiro128**', async (t) => {
   t.pass('from any seed');
 });
 
-t.test('a seed is a stream, and neighbouring seeds are other streams', async (t) => {
+t.test('a seed determines its numbers, and neighbouring seeds differ', async (t) => {
   fc.assert(
     fc.property(seed, (value) => {
       const one = new Prng(value);
@@ -60,7 +60,7 @@ t.test('a seed is a stream, and neighbouring seeds are other streams', async (t)
   t.ok(firsts.size > 3_995, `${firsts.size} of 4000 first numbers differ`);
 });
 
-t.test('numbers are of their range, and even', async (t) => {
+t.test('numbers are within their range, and uniform', async (t) => {
   const prng = new Prng(1);
   const counts = new Array<number>(7).fill(0);
   let least = 1;
@@ -94,7 +94,7 @@ t.test('each bit is set half the time', async (t) => {
   for (const count of counts) t.ok(Math.abs(count / trials - 0.5) < 0.022, `${count / trials}`);
 });
 
-t.test('a bound that the remainder would favour is drawn evenly', async (t) => {
+t.test('a bound that would cause modulo bias is drawn uniformly', async (t) => {
   // Without rejection, numbers below 2^30 would come twice as often as the others.
   const prng = new Prng(6);
   const bound = 3 * 2 ** 30;
@@ -103,7 +103,7 @@ t.test('a bound that the remainder would favour is drawn evenly', async (t) => {
   t.ok(Math.abs(low - 10_000) < 600, `${low} of 10000`);
 });
 
-t.test('a broken contract asserts', async (t) => {
+t.test('misuse fails an assertion', async (t) => {
   for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) {
     t.throws(() => new Prng(value), { name: 'AssertionError' }, `seed ${value}`);
   }

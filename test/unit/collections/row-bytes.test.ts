@@ -45,7 +45,7 @@ t.test('what was written is read', async (t) => {
   t.pass();
 });
 
-t.test('a row that is cut short is broken, and reads as nothing', async (t) => {
+t.test('a truncated row is marked broken, and reads as empty', async (t) => {
   fc.assert(
     fc.property(fc.array(CELL, { minLength: 1 }), fc.nat(), (cells, cut) => {
       const bytes = write(cells);

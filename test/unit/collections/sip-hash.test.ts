@@ -84,17 +84,17 @@ const vectors: readonly string[] = [
 
 const counting = Buffer.from(Array.from({ length: 16 }, (_, at) => at));
 
-t.test('the vector of the authors for eight bytes', async (t) => {
+t.test('eight bytes hash to the published test vector', async (t) => {
   t.equal(hashed(counting, counting.subarray(0, 8)), vectors[8]);
 });
 
-t.test('the transcription agrees with the vectors of the authors', async (t) => {
+t.test('the reference implementation matches the published vectors', async (t) => {
   vectors.forEach((vector, length) => {
     t.equal(reference(counting, counting.subarray(0, length)), vector, `${length} bytes`);
   });
 });
 
-t.test('any key and message hash like the transcription', async (t) => {
+t.test('any key and message hash as in the reference implementation', async (t) => {
   const word = fc.oneof(fc.nat(255), fc.constantFrom(0, 0x7f, 0x80, 0xff));
   const key = fc.array(word, { minLength: 16, maxLength: 16 });
   const message = fc.array(word, { minLength: 8, maxLength: 8 });

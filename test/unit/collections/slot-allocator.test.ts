@@ -35,7 +35,7 @@ t.test('gives out only free slots, and no more rows than twice the live ones', a
   t.pass('on random steps');
 });
 
-t.test('records that end in any order are followed by neighbours', async (t) => {
+t.test('slots allocated after frees in any order are adjacent', async (t) => {
   const slots = new SlotAllocator();
   const take = (count: number): number[] => Array.from({ length: count }, () => slots.allocate());
   take(10);
@@ -66,7 +66,7 @@ t.test('capacity doubles, and covers each slot before it is given out', async (t
   t.equal(new SlotAllocator().highest, -1);
 });
 
-t.test('a broken contract asserts', async (t) => {
+t.test('misuse fails an assertion', async (t) => {
   const slots = new SlotAllocator();
   const slot = slots.allocate();
   slots.release(slot);

@@ -4,7 +4,7 @@ import { CallerPools } from '../../../src/gateway/upstream/caller-pools.js';
 import { NO_CREDENTIAL, OPEN } from '../../../src/replica/connections/identity.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 
-t.test('another tenant, and the tenant’s own renewals, still find room', async (t) => {
+t.test('a busy tenant leaves room for other tenants and for its own renewals', async (t) => {
   const silent = { connectionOpened: String, connectionClosed: String, receive: () => true };
   const replica = { ...silent, leaderId: 1, leaderAddress: '' };
   const pools = new CallerPools(replica, 1, { clusterId: '', dialPeer: async () => null });

@@ -18,7 +18,7 @@ function fail(): never {
   throw new TypeError('a bug');
 }
 
-t.test('an exception of the gateway is answered; one of the replica is thrown on', async (t) => {
+t.test('a gateway exception is answered, and a replica exception is rethrown', async (t) => {
   const statuses: number[] = [];
   callWith(statuses).guard(fail);
   t.strictSame(statuses, [500]);

@@ -20,7 +20,7 @@ t.test('a path parameter is exactly one segment that is not empty', async (t) =>
   t.strictSame(matchRoute('PUT', '/v1/cluster/scrub').allowed, ['GET', 'POST']);
 });
 
-t.test('a Host is judged alike whatever came before it', async (t) => {
+t.test('the check of a Host does not depend on earlier requests', async (t) => {
   const policy = new OriginPolicy('127.0.0.1', ['db-0']);
   const hosts = ['db-0:80', 'db-0:80', 'db-1:80', 'db-1:80', '', 'db-0:80'];
   const allowed = hosts.map((host) => policy.hostRefusal(host) === '');

@@ -20,7 +20,7 @@ function replyOf(fields: readonly unknown[], isReplay: boolean): Reply {
   return { ...head, fields, message: '', retryAfterMs: -1 };
 }
 
-t.test('a replay does not say how much is left: that was so at its first time', async (t) => {
+t.test('a replayed reply omits the time left, which would be out of date', async (t) => {
   const answers: readonly (readonly [string, readonly unknown[]])[] = [
     ['acquire', [ID, 5, 5, 31_000, 30_000]],
     ['campaign', [ID, 5, 5, 31_000, 30_000]],
@@ -41,7 +41,7 @@ t.test('a replay does not say how much is left: that was so at its first time', 
   }
 });
 
-t.test('a lookup is a read: what is left is counted from its own time', async (t) => {
+t.test('a lookup counts the time left from the time of the read', async (t) => {
   const stored = [ErrorCode.Ok, 400, true, ID, 5, 5, 31_000, 30_000];
   const found = answerOf(routeOf('lookup'), replyOf(['done', stored], false), ASKED);
   matchExactly(t, found, { code: 'OK', expires_in_ms: 30_000, cluster_time: 1_000 });
@@ -53,7 +53,7 @@ t.test('a busy lock in the grace period of a restore says so', async (t) => {
   matchExactly(t, detailOf(reply, ['a']), { holder: null, name: 'a', unavailable_until: 9_000 });
 });
 
-t.test('a hand-over between sets is no moment without a leader', async (t) => {
+t.test('a hand-over between sets does not report an election as leaderless', async (t) => {
   const changes = new LeaderChanges();
   changes.start({ fencing_token: 1 }, { revision: 4, cluster_time: 0 });
   const events = [

@@ -60,7 +60,7 @@ t.test('a caller that follows 421 with ?shard= gets through a detour', async (t)
   matchExactly(t, other, { error: { code: 'WRONG_SHARD' } });
 });
 
-t.test('a node does not call a lease stale whose shard it has not heard of', async (t) => {
+t.test('a lease of an unknown shard is not reported as stale', async (t) => {
   const { main, a, b, ask } = await loneGateways(t);
   main.move('b/', b);
   const { lease_id } = await ask(main, 'POST /v1/locks/b%2F1/acquire', {});

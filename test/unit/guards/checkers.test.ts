@@ -13,12 +13,12 @@ const GOOD: TimelineRecord = {
   mark: 42,
 };
 
-t.test('a refusal that is counted, and B’s value, are no fault', async (t) => {
+t.test('a counted refusal and writer B’s value pass the check', async (t) => {
   t.same(faultsOf(GOOD), []);
   t.same(faultsOf({ ...GOOD, refused: null }), [], 'a store that cannot count');
 });
 
-t.test('each thing that can be wrong is seen', async (t) => {
+t.test('the check detects each kind of violation', async (t) => {
   const bad: [Partial<TimelineRecord>, RegExp][] = [
     [{ said: { type: 'wrote' }, value: 'by A' }, /A was told.*wrote/],
     [{ said: { type: 'failed', code: 'ECONNRESET', message: 'cut' } }, /A was told.*ECONNRESET/],

@@ -14,7 +14,7 @@ import { isStaleToken, StaleTokenError } from '../../../src/guards/stale-token.j
 import { Tally } from '../../../src/guards/tally.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
-t.test('I3: what was accepted passes again, and nothing below it', async (t) => {
+t.test('I3: an accepted token passes again, and no lower token does', async (t) => {
   t.same(judge(0, 1, 'exclusive'), { isAccepted: true, mark: 1 });
   t.same(judge(41, 41, 'exclusive'), { isAccepted: true, mark: 41 });
   t.same(judge(41, 42, 'exclusive'), { isAccepted: true, mark: 42 });
@@ -72,7 +72,7 @@ t.test('a lock that is declared best-effort has no fence', async (t) => {
   t.throws(() => fenceOf({ ...lease, fencing: 'unheard of' }), { code: 'BAD_REQUEST' });
 });
 
-t.test('a refusal says who was seen, and that nothing was done', async (t) => {
+t.test('a refusal names the highest token seen, and has no effect', async (t) => {
   const error = new StaleTokenError('postgres', { lock: 'jobs/7', token: 41 }, 42);
   t.ok(isStaleToken(error));
   t.ok(isHoldfastError(error, 'STALE_TOKEN'));
@@ -87,7 +87,7 @@ t.test('a refusal says who was seen, and that nothing was done', async (t) => {
   t.notOk(isStaleToken(new HoldfastError(error.number)), 'the code alone names no tokens');
 });
 
-t.test('a tally counts, tells its observer, and outlives what that throws', async (t) => {
+t.test('a tally counts, notifies its observer, and survives if that throws', async (t) => {
   const told: unknown[] = [];
   const tally = new Tally('redis', {
     onAccepted: (event) => told.push(event),

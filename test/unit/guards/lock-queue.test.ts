@@ -1,7 +1,7 @@
 import t from 'tap';
 import { LockQueue, WAITING_MAX } from '../../../src/guards/proxy/lock-queue.js';
 
-t.test('one at a time for a lock, in order; locks do not wait for one another', async (t) => {
+t.test('tasks run in order for each lock, and locks do not block each other', async (t) => {
   const queue = new LockQueue();
   const seen: string[] = [];
   let open: () => void = () => undefined;
@@ -24,7 +24,7 @@ t.test('one at a time for a lock, in order; locks do not wait for one another', 
   t.same(seen, ['b', 'a1', 'a2']);
 });
 
-t.test('one that fails does not stop the next', async (t) => {
+t.test('a failed task does not stop the next', async (t) => {
   const queue = new LockQueue();
   const failing = queue.run('a', async () => {
     throw new Error('no');

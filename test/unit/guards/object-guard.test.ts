@@ -71,7 +71,7 @@ t.test('two writes of the same bytes have different heads', async (t) => {
   t.equal(await textOf(guard), 'same');
 });
 
-t.test('an answer that was lost is found out by looking', async (t) => {
+t.test('a lost reply is resolved by reading the object', async (t) => {
   const store = new MemoryStore();
   const guard = new ObjectGuard(store, KEY);
   store.onHead = () => 'mute';
@@ -100,25 +100,22 @@ t.test('a store that never answers is an unknown outcome', async (t) => {
   t.equal(guard.tally.unknown, 1);
 });
 
-t.test(
-  'a write that was overtaken after its answer was lost does not claim to be undone',
-  async (t) => {
-    const store = new MemoryStore();
-    const guard = new ObjectGuard(store, KEY);
-    const newer = new ObjectGuard(store, KEY);
-    store.onHead = () => 'mute';
-    let looks = 0;
-    store.onLook = () => {
-      looks += 1;
-      if (looks !== 2) return;
-      const head = { lock: 'l', token: 9, nonce: 'newer', data: null, contentType: '' };
-      store.objects.set(KEY, encodeHead(head));
-    };
-    const wanted = { code: 'STALE_TOKEN', seen: 9, offered: 1, outcome: 'unknown' };
-    await t.rejects(guard.write({ lock: 'l', token: 1 }, bytes('one')), wanted);
-    t.equal((await newer.mark('l')).token, 9);
-  },
-);
+t.test('a write that is overtaken after a lost reply is not reported as undone', async (t) => {
+  const store = new MemoryStore();
+  const guard = new ObjectGuard(store, KEY);
+  const newer = new ObjectGuard(store, KEY);
+  store.onHead = () => 'mute';
+  let looks = 0;
+  store.onLook = () => {
+    looks += 1;
+    if (looks !== 2) return;
+    const head = { lock: 'l', token: 9, nonce: 'newer', data: null, contentType: '' };
+    store.objects.set(KEY, encodeHead(head));
+  };
+  const wanted = { code: 'STALE_TOKEN', seen: 9, offered: 1, outcome: 'unknown' };
+  await t.rejects(guard.write({ lock: 'l', token: 1 }, bytes('one')), wanted);
+  t.equal((await newer.mark('l')).token, 9);
+});
 
 /** At the second look a head has come over the write whose answer was lost. */
 function overtake(store: MemoryStore, change: (head: Head) => Head): void {
@@ -135,7 +132,7 @@ function overtake(store: MemoryStore, change: (head: Head) => Head): void {
   };
 }
 
-t.test('data that a claim or a barrier has kept stay, when their writer looks again', async (t) => {
+t.test('data kept by a claim or a barrier survive their writer’s recheck', async (t) => {
   for (const token of [41, 42]) {
     const store = new MemoryStore();
     const guard = new ObjectGuard(store, KEY);
@@ -148,7 +145,7 @@ t.test('data that a claim or a barrier has kept stay, when their writer looks ag
   }
 });
 
-t.test('data that a write of the same token has deleted are not named again', async (t) => {
+t.test('data deleted by a write of the same token are not referenced again', async (t) => {
   const store = new MemoryStore();
   const guard = new ObjectGuard(store, KEY);
   overtake(store, (head) => {
@@ -192,7 +189,7 @@ t.test('a claim keeps the object and shuts older tokens out', async (t) => {
   await t.rejects(guard.write({ lock: 'l', token: 6 }, bytes('no')), { code: 'STALE_TOKEN' });
 });
 
-t.test('what is no head is left alone', async (t) => {
+t.test('an object that is not a head is left alone', async (t) => {
   const store = new MemoryStore();
   const guard = new ObjectGuard(store, KEY);
   for (const text of [
@@ -212,7 +209,7 @@ t.test('what is no head is left alone', async (t) => {
   t.same(decodeHead(encodeHead(head)), head);
 });
 
-t.test('data that the store refused are named by no head', async (t) => {
+t.test('no head refers to data that the store refused', async (t) => {
   const store = new MemoryStore();
   const guard = new ObjectGuard(store, KEY);
   await guard.write({ lock: 'l', token: 1 }, bytes('one'));

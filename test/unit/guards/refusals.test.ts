@@ -33,26 +33,23 @@ t.test('the first refusal is reported at once, and never within the write', asyn
   t.equal(clock.timers, 0, 'nothing is left that would hold a process');
 });
 
-t.test(
-  'one report a lock and second has the count, the last token and the greatest mark',
-  async (t) => {
-    const { clock, told, batches, refuse } = start();
-    refuse('jobs/7', 40, 42);
-    await clock.advance(1);
-    for (const [offered, seen] of [
-      [41, 44],
-      [40, 42],
-      [39, 43],
-    ] as const) {
-      refuse('jobs/7', offered, seen);
-      await clock.advance(100);
-    }
-    t.equal(told.length, 1);
-    await clock.advance(REFUSAL_REPORT_MS);
-    t.same(told.slice(1), [{ resource: 'redis', lock: 'jobs/7', offered: 39, seen: 44, count: 3 }]);
-    t.equal(batches.reports, 2);
-  },
-);
+t.test('each lock gets one report a second, with count, token and highest mark', async (t) => {
+  const { clock, told, batches, refuse } = start();
+  refuse('jobs/7', 40, 42);
+  await clock.advance(1);
+  for (const [offered, seen] of [
+    [41, 44],
+    [40, 42],
+    [39, 43],
+  ] as const) {
+    refuse('jobs/7', offered, seen);
+    await clock.advance(100);
+  }
+  t.equal(told.length, 1);
+  await clock.advance(REFUSAL_REPORT_MS);
+  t.same(told.slice(1), [{ resource: 'redis', lock: 'jobs/7', offered: 39, seen: 44, count: 3 }]);
+  t.equal(batches.reports, 2);
+});
 
 t.test('a writer that tries without pause makes one report a second', async (t) => {
   const { clock, told, refuse } = start();
@@ -73,7 +70,7 @@ t.test('a writer that tries without pause makes one report a second', async (t) 
   );
 });
 
-t.test('locks, and kinds of guards, are reported apart', async (t) => {
+t.test('each lock and each kind of guard is reported separately', async (t) => {
   const { clock, told, refuse } = start();
   refuse('a', 1, 2);
   refuse('b', 3, 4);
@@ -134,7 +131,7 @@ t.test('a reporter that throws, or rejects, is counted and asked again', async (
   );
 });
 
-t.test('flush reports what waits, once', async (t) => {
+t.test('flush sends pending reports once', async (t) => {
   const { clock, told, batches, refuse } = start();
   refuse('a', 1, 2);
   await batches.flush();
@@ -147,40 +144,37 @@ t.test('flush reports what waits, once', async (t) => {
   t.equal(told.length, 2, 'a second has gone by since');
 });
 
-t.test(
-  'as the observer of a guard: refused, told, and the same whatever the reporter does',
-  async (t) => {
-    const clock = new FakeClock();
-    const told: Refusal[] = [];
-    const batches = new RefusalBatches(
-      {
-        report: (refusal) => {
-          told.push(refusal);
-          throw new Error('broken');
-        },
+t.test('a guard refuses the same way whatever its reporter does', async (t) => {
+  const clock = new FakeClock();
+  const told: Refusal[] = [];
+  const batches = new RefusalBatches(
+    {
+      report: (refusal) => {
+        told.push(refusal);
+        throw new Error('broken');
       },
-      clock,
-    );
-    const database = new DatabaseSync(':memory:');
-    t.teardown(() => database.close());
-    /** Two guards, as programs make them where they need them, and one place for their refusals. */
-    for (const token of [41, 40]) {
-      const guard = new SqliteGuard(database, { observer: batches });
-      guard.transaction({ lock: 'jobs/7', token: 42 }, () => undefined);
-      t.throws(() => guard.transaction({ lock: 'jobs/7', token }, () => undefined), {
-        code: 'STALE_TOKEN',
-        offered: token,
-        seen: 42,
-      });
-      matchExactly(t, guard.tally, { accepted: 1, refused: 1, observerErrors: 0 });
-    }
-    await clock.advance(1);
-    t.same(told, [{ resource: 'sqlite', lock: 'jobs/7', offered: 40, seen: 42, count: 2 }]);
-    t.equal(batches.reporterErrors, 1);
-  },
-);
+    },
+    clock,
+  );
+  const database = new DatabaseSync(':memory:');
+  t.teardown(() => database.close());
+  /** Two guards, as programs make them where they need them, and one place for their refusals. */
+  for (const token of [41, 40]) {
+    const guard = new SqliteGuard(database, { observer: batches });
+    guard.transaction({ lock: 'jobs/7', token: 42 }, () => undefined);
+    t.throws(() => guard.transaction({ lock: 'jobs/7', token }, () => undefined), {
+      code: 'STALE_TOKEN',
+      offered: token,
+      seen: 42,
+    });
+    matchExactly(t, guard.tally, { accepted: 1, refused: 1, observerErrors: 0 });
+  }
+  await clock.advance(1);
+  t.same(told, [{ resource: 'sqlite', lock: 'jobs/7', offered: 40, seen: 42, count: 2 }]);
+  t.equal(batches.reporterErrors, 1);
+});
 
-t.test('with the clock of the machine, a report comes by itself', async (t) => {
+t.test('with the real clock, a report is sent without a flush', async (t) => {
   const told = await new Promise<Refusal>((resolve) => {
     const batches = new RefusalBatches({ report: resolve });
     const guard = new SqliteGuard(new DatabaseSync(':memory:'), { observer: batches });

@@ -20,7 +20,7 @@ t.test('a guard that refused, wrote and lost nothing has no violation', async (t
   t.same(violationsOf({ ...GOOD, unknown: 3 }), [], 'an unknown outcome is told, no violation');
 });
 
-t.test('every other one has', async (t) => {
+t.test('any other guard result is a violation', async (t) => {
   matchExactly(t, violationsOf({ ...GOOD, refused: 0 }), [
     'redis: no stale write was refused: the run has shown nothing',
   ]);

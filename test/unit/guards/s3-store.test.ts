@@ -24,7 +24,7 @@ function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-t.test('by default a condition is the tag in its quotes, and the write is done', async (t) => {
+t.test('by default a condition has the quoted ETag, and the write succeeds', async (t) => {
   const { bucket, store, heads, guard } = await start(t, { bare: false });
   await guard.write({ lock: 'l', token: 41 }, bytes('by A'));
   const first = bucket.tagOf(`/guarded/${KEY}`);
@@ -41,7 +41,7 @@ t.test('by default a condition is the tag in its quotes, and the write is done',
   t.equal(heads().at(-1)?.match, first);
 });
 
-t.test('with quotesEtags: false it is the tag without them', async (t) => {
+t.test('with quotesEtags: false a condition has the unquoted ETag', async (t) => {
   const { bucket, heads, guard } = await start(t, { bare: true, quotesEtags: false });
   await guard.write({ lock: 'l', token: 41 }, bytes('by A'));
   const first = bucket.tagOf(`/guarded/${KEY}`) ?? '';
@@ -50,7 +50,7 @@ t.test('with quotesEtags: false it is the tag without them', async (t) => {
   t.equal(new TextDecoder().decode((await guard.read())?.body), 'by B');
 });
 
-t.test('the wrong form replaces nothing', async (t) => {
+t.test('a condition with the wrong ETag form replaces nothing', async (t) => {
   const { guard } = await start(t, { bare: true });
   await guard.write({ lock: 'l', token: 41 }, bytes('by A'));
   const writing = guard.write({ lock: 'l', token: 42 }, bytes('by B'));

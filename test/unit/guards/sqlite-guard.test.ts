@@ -28,7 +28,7 @@ t.test('a refusal by another guard within the work undoes the work', async (t) =
   matchExactly(t, [guard.tally, other.tally], [{ accepted: 1, refused: 0 }, { refused: 1 }]);
 });
 
-t.test('asynchronous work writes nothing behind its refusal, and ends no program', async (t) => {
+t.test('asynchronous work is refused, writes nothing later and does not crash', async (t) => {
   const database = new DatabaseSync(':memory:');
   t.teardown(() => database.close());
   database.exec('CREATE TABLE numbers (value INTEGER)');

@@ -73,7 +73,7 @@ function bodyOf(text: string) {
   return JSON.parse(/\{.*\}/.exec(text)?.[0] ?? '{}').error;
 }
 
-t.test('a target that is no path of this service reaches no server at all', async (t) => {
+t.test('a target that is not a path of this service reaches no server', async (t) => {
   const service = await startServer(t);
   const other = await startServer(t);
   const { proxy } = await startProxy(t, service.port);
@@ -111,7 +111,7 @@ t.test('a target that is no path of this service reaches no server at all', asyn
   t.equal((await proxy.flights.mark('a')).token, 0, 'and no mark was raised');
 });
 
-t.test('a path travels as it came', async (t) => {
+t.test('a path is forwarded unchanged', async (t) => {
   const service = await startServer(t);
   const { proxy } = await startProxy(t, service.port);
   const paths = [
@@ -157,7 +157,7 @@ t.test('framing that can be read in two ways is refused, and nothing is smuggled
   t.match(service.seen[0], new RegExp(`\r\ncontent-length: ${inner.length}\r\n`, 'i'));
 });
 
-t.test('headers between neighbours stay behind, those of the service travel', async (t) => {
+t.test('hop-by-hop headers are dropped, and the others are forwarded', async (t) => {
   const service = await startServer(t);
   const { proxy } = await startProxy(t, service.port);
   const more = [
@@ -178,7 +178,7 @@ t.test('headers between neighbours stay behind, those of the service travel', as
   t.same(lines.sort(), [...wanted, 'x-kept: 2']);
 });
 
-t.test('a read that asks to be taken for a write needs a token', async (t) => {
+t.test('a read with a method override to a write needs a token', async (t) => {
   const service = await startServer(t);
   const { proxy } = await startProxy(t, service.port);
   for (const name of ['X-HTTP-Method-Override', 'X-HTTP-Method', 'X-Method-Override']) {
@@ -227,7 +227,7 @@ t.test('a redirect to the service itself stays with the proxy', async (t) => {
   }
 });
 
-t.test('an answer that is none, or that no caller can be given, is a quarantine', async (t) => {
+t.test('a malformed or unforwardable response causes a quarantine', async (t) => {
   const replies = [
     'HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n',
     'HTTP/1.1 099 Low\r\ncontent-length: 0\r\n\r\n',
@@ -244,7 +244,7 @@ t.test('an answer that is none, or that no caller can be given, is a quarantine'
   }
 });
 
-t.test('a gateway that had no answer from the service is no answer to a write', async (t) => {
+t.test('a gateway error leaves the outcome of a write unknown', async (t) => {
   const late = 'HTTP/1.1 504 Gateway Timeout\r\ncontent-length: 2\r\n\r\nno';
   const { proxy } = await startProxy(t, (await startServer(t, () => late)).port);
   t.match(await ask(proxy.port, get('/value')), /^HTTP\/1\.1 504 .*no/s, 'a read gets it as it is');
@@ -269,7 +269,7 @@ t.test('a quarantine that is lifted while its write is under way is set again', 
   t.same(proxy.flights.list(), [row]);
 });
 
-t.test('a write that was sent and could not be noted as ended has no known outcome', async (t) => {
+t.test('a sent write whose end cannot be recorded has an unknown outcome', async (t) => {
   let onReply = (): void => undefined;
   const service = await startServer(t, () => {
     onReply();

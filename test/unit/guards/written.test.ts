@@ -13,13 +13,13 @@ function write(token: number, after: number, outcome: WriteOutcome = 'accepted')
   return { token, after, outcome };
 }
 
-t.test('what was accepted is there, and what was refused is not', async (t) => {
+t.test('accepted writes must be stored, and refused ones must not', async (t) => {
   const records = [write(1, 0), write(5, 1), write(3, 1, 'none'), write(9, 5)];
   t.same(writtenCell(records, 9), { lost: 0, applied: 0, faults: [] });
   t.same(writtenCell([], 0), { lost: 0, applied: 0, faults: [] }, 'nothing was written');
 });
 
-t.test('an unknown write that was done hides none that was lost', async (t) => {
+t.test('a write of unknown outcome does not hide a lost write', async (t) => {
   // Two accepted writes and two in the cell: a count would see nothing.
   const hidden = [write(1, 0), write(5, 1), write(9, 1, 'unknown')];
   t.same(writtenCell(hidden, 9), { lost: 1, applied: 1, faults: [] });
@@ -36,7 +36,7 @@ t.test('a stale write that got through is seen, whichever came last', async (t) 
   t.equal(writtenCell([write(1, 0), write(5, 1)], 0).lost, 2, 'the cell was emptied');
 });
 
-t.test('what cannot be is a fault', async (t) => {
+t.test('an impossible stored result is a fault', async (t) => {
   const faultsOf = (records: WriteRecord[], last: number) => writtenCell(records, last).faults;
   matchExactly(t, faultsOf([write(1, 0)], 9), ['token 9 is in the cell, and no client wrote it']);
   matchExactly(t, faultsOf([write(1, 0, 'none')], 1), ['token 1 was refused, and has written']);
@@ -46,7 +46,7 @@ t.test('what cannot be is a fault', async (t) => {
   ]);
 });
 
-t.test('errors that say what became of a write', async (t) => {
+t.test('errors are classified by the outcome of the write', async (t) => {
   t.equal(outcomeOf(new StaleTokenError('s3', FENCE, 9)), 'none');
   t.equal(outcomeOf(new StaleTokenError('s3', FENCE, 9, 'unknown')), 'unknown');
   t.equal(outcomeOf(unknownWrite('redis', FENCE, new Error('cut'))), 'unknown');

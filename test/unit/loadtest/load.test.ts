@@ -2,7 +2,7 @@
 import t from 'tap';
 import { makeNames, RoundRobin, Zipf } from '../../../loadtest/load.js';
 
-t.test('a name comes again only after every other', async (t) => {
+t.test('a name repeats only after all others were used', async (t) => {
   const names = new RoundRobin(makeNames(3));
   const taken = Array.from({ length: 7 }, () => Buffer.from(names.take()).toString());
   const wanted = ['load/0', 'load/1', 'load/2', 'load/0', 'load/1', 'load/2', 'load/0'];

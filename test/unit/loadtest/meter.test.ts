@@ -4,7 +4,7 @@ import { Meter, OVERLOAD_CODES } from '../../../loadtest/meter.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../../src/schema/errors.js';
 
-t.test('only good answers while recording are operations', async (t) => {
+t.test('only successful replies during the recording count as operations', async (t) => {
   const meter = new Meter();
   meter.onAnswer(CommandKind.Acquire, OutcomeCode.Ok, 5);
   meter.isRecording = true;
@@ -40,7 +40,7 @@ t.test('an unknown outcome may be in the log or not', async (t) => {
   t.equal(meter.errors, 1);
 });
 
-t.test('a wrong or a missing reply is an error, and the first is told', async (t) => {
+t.test('a wrong or missing reply is an error, and the first is reported', async (t) => {
   const meter = new Meter();
   meter.onWrong('a grant of 4 fields');
   meter.onWrong('something else');
@@ -68,7 +68,7 @@ t.test('every second has its own row', async (t) => {
   );
 });
 
-t.test('served is what was answered well within a second, of everything asked', async (t) => {
+t.test('served is the share of requests that succeeded within a second', async (t) => {
   const meter = new Meter(OVERLOAD_CODES);
   meter.isRecording = true;
   for (let i = 0; i < 7; i += 1) meter.onAnswer(CommandKind.Acquire, OutcomeCode.Ok, 1_000);

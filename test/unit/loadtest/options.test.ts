@@ -32,7 +32,7 @@ t.test('every profile is in the help, and is taken', async (t) => {
   }
 });
 
-t.test('options of another kind of loop, and numbers that are none, are refused', async (t) => {
+t.test('options of the other loop kind and invalid numbers are refused', async (t) => {
   for (const words of [
     ['--profile', 'none'],
     ['--profile', 'headline', '--rate', '100'],

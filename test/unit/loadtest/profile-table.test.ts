@@ -6,7 +6,7 @@ function frame(functionName: string, url = '') {
   return { functionName, url, lineNumber: 6 };
 }
 
-t.test('self time by function, the idle loop left out', async (t) => {
+t.test('self time is listed by function, without the idle loop', async (t) => {
   const url = 'file:///x/dist-test/src/replica/write/apply.js';
   const lines = profileTable({
     nodes: [
@@ -25,7 +25,7 @@ t.test('self time by function, the idle loop left out', async (t) => {
   ]);
 });
 
-t.test('bytes by who allocated them', async (t) => {
+t.test('allocated bytes are listed by function', async (t) => {
   const leaf = { callFrame: frame('slice'), selfSize: 30, children: [] };
   const head = { callFrame: frame('(root)'), selfSize: 0, children: [leaf, leaf] };
   t.same(profileTable({ head }), ['60 B in all', '100.0 %          60 B  slice']);

@@ -4,7 +4,7 @@ import { madeCheck } from '../../../loadtest/run-snapshot.js';
 
 const sound = { counters: { snapshots_discarded: 0, snapshots_failed: 0 } };
 
-t.test('a snapshot that came to nothing is not hidden by one more that was made', async (t) => {
+t.test('a failed snapshot is not hidden by a later successful one', async (t) => {
   t.ok(madeCheck(3, [sound, sound]).isKept);
   t.notOk(madeCheck(2, [sound, sound]).isKept, 'the leader’s second is missing');
   for (const counter of Object.keys(sound.counters)) {

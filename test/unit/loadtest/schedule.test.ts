@@ -17,7 +17,7 @@ t.test('operation n is due n / rate after the beginning', async (t) => {
   t.same(dueAt(schedule, 52.9), [], 'each once');
 });
 
-t.test('a stall does not move the schedule: what was due in it has its old moment', async (t) => {
+t.test('a stall does not move the due times of the schedule', async (t) => {
   const schedule = new Schedule(2_000);
   schedule.start(0);
   dueAt(schedule, 1);
@@ -27,7 +27,7 @@ t.test('a stall does not move the schedule: what was due in it has its old momen
   t.equal(due.at(-1), 1_000);
 });
 
-t.test('what could not be sent stays due at its moment', async (t) => {
+t.test('an operation that could not be sent keeps its due time', async (t) => {
   const schedule = new Schedule(1_000);
   schedule.start(0);
   t.equal(schedule.next(10), 0);
@@ -36,7 +36,7 @@ t.test('what could not be sent stays due at its moment', async (t) => {
   t.equal(schedule.next(500), 1);
 });
 
-t.test('a rate that changes leaves what was due before it where it was', async (t) => {
+t.test('a change of rate does not move earlier due times', async (t) => {
   const schedule = new Schedule(1_000);
   schedule.start(0);
   schedule.setRate(3, 10_000);

@@ -67,7 +67,7 @@ function told(acquires: number, renewals: number): Meter {
   return meter;
 }
 
-t.test('a log that has what was answered is good, whatever the answers were', async (t) => {
+t.test('a log with every answered operation passes, whatever the answers', async (t) => {
   const check = logCheck(1, countLog(data), [told(60, 10), told(0, 20)], false);
   t.equal(check.isKept, true, check.detail);
 });
@@ -77,25 +77,22 @@ t.test('one acknowledged operation that is not in the log is seen', async (t) =>
   t.equal(check.isKept, false, check.detail);
 });
 
-t.test('one operation in the log that nobody was told of is seen', async (t) => {
+t.test('a logged operation that nobody was answered for is detected', async (t) => {
   const check = logCheck(1, countLog(data), [told(60, 29)], false);
   t.equal(check.isKept, false, check.detail);
 });
 
-t.test(
-  'what was refused before the log need not be in it; an unknown outcome may be',
-  async (t) => {
-    const meter = told(60, 30);
-    meter.onAnswer(CommandKind.Acquire, ErrorCode.Overloaded, 1);
-    t.equal(logCheck(1, countLog(data), [meter], false).isKept, true);
-    const doubtful = told(59, 30);
-    doubtful.onAnswer(CommandKind.Acquire, ErrorCode.UnknownOutcome, 1);
-    t.equal(logCheck(1, countLog(data), [doubtful], false).isKept, true);
-    const lost = told(61, 30);
-    lost.onAnswer(CommandKind.Acquire, ErrorCode.UnknownOutcome, 1);
-    t.equal(logCheck(1, countLog(data), [lost], false).isKept, false);
-  },
-);
+t.test('refusals before the log and unknown outcomes may be absent from it', async (t) => {
+  const meter = told(60, 30);
+  meter.onAnswer(CommandKind.Acquire, ErrorCode.Overloaded, 1);
+  t.equal(logCheck(1, countLog(data), [meter], false).isKept, true);
+  const doubtful = told(59, 30);
+  doubtful.onAnswer(CommandKind.Acquire, ErrorCode.UnknownOutcome, 1);
+  t.equal(logCheck(1, countLog(data), [doubtful], false).isKept, true);
+  const lost = told(61, 30);
+  lost.onAnswer(CommandKind.Acquire, ErrorCode.UnknownOutcome, 1);
+  t.equal(logCheck(1, countLog(data), [lost], false).isKept, false);
+});
 
 t.test('what compaction has moved to the history is counted, and once', async (t) => {
   const whole = countLog(data);

@@ -57,7 +57,7 @@ t.test('auto leaves two cores to the rest of the node', async (t) => {
   t.strictSame([1, 2, 3, 4, 5, 6, 64].map(autoThreadCount), [0, 0, 0, 2, 3, 4, 4]);
 });
 
-t.test('the first connections stay, and the others spread evenly', NEEDS_THREADS, async (t) => {
+t.test('the first connections stay put, and the rest spread evenly', NEEDS_THREADS, async (t) => {
   const { threads, connect } = await echoServer(t, { count: 2, keptMax: 3 });
   for (let count = 0; count < 9; count += 1) await connect();
   t.strictSame(threads.connectionCounts, [3, 3]);

@@ -358,29 +358,26 @@ t.test('a node that a newer membership excludes learns that it was removed', asy
   await waitFor('it to hear', () => removals > 0);
 });
 
-t.test(
-  'a link tells what the peer announces, and ends when the level rises above it',
-  async (t) => {
-    const { nodes, members } = await makeNodes(t, 3);
-    const [one, two, three] = nodes as [Node, Node, Node];
-    one.join(members, { featureLevel: 2 });
-    two.join(members, { featureLevel: 2 });
-    t.equal(one.links!.levelOf(3), 0, 'not heard');
-    three.join(members);
-    for (const node of nodes) await upTo(node, 2);
-    t.same(
-      [1, 2, 3, 4].map((nodeId) => one.links!.levelOf(nodeId)),
-      [0, 2, 1, 0],
-      'of others, as far as they are members',
-    );
-    one.links!.setFeatureLevel(2);
-    await waitFor('the link to go', () => one.links!.levelOf(3) === 0);
-    const words = /node 3 has feature level 1, wanted at least 2/;
-    await waitFor('words of the refused', () => three.notes.some((text) => words.test(text)));
-    t.equal(one.links!.levelOf(2), 2, 'who can apply it stays');
-    t.equal(two.links!.levelOf(3), 1, 'who has not applied the raise goes on with both');
-  },
-);
+t.test('a link reports the peer’s level, and closes if the cluster’s is higher', async (t) => {
+  const { nodes, members } = await makeNodes(t, 3);
+  const [one, two, three] = nodes as [Node, Node, Node];
+  one.join(members, { featureLevel: 2 });
+  two.join(members, { featureLevel: 2 });
+  t.equal(one.links!.levelOf(3), 0, 'not heard');
+  three.join(members);
+  for (const node of nodes) await upTo(node, 2);
+  t.same(
+    [1, 2, 3, 4].map((nodeId) => one.links!.levelOf(nodeId)),
+    [0, 2, 1, 0],
+    'of others, as far as they are members',
+  );
+  one.links!.setFeatureLevel(2);
+  await waitFor('the link to go', () => one.links!.levelOf(3) === 0);
+  const words = /node 3 has feature level 1, wanted at least 2/;
+  await waitFor('words of the refused', () => three.notes.some((text) => words.test(text)));
+  t.equal(one.links!.levelOf(2), 2, 'who can apply it stays');
+  t.equal(two.links!.levelOf(3), 1, 'who has not applied the raise goes on with both');
+});
 
 t.test('a membership of another cluster, or a malformed one, is ignored', async (t) => {
   const { nodes } = await makeNodes(t, 2);
@@ -456,7 +453,7 @@ t.test('garbage on the peer port ends its connection, and harms nobody', async (
   t.equal(members.length, 2);
 });
 
-t.test('after its hello a peer may not speak for another, nor to another', async (t) => {
+t.test('a peer cannot send as another node, or to another node', async (t) => {
   const { nodes, members } = await makeNodes(t, 3);
   const [one] = nodes as [Node];
   one.join(members);

@@ -18,7 +18,7 @@ t.test('a line is one JSON object with level, ISO time, standing fields and mess
   t.equal(new Date(line.time).toISOString(), line.time);
 });
 
-t.test('what is below the level is not written, and says so beforehand', async (t) => {
+t.test('lines below the level are dropped, and isEnabled says so', async (t) => {
   const sink = collect();
   const logger = createLogger('warn', {}, sink);
   logger.debug({}, 'no');

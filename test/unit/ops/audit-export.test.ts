@@ -69,30 +69,27 @@ function deliveryTo(t: Test, sink: Sink, attemptsMax = 3) {
   return { delivery, deadLetters, pauses, notes, changes, stop };
 }
 
-t.test(
-  'events that a sink refuses are found, tried again, and put aside; the others arrive',
-  async (t) => {
-    const bad = new Set([3, 7]);
-    const sink = new ScriptedSink((revisions) =>
-      revisions.some((revision) => bad.has(revision)) ? { refused: '422 no' } : 'taken',
-    );
-    const { delivery, deadLetters, pauses } = deliveryTo(t, sink, 4);
-    t.equal(await delivery.deliver(events(1, 10)), true);
-    t.same(sink.taken, [1, 2, 4, 5, 6, 8, 9, 10], 'in order, each once');
-    const letters = fs.readFileSync(deadLetters, 'utf8').split('\n').filter(Boolean);
-    t.same(
-      letters.map((line) => JSON.parse(line)),
-      [3, 7].map((revision) => ({ reason: '422 no', event: event(revision) })),
-    );
-    t.same([delivery.delivered, delivery.dead], [8, 2]);
-    t.same(pauses, [100, 200, 400, 100, 200, 400], 'four attempts each');
-    bad.clear();
-    const left = await retryLetters(deadLetters, sink, new AbortController().signal);
-    t.same(left, { delivered: 2, left: 0 });
-    t.same(sink.taken.slice(-2), [3, 7]);
-    t.same(fs.readdirSync(path.dirname(deadLetters)), [], 'no letter is left');
-  },
-);
+t.test('refused events are retried, then dead-lettered; the others arrive', async (t) => {
+  const bad = new Set([3, 7]);
+  const sink = new ScriptedSink((revisions) =>
+    revisions.some((revision) => bad.has(revision)) ? { refused: '422 no' } : 'taken',
+  );
+  const { delivery, deadLetters, pauses } = deliveryTo(t, sink, 4);
+  t.equal(await delivery.deliver(events(1, 10)), true);
+  t.same(sink.taken, [1, 2, 4, 5, 6, 8, 9, 10], 'in order, each once');
+  const letters = fs.readFileSync(deadLetters, 'utf8').split('\n').filter(Boolean);
+  t.same(
+    letters.map((line) => JSON.parse(line)),
+    [3, 7].map((revision) => ({ reason: '422 no', event: event(revision) })),
+  );
+  t.same([delivery.delivered, delivery.dead], [8, 2]);
+  t.same(pauses, [100, 200, 400, 100, 200, 400], 'four attempts each');
+  bad.clear();
+  const left = await retryLetters(deadLetters, sink, new AbortController().signal);
+  t.same(left, { delivered: 2, left: 0 });
+  t.same(sink.taken.slice(-2), [3, 7]);
+  t.same(fs.readdirSync(path.dirname(deadLetters)), [], 'no letter is left');
+});
 
 /** A file of dead letters in a directory of its own. */
 function lettersOf(t: Test, ...revisions: number[]): string {
@@ -117,7 +114,7 @@ t.test('a dead letter that is refused again stays', async (t) => {
   t.same(lettersIn(file), [['400', 6]]);
 });
 
-t.test('a letter that is put aside while others are retried is kept', async (t) => {
+t.test('a dead letter that is added during a retry is kept', async (t) => {
   const file = lettersOf(t, 5);
   const sink = new ScriptedSink(() => {
     addLetter(file, { reason: 'meanwhile', event: event(9) });
@@ -127,7 +124,7 @@ t.test('a letter that is put aside while others are retried is kept', async (t) 
   t.same(lettersIn(file), [['meanwhile', 9]]);
 });
 
-t.test('a writer whose file is taken away under its hands writes again', (t) => {
+t.test('a writer whose file is moved away writes again', (t) => {
   const file = lettersOf(t, 5);
   const { fsyncSync } = fs;
   t.teardown(() => {
@@ -144,7 +141,7 @@ t.test('a writer whose file is taken away under its hands writes again', (t) => 
   t.end();
 });
 
-t.test('letters of a retry that died are offered by the next one', async (t) => {
+t.test('dead letters of a crashed retry are sent by the next one', async (t) => {
   const file = lettersOf(t, 5, 6);
   fs.renameSync(file, `${file}.retry`);
   addLetter(file, { reason: 'x', event: event(7) });
@@ -155,7 +152,7 @@ t.test('letters of a retry that died are offered by the next one', async (t) => 
   t.same(fs.readdirSync(path.dirname(file)), []);
 });
 
-t.test('a retry that is told to stop leaves its letters as they were', async (t) => {
+t.test('a stopped retry leaves its dead letters unchanged', async (t) => {
   const file = lettersOf(t, 5, 6);
   const sink = new ScriptedSink(() => 'taken');
   t.same(await retryLetters(file, sink, AbortSignal.abort()), { delivered: 0, left: 2 });
@@ -171,7 +168,7 @@ t.test('a retry that is told to stop leaves its letters as they were', async (t)
   );
 });
 
-t.test('a file of something else is refused and stays', async (t) => {
+t.test('a file with other content is refused and left unchanged', async (t) => {
   const file = path.join(t.testdir({}), 'dead');
   const sink = new ScriptedSink(() => 'taken');
   for (const text of ['hello\n', 'null\n', '{"reason":"x"}\n']) {
@@ -182,7 +179,7 @@ t.test('a file of something else is refused and stays', async (t) => {
   }
 });
 
-t.test('a letter reaches a file that has later events already', async (t) => {
+t.test('a dead letter reaches a file that already has later events', async (t) => {
   const dead = lettersOf(t, 3);
   const file = `${dead}.jsonl`;
   await new FileSink(file).deliver(events(4, 6));
@@ -210,7 +207,7 @@ t.test(
   },
 );
 
-t.test('a sink that is away and letters that are dead are told at once', async (t) => {
+t.test('an unreachable sink and dead letters are reported at once', async (t) => {
   const away = deliveryTo(
     t,
     new ScriptedSink((_, offer) => (offer < 3 ? { unreachable: 'away' } : 'taken')),
@@ -269,7 +266,7 @@ t.test('a full disk is waited for, and leaves no torn line behind', async (t) =>
   t.same(revisionsIn(file), [1, 2, 3]);
 });
 
-t.test('over HTTP: what is taken, what is refused, what is later, what is away', async (t) => {
+t.test('an HTTP sink’s reply means accepted, refused, retry or unreachable', async (t) => {
   const seen: { headers: Record<string, unknown>; body: string }[] = [];
   let status = 200;
   const server = createServer((request, response) => {
@@ -301,7 +298,7 @@ t.test('over HTTP: what is taken, what is refused, what is later, what is away',
   t.ok(typeof away === 'object' && 'unreachable' in away, JSON.stringify(away));
 });
 
-t.test('a checkpoint is old or new, never half, and nothing else is taken for one', async (t) => {
+t.test('a checkpoint is replaced atomically, and other content is refused', async (t) => {
   const file = path.join(t.testdir({}), 'checkpoint');
   t.equal(readCheckpoint(file), null);
   const place = { clusterId: 'ab', next: 42, prefix: 'jobs/' };

@@ -98,25 +98,22 @@ t.test('a snapshot that is not there yet is asked for, fetched, checked and name
   await t.rejects(takeBackup(plan), { code: 'FOLDER_NOT_EMPTY' });
 });
 
-t.test(
-  'a node that is down is passed over; if none gives one in time, it is said why',
-  async (t) => {
-    const { plan, to, address, notes } = await node(t, { makes: false });
-    const nobody = { host: '127.0.0.1', port: 1 };
-    const onNote = (text: string): void => {
-      plan.onNote(text);
-      useVirtualTime(t).stall(plan.waitMs);
-    };
-    const slow = { ...plan, peers: [nobody, address], onNote };
-    await t.rejects(takeBackup(slow), {
-      code: 'NO_SNAPSHOT',
-      message: /127.0.0.1:1 did not answer.*it has no snapshot of index 150 or later/,
-    });
-    t.strictSame(notes, ['waiting for a snapshot of index 150']);
-    t.notOk(fs.existsSync(to));
-    t.strictSame(fs.readdirSync(t.testdirName), [], 'nothing is left of it');
-  },
-);
+t.test('a stopped node is skipped, and a timeout reports the reasons', async (t) => {
+  const { plan, to, address, notes } = await node(t, { makes: false });
+  const nobody = { host: '127.0.0.1', port: 1 };
+  const onNote = (text: string): void => {
+    plan.onNote(text);
+    useVirtualTime(t).stall(plan.waitMs);
+  };
+  const slow = { ...plan, peers: [nobody, address], onNote };
+  await t.rejects(takeBackup(slow), {
+    code: 'NO_SNAPSHOT',
+    message: /127.0.0.1:1 did not answer.*it has no snapshot of index 150 or later/,
+  });
+  t.strictSame(notes, ['waiting for a snapshot of index 150']);
+  t.notOk(fs.existsSync(to));
+  t.strictSame(fs.readdirSync(t.testdirName), [], 'nothing is left of it');
+});
 
 t.test('a node that is not bootstrapped, or of another cluster, gives nothing', async (t) => {
   const { plan } = await node(t, { isBootstrapped: false });

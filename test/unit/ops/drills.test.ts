@@ -63,7 +63,7 @@ function without(revision: number): Json[] {
   return GOOD.filter((each) => each['revision'] !== revision);
 }
 
-t.test('a stream that can be true breaks no rule', async (t) => {
+t.test('a valid stream breaks no rule', async (t) => {
   const ledger = new Ledger();
   ledger.granted({ name: LOCK, token: 1, revision: 1 }, 'one');
   ledger.released({ name: LOCK, token: 1 }, 3);
@@ -88,7 +88,7 @@ t.test('a gap anywhere is named by its revisions', async (t) => {
   );
 });
 
-t.test('what comes twice, late or from nowhere is named', async (t) => {
+t.test('duplicate, late and unexplained events are reported', async (t) => {
   t.match(
     brokenIn(part([...GOOD, event(5, 'left')], { last: 5 })).join(),
     /a at 5: it comes after revision 5/,
@@ -96,7 +96,7 @@ t.test('what comes twice, late or from nowhere is named', async (t) => {
   t.match(brokenIn(part(GOOD, { last: 4 }))[0], /revision 5 is beyond the last, 4/);
 });
 
-t.test('of a part of the stream only the order can be judged', async (t) => {
+t.test('a partial stream is checked only for its order', async (t) => {
   const some = part(without(2), { isWhole: false, last: 9 });
   t.notMatch(brokenIn(some).join(), /missing|miss/);
   const swapped = [event(3, 'ended', { token: 1 }), event(1, 'granted')];
@@ -113,7 +113,7 @@ t.test('tokens that fall, or are not the revision of their grant, are seen', asy
   t.match(faults, /b at 2: token 1 is not above token 1/);
 });
 
-t.test('two holders, and an end of nobody, are seen', async (t) => {
+t.test('two holders, and the end of a lease without a holder, are detected', async (t) => {
   const two = [event(1, 'granted'), event(2, 'granted')];
   t.match(
     brokenIn(part(two))[0],
@@ -125,7 +125,7 @@ t.test('two holders, and an end of nobody, are seen', async (t) => {
   );
 });
 
-t.test('a waiter that is passed over is seen, whoever passes', async (t) => {
+t.test('a waiter that is overtaken by anybody is detected', async (t) => {
   const line = [event(1, 'granted'), event(2, 'queued', { place: 2 })];
   const third = [...line, event(3, 'queued', { place: 3 }), event(4, 'ended', { token: 1 })];
   const jumped = [...third, event(5, 'granted', { place: 3 })];
@@ -175,13 +175,13 @@ t.test('a reported refusal has one event, with its token and its mark', async (t
   }
 });
 
-t.test('who is let in where it is disabled is seen', async (t) => {
+t.test('a grant of a disabled lock is detected', async (t) => {
   const rule = event(1, 'disabled', { name: '', place: 1 });
   const faults = brokenIn(part([rule, event(2, 'granted')]));
   t.match(faults[0], /accepts no acquires: a at 2: granted while \* is disabled/);
 });
 
-t.test('of many faults three are told and the rest is counted', async (t) => {
+t.test('the first three faults are listed, and the rest are counted', async (t) => {
   t.same(checkOf('x', [], 'looked'), { what: 'x', isKept: true, found: 'looked' });
   t.equal(checkOf('x', ['1', '2', '3', '4', '5'], '').found, '1; 2; 3; and 2 more');
 });
@@ -206,7 +206,7 @@ t.test('a window becomes success rate, p99 and lag', async (t) => {
   matchExactly(t, worstOf(windows), { p99Ms: 100, success: 0.01, lagMs: 1 });
 });
 
-t.test('the service is back within 10 %, or within the grain of the machine', async (t) => {
+t.test('recovery means within 10 % of the baseline, or within timing noise', async (t) => {
   const slow = { ...FAST, p99Ms: 1_000, lagMs: 1_000 };
   t.same(missingOf(FAST, FAST), []);
   t.same(missingOf(slow, { ...slow, p99Ms: 1_099, lagMs: 1_099, success: 0.91 }), []);
@@ -281,7 +281,7 @@ t.test('a record is complete only when all was kept and the service is back', as
   matchExactly(t, slow.json, { complete: false, reconciliation: { status: 'reconciled' } });
 });
 
-t.test('every name has its drill, and no drill another name', async (t) => {
+t.test('drill names and drills match one to one', async (t) => {
   t.same(Object.keys(DRILLS), [...DRILL_NAMES]);
   for (const name of DRILL_NAMES) t.equal(DRILLS[name].name, name);
 });
@@ -293,23 +293,20 @@ t.test('the variable for tests has two values, and no other', async (t) => {
   t.throws(() => readTestMode({ HOLDFAST_DRILL_TEST: 'yes' }), { code: 'USAGE' });
 });
 
-t.test(
-  'what was put up last is taken down first, each once, whatever one of them does',
-  async (t) => {
-    const order: string[] = [];
-    const cleanup = new CleanupStack();
-    cleanup.add(() => order.push('folder'));
-    cleanup.add(() => {
-      throw new Error('busy');
-    });
-    cleanup.add(() => order.push('nodes'));
-    matchExactly(t, cleanup.runAll(), [{ message: 'busy' }]);
-    t.same(order, ['nodes', 'folder']);
-    t.same(cleanup.runAll(), []);
-  },
-);
+t.test('cleanups run once each, in reverse order, even if one fails', async (t) => {
+  const order: string[] = [];
+  const cleanup = new CleanupStack();
+  cleanup.add(() => order.push('folder'));
+  cleanup.add(() => {
+    throw new Error('busy');
+  });
+  cleanup.add(() => order.push('nodes'));
+  matchExactly(t, cleanup.runAll(), [{ message: 'busy' }]);
+  t.same(order, ['nodes', 'folder']);
+  t.same(cleanup.runAll(), []);
+});
 
-t.test('what does not come is an error that names it', async (t) => {
+t.test('a wait that times out says what it waited for', async (t) => {
   t.equal(await until('a number', () => 5), 5);
   await t.rejects(
     until('rain', () => null, 30),

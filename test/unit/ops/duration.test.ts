@@ -22,7 +22,7 @@ t.test('durations with a unit are read as whole milliseconds', async (t) => {
   for (const [text, ms] of cases) t.equal(parseDuration('--ttl', text), ms, text);
 });
 
-t.test('what is no duration is refused with the option’s name', async (t) => {
+t.test('an invalid duration is refused with the option’s name', async (t) => {
   const bad = ['', '30', '-5s', '+5s', '5 s', '5S', 's', '1e3s', 'NaN', 'Infinity', '5sec', '5s '];
   for (const text of [
     ...bad,

@@ -27,7 +27,7 @@ t.test('node i: clients 7400 + i, HTTP 7500 + i, peers 7600 + i, directory node-
   t.match(clientAddresses(nodes), /^127\.0\.0\.1:7401,.*,127\.0\.0\.1:7405$/);
 });
 
-t.test('the words for a node are options that serve accepts', async (t) => {
+t.test('serve accepts the arguments that dev gives a node', async (t) => {
   const nodes = localNodes('/data', 20_000);
   for (const node of nodes) {
     const words = serveArguments(nodes, node, node.nodeId === 1);
@@ -76,7 +76,7 @@ t.test(
   },
 );
 
-t.test('dev does not found over data: a majority of good directories starts alone', async (t) => {
+t.test('dev never bootstraps over data, and starts a majority that has it', async (t) => {
   const directory = t.testdir({});
   const nodes = localNodes(directory, 20_000);
   const [one, two, three, ...others] = nodes;
@@ -105,7 +105,7 @@ t.test('a second signal within a second is the same request', async (t) => {
   t.ok(isSecondRequest(1_000));
 });
 
-t.test('how a node ended is told with its last words, or with what to do', async (t) => {
+t.test('a node’s exit is reported with its last log line, or with advice', async (t) => {
   t.equal(describeEnd(74, null, 'it is damaged.'), 'ended with status 74: it is damaged');
   t.match(describeEnd(null, 'SIGKILL', ''), /^ended by SIGKILL\. It is not restarted: Ctrl-C/);
   for (const signal of ['SIGABRT', 'SIGSEGV', 'SIGBUS'] as const) {
@@ -114,7 +114,7 @@ t.test('how a node ended is told with its last words, or with what to do', async
   }
 });
 
-t.test('the last words of a node are its fatal line of this run', async (t) => {
+t.test('the reported log line is the fatal line of the current run', async (t) => {
   const file = path.join(t.testdir({}), 'node-1.log');
   const line = (level: string, message: string): string =>
     `${JSON.stringify({ level, message })}\n`;

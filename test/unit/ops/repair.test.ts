@@ -67,7 +67,7 @@ async function setUp(t: Test, digest = '') {
   return { address, asked, task, dataDirectory };
 }
 
-t.test('the snapshot is fetched as this node, and lies ready', async (t) => {
+t.test('the snapshot is fetched under this node’s identity, ready to adopt', async (t) => {
   const { address, asked, task, dataDirectory } = await setUp(t);
   const manifest = await fetchFrom({ ...task, leastIndex: INDEX }, address);
   matchExactly(t, manifest, { index: INDEX, digest: machineWith(INDEX).digest() });
@@ -75,13 +75,13 @@ t.test('the snapshot is fetched as this node, and lies ready', async (t) => {
   t.strictSame(asked, [1]);
 });
 
-t.test('one that is too old is not taken', async (t) => {
+t.test('a snapshot that is too old is not taken', async (t) => {
   const { address, task } = await setUp(t);
   const asking = fetchFrom({ ...task, leastIndex: INDEX + 1 }, address);
   await t.rejects(asking, { message: /it has no snapshot of index 61 or later/ });
 });
 
-t.test('one that gives another state than it says is refused and forgotten', async (t) => {
+t.test('a snapshot that does not match its digest is refused and discarded', async (t) => {
   const { address, task, dataDirectory } = await setUp(t, '0'.repeat(32));
   const asking = fetchFrom({ ...task, leastIndex: INDEX }, address);
   await t.rejects(asking, { message: /its snapshot has digest [0-9a-f]{32}, wanted 000/ });

@@ -11,7 +11,7 @@ function statusOf(nodeId: number, appliedIndex: number, digest: string): NodeSta
   return { nodeId, appliedIndex, digest } as NodeStatus;
 }
 
-t.test('nodes that are at one index by turns are all compared', async (t) => {
+t.test('nodes that reach an index at different times are all compared', async (t) => {
   useVirtualTime(t);
   const findings = new Findings();
   let look = 0;
@@ -27,7 +27,7 @@ t.test('nodes that are at one index by turns are all compared', async (t) => {
   t.strictSame(findings.items, []);
 });
 
-t.test('two digests at one index are a fault, told once for two nodes', async (t) => {
+t.test('different digests at one index are one fault for each pair of nodes', async (t) => {
   const findings = new Findings();
   const read = async (nodeId: number): Promise<NodeStatus> =>
     statusOf(nodeId, 7, nodeId === 2 ? 'bad' : 'good');
@@ -44,7 +44,7 @@ t.test('two digests at one index are a fault, told once for two nodes', async (t
   matchExactly(t, report, { index: 7, digest: 'good' });
 });
 
-t.test('a node that is silent, or never at an index of another, is not called sound', async (t) => {
+t.test('a node that is silent or never comparable is not reported as sound', async (t) => {
   const read = async (nodeId: number): Promise<NodeStatus> => {
     if (nodeId === 3) throw new Error('no answer');
     return statusOf(nodeId, nodeId === 4 ? 99 : 7, 'same');

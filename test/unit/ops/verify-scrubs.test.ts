@@ -67,7 +67,7 @@ t.test('damage that a node knows of is a finding with its place', async (t) => {
   t.strictSame(unprovenOf(DIGESTS, reports, []), []);
 });
 
-t.test('a pass that is asked for is waited for', async (t) => {
+t.test('verify waits for a scrub pass that it requested', async (t) => {
   const asks: string[] = [];
   const node = await nodeThat(t, (method, asked) => {
     asks.push(method);
@@ -79,7 +79,7 @@ t.test('a pass that is asked for is waited for', async (t) => {
   t.equal(reports[0]?.answer?.passes, 4);
 });
 
-t.test('what is not known of a disk is said, and is never called sound', async (t) => {
+t.test('a disk in an unknown state is reported so, and never as sound', async (t) => {
   const still = { ...SOUND, running: true, paused: true };
   const nodes = [
     await nodeThat(t, () => ({ ...SOUND, enabled: false, passes: 0 })),

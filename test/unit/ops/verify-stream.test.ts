@@ -96,7 +96,7 @@ t.test('a stream that could have happened has no fault', async (t) => {
   t.equal(model.compare(shown('b', 0, 0, 9)), null);
 });
 
-t.test('a stream that begins late leaves open what was before', async (t) => {
+t.test('a stream that starts late assumes nothing about earlier events', async (t) => {
   for (let first = 2; first <= 9; first += 1) {
     const { model, faults } = modelOf(TIMELINE.slice(first - 1), first);
     t.strictSame(faults, [], `from ${first}`);
@@ -105,7 +105,7 @@ t.test('a stream that begins late leaves open what was before', async (t) => {
   }
 });
 
-t.test('each rule that is broken is told, with revision and lock', async (t) => {
+t.test('each broken rule is reported with its revision and lock', async (t) => {
   const { Order, Tokens, Holders, Queues, Disabled } = StreamRule;
   const cases: [StreamRule, RegExp, readonly Json[]][] = [
     [Order, /revisions 2 to 3 are missing/, [granted(1, 'a'), granted(4, 'b')]],
@@ -152,7 +152,7 @@ t.test('each rule that is broken is told, with revision and lock', async (t) => 
   }
 });
 
-t.test('what operators and guards say is no fault, and no lock changes hands by it', async (t) => {
+t.test('operator and guard events are valid, and change no holder', async (t) => {
   const timeline = [
     granted(1, 'ab'),
     queued(2, 'ab'),
@@ -179,14 +179,14 @@ t.test('what operators and guards say is no fault, and no lock changes hands by 
   t.strictSame(modelOf(timeline.slice(9), 10).faults, [], 'the rule may be older than the stream');
 });
 
-t.test('where only a prefix is told, revisions of others lie between', async (t) => {
+t.test('the stream of a prefix may skip revisions', async (t) => {
   const { faults } = modelOf([granted(3, 'a'), ended(7, 'a', 3)], 1, false);
   t.strictSame(faults, []);
   const { faults: late } = modelOf([granted(3, 'a'), granted(2, 'ab')], 1, false);
   matchExactly(t, late, [{ rule: StreamRule.Order, found: 'it comes after revision 3' }, Object]);
 });
 
-t.test('a lock that is shown otherwise than the stream left it is told', async (t) => {
+t.test('a lock whose state differs from the stream is reported', async (t) => {
   const { model } = modelOf(TIMELINE);
   t.match(model.compare(shown('a', 8, 1, 7)), /token 8, by the stream it is 7/);
   t.match(model.compare(shown('a', 0, 1, 7)), /token 0, by the stream it is 7/);
@@ -195,7 +195,7 @@ t.test('a lock that is shown otherwise than the stream left it is told', async (
   t.match(model.compare(shown('b', 8, 0, 8)), /token 8, the stream says it is free/);
 });
 
-t.test('two nodes that tell a block differently are found', async (t) => {
+t.test('two nodes that return different events for a block are detected', async (t) => {
   const events = Array.from({ length: 2 * BLOCK_REVISIONS + 5 }, (_, at) =>
     granted(at + 1, `n${at + 1}`),
   );
@@ -282,7 +282,7 @@ t.test('state and stream are compared at one revision while both go on', async (
   matchExactly(t, report, { from: 1, to: node.revision, events: node.revision });
 });
 
-t.test('what differs for a moment is read again, what stays is told', async (t) => {
+t.test('a difference is read again, and reported only if it persists', async (t) => {
   const node = new FakeNode(TIMELINE);
   node.locks = [shown('a', 0, 1, 7)];
   node.onRead = () => {
@@ -306,7 +306,7 @@ t.test('what differs for a moment is read again, what stays is told', async (t) 
   ]);
 });
 
-t.test('a stream without an event is none', async (t) => {
+t.test('an empty stream is treated as no stream', async (t) => {
   const node = new FakeNode([]);
   t.equal(await checkStream(node, new Findings()), null);
 });
@@ -317,7 +317,7 @@ t.test('a stream that is cut while it is read ends the reading', async (t) => {
   await t.rejects(checkStream(node, new Findings()), { code: 'COMPACTED' });
 });
 
-t.test('findings are told up to a bound, and counted beyond it', async (t) => {
+t.test('findings are listed up to a limit, and counted beyond it', async (t) => {
   const node = new FakeNode(Array.from({ length: 100 }, (_, at) => granted(2 * at + 1, 'x')));
   node.locks = [];
   const findings = new Findings();

@@ -61,7 +61,7 @@ function fixture(seed: number) {
   return { cluster, follower, actor, reader, settle, page };
 }
 
-t.test('every event is told with what caused it: command, actor, request, trace', (t) => {
+t.test('every event comes with its command, actor, request id and trace id', (t) => {
   const { actor, reader, settle, page } = fixture(51);
   const acquire = (id: string, name: string, ttl: number, wait = 0) =>
     actor.send([ACQUIRE, id, null, null, TRACE, name, ttl, wait]);
@@ -98,7 +98,7 @@ t.test('every event is told with what caused it: command, actor, request, trace'
   t.end();
 });
 
-t.test('page after page by prefix is the whole, the same on every node', (t) => {
+t.test('the pages of a prefix add up to the same stream on every node', (t) => {
   const { cluster, actor, reader, settle, page } = fixture(52);
   for (let at = 0; at < 40; at += 1) {
     actor.send([ACQUIRE, `r-${at}`, null, null, null, `${at % 2 ? 'odd' : 'even'}/${at}`, 60_000]);
@@ -143,24 +143,21 @@ t.test('a page waits for its first event, and is empty when none comes in time',
   t.end();
 });
 
-t.test(
-  'without a history, what has left memory is COMPACTED, with the oldest that is there',
-  (t) => {
-    const { follower, actor, reader, settle, page } = fixture(54);
-    actor.send([ACQUIRE, 'old', null, null, null, 'a', 60_000]);
-    settle();
-    // As after an install: what came before the present is not known here.
-    const { events } = Reflect.get(follower.replica as object, 'state') as {
-      events: { next: number; begin(revision: number): void };
-    };
-    events.begin(events.next);
-    const { reply } = page(reader, [null, 1]);
-    t.equal(reply?.[1], COMPACTED);
-    t.end();
-  },
-);
+t.test('without a history, dropped events get COMPACTED with the oldest revision', (t) => {
+  const { follower, actor, reader, settle, page } = fixture(54);
+  actor.send([ACQUIRE, 'old', null, null, null, 'a', 60_000]);
+  settle();
+  // As after an install: what came before the present is not known here.
+  const { events } = Reflect.get(follower.replica as object, 'state') as {
+    events: { next: number; begin(revision: number): void };
+  };
+  events.begin(events.next);
+  const { reply } = page(reader, [null, 1]);
+  t.equal(reply?.[1], COMPACTED);
+  t.end();
+});
 
-t.test('the revision named as the oldest is told, also when events outlive entries', (t) => {
+t.test('the oldest revision is readable, even if events outlive their entries', (t) => {
   const { follower, actor, reader, settle, page } = fixture(56);
   for (const name of ['a', 'b', 'c']) {
     actor.send([ACQUIRE, name, null, null, null, name, 60_000]);
@@ -177,7 +174,7 @@ t.test('the revision named as the oldest is told, also when events outlive entri
   t.end();
 });
 
-t.test('what is no request for a page is refused by its field', (t) => {
+t.test('an invalid page request is refused with the name of its field', (t) => {
   const { reader, page } = fixture(55);
   const BAD_REQUEST = 23;
   for (const [words, field] of [

@@ -18,7 +18,7 @@ t.test('five nodes make their snapshots at five different entries', async (t) =>
   t.same(bounds, [100_000, 96_000, 92_000, 88_000, 84_000]);
 });
 
-t.test('by bytes they take turns, and keep their distance', async (t) => {
+t.test('snapshots that are triggered by log size stay staggered', async (t) => {
   const stepBytes = staggeredPolicy(1).logBytes / 5;
   const nodes = [1, 2, 3, 4, 5].map((nodeId) => new Compaction(staggeredPolicy(nodeId)));
   const turns: number[][] = [];
@@ -34,19 +34,16 @@ t.test('by bytes they take turns, and keep their distance', async (t) => {
   t.same(turns, [[5], [4], [3], [2], [1], [5], [4], [3], [2], [1]]);
 });
 
-t.test(
-  'who has installed a snapshot is out of step again, but only under heavy load',
-  async (t) => {
-    const policy = staggeredPolicy(5);
-    const isDueAfter = (count: number): boolean => {
-      const node = new Compaction(policy);
-      node.restartCount();
-      node.onSnapshot(1, 1);
-      node.onInstalled();
-      for (let i = 0; i < count; i += 1) node.onApplied(policy.logBytes / 4 / count);
-      return node.isDue(1 + count, false);
-    };
-    t.ok(isDueAfter(policy.entries / 10), 'a quarter of the bytes in a tenth of the entries');
-    t.notOk(isDueAfter(policy.entries / 2), 'not in half of them');
-  },
-);
+t.test('after an install, only a heavy load brings the next snapshot forward', async (t) => {
+  const policy = staggeredPolicy(5);
+  const isDueAfter = (count: number): boolean => {
+    const node = new Compaction(policy);
+    node.restartCount();
+    node.onSnapshot(1, 1);
+    node.onInstalled();
+    for (let i = 0; i < count; i += 1) node.onApplied(policy.logBytes / 4 / count);
+    return node.isDue(1 + count, false);
+  };
+  t.ok(isDueAfter(policy.entries / 10), 'a quarter of the bytes in a tenth of the entries');
+  t.notOk(isDueAfter(policy.entries / 2), 'not in half of them');
+});

@@ -28,7 +28,7 @@ function sharesOf(work: DigestWork, changed: number, changedPerTurn: number): nu
 
 const STILL_CLOCK = { nowUs: () => 0 };
 
-t.test('a turn does one share, which grows until it outruns the load', async (t) => {
+t.test('a turn hashes one share of the digest, which grows to outrun the load', async (t) => {
   t.same(sharesOf(new DigestWork(STILL_CLOCK), 3, 3), [1, 2, 3, 4, 5]);
 });
 
@@ -38,7 +38,7 @@ t.test('a share ends when its time is used up', async (t) => {
   t.same(sharesOf(new DigestWork(clock), 7, 0), [1, 2, 2, 2]);
 });
 
-t.test('a load that is never outrun ends the wait, and the next begins small', async (t) => {
+t.test('a digest that never catches up is given up, and the next starts small', async (t) => {
   const work = new DigestWork(STILL_CLOCK);
   t.equal(sharesOf(work, 2, DIGEST_TURNS_MAX).length, DIGEST_TURNS_MAX);
   t.same(sharesOf(work, 3, 0), [1, 2]);

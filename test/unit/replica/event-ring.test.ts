@@ -31,11 +31,11 @@ function keptOf(bytesMax: number): number {
   return ring.next - ring.oldest;
 }
 
-t.test('short names: the count of events is the bound', async (t) => {
+t.test('with short names, the ring is bounded by its count of events', async (t) => {
   t.equal(keptOf(20), EVENTS_MAX);
 });
 
-t.test('long names: their bytes are', async (t) => {
+t.test('with long names, the ring is bounded by their bytes', async (t) => {
   const kept = keptOf(NAME_BYTES_MAX);
   t.ok(kept > EVENTS_MAX / 8 && kept < EVENTS_MAX / 2, `${kept} kept`);
 });

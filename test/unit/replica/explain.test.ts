@@ -473,7 +473,7 @@ t.test('the situations name most causes, and the rest cannot be brought about ye
 });
 
 /** Causes that need a moment which a test does not hit: from a reply as a node would give it. */
-t.test('what lasts for less than an entry is named too', async (t) => {
+t.test('causes that last for less than one entry are explained too', async (t) => {
   const row = (holder: unknown, waiters: number, queue: unknown[] = []) => {
     return [LOCK, 7, holder, waiters, 'required', queue];
   };

@@ -31,7 +31,7 @@ function upgrade(cluster: SimCluster, node: SimNode): void {
   cluster.start(node);
 }
 
-t.test('it rises when the last member announces it, and never before', async (t) => {
+t.test('the level rises when the last member announces it, and never before', async (t) => {
   const { cluster, leader, pass } = begin(3);
   const others = cluster.nodes.filter((node) => node !== leader);
   for (const node of others) {

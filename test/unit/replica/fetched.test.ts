@@ -26,13 +26,13 @@ function check(t: Test, commit: number, last: number, makes: readonly string[]):
   t.equal(follower.appliedIndex, Math.max(commit, SNAPSHOT_AT));
 }
 
-t.test('none is made where the one that was fetched stands', (t) => {
+t.test('no snapshot is made at the index of a fetched one', (t) => {
   check(t, 40, 60, []);
   check(t, SNAPSHOT_AT, SNAPSHOT_AT, []);
   t.end();
 });
 
-t.test('the next one is made behind it', (t) => {
+t.test('the next snapshot is made after the fetched one', (t) => {
   check(t, 60, 60, ['make 60']);
   const follower = covered(40, 60);
   follower.take(MessageKind.Heartbeat, 3, 2, { commit: 60 });

@@ -73,7 +73,7 @@ t.test('a follower shows the sessions and waits of every principal, and no secre
   t.same([holder, secret, lease, 'alone'].map(shows), [true, false, false, false]);
 });
 
-t.test('what lives through all pages is told once, whatever comes and goes', async (t) => {
+t.test('a record that outlives the paging is listed once, whatever else changes', async (t) => {
   const { actor, call, page, open } = fixture(t);
   const ids = ['a', 'b', 'c', 'd', 'e'].map((name) => open(name)[0]);
   const first = page('sessions', null, 2);
@@ -83,7 +83,7 @@ t.test('what lives through all pages is told once, whatever comes and goes', asy
   t.same([names, second.cursor], [['a', 'b', 'd', 'e'], null]);
 });
 
-t.test('a page looks at a bounded number of slots, and goes on behind them', async (t) => {
+t.test('a page scans a bounded number of slots, and the next one continues', async (t) => {
   const { leader, actor, call, open } = fixture(t);
   const ids = ['a', 'b', 'c'].map((name) => open(name)[0]);
   for (const id of ids.slice(0, 2)) call(actor, [SessionClose, null, id]);
@@ -138,7 +138,7 @@ t.test('a cursor from before an install is refused: every record has another slo
   t.equal(page('sessions').rows.length, 42);
 });
 
-t.test('connections and watches are the node’s own, told without a majority too', async (t) => {
+t.test('connections and watches are listed per node, also without a majority', async (t) => {
   const { cluster, follower, actor, operator, pass, call, page } = fixture(t);
   const slow = new InnerConnection(
     follower.replica!,

@@ -114,7 +114,7 @@ t.test('a voter that cannot take over is not asked all the time', (t) => {
   t.end();
 });
 
-t.test('without a majority with room nothing new is taken, and what is held goes on', (t) => {
+t.test('without a majority with disk space, only existing leases go on', (t) => {
   const shard = new Shard(t, 83);
   const session = shard.ask([CommandKind.SessionOpen, 'of session', ...SAID, TTL_MS]);
   t.equal(session[1], ErrorCode.Ok);
@@ -178,7 +178,7 @@ t.test('a voter that is down has no room, and silence alone fills no disk', (t) 
   t.end();
 });
 
-t.test('a disk that gets low makes a snapshot, and lets go of log', (t) => {
+t.test('a node that is low on disk makes a snapshot and drops old log', (t) => {
   const shard = new Shard(t, 85);
   const node = shard.followers[0] as SimNode;
   for (let at = 0; at < 10; at += 1) shard.acquire(`lock/${at}`);

@@ -54,7 +54,7 @@ t.test('a change names the state that it wants', async (t) => {
   t.equal(after(query(Removed, 9)), 'done');
 });
 
-t.test('what cannot be is refused in words', async (t) => {
+t.test('an impossible membership change is refused with a reason', async (t) => {
   t.match(after(query(Promoted, 9)), /node 9 is no member: add it first/);
   t.match(after(query(Added, 2, { diskId: DISK })), /with another disk: remove it first/);
   t.match(after(query(Added, 2, { peer: 'elsewhere:1' })), /at another address/);
@@ -113,7 +113,7 @@ function codeOf(client: SimClient, correlation: number): unknown {
   return (client.replyTo(correlation) as readonly unknown[] | undefined)?.[1];
 }
 
-t.test('a new leader counts only whom it has heard in its term', async (t) => {
+t.test('a new leader counts only members that it has heard from in its term', async (t) => {
   const world = new World(73);
   const cluster = new SimCluster(world);
   world.run(10_000_000, () => cluster.serving() !== undefined);
@@ -147,7 +147,7 @@ t.test('a new leader counts only whom it has heard in its term', async (t) => {
   cluster.close();
 });
 
-t.test('who answers is never taken for lost, also just behind a CheckQuorum', async (t) => {
+t.test('a responsive member is never counted as lost, even after CheckQuorum', async (t) => {
   const world = new World(74);
   const cluster = new SimCluster(world);
   world.run(10_000_000, () => cluster.serving()?.replica?.featureLevel === FEATURE_LEVEL_MAX);

@@ -9,7 +9,7 @@ import { World } from '../../sim/world.js';
 const SECOND_US = 1_000_000;
 const TTL_MS = 1_000;
 
-t.test('shares of locks and principals, and the lateness of an expiry', async (t) => {
+t.test('metrics give shares of locks and principals, and expiry lateness', async (t) => {
   const world = new World(3);
   const cluster = new SimCluster(world, {});
   t.teardown(() => cluster.close());

@@ -62,7 +62,7 @@ t.test('the largest page of the audit stream has a frame of its own', async (t) 
   }
 });
 
-t.test('watches that wait for a revision to come keep no other from its events', async (t) => {
+t.test('watches of a future revision do not delay the events of others', async (t) => {
   const { replica, send, pass } = fixture(t);
   for (let watches = 0; watches < WATCH_CATCH_UP_MAX; watches += 512) {
     const inner = new InnerConnection(replica, ANONYMOUS_CALLER, () => undefined);
@@ -78,7 +78,7 @@ t.test('watches that wait for a revision to come keep no other from its events',
   });
 });
 
-t.test('I7: a leader that is back keeps no place for a caller that it has sent away', async (t) => {
+t.test('I7: a re-elected leader keeps no wait of a caller that it redirected', async (t) => {
   const { cluster, leader, replica, send, pass } = fixture(t);
   for (const id of ['holds', 'waits'])
     send([CommandKind.Acquire, id, null, null, null, 'lock', 60_000, 60_000]);

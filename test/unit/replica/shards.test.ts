@@ -54,7 +54,7 @@ t.test('a slot is the CRC of the name, or of its first tag', async (t) => {
   for (const name of ['{}{jobs/7}', '{jobs/7', '}jobs/7{']) t.not(slot(name), 49_329);
 });
 
-t.test('a holder, a waiter and a delay each keep their slot', async (t) => {
+t.test('a hash slot with a holder, a waiter or a delay does not move', async (t) => {
   const { node, give, acquire } = shard();
   acquire('eu/held');
   acquire('eu/held', { moreNames: ['eu/awaited'], waitMs: 9_000 });

@@ -14,7 +14,7 @@ function writing(commit: number): Follower {
   return follower;
 }
 
-t.test('it applies once its acknowledgement is out', async (t) => {
+t.test('a follower applies an entry once it has sent its acknowledgement', async (t) => {
   const follower = writing(APPLY_PUT_OFF_ENTRIES_MAX);
   t.equal(follower.appliedIndex, 0);
   follower.isDiskBusy = false;
@@ -22,18 +22,18 @@ t.test('it applies once its acknowledgement is out', async (t) => {
   t.equal(follower.appliedIndex, APPLY_PUT_OFF_ENTRIES_MAX);
 });
 
-t.test('a slow disk does not keep it more than a few entries behind', async (t) => {
+t.test('a slow disk delays a follower’s apply by a few entries at most', async (t) => {
   t.equal(writing(APPLY_PUT_OFF_ENTRIES_MAX + 1).appliedIndex, APPLY_PUT_OFF_ENTRIES_MAX + 1);
 });
 
-t.test('a disk that hangs does not keep it from a single one', async (t) => {
+t.test('a hung disk does not keep a follower from applying a committed entry', async (t) => {
   const follower = writing(1);
   follower.nowUs += APPLY_PUT_OFF_US_MAX;
   follower.settle();
   t.equal(follower.appliedIndex, 1);
 });
 
-t.test('a new leader meanwhile: what was committed is applied, what it cut is not', async (t) => {
+t.test('after a leader change, committed entries apply and truncated ones do not', async (t) => {
   const follower = writing(1);
   const writer = new EntryWriter();
   writer.open();

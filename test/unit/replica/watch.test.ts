@@ -71,7 +71,7 @@ function setBacklog(client: SimClient, bytes: number): void {
   connection.transport.backlogBytes = bytes;
 }
 
-t.test('I9: a watch on a follower is told every event of its lock, once, in order', (t) => {
+t.test('I9: a watch on a follower gets every event of its lock, once, in order', (t) => {
   const { watcher, settle, acquire, release, actor } = fixture(41);
   const one = watcher.send([11, 'jobs/a']);
   const prefix = watcher.send([11, null, 'jobs/']);
@@ -103,7 +103,7 @@ t.test('I9: a watch on a follower is told every event of its lock, once, in orde
   t.end();
 });
 
-t.test('I9: a watch that resumes is told what the live one was told, on any node', (t) => {
+t.test('I9: a resumed watch gets the same events as a live one, on any node', (t) => {
   const { cluster, watcher, settle, acquire, release } = fixture(42);
   const live = watcher.send([11, null, '']);
   settle(50);
@@ -162,7 +162,7 @@ t.test('I9: a watch goes on over a change of leader and on a restarted node', (t
   t.end();
 });
 
-t.test('a watch older than what is kept is told COMPACTED, then takes a snapshot', (t) => {
+t.test('a watch from a dropped revision gets COMPACTED, then takes a snapshot', (t) => {
   const { watcher, settle, acquire, actor, overflowEvents } = fixture(44);
   const kept = acquire('kept');
   settle();
@@ -190,7 +190,7 @@ t.test('a watch older than what is kept is told COMPACTED, then takes a snapshot
   t.end();
 });
 
-t.test('I9: snapshot and tail under changes come to the state that a read shows', (t) => {
+t.test('I9: a snapshot and the events after it give the state that a read shows', (t) => {
   const { world, watcher, settle, acquire, release, actor } = fixture(45);
   const held: number[] = [];
   for (let i = 0; i < 2_000; i += 1) held.push(acquire(`n/${i}`));
@@ -259,7 +259,7 @@ t.test('a slow watcher costs the others nothing and loses nothing while it is ke
   t.end();
 });
 
-t.test('progress is marked without events, unwatch ends, bounds refuse', (t) => {
+t.test('an idle watch gets progress, unwatch ends it, and limits are enforced', (t) => {
   const { watcher, settle, acquire } = fixture(47);
   const quiet = watcher.send([11, 'quiet']);
   settle(50);
@@ -307,7 +307,7 @@ t.test('I7: an abandoned wait lapses though its connection stays', (t) => {
   t.end();
 });
 
-t.test('I9: watches that catch up side by side are each told everything', (t) => {
+t.test('I9: watches that catch up concurrently each get every event', (t) => {
   const { watcher, settle, acquire } = fixture(49);
   const kept = WATCH_ROWS_MAX + 1;
   for (let i = 0; i < kept; i += 1) acquire(`n/${i}`);

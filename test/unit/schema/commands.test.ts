@@ -81,7 +81,7 @@ t.test('a field of a later level is sent only when it is given', async (t) => {
   t.strictSame(operationOf(row, { lease: SESSION, later: 0 }), [...released, 0]);
 });
 
-t.test('what keeps or ends a lease, and an operator, is rejected last over HTTP too', async (t) => {
+t.test('renewals, releases and operators are shed last over HTTP too', async (t) => {
   const reserved = ROUTES.filter(({ command }) => command?.priority === 'high').map(({ id }) => id);
   const leases = ['renew', 'release', 'cancel', 'proclaim', 'resign'];
   const others = ['session-renew', 'session-close', 'force-release', 'enable', 'expire-session'];

@@ -138,21 +138,18 @@ t.test('the bootstrapper bootstraps: every node has the same record with all dis
   );
 });
 
-t.test(
-  'the record has the zone that each member tells, null for one that tells none',
-  async (t) => {
-    const net = new Net(3);
-    net.world(1).zone = 'a';
-    net.world(3).zone = 'c';
-    const runs = net.worlds.map((world) => world.start(world.nodeId === 1, ROUNDS));
-    for (const record of await Promise.all(runs)) {
-      t.same(
-        record.members.map(({ zone }) => zone),
-        ['a', null, 'c'],
-      );
-    }
-  },
-);
+t.test('the record has each member’s zone, or null if it has none', async (t) => {
+  const net = new Net(3);
+  net.world(1).zone = 'a';
+  net.world(3).zone = 'c';
+  const runs = net.worlds.map((world) => world.start(world.nodeId === 1, ROUNDS));
+  for (const record of await Promise.all(runs)) {
+    t.same(
+      record.members.map(({ zone }) => zone),
+      ['a', null, 'c'],
+    );
+  }
+});
 
 t.test('bootstrap waits for a missing member, and logs that once', async (t) => {
   const net = new Net(5);
@@ -218,7 +215,7 @@ t.test('a bootstrapped node needs no peer', async (t) => {
   t.equal(net.world(2).stores, 1);
 });
 
-t.test('a wiped node is refused, with the two disk ids and the way back', async (t) => {
+t.test('a wiped node is refused, with both disk ids and advice', async (t) => {
   const net = new Net(3);
   await Promise.all(net.worlds.map((world) => world.start(world.nodeId === 1, ROUNDS)));
   const known = Buffer.from(net.world(2).diskId).toString('hex');
@@ -286,7 +283,7 @@ t.test('members of two clusters are told apart', async (t) => {
   await t.rejects(net.world(1).start(true), /bootstrapped twice/);
 });
 
-t.test('a node that waits to be added says its zone with the other words', async (t) => {
+t.test('a node that waits to be added prints its zone among the flags', async (t) => {
   const net = new Net(3);
   const stranger = net.world(3);
   await Promise.all([1, 2, 3].map((nodeId) => net.world(nodeId).start(nodeId === 1, ROUNDS)));

@@ -23,13 +23,13 @@ function asker(...told: (BootstrapRecord | null | undefined)[]) {
   return { ask };
 }
 
-t.test('the newest of the same cluster is taken', async (t) => {
+t.test('the newest membership of the same cluster is taken', async (t) => {
   const newest = recordOf(1, 30);
   const told = asker(recordOf(1, 20), newest, recordOf(1, 30), recordOf(2, 99));
   t.equal(await newestRecord(known, peers, told), newest);
 });
 
-t.test('what is older, of another cluster, or not told leaves what is known', async (t) => {
+t.test('an older, foreign or missing membership changes nothing', async (t) => {
   const told = asker(recordOf(1, 10), recordOf(2, 99), null, undefined);
   t.equal(await newestRecord(known, peers, told), known);
   t.equal(await newestRecord(known, new Map(), told), known);

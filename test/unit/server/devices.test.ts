@@ -71,7 +71,7 @@ t.test('several requests are one turn, after what is readable now', async (t) =>
   t.strictSame(order, ['requested', 'tick', 'turn'], 'one turn, never inside the request');
 });
 
-t.test('soon overtakes after, and the turn takes both', async (t) => {
+t.test('soon() takes precedence over after(), and one turn serves both', async (t) => {
   const time = useVirtualTime(t, 0);
   let turns = 0;
   const turn = new TurnScheduler(() => {
@@ -85,7 +85,7 @@ t.test('soon overtakes after, and the turn takes both', async (t) => {
   t.equal(turns, 1);
 });
 
-t.test('after waits its time, and the earliest request wins', async (t) => {
+t.test('after() waits for its delay, and the earliest request wins', async (t) => {
   const time = useVirtualTime(t, 0);
   const startedMs = performance.now();
   const ranAfterMs: number[] = [];

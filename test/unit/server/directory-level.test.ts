@@ -34,7 +34,7 @@ t.test('a log of a later level than this build knows is refused at the start', a
   });
 });
 
-t.test('a node announces what it is told to, and no less than its directory has', async (t) => {
+t.test('a node announces the configured level, but at least its directory’s', async (t) => {
   const warnings: string[] = [];
   const logger = { warn: (_: object, text: string) => warnings.push(text) };
   const announce = (wanted: number, levels: number[], machine?: LockMachine): number => {

@@ -61,7 +61,7 @@ t.test('a ballast is more than one snapshot and two segments', (t) => {
   t.end();
 });
 
-t.test('it is made where there is room, and given back when there is none', async (t) => {
+t.test('the ballast is created if there is room, and freed when space runs out', async (t) => {
   const disk = new Disk(WHOLE + LOG_FREE_BYTES_RECOVERED);
   const { space } = disk;
   t.equal(space.freeMib, 0, 'not known before the first look');
@@ -91,7 +91,7 @@ t.test('it is made where there is room, and given back when there is none', asyn
   t.strictSame(disk.said, [whole, low, whole], 'each is said once');
 });
 
-t.test('who starts it knows the disk, and waits for no ballast', async (t) => {
+t.test('the start measures the disk, but does not wait for the ballast', async (t) => {
   const disk = new Disk(4_096 * MIB);
   let onMade = (): void => undefined;
   disk.making = new Promise((resolve) => {
@@ -104,7 +104,7 @@ t.test('who starts it knows the disk, and waits for no ballast', async (t) => {
   onMade();
 });
 
-t.test('a disk that never had room for it is low, and says so', async (t) => {
+t.test('a disk that never had room for the ballast is reported as low', async (t) => {
   const disk = new Disk(WHOLE);
   await disk.space.look();
   await disk.space.look();
@@ -116,7 +116,7 @@ t.test('a disk that never had room for it is low, and says so', async (t) => {
   t.strictSame(disk.said, ['the disk is low: not enough free space for the ballast']);
 });
 
-t.test('it grows with the snapshot, and from whatever a crash left of it', async (t) => {
+t.test('the ballast grows with the snapshot, also from a partial file', async (t) => {
   const disk = new Disk(4_096 * MIB);
   disk.ballastBytes = 5;
   await disk.space.look();
@@ -126,7 +126,7 @@ t.test('it grows with the snapshot, and from whatever a crash left of it', async
   t.equal(disk.ballastBytes, WHOLE + SEGMENT_BYTES_MAX);
 });
 
-t.test('a ballast that cannot be made is told, and tried again after a pause', async (t) => {
+t.test('a failure to create the ballast is logged, and retried after a pause', async (t) => {
   const disk = new Disk(4_096 * MIB);
   disk.fault = 'EIO';
   for (let look = 0; look < 3; look += 1) await disk.space.look();
@@ -142,7 +142,7 @@ function blocksOf(directory: string): number {
   return fs.statSync(path.join(directory, 'ballast')).blocks * 512;
 }
 
-t.test('on a real disk it takes its room, however it is made', async (t: Test) => {
+t.test('on a real disk the ballast occupies its space, with either method', async (t: Test) => {
   const directory = t.testdir({});
   t.equal(giveBallastBack(directory), false, 'there is none');
   t.equal((await readSpace(directory)).ballastBytes, 0);

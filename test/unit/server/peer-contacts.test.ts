@@ -3,7 +3,7 @@
 import t from 'tap';
 import { PeerContacts } from '../../../src/server/peer-contacts.js';
 
-t.test('each peer’s silence counts from its last word; who never spoke is left out', async (t) => {
+t.test('a peer’s silence counts from its last message; unheard peers are omitted', async (t) => {
   let nowMs = 5_000;
   const contacts = new PeerContacts(() => nowMs);
   t.same([...contacts.silencesMs()], []);

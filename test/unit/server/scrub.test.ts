@@ -76,7 +76,7 @@ t.test('everything but what is being written is read, and a sound disk has no fa
   ]);
 });
 
-t.test('damage in log, history and snapshot is told by file, index and range', async (t) => {
+t.test('damage in log, history and snapshot is reported by file, index and range', async (t) => {
   const { directory, log } = await openFixture(t, USUAL);
   t.teardown(() => log.close());
   const { pass, lines } = scrubOf(t, directory, { seal: () => log.seal() });
@@ -103,7 +103,7 @@ t.test('damage in log, history and snapshot is told by file, index and range', a
   t.equal(after.faults.length, 2, 'what is whole again is forgotten');
 });
 
-t.test('a segment that is gone, emptied or cut short is told', async (t) => {
+t.test('a missing, emptied or truncated segment is reported', async (t) => {
   const { directory, log } = await openFixture(t, { last: 620 });
   t.teardown(() => log.close());
   const { pass } = scrubOf(t, directory, { seal: () => log.seal() });
@@ -162,7 +162,7 @@ t.test('a pass keeps to its rate', async (t) => {
   t.ok(tookMs >= leastMs, `${tookMs} ms for ${bytes} bytes, wanted ${leastMs}`);
 });
 
-t.test('what is cut, dropped and replaced while it is read is no damage', async (t) => {
+t.test('files that are cut, dropped or replaced during a pass are not damage', async (t) => {
   const fixture = await openFixture(t, { snapshots: [150], last: 400 });
   const { directory, log, driver } = fixture;
   t.teardown(() => log.close());
@@ -192,7 +192,7 @@ t.test('what is cut, dropped and replaced while it is read is no damage', async 
   t.equal(scrub.status.passesFailed, 0, scrub.status.failure);
 });
 
-t.test('a directory that cannot be read is told, and tried again', async (t) => {
+t.test('an unreadable directory is reported, and tried again', async (t) => {
   const directory = t.testdir({ log: 'no folder' });
   const { pass, lines } = scrubOf(t, directory);
   const { passesFailed, failure } = await pass();
@@ -205,7 +205,7 @@ t.test('a directory that cannot be read is told, and tried again', async (t) => 
   matchExactly(t, await pass(), { passes: 2, passesFailed: 1, failure: '' });
 });
 
-t.test('passes that are asked for again and again keep a distance', async (t) => {
+t.test('repeated requests for a pass are spaced out', async (t) => {
   const { directory, log } = await openFixture(t, { last: 50 });
   t.teardown(() => log.close());
   let seals = 0;

@@ -91,7 +91,7 @@ t.test('the spans of a request nest though the wall clock moves between them', a
   t.equal(apply!.toMs, leader!.toMs);
 });
 
-t.test('a refusal has no commit; what is a failure is told from what is not', async (t) => {
+t.test('a refusal has no commit span, and only failures are marked as errors', async (t) => {
   const collector = await Collector.open(t);
   const spans = exportTo(t, `${collector.url}/v1/traces`);
   spans.onAnswered(requestOf(ErrorCode.NotLeader, { appliesMs: 0 }));
@@ -112,29 +112,26 @@ t.test('a refusal has no commit; what is a failure is told from what is not', as
   );
 });
 
-t.test(
-  'a collector that refuses costs spans, is told of once, and again when it is back',
-  async (t) => {
-    const collector = await Collector.open(t);
-    collector.status = 400;
-    const lines: string[] = [];
-    const spans = exportTo(t, `${collector.url}/v1/traces`, lines);
-    t.teardown(() => spans.close());
-    for (const failed of [3, 6]) {
-      spans.onAnswered(requestOf(ErrorCode.Ok));
-      await sendUntil(t, 'the refusal', () => spans.counts.failed === failed);
-    }
-    matchExactly(t, spans.counts, { sent: 0, failed: 6, isFailing: true });
-    collector.status = 200;
+t.test('a failing collector loses spans, and is logged once and on recovery', async (t) => {
+  const collector = await Collector.open(t);
+  collector.status = 400;
+  const lines: string[] = [];
+  const spans = exportTo(t, `${collector.url}/v1/traces`, lines);
+  t.teardown(() => spans.close());
+  for (const failed of [3, 6]) {
     spans.onAnswered(requestOf(ErrorCode.Ok));
-    await sendUntil(t, 'the spans', () => spans.counts.sent === 3);
-    t.equal(spans.counts.isFailing, false);
-    t.equal(lines.filter((line) => line.includes('does not take spans')).length, 1);
-    t.equal(lines.filter((line) => line.includes('takes spans again')).length, 1);
-  },
-);
+    await sendUntil(t, 'the refusal', () => spans.counts.failed === failed);
+  }
+  matchExactly(t, spans.counts, { sent: 0, failed: 6, isFailing: true });
+  collector.status = 200;
+  spans.onAnswered(requestOf(ErrorCode.Ok));
+  await sendUntil(t, 'the spans', () => spans.counts.sent === 3);
+  t.equal(spans.counts.isFailing, false);
+  t.equal(lines.filter((line) => line.includes('does not take spans')).length, 1);
+  t.equal(lines.filter((line) => line.includes('takes spans again')).length, 1);
+});
 
-t.test('what waits is bounded, and an end does not wait for a collector that hangs', async (t) => {
+t.test('the span queue is bounded, and closing does not wait for a hung collector', async (t) => {
   const collector = await Collector.open(t);
   const release = collector.hold();
   const spans = exportTo(t, `${collector.url}/v1/traces`);

@@ -66,7 +66,7 @@ t.test('a follower that gets its heartbeats needs no timer, and counts every tic
   t.ok(node.lateMs < 1);
 });
 
-t.test('it campaigns within the election timeout after the last heartbeat', async (t) => {
+t.test('a follower campaigns within the election timeout after the last heartbeat', async (t) => {
   const node = following(t);
   const lastUs = node.follower.nowUs;
   node.pass(1_000, () => sentOf(node, MessageKind.PreVote).length > 0);
@@ -75,14 +75,14 @@ t.test('it campaigns within the election timeout after the last heartbeat', asyn
   t.ok(afterMs <= (ELECTION_TICKS_MAX + 2) * TICK_MS, `${afterMs} ms`);
 });
 
-t.test('a stall while it sleeps is measured', async (t) => {
+t.test('a stall is measured while the node sleeps', async (t) => {
   const node = following(t);
   node.follower.nowUs += 400_000;
   node.receive(MessageKind.Heartbeat, 1, 1);
   t.ok(node.lateMs > 330, `${node.lateMs} ms`);
 });
 
-t.test('it ticks again while an acknowledgement waits for the disk', async (t) => {
+t.test('a node ticks again while an acknowledgement waits for the disk', async (t) => {
   const node = following(t);
   node.follower.isDiskBusy = true;
   const noOp = new Entry(1, 1, EntryKind.NoOp, entries[0]!.data);

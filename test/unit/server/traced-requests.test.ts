@@ -186,7 +186,7 @@ t.test('a queued acquire is answered, and waits', async (t) => {
   t.same([answered.length, waited.length], [1, 1], 'once each');
 });
 
-t.test('a caller that hangs up is told of without a code; one that waits is not', async (t) => {
+t.test('a caller that disconnects is traced without a code, unless it waits', async (t) => {
   const { requests, answered, waited, connection, receive, reply, flush } = fixture();
   receive([1, acquire('a', traceId(9))], [2, acquire('b', traceId(8))]);
   reply(1, ErrorCode.Queued, 9_000);
@@ -203,7 +203,7 @@ t.test('a caller that hangs up is told of without a code; one that waits is not'
   t.equal(waited.length, 0);
 });
 
-t.test('what was logged and cut again is not taken for committed', async (t) => {
+t.test('an entry that was logged and then truncated is not traced as committed', async (t) => {
   const { requests, answered, receive, reply, flush } = fixture();
   const traced = acquire('a', traceId(9));
   receive([2, traced]);
@@ -214,7 +214,7 @@ t.test('what was logged and cut again is not taken for committed', async (t) => 
   matchExactly(t, answered, [{ index: 41, appliesMs: 0, isDecided: false }]);
 });
 
-t.test('past the bound requests are counted, not followed, until others have ended', async (t) => {
+t.test('requests beyond the limit are counted but not traced', async (t) => {
   const { requests, answered, connection, receive } = fixture();
   for (let at = 1; at <= TRACED_REQUESTS_MAX + 3; at += 1) {
     receive([at, acquire(`r-${at}`, traceId(9))]);

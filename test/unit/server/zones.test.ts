@@ -28,7 +28,7 @@ t.test('a zone holds a majority with more than half of the voters', async (t) =>
   for (const [zone, zones] of cases) t.equal(majorityZone(membersIn(...zones)), zone, `${zones}`);
 });
 
-t.test('voters without a zone count, and are no zone together', async (t) => {
+t.test('voters without a zone count, but do not form a zone', async (t) => {
   t.equal(majorityZone(membersIn('', '', '', 'a', 'b')), null);
   t.equal(majorityZone(membersIn('a', 'a', '', '')), null);
   t.equal(majorityZone(membersIn('a', 'a', 'a', '', '')), 'a');
@@ -47,7 +47,7 @@ function listened() {
   return { zones: new Zones(createLogger('info', {}, sink)), lines };
 }
 
-t.test('a zone that comes to hold a majority is warned of once, its end is told', async (t) => {
+t.test('a zone that gains a majority is warned of once, and its end is logged', async (t) => {
   const { zones, lines } = listened();
   zones.onMembers(membersIn('a', 'a', 'b', 'b', 'c'));
   t.equal(zones.majority, null);
@@ -75,7 +75,7 @@ t.test('a zone that comes to hold a majority is warned of once, its end is told'
   });
 });
 
-t.test('a node with another zone than the cluster has recorded is told that this stands', (t) => {
+t.test('a node whose zone differs from the recorded one warns that it is ignored', (t) => {
   const { zones, lines } = listened();
   zones.onMembers(membersIn('a', '', 'c'));
   zones.checkOwn(1, 'a');

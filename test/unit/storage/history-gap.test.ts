@@ -4,7 +4,7 @@ import t from 'tap';
 import { condemnedBy, historyDirectory } from '../../../src/storage/history/history-directory.js';
 import { segmentDirectory } from '../../../src/storage/log/segment-files.js';
 
-t.test('a gap condemns what lies before it, damage its own segment', async (t) => {
+t.test('a gap invalidates all earlier history, and damage only its own segment', async (t) => {
   const directory = t.testdir({});
   const segment = (first: number): string => segmentDirectory(historyDirectory(directory), first);
   for (const first of [1, 200, 300]) fs.mkdirSync(segment(first), { recursive: true });

@@ -22,7 +22,7 @@ t.test('a directory that is not there is an error', async (t) => {
   t.throws(() => syncDirectory(path.join(t.testdir({}), 'none')), { code: 'ENOENT' });
 });
 
-t.test('what is no error of the system keeps its name', async (t) => {
+t.test('an error that is not a system error keeps its name', async (t) => {
   const fault = new TypeError('a fault of the program');
   t.throws(() => {
     writing(() => {

@@ -45,13 +45,13 @@ function run(target: Partial<ExplainTarget>, answers: readonly (Reply | null)[])
   return { asked, explanation: at.value };
 }
 
-t.test('a lock that is named is asked about at once', async (t) => {
+t.test('a question that names a lock needs no search', async (t) => {
   const { asked, explanation } = run({ name: 'jobs/1' }, [explained(null, null)]);
   t.same(asked, [[CommandKind.Explain, 'jobs/1']]);
   matchExactly(t, explanation, { name: 'jobs/1', cause: 'never_used' });
 });
 
-t.test('a lease that lives names its lock', async (t) => {
+t.test('a live lease leads to its lock', async (t) => {
   const first = explained(null, [HELD, 'jobs/1', 41, 9_000, 0, 0]);
   const { asked, explanation } = run({ lease: LEASE }, [first, first]);
   t.equal(asked.length, 2);
@@ -84,7 +84,7 @@ t.test(
   },
 );
 
-t.test('what nothing names any more is explained without a lock', async (t) => {
+t.test('an id that matches nothing any more is explained without a lock', async (t) => {
   const unknown = explained(['unknown', 0, 0, 0, 0], null);
   const nothing = run({ request: 'r' }, [unknown]);
   matchExactly(t, nothing.explanation, {

@@ -75,7 +75,7 @@ function rowOf(event: Told, revision: number): unknown[] {
 
 const HELD = { kind: Granted, token: 1, by: MINE };
 
-t.test('what a session holds and waits for is asked of the locks, and tells that it lives', (t) => {
+t.test('a live session is explained from the locks that it holds and waits for', (t) => {
   const holder = (token: number) => [token, 90_000, 120_000, 90_000, 1, true, null];
   const waiter = (place: number) => [place, 95_000, 130_000, 1, null];
   const node = new Node(
@@ -106,7 +106,7 @@ t.test('what a session holds and waits for is asked of the locks, and tells that
   t.end();
 });
 
-t.test('how it ended is told by the ends of its leases and waits, or by an operator', (t) => {
+t.test('a session’s end is explained by its leases, its waits or an operator', (t) => {
   const cases: readonly (readonly [readonly Told[], string, RegExp])[] = [
     [
       [HELD, { kind: Ended, token: 1, cause: LeaseEnd.SessionExpired }],
@@ -140,7 +140,7 @@ t.test('how it ended is told by the ends of its leases and waits, or by an opera
   t.end();
 });
 
-t.test('what no event tells is not guessed', (t) => {
+t.test('nothing is guessed without an event', (t) => {
   const released = { kind: Ended, token: 1, cause: LeaseEnd.Released, by: MINE };
   t.equal(new Node([HELD, released]).explain()['cause'], 'session_quiet');
   t.equal(new Node([HELD, released], 'session_gone').explain()['cause'], 'session_over');
@@ -158,7 +158,7 @@ t.test('what no event tells is not guessed', (t) => {
   t.end();
 });
 
-t.test('a bounded number of events is looked at, and that is said', (t) => {
+t.test('the search reads a bounded number of events, and says so', (t) => {
   const first = 5 * EXPLAIN_VISITS_MAX;
   const node = new Node([HELD], 'unknown', {}, first);
   const says = node.explain()['says'] as readonly string[];

@@ -40,7 +40,7 @@ t.test('a record is read as it was written, and written in one way', async (t) =
   }
 });
 
-t.test('what is wrong with a record is said in words', async (t) => {
+t.test('an invalid membership record is refused with a reason', async (t) => {
   const cases: [readonly MemberRecord[], RegExp][] = [
     [[], /has no members/],
     [
@@ -56,7 +56,7 @@ t.test('what is wrong with a record is said in words', async (t) => {
     t.match(String(decodeMembers(encodeMembers(members))), words);
 });
 
-t.test('a bootstrap record of who joins has the members of its time and their index', async (t) => {
+t.test('a joining node’s bootstrap record has the members and their index', async (t) => {
   const clusterId = new Uint8Array(16).fill(0xc1);
   const rest = { clusterId, settings: defaultSettings(), featureLevel: 1 };
   const joined = { ...rest, members: MEMBERS, membersIndex: 812 };
@@ -115,7 +115,7 @@ function faultOf(fields: readonly unknown[]): number {
   return decodeQuery(bytes, 0, bytes.length, new Query());
 }
 
-t.test('what an operator asks says who is added, and only then', async (t) => {
+t.test('an operator’s change names the new member only when one is added', async (t) => {
   t.equal(faultOf(ADD), Fault.None);
   const gone: readonly unknown[] = [MembersAction.Removed, 6, null, null, null, null, 'ops', 'why'];
   t.equal(faultOf(gone), Fault.None);

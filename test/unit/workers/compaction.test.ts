@@ -48,7 +48,7 @@ async function append(driver: LogDriver, from: number, to: number): Promise<void
   }
 }
 
-t.test('snapshot after snapshot is the state that apply gives, whatever is dropped', async (t) => {
+t.test('each snapshot matches the applied state, whatever log was dropped', async (t) => {
   const directory = t.testdir({});
   const pool = new WorkerPool();
   t.teardown(() => pool.close());
@@ -107,7 +107,7 @@ t.test('an image gives the snapshot that the replay gives, unless it is damaged'
   await log.close();
 });
 
-t.test('a log that does not hold what it promised gives no snapshot, and says where', async (t) => {
+t.test('a log that lacks promised entries gives no snapshot, and names the place', async (t) => {
   const directory = t.testdir({});
   const pool = new WorkerPool();
   t.teardown(() => pool.close());

@@ -20,7 +20,7 @@ function failAt(job: Job, kind: Step['kind'], error: Error): void {
   job.throw(error);
 }
 
-t.test('a job gives up for any reason but a failed write, which ends it', async (t) => {
+t.test('a failed write is fatal, and any other error only abandons the job', async (t) => {
   const told: string[] = [];
   const note = (): void => undefined;
   const options = {

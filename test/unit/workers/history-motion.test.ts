@@ -91,7 +91,7 @@ t.test('the log is read and cut while a reader has its segment open', async (t) 
   await log.close();
 });
 
-t.test('so it is while a worker has it open with LMDB', async (t) => {
+t.test('the log is read and cut while a worker has its segment open with LMDB', async (t) => {
   const { directory, log, driver, append } = await openFixture(t);
   await append(60);
   await log.seal();
@@ -225,7 +225,7 @@ t.test('whenever log and snapshots become history, a reader misses nothing', asy
   }
 });
 
-t.test('who runs out of files has lost no history', async (t) => {
+t.test('running out of file descriptors loses no history', async (t) => {
   const { directory, log, append } = await openFixture(t);
   await append(20);
   await log.seal();

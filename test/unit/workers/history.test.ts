@@ -144,7 +144,7 @@ t.test(
   },
 );
 
-t.test('history within a bound: the oldest go, and what is left is whole', async (t) => {
+t.test('history over its limit loses the oldest part, and the rest is complete', async (t) => {
   const indexes = [150, 300, 450, 600, 750];
   const { dataDirectory } = await fixture(t, indexes, 800);
   const before = readHistory(dataDirectory).bytes;
@@ -173,7 +173,7 @@ t.test('history within a bound: the oldest go, and what is left is whole', async
   demandRows(t, readAll(late, 751, 800), 751, 800);
 });
 
-t.test('segments that end behind their snapshots: the oldest go, not everything', async (t) => {
+t.test('if segments end after their snapshots, only the oldest are dropped', async (t) => {
   const segmentBytesMax = 64 << 20;
   const indexes = [150, 300, 450, 600, 750];
   const { dataDirectory } = await fixture(t, indexes, 800, NO_BOUND, segmentBytesMax);
@@ -185,21 +185,21 @@ t.test('segments that end behind their snapshots: the oldest go, not everything'
   demandRows(t, readAll(readerOf(dataDirectory), oldest, 800), oldest, 800);
 });
 
-t.test('history gives way to what the disk wants free', async (t) => {
+t.test('history is dropped to keep disk space free', async (t) => {
   const { dataDirectory } = await fixture(t, [150, 300], 400);
   t.ok(readHistory(dataDirectory).bytes > 0);
   trimHistory(dataDirectory, NO_BOUND, Number.MAX_SAFE_INTEGER);
   t.equal(readHistory(dataDirectory).bytes, 0);
 });
 
-t.test('a directory that was made for a segment, and not filled, is no segment', async (t) => {
+t.test('an empty segment directory is ignored', async (t) => {
   const { dataDirectory } = await fixture(t, [150, 300], 400);
   const [first = 0] = listSegments(path.join(dataDirectory, 'log'));
   fs.mkdirSync(segmentDirectory(historyDirectory(dataDirectory), first));
   demandRows(t, readAll(readerOf(dataDirectory), 1, 400), 1, 400);
 });
 
-t.test('damage is told, never a wrong event', async (t) => {
+t.test('damage is reported, and never returned as a wrong event', async (t) => {
   const { dataDirectory } = await fixture(t, [300], 400);
   const place = damageEntry(dataDirectory, 17);
   const reader = readerOf(dataDirectory);

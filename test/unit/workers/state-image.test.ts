@@ -11,7 +11,7 @@ function rowsOf(machine: StillMachine): Buffer {
   return Buffer.concat(chunks);
 }
 
-t.test('it stays as it was while the machine goes on', async (t) => {
+t.test('a state image stays unchanged while the machine goes on', async (t) => {
   const machine = machineWith(1_500);
   const image = new ImageMemory().tryTake(machine)!;
   const rows = rowsOf(machine);
@@ -30,6 +30,6 @@ t.test('only the used rows of preallocated columns are copied', async (t) => {
   t.ok(rowsOf(openImage(new ImageMemory().tryTake(machine)!)).equals(rowsOf(machine)));
 });
 
-t.test('a state that is too large has none', async (t) => {
+t.test('a state that is too large gets no image', async (t) => {
   t.equal(new ImageMemory(1 << 20).tryTake(machineWith(10)), null);
 });

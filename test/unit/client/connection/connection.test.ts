@@ -134,7 +134,7 @@ t.test('nothing is written before the stream is open, then everything in one wri
   ]);
 });
 
-t.test('the deadline that travels is what is left when it is written', async (t) => {
+t.test('a request carries the deadline that remains when it is written', async (t) => {
   const bench = new Bench();
   bench.send(1, 900);
   bench.send(2, 100_000);
@@ -236,7 +236,7 @@ t.test('a notice is distinguished from replies', async (t) => {
   t.equal(bench.context.counters.notices, 1);
 });
 
-t.test('whatever cannot be read ends the connection and hands its calls over', async (t) => {
+t.test('unreadable input closes the connection and returns its calls', async (t) => {
   const broken = [
     [0, 0, 0, 0],
     [0xff, 0xff, 0xff, 0xff],

@@ -221,7 +221,7 @@ t.test('a thousand requests survive the death of the leader, with one effect eac
   await advanced(clock, client.close());
 });
 
-t.test('a leader without a majority is asked whether it serves before work is sent', async (t) => {
+t.test('a leader without a majority is probed before requests are sent to it', async (t) => {
   const { clock, cluster, client } = await connected();
   cluster.isServing = false;
   const acquiring = client.acquire('a', { session: null });
@@ -417,7 +417,7 @@ t.test(
   },
 );
 
-t.test('a reply that is broken closes the connection and harms nobody else', async (t) => {
+t.test('a malformed reply closes the connection and fails no other call', async (t) => {
   const { clock, cluster, client } = await connected();
   cluster.interfere = ({ command, wire }) => {
     if (command !== CommandKind.Get) return undefined;

@@ -85,7 +85,7 @@ t.test('bytes go both ways and the close is reported once', async (t) => {
   server.close();
 });
 
-t.test('a refused connection is an end with its reason', async (t) => {
+t.test('a refused connection is reported as closed, with its reason', async (t) => {
   const [server, port] = await listening(() => undefined);
   server.close();
   await once(server, 'close');

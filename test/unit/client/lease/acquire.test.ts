@@ -102,7 +102,7 @@ for (const { what, options } of kinds) {
     await advanced(clock, client.close());
   });
 
-  t.test(`a grant ${what} whose reply was lost is found again, not granted twice`, async (t) => {
+  t.test(`a grant ${what} whose reply was lost is recovered, not granted twice`, async (t) => {
     const { clock, cluster, client } = await connected();
     let lost = 0;
     cluster.interfere = ({ command }) => {
@@ -175,7 +175,7 @@ for (const { what, options } of kinds) {
     await advanced(clock, client.close());
   });
 
-  t.test(`an abort ${what} while it waits cancels the place`, async (t) => {
+  t.test(`an abort ${what} while it waits leaves the queue`, async (t) => {
     const fixture = await connected();
     const { clock, cluster, client } = fixture;
     await heldByOther(fixture, 'a');
@@ -231,28 +231,25 @@ for (const { what, options } of kinds) {
     });
   }
 
-  t.test(
-    `a grant ${what} that won against the abort is given back, and the caller told`,
-    async (t) => {
-      const { clock, cluster, client } = await connected();
-      await advanced(clock, client.acquire('warm'));
-      cluster.interfere = ({ command }) =>
-        command === CommandKind.Acquire ? 'lose-reply' : undefined;
-      const controller = new AbortController();
-      const acquiring = client.acquire('a', { ...options, signal: controller.signal });
-      await settle();
-      t.equal(cluster.live.length, 2);
-      controller.abort();
-      const error = await rejected(advanced(clock, acquiring), 'CANCELLED');
-      t.equal(error.outcome, 'applied');
-      t.ok((error.details.granted?.token ?? 0) > 0);
-      t.equal(cluster.holderOf('a'), undefined, 'and it is given back before the caller hears');
-      t.equal(client.counters.grantsReturned, 1);
-      await advanced(clock, client.close());
-    },
-  );
+  t.test(`a grant ${what} that beats the abort is released, and that is reported`, async (t) => {
+    const { clock, cluster, client } = await connected();
+    await advanced(clock, client.acquire('warm'));
+    cluster.interfere = ({ command }) =>
+      command === CommandKind.Acquire ? 'lose-reply' : undefined;
+    const controller = new AbortController();
+    const acquiring = client.acquire('a', { ...options, signal: controller.signal });
+    await settle();
+    t.equal(cluster.live.length, 2);
+    controller.abort();
+    const error = await rejected(advanced(clock, acquiring), 'CANCELLED');
+    t.equal(error.outcome, 'applied');
+    t.ok((error.details.granted?.token ?? 0) > 0);
+    t.equal(cluster.holderOf('a'), undefined, 'and it is given back before the caller hears');
+    t.equal(client.counters.grantsReturned, 1);
+    await advanced(clock, client.close());
+  });
 
-  t.test(`a grant ${what} that is heard of too late to be believed is given back`, async (t) => {
+  t.test(`a grant ${what} that arrives too late to be safe is released`, async (t) => {
     const { clock, cluster, client } = await connected();
     await advanced(clock, client.acquire('warm'));
     cluster.interfere = ({ command }) => {
@@ -293,7 +290,7 @@ for (const { what, options } of kinds) {
   });
 }
 
-t.test('a grant without a fresh sample is renewed before the client believes in it', async (t) => {
+t.test('a grant without a fresh time sample is renewed before it counts as held', async (t) => {
   const fixture = await connected();
   const { clock, cluster, client } = fixture;
   const other = await heldByOther(fixture, 'a');
@@ -315,7 +312,7 @@ t.test('a grant without a fresh sample is renewed before the client believes in 
   await advanced(clock, client.close());
 });
 
-t.test('a lease that ended before it could be believed in is refused, not returned', async (t) => {
+t.test('a lease that ended before it could count as held is not returned', async (t) => {
   const fixture = await connected();
   const { clock, cluster, client } = fixture;
   await heldByOther(fixture, 'a');
@@ -346,7 +343,7 @@ t.test('a replay counts as a sample only for an id that this process chose', asy
   await advanced(clock, client.close());
 });
 
-t.test('acknowledgements ride on later acquires and the results are forgotten', async (t) => {
+t.test('later acquires carry acknowledgements, and the results are dropped', async (t) => {
   const { clock, cluster, client } = await connected();
   for (let count = 0; count < 50; count += 1) {
     const lease = await advanced(clock, client.acquire(`n/${count}`));
@@ -363,7 +360,7 @@ t.test('acknowledgements ride on later acquires and the results are forgotten', 
   await advanced(clock, client.close());
 });
 
-t.test('singles above a pending wait are acknowledged one by one', async (t) => {
+t.test('results after a pending wait are acknowledged individually', async (t) => {
   const fixture = await connected();
   const { clock, cluster, client } = fixture;
   await heldByOther(fixture, 'busy');
@@ -388,7 +385,7 @@ t.test('more acquires than the window wait their turn and are all granted', asyn
   await advanced(clock, client.close());
 });
 
-t.test('a window that the cluster keeps smaller is waited for, not an error', async (t) => {
+t.test('a smaller window at the cluster causes a wait, not an error', async (t) => {
   const { clock, cluster, client } = await connected();
   cluster.windowMax = 8;
   const acquires = Array.from({ length: 60 }, (_, index) => client.acquire(`n/${index}`));
@@ -459,7 +456,7 @@ t.test('each refusal has its own code', async (t) => {
   await advanced(clock, client.close());
 });
 
-t.test('what a node says of the last attempt does not settle one that was lost', async (t) => {
+t.test('a refusal of the last attempt does not settle an earlier, lost one', async (t) => {
   const { clock, cluster, client } = await connected();
   let acquires = 0;
   cluster.interfere = ({ command }) => {

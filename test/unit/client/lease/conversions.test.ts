@@ -45,7 +45,7 @@ t.test('an upgrade waits until an unanswered downgrade is decided', async (t) =>
   await advanced(clock, client.close());
 });
 
-t.test('a conversion has the token that it is meant for, if the cluster takes it', async (t) => {
+t.test('a conversion carries its expected token if the cluster supports that', async (t) => {
   const { clock, cluster, client } = await converting();
   const lease = await advanced(clock, client.acquire('a'));
   const { token } = lease;
@@ -74,7 +74,7 @@ t.test('an upgrade that a downgrade follows never counts as exclusive', async (t
   await advanced(clock, client.close());
 });
 
-t.test('a lease that others take for exclusive is not downgraded', async (t) => {
+t.test('a lease that other callers treat as exclusive is not downgraded', async (t) => {
   const { clock, client, script } = await converting();
   const work = client.withLock('a', async (outer) => {
     const inner = await client.acquire('a', { reentrant: true, mode: 'shared' });

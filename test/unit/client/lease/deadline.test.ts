@@ -78,7 +78,7 @@ t.test('the safe deadline is s + (D − C) − margin − event-loop delay', (t)
   t.end();
 });
 
-t.test('one stall takes at most a tenth of the period off', (t) => {
+t.test('one stall shortens the safe period by at most a tenth', (t) => {
   const bound = boundOf({ sentAt: instant(0), clusterTimeMs: 0 }, 10_000);
   t.equal(remainingMs(clock, bound, instant(0), 60_000), 10_000 - 250 - 1_000);
   t.end();

@@ -40,7 +40,7 @@ t.test('a lease of a session that an operator ended is lost at the next renewal'
   t.equal(clock.timers, 0);
 });
 
-t.test('the next holder of the same name is not taken for the old one', async (t) => {
+t.test('the next holder of a name is not mistaken for the previous one', async (t) => {
   const { clock, cluster, client } = await connected();
   const a = await advanced(clock, client.acquire('a', { ttlMs: TTL_MS }));
   const waiting = client.acquire('a', { ttlMs: TTL_MS, waitMs: 60_000 });
@@ -55,7 +55,7 @@ t.test('the next holder of the same name is not taken for the old one', async (t
   await advanced(clock, client.close());
 });
 
-t.test('of many leases each renewal looks at some, in turn, until all are known', async (t) => {
+t.test('each renewal checks some of many leases, until all have been checked', async (t) => {
   const { clock, cluster, client } = await connected();
   const names = Array.from({ length: LEASES_CHECKED_MAX + 10 }, (_, at) => `n/${at}`);
   const acquires = names.map((name) => client.acquire(name, { ttlMs: TTL_MS }));
@@ -71,7 +71,7 @@ t.test('of many leases each renewal looks at some, in turn, until all are known'
   await advanced(clock, client.close());
 });
 
-t.test('a look that is refused or not answered costs nothing', async (t) => {
+t.test('a refused or unanswered check loses no lease', async (t) => {
   const { clock, cluster, client } = await connected();
   const a = await advanced(clock, client.acquire('a', { ttlMs: TTL_MS }));
   cluster.interfere = ({ command }) => (command === CommandKind.Check ? 'lose-request' : undefined);

@@ -71,7 +71,7 @@ for (const { what, options } of kinds) {
     await advanced(clock, client.close());
   });
 
-  t.test(`a leader change alone is jeopardy for a lease ${what}, then held`, async (t) => {
+  t.test(`a leader change puts a lease ${what} in jeopardy, but does not end it`, async (t) => {
     const { clock, cluster, client } = await connected(5);
     const lease = await advanced(clock, client.acquire('a', { ttlMs: 3_000, ...options }));
     const { token } = lease;
@@ -121,7 +121,7 @@ for (const { what, options } of kinds) {
     await advanced(clock, client.close());
   });
 
-  t.test(`a suspend that outlasts a lease ${what} loses it at the first look`, async (t) => {
+  t.test(`a lease ${what} is lost at the first check after a long suspend`, async (t) => {
     const { clock, cluster, client } = await connected();
     const lease = await advanced(clock, client.acquire('a', { ttlMs: 3_000, ...options }));
     clock.suspend(60_000);
@@ -130,20 +130,17 @@ for (const { what, options } of kinds) {
     await advanced(clock, client.close());
   });
 
-  t.test(
-    `after a suspend the signal of a lease ${what} fires within a tick, unasked`,
-    async (t) => {
-      const { clock, client } = await connected();
-      const lease = await advanced(clock, client.acquire('a', { ttlMs: 60_000, ...options }));
-      const { signal } = lease;
-      clock.suspend(3_600_000);
-      await clock.advance(101);
-      t.equal(signal.aborted, true);
-      await advanced(clock, client.close());
-    },
-  );
+  t.test(`after a suspend, the signal of a lease ${what} fires within a tick`, async (t) => {
+    const { clock, client } = await connected();
+    const lease = await advanced(clock, client.acquire('a', { ttlMs: 60_000, ...options }));
+    const { signal } = lease;
+    clock.suspend(3_600_000);
+    await clock.advance(101);
+    t.equal(signal.aborted, true);
+    await advanced(clock, client.close());
+  });
 
-  t.test(`what the client stops believing in ${what} is given back to the others`, async (t) => {
+  t.test(`a lease ${what} that the client gives up is released for others`, async (t) => {
     const { clock, cluster, client } = await connected();
     const lease = await advanced(clock, client.acquire('a', { ttlMs: 20_000, ...options }));
     cluster.interfere = ({ command }) =>
@@ -242,29 +239,26 @@ t.test('a longer TTL than the shared session has raises that of the session', as
   await advanced(clock, client.close());
 });
 
-t.test(
-  'a session without leases is renewed at its own pace, one with at the shortest',
-  async (t) => {
-    const { clock, cluster, client } = await connected();
-    const long = await advanced(clock, client.acquire('a', { ttlMs: 30_000 }));
-    const counted = async (ms: number): Promise<number> => {
-      const before = cluster.seen(CommandKind.SessionRenew).length;
-      await clock.advance(ms);
-      return cluster.seen(CommandKind.SessionRenew).length - before;
-    };
-    t.ok((await counted(30_000)) <= 5);
-    const short = await advanced(clock, client.acquire('b', { ttlMs: 1_000 }));
-    t.ok((await counted(30_000)) >= 80);
-    t.equal(short.state, 'held');
-    await advanced(clock, short.release());
-    await clock.advance(1_000);
-    t.ok((await counted(30_000)) <= 5);
-    t.equal(long.state, 'held');
-    await advanced(clock, client.close());
-  },
-);
+t.test('a session is renewed by its own TTL, or by its shortest lease’s', async (t) => {
+  const { clock, cluster, client } = await connected();
+  const long = await advanced(clock, client.acquire('a', { ttlMs: 30_000 }));
+  const counted = async (ms: number): Promise<number> => {
+    const before = cluster.seen(CommandKind.SessionRenew).length;
+    await clock.advance(ms);
+    return cluster.seen(CommandKind.SessionRenew).length - before;
+  };
+  t.ok((await counted(30_000)) <= 5);
+  const short = await advanced(clock, client.acquire('b', { ttlMs: 1_000 }));
+  t.ok((await counted(30_000)) >= 80);
+  t.equal(short.state, 'held');
+  await advanced(clock, short.release());
+  await clock.advance(1_000);
+  t.ok((await counted(30_000)) <= 5);
+  t.equal(long.state, 'held');
+  await advanced(clock, client.close());
+});
 
-t.test('a lease overdue when its session was renewed is not believed in again', async (t) => {
+t.test('a lease that was overdue when its session was renewed stays lost', async (t) => {
   const { clock, cluster, client } = await connected();
   const lease = await advanced(clock, client.acquire('a', { ttlMs: 3_000 }));
   // The cluster's clock jumps, against all assumptions: its answer contradicts the local bound.
@@ -276,7 +270,7 @@ t.test('a lease overdue when its session was renewed is not believed in again', 
   await advanced(clock, client.close());
 });
 
-t.test('the pace survives refusals of renewals without a storm', async (t) => {
+t.test('refused renewals cause no retry storm', async (t) => {
   const { clock, cluster, client } = await connected();
   const lease = await advanced(clock, client.acquire('a', { ttlMs: 3_000, session: null }));
   cluster.interfere = ({ command }) =>

@@ -83,7 +83,7 @@ t.test('an unfinished close comes after the releases that are owed no delay', as
   t.strictSame(ends(cluster), ['release', 'release', 'unfinished close']);
 });
 
-t.test('the program can say so through everything that wraps a lease', async (t) => {
+t.test('every wrapper of a lease can release it as unfinished', async (t) => {
   const { clock, cluster, client } = await connected();
   const unfinished = { unfinished: true };
   const use = async () => {

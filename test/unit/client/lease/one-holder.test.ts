@@ -54,7 +54,7 @@ t.test('the cancel of an unanswered acquire does not release the lease of its re
   t.equal(cluster.holderOf('job')?.token, lease.token);
 });
 
-t.test('nor does it when the retry is made on another client of the process', async (t) => {
+t.test('that cancel also spares a retry by another client of the process', async (t) => {
   const { clock, cluster } = await connected();
   const fixture = { clock, dial: cluster.network.dial, leaseUsers: new LeaseUsers() };
   const open = () => advanced(clock, connectWith({ endpoints: cluster.endpoints }, fixture));

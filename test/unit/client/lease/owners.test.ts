@@ -90,7 +90,7 @@ t.test('an owner has a lock until the cluster has answered its release', async (
   ]);
 });
 
-t.test('an owner has a lost lock for as long as the cluster may', async (t) => {
+t.test('an owner keeps a lost lock for as long as the cluster might', async (t) => {
   const sent = await sentBy(({ client, cluster, clock }) =>
     client.withOwner('o', async () => {
       const grant = cluster.grant.bind(cluster);

@@ -107,18 +107,15 @@ t.test('a branch that was overtaken does not write through a nested call', async
   await advanced(clock, client.close());
 });
 
-t.test(
-  'under an exclusive lease, a handle from acquire keeps no helper from upgrading',
-  async (t) => {
-    const { clock, client } = await converting();
-    const working = client.withLock('a', async () => {
-      await using _again = await client.acquire('a', AGAIN);
-      t.ok(await client.withLock('a', READ, (lease) => lease.upgrade()));
-    });
-    await advanced(clock, working);
-    await advanced(clock, client.close());
-  },
-);
+t.test('a handle from an exclusive acquire does not block a nested upgrade', async (t) => {
+  const { clock, client } = await converting();
+  const working = client.withLock('a', async () => {
+    await using _again = await client.acquire('a', AGAIN);
+    t.ok(await client.withLock('a', READ, (lease) => lease.upgrade()));
+  });
+  await advanced(clock, working);
+  await advanced(clock, client.close());
+});
 
 t.test('a reader that tries again at once lets the writer finish and downgrade', async (t) => {
   const { clock, client } = await converting();

@@ -108,7 +108,7 @@ t.test('a release that nobody answers does not take the result away', async (t) 
   await advanced(clock, client.close());
 });
 
-t.test('work whose lease was lost is told by the signal, and its caller by an error', async (t) => {
+t.test('a lost lease aborts the work’s signal, and withLock rejects', async (t) => {
   const { clock, cluster, client } = await connected();
   let aborted = false;
   const working = client.withLock('a', { ttlMs: 3_000 }, async (lease) => {
@@ -172,7 +172,7 @@ t.test('await using releases; a lease that is over is counted, not thrown', asyn
   await advanced(clock, client.close());
 });
 
-t.test('the runtime knows how to dispose: nothing has to be defined for it', (t) => {
+t.test('await using needs no polyfill', (t) => {
   t.type(Symbol.asyncDispose, 'symbol');
   t.end();
 });
@@ -205,18 +205,15 @@ t.test('reentrant locks are entered again in the same async context, and counted
   await advanced(clock, client.close());
 });
 
-t.test(
-  'without being asked for, an inner acquire of the same lock waits like any other',
-  async (t) => {
-    const { clock, client } = await connected();
-    const working = client.withLock('a', {}, () => client.acquire('a', { waitMs: 0 }));
-    const error = await rejected(advanced(clock, working), 'LOCK_BUSY');
-    t.equal(error.outcome, 'none');
-    await advanced(clock, client.close());
-  },
-);
+t.test('without reentrant, an inner acquire of the same lock waits', async (t) => {
+  const { clock, client } = await connected();
+  const working = client.withLock('a', {}, () => client.acquire('a', { waitMs: 0 }));
+  const error = await rejected(advanced(clock, working), 'LOCK_BUSY');
+  t.equal(error.outcome, 'none');
+  await advanced(clock, client.close());
+});
 
-t.test('another async context is not inside: it waits', async (t) => {
+t.test('an acquire from another async context waits', async (t) => {
   const { clock, client } = await connected();
   const reentrant = { reentrant: true, waitMs: 0 };
   let letGo: () => void = () => t.fail('too early');
@@ -232,7 +229,7 @@ t.test('another async context is not inside: it waits', async (t) => {
   await advanced(clock, client.close());
 });
 
-t.test('a context that outlives its lock is no longer inside', async (t) => {
+t.test('a context that outlives its lock cannot reenter it', async (t) => {
   const { clock, cluster, client } = await connected();
   let outliving: Promise<Lease> | undefined;
   let start: () => void = () => t.fail('too early');
@@ -252,7 +249,7 @@ t.test('a context that outlives its lock is no longer inside', async (t) => {
   await advanced(clock, client.close());
 });
 
-t.test('a hold that was lost is not entered again', async (t) => {
+t.test('a lost lease cannot be reentered', async (t) => {
   const { clock, client } = await connected();
   let inner = '';
   const working = client.withLock('a', { ttlMs: 3_000 }, async () => {

@@ -21,7 +21,7 @@ t.test('the cumulative ack rises over settled sequences only, in any order of se
   t.end();
 });
 
-t.test('a single is told again when the request that carried it was lost', (t) => {
+t.test('an individual acknowledgement is resent if its request was lost', (t) => {
   const sequences = new Sequences();
   sequences.take();
   sequences.take();
@@ -37,7 +37,7 @@ t.test('a single is told again when the request that carried it was lost', (t) =
   t.end();
 });
 
-t.test('a request never lists more singles than the wire takes, and all come in the end', (t) => {
+t.test('individual acknowledgements stay within the limit, and all are sent', (t) => {
   const sequences = new Sequences();
   for (let count = 0; count < 201; count += 1) sequences.take();
   for (let sequence = 2; sequence <= 201; sequence += 1) sequences.settle(sequence);

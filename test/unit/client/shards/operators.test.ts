@@ -10,7 +10,7 @@ import { loneShards, WHO } from './lone-shards.js';
 const OPTIONS = { ...WHO, deadlineMs: 1_000 };
 const TARGET = { scope: 'principal', subject: 'anonymous' } as const;
 
-t.test('an operator who is in debt can undo the quota', async (t) => {
+t.test('an operator who has exceeded a quota can still remove it', async (t) => {
   const { main, run, connect } = loneShards();
   const { node } = main;
   const client = await connect();
@@ -22,7 +22,7 @@ t.test('an operator who is in debt can undo the quota', async (t) => {
   await t.resolves(run(client.quotas.remove(TARGET, OPTIONS)));
 });
 
-t.test('a name can be disabled while every place for reads is taken', async (t) => {
+t.test('a name can be disabled while the read queue is full', async (t) => {
   const { main, run, connect, fails } = loneShards();
   const client = await connect();
   const get = operationOf(Commands.Get, { name: 'a', atLeastRevision: 2 ** 40 });

@@ -7,7 +7,7 @@ import { LoneShard, loneShards, sharded, WHO } from './lone-shards.js';
 
 const MINE = { session: null, requestId: 'mine' };
 
-t.test('a client from before the shards starts routing, with one read of the map', async (t) => {
+t.test('a client that connected before sharding starts routing after one read', async (t) => {
   const { main, a, run, connect, join } = loneShards();
   const [client, reader] = [await connect(), await connect()];
   const held = await run(client.acquire('held'));
@@ -118,7 +118,7 @@ t.test('a pause counts towards the wait', async (t) => {
   t.ok(clock.nowMs() - startMs <= 2_300);
 });
 
-t.test('a name without an owner is asked for slowly, until the deadline', async (t) => {
+t.test('a name without an owner is retried with backoff until the deadline', async (t) => {
   const { main, b, client, clock, fails } = await sharded();
   main.give('b/', b);
   const error = await fails(client.tryAcquire('b/1', { deadlineMs: 1_000 }), 'SHARD_MOVING');
@@ -161,7 +161,7 @@ t.test('the client follows a restored shard to its new id and address', async (t
   t.equal(network.wires.size, 0);
 });
 
-t.test('what concerns one shard needs a client of that shard', async (t) => {
+t.test('a call that applies to one shard needs client.shard(name)', async (t) => {
   const { client, run, fails } = await sharded();
   const timed = { session: null, notAfterMs: 20_000 };
   await fails(client.acquire('a/1', timed), 'CROSS_SHARD');

@@ -73,7 +73,7 @@ function revisionsIn(pages: readonly AuditPage[]): number[] {
   return pages.flatMap(({ events }) => events.map(({ revision }) => revision));
 }
 
-t.test('what is kept is told in pages, each with the place behind it', async (t) => {
+t.test('retained events come in pages, each with a checkpoint', async (t) => {
   const { clock, client, history, close } = await fixture();
   [history.oldest, history.newest] = [3, 10];
   const reading = taken(client.audit({ from: 'oldest', follows: false, pageSize: 3 }));
@@ -117,7 +117,7 @@ t.test('what is kept is told in pages, each with the place behind it', async (t)
   await close();
 });
 
-t.test('what operators and guards said is in the event that it caused', async (t) => {
+t.test('an event carries the attribution of its operator or guard', async (t) => {
   const { clock, cluster, client, close } = await fixture();
   const session = new Uint8Array(16).fill(5);
   const head = (kind: number, name: string, token: number, place: number, cause: number) => {
@@ -154,7 +154,7 @@ t.test('what operators and guards said is in the event that it caused', async (t
   await close();
 });
 
-t.test('a checkpoint goes on exactly there, with its prefix, also as JSON', async (t) => {
+t.test('a checkpoint resumes exactly, with its prefix, also after JSON', async (t) => {
   const { clock, client, history, close } = await fixture();
   history.newest = 6;
   const options = { from: 1, prefix: 'even/', follows: false, pageSize: 2 } as const;
@@ -203,27 +203,24 @@ t.test('a stream goes on over lost and silent nodes: nothing missing, nothing tw
   t.equal(clock.timers, 0);
 });
 
-t.test(
-  'COMPACTED when every node has cut it, with the oldest; one that has it is found',
-  async (t) => {
-    const { clock, client, history, close } = await fixture();
-    [history.oldest, history.newest] = [5, 6];
-    const error = await rejected(
-      advanced(clock, taken(client.audit({ from: 2, follows: false }))),
-      'COMPACTED',
-    );
-    t.equal(error.details.oldestRevision, 5);
-    t.same(new Set(history.asked).size, 3, 'all were asked');
-    const { answer } = history;
-    history.answer = (request, nodeId) => {
-      history.oldest = nodeId === 1 ? 1 : 5;
-      return answer.call(history, request, nodeId);
-    };
-    const pages = await advanced(clock, taken(client.audit({ from: 2, follows: false })));
-    t.same(revisionsIn(pages), [2, 3, 4, 5, 6]);
-    await close();
-  },
-);
+t.test('COMPACTED comes only if no node has the revision, and names the oldest', async (t) => {
+  const { clock, client, history, close } = await fixture();
+  [history.oldest, history.newest] = [5, 6];
+  const error = await rejected(
+    advanced(clock, taken(client.audit({ from: 2, follows: false }))),
+    'COMPACTED',
+  );
+  t.equal(error.details.oldestRevision, 5);
+  t.same(new Set(history.asked).size, 3, 'all were asked');
+  const { answer } = history;
+  history.answer = (request, nodeId) => {
+    history.oldest = nodeId === 1 ? 1 : 5;
+    return answer.call(history, request, nodeId);
+  };
+  const pages = await advanced(clock, taken(client.audit({ from: 2, follows: false })));
+  t.same(revisionsIn(pages), [2, 3, 4, 5, 6]);
+  await close();
+});
 
 t.test("from 'oldest' begins later if the history is cut before the first page", async (t) => {
   const { clock, client, history, close } = await fixture();
@@ -238,7 +235,7 @@ t.test("from 'oldest' begins later if the history is cut before the first page",
   await close();
 });
 
-t.test('one that is away may have it: it is waited for, not for ever', async (t) => {
+t.test('an unreachable node that may have the revision is awaited for a while', async (t) => {
   const { clock, cluster, client, history, close } = await fixture();
   [history.oldest, history.newest] = [5, 6];
   cluster.network.down.add(cluster.address(3));
@@ -249,7 +246,7 @@ t.test('one that is away may have it: it is waited for, not for ever', async (t)
   await close();
 });
 
-t.test('no node: for ever, or until the deadline', async (t) => {
+t.test('with no node reachable, the stream retries until its deadline, if any', async (t) => {
   const { clock, cluster, client, close } = await fixture();
   for (const endpoint of cluster.endpoints) {
     cluster.network.down.add(endpoint);
@@ -273,7 +270,7 @@ t.test('no node: for ever, or until the deadline', async (t) => {
   t.equal(clock.timers, 0);
 });
 
-t.test('what cannot be read, and what no node lifts', async (t) => {
+t.test('unreadable pages and permanent refusals fail the stream', async (t) => {
   const { clock, cluster, client, history, close } = await fixture();
   history.newest = 2;
   let isBroken = true;

@@ -73,7 +73,7 @@ t.test('a watch whose node shuts down resumes on another', async (t) => {
   t.equal(streams.events.length, 2, 'another stream is opened');
 });
 
-t.test('I9: what came before COMPACTED is given before it', async (t) => {
+t.test('I9: events before COMPACTED are delivered before the error', async (t) => {
   const streams = new Streams();
   const stream = open(streams, false);
   t.teardown(() => stream.close());

@@ -23,7 +23,7 @@ function bytesOf({ machine }: LockDriver): number {
   return (Reflect.get(production, 'state') as MachineState).store.bytesUsed;
 }
 
-t.test('rules, reasons, passing names and metadata are given back', async (t) => {
+t.test('the memory of rules, reasons, temporary names and metadata is freed', async (t) => {
   const log = new LockDriver({ idleLocksMax: 0, resultRetentionMs: RETENTION_MS });
   log.after(0);
   const before = bytesOf(log);

@@ -53,7 +53,7 @@ t.test('a force-release ends the lease, whoever owns it, and says what it remove
   t.equal(log.get('a').token, 0);
 });
 
-t.test('the holder who was forced learns it when it asks, by renewing or releasing', async (t) => {
+t.test('a forced-out holder finds out at its next renewal or release', async (t) => {
   const log = new LockDriver();
   const held = log.answer(0, acquire('a', 'i')).token;
   const { revision } = log.answer(0, forceRelease('a', 'f', OTHER));
@@ -62,7 +62,7 @@ t.test('the holder who was forced learns it when it asks, by renewing or releasi
   matchExactly(t, log.answer(1, release(held)), stale);
 });
 
-t.test('the lease or token that is meant must be the holder’s, else CONFLICT', async (t) => {
+t.test('the given lease or token must be the holder’s, or it is CONFLICT', async (t) => {
   const log = new LockDriver();
   const first = log.answer(0, acquire('a', 'i1', { metadata: 'who' })).token;
   log.after(0, release(first));
@@ -102,7 +102,7 @@ t.test('the lease or token that is meant must be the holder’s, else CONFLICT',
   t.equal(log.answer(1, both).code, OutcomeCode.Ok);
 });
 
-t.test('when nobody holds it is CONFLICT with zeroes and the lock’s last revision', async (t) => {
+t.test('forcing a free lock is CONFLICT, with the lock’s last revision', async (t) => {
   const log = new LockDriver({ idleLocksMax: 0 });
   matchExactly(t, log.answer(0, forceRelease('never', 'f1')), {
     code: OutcomeCode.Conflict,
@@ -117,7 +117,7 @@ t.test('when nobody holds it is CONFLICT with zeroes and the lock’s last revis
   t.equal(log.answer(1, forceRelease('other', 'f3')).revision, revision, 'it creates no lock');
 });
 
-t.test('an idle lock that is kept tells its own last revision', async (t) => {
+t.test('a retained idle lock reports its own last revision', async (t) => {
   const log = new LockDriver();
   const held = log.answer(0, acquire('a', 'i')).token;
   const { revision } = log.answer(0, release(held));
@@ -194,26 +194,23 @@ t.test('a queue of dead waiters only: the lock is free after the barrier', async
   t.equal(log.answer(0, acquire('a', 'next')).token, answerAt(step, 0).revision + 1);
 });
 
-t.test(
-  'an overdue holder has expired before: its token is no longer that of a holder',
-  async (t) => {
-    const log = new LockDriver({ expiriesPerEntryMax: 1 });
-    log.after(0, acquire('x', 'x', { ttlMs: 1_000 }));
-    const held = log.answer(0, acquire('a', 'h', { ttlMs: 1_000 })).token;
-    const place = log.answer(0, acquire('a', 'w', { waitMs: 9_000 })).revision;
-    const step = log.after(1_000, forceRelease('a', 'f', { token: held }));
-    const ofLock = step.events.filter(({ name }) => name === 'a');
-    matchExactly(t, ofLock, [
-      { kind: EventKind.Ended, token: held, cause: LeaseEnd.Expired },
-      { kind: EventKind.Granted, place },
-      { kind: EventKind.Refused, cause: OutcomeCode.Conflict },
-    ]);
-    const token = log.get('a').token;
-    matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Conflict, token, holderSince: 1_000 });
-  },
-);
+t.test('an overdue holder expires first, so its token no longer matches', async (t) => {
+  const log = new LockDriver({ expiriesPerEntryMax: 1 });
+  log.after(0, acquire('x', 'x', { ttlMs: 1_000 }));
+  const held = log.answer(0, acquire('a', 'h', { ttlMs: 1_000 })).token;
+  const place = log.answer(0, acquire('a', 'w', { waitMs: 9_000 })).revision;
+  const step = log.after(1_000, forceRelease('a', 'f', { token: held }));
+  const ofLock = step.events.filter(({ name }) => name === 'a');
+  matchExactly(t, ofLock, [
+    { kind: EventKind.Ended, token: held, cause: LeaseEnd.Expired },
+    { kind: EventKind.Granted, place },
+    { kind: EventKind.Refused, cause: OutcomeCode.Conflict },
+  ]);
+  const token = log.get('a').token;
+  matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Conflict, token, holderSince: 1_000 });
+});
 
-t.test('heard again, a force-release has no second effect', async (t) => {
+t.test('a repeated force-release has no second effect', async (t) => {
   const log = new LockDriver();
   log.after(0, acquire('a', 'i', { metadata: 'm' }));
   const first = log.answer(5, forceRelease('a', 'f', OTHER));
@@ -268,7 +265,7 @@ t.test('a request cancelled before it came has no effect', async (t) => {
   t.equal(log.get('a').token, held);
 });
 
-t.test('cancelling what an operator did changes nothing and says how it went', async (t) => {
+t.test('cancelling an operator’s command only returns its outcome', async (t) => {
   const log = new LockDriver();
   log.after(0, acquire('a', 'i'));
   log.after(0, forceRelease('a', 'f'), forceRelease('a', 'g'));
@@ -304,7 +301,7 @@ t.test('a command without a free-form id is refused by the machine itself', asyn
   t.strictSame(step.events, []);
 });
 
-t.test('an expelled session loses its waits in order of place, then its leases', async (t) => {
+t.test('an expelled session loses its waits in queue order, then its leases', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o', { principal: 1 }), acquire('x', 'h1'), acquire('y', 'h2'));
   const own = ['b', 'a'].map((name) => acquire(name, name, { session: 1 }));
@@ -354,7 +351,7 @@ t.test('the results of an expelled session answer as those of an expired one', a
   );
 });
 
-t.test('what was overdue in an expelled session ended by itself', async (t) => {
+t.test('overdue leases and waits of an expelled session end as expired', async (t) => {
   const log = new LockDriver({ expiriesPerEntryMax: 1 });
   log.after(0, open('o', { ttlMs: 60_000 }), acquire('x', 'x', { ttlMs: 1_000 }));
   const inSession = { session: 1, ttlMs: 1_000 };
@@ -415,7 +412,7 @@ t.test('a guard’s report is an event and nothing else', async (t) => {
   t.equal(log.answer(0, report).replay, true);
 });
 
-t.test('names of events outlive the record that they were of, until the next entry', async (t) => {
+t.test('an event’s name stays readable after its lock record is freed', async (t) => {
   const log = new LockDriver();
   log.after(0, disable('a long name that is taken away', 'd'));
   const step = log.after(

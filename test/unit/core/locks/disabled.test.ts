@@ -46,7 +46,7 @@ t.test('a disabled name takes no new acquire; its neighbours do', async (t) => {
   t.equal(log.answer(1, acquire('jobs', 'i1')).replay, true, 'the refusal is its result');
 });
 
-t.test('a disabled prefix covers what begins with it, the empty one everything', async (t) => {
+t.test('a disabled prefix covers its names, and the empty prefix covers all', async (t) => {
   const log = new LockDriver();
   const rule = log.answer(0, disable('jobs/', 'd', { isPrefix: true })).revision;
   for (const name of ['jobs/', 'jobs/1', 'jobs//']) {
@@ -64,7 +64,7 @@ t.test('a disabled prefix covers what begins with it, the empty one everything',
   });
 });
 
-t.test('of several rules the oldest is told, and each goes by itself', async (t) => {
+t.test('the oldest matching rule is reported, and each is removed separately', async (t) => {
   const log = new LockDriver();
   const prefix = log.answer(0, disable('a', 'd1', { isPrefix: true })).revision;
   const name = log.answer(0, disable('ab', 'd2')).revision;
@@ -78,7 +78,7 @@ t.test('of several rules the oldest is told, and each goes by itself', async (t)
   t.equal(log.answer(0, acquire('ab', 'i4')).code, OutcomeCode.Ok);
 });
 
-t.test('disabled again, by another id, is Ok with the rule that stands and no event', async (t) => {
+t.test('disabling again returns the existing rule and logs no event', async (t) => {
   const log = new LockDriver();
   const { revision } = log.answer(0, disable('a', 'd1'));
   const step = log.after(5, disable('a', 'd2', { owner: 'another', ...OTHER }));
@@ -145,7 +145,7 @@ t.test('a disabled lock keeps its holder and its queue, and hands over', async (
   matchExactly(t, completionOf(next, forced), { code: OutcomeCode.Ok });
 });
 
-t.test('a disabled name does not settle its lock: a refusal changes nothing', async (t) => {
+t.test('an acquire that is refused as DISABLED changes nothing in the lock', async (t) => {
   const log = new LockDriver({ expiriesPerEntryMax: 1 });
   log.after(0, disable('a', 'd'), acquire('x', 'x', { ttlMs: 1_000 }));
   log.after(0, enable('a', 'e'), acquire('a', 'h', { ttlMs: 1_000 }), disable('a', 'd2'));

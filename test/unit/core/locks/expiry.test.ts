@@ -59,7 +59,7 @@ t.test('a lease is held until the ms before its deadline and dead at it', async 
   t.equal(log.get('a').token, 0);
 });
 
-t.test('an expiry hands over in the entry that frees, to the first live waiter', async (t) => {
+t.test('an expiry grants the lock to the first live waiter in the same entry', async (t) => {
   const log = new LockDriver();
   log.after(0, acquire('a', 'h', { ttlMs: 1_000 }));
   const places = log
@@ -114,7 +114,7 @@ t.test(
   },
 );
 
-t.test('a jump of cluster time frees what is due and shortens nothing after it', async (t) => {
+t.test('a jump of cluster time expires what is due and shortens nothing else', async (t) => {
   const log = new LockDriver();
   log.after(0, acquire('a', 'i1', { ttlMs: 1_000 }));
   const step = log.after(2 ** 41, acquire('a', 'i2', { ttlMs: 1_000 }));
@@ -147,7 +147,7 @@ t.test(
   },
 );
 
-t.test('the sweep frees ended sessions whole, one and one for each result counted', async (t) => {
+t.test('the sweep frees an ended session whole, and counts each of its results', async (t) => {
   const log = new LockDriver({ expiriesPerEntryMax: 3, resultRetentionMs: 60_000 });
   const opened = ['o1', 'o2', 'o3', 'o4', 'o5'].map((id) => open(id));
   log.after(0, ...opened);

@@ -41,14 +41,14 @@ function restorerOf(chunks: readonly Uint8Array[]): MachineRestorer {
   return restorer;
 }
 
-t.test('an entry raises it, and an entry that says less does not lower it', async (t) => {
+t.test('an entry can raise the feature level, but never lower it', async (t) => {
   t.equal(machineAt().featureLevel, 1, 'every cluster begins with the first');
   t.equal(machineAt(1, 2).featureLevel, 2);
   t.equal(machineAt(1, 2, 1).featureLevel, 2, 'of a leader that has not applied the raise');
   t.throws(() => machineAt(FEATURE_LEVEL_MAX + 1), /this build knows the feature level/);
 });
 
-t.test('a state of the first level is as older builds have it', async (t) => {
+t.test('a state at feature level 1 is identical to that of older builds', async (t) => {
   const first = machineAt(1, 1);
   const raised = machineAt(1, 2);
   t.not(raised.digest(), first.digest());
@@ -57,7 +57,7 @@ t.test('a state of the first level is as older builds have it', async (t) => {
   t.same(kinds(raised), [RowKind.Head, RowKind.Level, RowKind.End]);
 });
 
-t.test('a snapshot has it, and so has what a restore makes of it', async (t) => {
+t.test('the feature level survives a snapshot and a restore', async (t) => {
   const machine = machineAt(2);
   const twin = restorerOf(chunksOf(machine)).finish();
   t.equal(twin?.featureLevel, 2);
@@ -65,7 +65,7 @@ t.test('a snapshot has it, and so has what a restore makes of it', async (t) => 
   t.equal(machine.restored(OPTIONS, KEY).featureLevel, 2, 'what is kept may need it');
 });
 
-t.test('a snapshot of a later level than this build knows is refused in words', async (t) => {
+t.test('a snapshot of an unknown feature level is refused with a message', async (t) => {
   const chunks = chunksOf(machineAt(2));
   const row = chunks[1] as Uint8Array;
   const withLevel = (level: number) => chunks.with(1, Uint8Array.from(row).fill(level, -1));
@@ -74,7 +74,7 @@ t.test('a snapshot of a later level than this build knows is refused in words', 
   t.match(restorerOf(withLevel(1)).fault, /twice, or the first/);
 });
 
-t.test('the table says what needs more than the first level', async (t) => {
+t.test('the schema declares what needs more than feature level 1', async (t) => {
   t.equal(levelOfCommand(CommandKind.Acquire), 1);
   t.equal(levelOfCommand(CommandKind.ChangeMembers), 2);
   const command = new Command();

@@ -39,7 +39,7 @@ t.test('a release sent again answers released and leaves the newer hold alone', 
   t.equal(log.get('a').token, second.token);
 });
 
-t.test('250 ms means 250 ms: what is granted is what is said and what is kept', async (t) => {
+t.test('a TTL of 250 ms is granted, reported and enforced exactly', async (t) => {
   const log = new LockDriver({ leaseTtlMsLeast: 100 });
   const held = log.answer(13, acquire('a', 'i', { ttlMs: 250 }));
   matchExactly(t, held, { ttlMs: 250, deadline: 263, entryTime: 13 });
@@ -48,7 +48,7 @@ t.test('250 ms means 250 ms: what is granted is what is said and what is kept', 
   matchExactly(t, log.after(1).events, [{ kind: EventKind.Ended, cause: LeaseEnd.Expired }]);
 });
 
-t.test('a TTL out of range is refused by type and changes nothing', async (t) => {
+t.test('a TTL out of range gets its error code and changes nothing', async (t) => {
   const log = new LockDriver();
   const held = log.answer(0, acquire('held', 'i'));
   log.after(0, open('o'));
@@ -116,7 +116,7 @@ t.test('nothing overdue is revived by its renewal', async (t) => {
   }
 });
 
-t.test('each end of a lease is told by its cause', async (t) => {
+t.test('each way in which a lease ends reports its cause', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o', { ttlMs: 1_000 }));
   const expired = log.answer(0, acquire('a', 'i1', { ttlMs: 1_000 })).token;
@@ -177,7 +177,7 @@ t.test(
   },
 );
 
-t.test('a session renewal ends what ran out by itself and hands it over at once', async (t) => {
+t.test('a session renewal expires overdue leases and grants their locks at once', async (t) => {
   const log = new LockDriver({ expiriesPerEntryMax: 1 });
   log.after(0, open('o', { ttlMs: 60_000 }));
   log.after(0, acquire('other', 'i0', { ttlMs: 1_000 }));

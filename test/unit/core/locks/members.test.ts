@@ -54,7 +54,7 @@ function restored(chunks: readonly Uint8Array[]): MachineRestorer {
   return restorer;
 }
 
-t.test('a change is an event of no lock, and the newest record is kept', async (t) => {
+t.test('a membership change is an event without a lock; the newest is kept', async (t) => {
   const machine = machineWith(change(6, 20), change(7, 5_000));
   t.equal(machine.members?.index, 2);
   t.same(machine.members?.record, new Uint8Array(5_000).fill(7));
@@ -65,7 +65,7 @@ t.test('a change is an event of no lock, and the newest record is kept', async (
   t.equal(machineWith().members, null, 'the initial members have no record');
 });
 
-t.test('it is part of the digest, by its bytes and its index', async (t) => {
+t.test('the membership’s bytes and index are part of the digest', async (t) => {
   const digest = machineWith(change(6, 20)).digest();
   t.equal(machineWith(change(6, 20)).digest(), digest);
   t.not(machineWith(change(6, 21)).digest(), digest);
@@ -73,7 +73,7 @@ t.test('it is part of the digest, by its bytes and its index', async (t) => {
   t.not(before, digest, 'the same record by a later entry');
 });
 
-t.test('a snapshot has it, whatever its length', async (t) => {
+t.test('a snapshot keeps a membership record of any length', async (t) => {
   for (const bytes of [1, 300, 8_000]) {
     const machine = machineWith(change(6, bytes));
     const twin = restored(chunksOf(machine)).finish();
@@ -82,7 +82,7 @@ t.test('a snapshot has it, whatever its length', async (t) => {
   }
 });
 
-t.test('a row of members that is cut off or of no entry is refused', async (t) => {
+t.test('a membership row that is truncated or has no entry is refused', async (t) => {
   const whole = Buffer.concat(chunksOf(machineWith(change(6, 20))));
   const at = whole.indexOf(Buffer.alloc(20, 6));
   const isRefused = (bytes: Uint8Array): boolean => restored([bytes]).finish() === null;

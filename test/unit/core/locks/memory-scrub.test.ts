@@ -19,7 +19,7 @@ function round(machine: LockMachine): number[] {
   return Array.from({ length: ROUND_STEPS }, () => machine.scrubMemory(SLOTS)).filter(Boolean);
 }
 
-t.test('a flip in a resting record is found once, and changes the digest', async (t) => {
+t.test('a bit flip in an unchanged record is found once, and alters the digest', async (t) => {
   const machine = machineWith(LEASES);
   const { locks, leases, results } = stateOf(machine);
   for (const column of [locks.lastRevision, leases.token, results.principal]) {
@@ -41,7 +41,7 @@ t.test('a step looks at no more slots than it is given', async (t) => {
   t.equal(Math.max(...round(machine)), SLOTS);
 });
 
-t.test('no records, and records that were not hashed yet, are no alarm', async (t) => {
+t.test('an empty table and records that are not hashed yet raise no alarm', async (t) => {
   t.strictSame(round(machineWith(0)), []);
   t.strictSame(round(machineWith(LEASES)), []);
 });

@@ -40,7 +40,7 @@ t.test(
   },
 );
 
-t.test('a dead waiter is told when its session dies, not when the lock is freed', async (t) => {
+t.test('a waiter is notified when its session dies, not when the lock is freed', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o1', { ttlMs: 2_000 }), acquire('a', 'holder', { ttlMs: 30_000 }));
   const place = log.answer(0, acquire('a', 'w', { session: 1, waitMs: 60_000 })).revision;
@@ -88,7 +88,7 @@ t.test(
   },
 );
 
-t.test('a try takes a dead lock immediately', async (t) => {
+t.test('a try immediately gets a lock whose lease is overdue', async (t) => {
   const log = new LockDriver({ expiriesPerEntryMax: 1 });
   log.after(0, acquire('b', 'i1', { ttlMs: 1_000 }), acquire('a', 'i2', { ttlMs: 1_000 }));
   t.equal(log.answer(999, acquire('a', 'i3')).code, OutcomeCode.LockBusy);
@@ -262,7 +262,7 @@ t.test(
   },
 );
 
-t.test('a full queue refuses by type, and has room again when a waiter left', async (t) => {
+t.test('a full queue refuses with its code, and has room once a waiter leaves', async (t) => {
   const log = new LockDriver({ waitersPerLockMax: 2 });
   log.after(0, acquire('a', 'holder', { ttlMs: 60_000 }));
   log.after(0, acquire('a', 'w1', { waitMs: 9_000 }), acquire('a', 'w2', { waitMs: 9_000 }));

@@ -53,32 +53,29 @@ t.test('a duplicate has the first result and no effect, in the same entry and la
   }
 });
 
-t.test(
-  'the same id with any other parameter is a mismatch, absent apart from each value',
-  async (t) => {
-    const log = new LockDriver();
-    const first = acquire('a', 'id', { ttlMs: 5_000 });
-    log.after(0, first);
-    const others: ModelCommand[] = [
-      { ...first, ttlMs: 5_001 },
-      { ...first, ttlMs: undefined },
-      { ...first, name: 'a/' },
-      { ...first, waitMs: 0 },
-      { ...first, mode: 0 },
-      { ...first, metadata: '' },
-      { ...first, expectedRevision: 0 },
-      { ...first, notAfter: 0 },
-      { ...first, session: 9 },
-      release(1, { request: free('id') }),
-      cancel('x', { request: free('id') }),
-      open('id', { ttlMs: 5_000 }),
-    ];
-    const step = log.after(0, ...others);
-    t.ok(step.outcomes.every(({ code }) => code === OutcomeCode.RequestMismatch));
-    t.strictSame(step.events, []);
-    matchExactly(t, log.answer(0, first), { code: OutcomeCode.Ok, replay: true });
-  },
-);
+t.test('the same id with any changed or omitted parameter is a mismatch', async (t) => {
+  const log = new LockDriver();
+  const first = acquire('a', 'id', { ttlMs: 5_000 });
+  log.after(0, first);
+  const others: ModelCommand[] = [
+    { ...first, ttlMs: 5_001 },
+    { ...first, ttlMs: undefined },
+    { ...first, name: 'a/' },
+    { ...first, waitMs: 0 },
+    { ...first, mode: 0 },
+    { ...first, metadata: '' },
+    { ...first, expectedRevision: 0 },
+    { ...first, notAfter: 0 },
+    { ...first, session: 9 },
+    release(1, { request: free('id') }),
+    cancel('x', { request: free('id') }),
+    open('id', { ttlMs: 5_000 }),
+  ];
+  const step = log.after(0, ...others);
+  t.ok(step.outcomes.every(({ code }) => code === OutcomeCode.RequestMismatch));
+  t.strictSame(step.events, []);
+  matchExactly(t, log.answer(0, first), { code: OutcomeCode.Ok, replay: true });
+});
 
 t.test('the same id of another principal is another request', async (t) => {
   const log = new LockDriver();
@@ -105,7 +102,7 @@ t.test('renewals store nothing: the same id renews again and again', async (t) =
   }
 });
 
-t.test('below the mark a sequence is forgotten, and its effect is not repeated', async (t) => {
+t.test('an acknowledged sequence is forgotten, and its effect is not repeated', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o'), inSession('a', 1), inSession('b', 2));
   const step = log.after(0, inSession('c', 3, {}, 2), inSession('a', 1), inSession('b', 2));
@@ -114,7 +111,7 @@ t.test('below the mark a sequence is forgotten, and its effect is not repeated',
   t.equal(step.events.length, 1);
 });
 
-t.test('a single acknowledgement above the mark forgets that sequence alone', async (t) => {
+t.test('an individual acknowledgement forgets only that sequence', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o'), inSession('a', 1), inSession('b', 2), inSession('c', 3));
   const step = log.after(
@@ -128,18 +125,15 @@ t.test('a single acknowledgement above the mark forgets that sequence alone', as
   t.strictSame(codesOf(step.outcomes), [Ok, Ok, RequestForgotten, Ok]);
 });
 
-t.test(
-  'an early wait that stands does not stop a session whose later results are acknowledged',
-  async (t) => {
-    const log = new LockDriver({ sessionWindow: 4 });
-    log.after(0, open('o'), acquire('a', 'h'));
-    t.equal(log.answer(0, inSession('a', 1, { waitMs: 60_000 })).code, OutcomeCode.Queued);
-    for (let i = 2; i < 30; i += 1) {
-      const { code } = log.answer(0, inSession(`n${i}`, i, {}, undefined, [Math.max(2, i - 1)]));
-      t.equal(code, i === 2 ? OutcomeCode.RequestForgotten : OutcomeCode.Ok, `sequence ${i}`);
-    }
-  },
-);
+t.test('a pending wait does not block a session that acknowledges later results', async (t) => {
+  const log = new LockDriver({ sessionWindow: 4 });
+  log.after(0, open('o'), acquire('a', 'h'));
+  t.equal(log.answer(0, inSession('a', 1, { waitMs: 60_000 })).code, OutcomeCode.Queued);
+  for (let i = 2; i < 30; i += 1) {
+    const { code } = log.answer(0, inSession(`n${i}`, i, {}, undefined, [Math.max(2, i - 1)]));
+    t.equal(code, i === 2 ? OutcomeCode.RequestForgotten : OutcomeCode.Ok, `sequence ${i}`);
+  }
+});
 
 t.test(
   'sequences run at most the window past the floor, and at most that many are kept',
@@ -234,7 +228,7 @@ t.test('a full table of results refuses new ids and forgets none early', async (
   matchExactly(t, log.answer(0, first), { code: OutcomeCode.Ok, replay: true });
 });
 
-t.test('cancelling what never came makes its first arrival cancelled', async (t) => {
+t.test('a request that arrives after its cancel is cancelled', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o'));
   matchExactly(t, log.answer(0, cancel('late')), {
@@ -250,7 +244,7 @@ t.test('cancelling what never came makes its first arrival cancelled', async (t)
   t.equal(log.get('a').token, 0);
 });
 
-t.test('cancelling a final id changes nothing and gives the grant that won', async (t) => {
+t.test('cancelling a decided request changes nothing and returns its grant', async (t) => {
   const log = new LockDriver();
   const held = log.answer(0, acquire('a', 'id'));
   const { token, revision, deadline, subject } = held;
@@ -309,21 +303,18 @@ t.test('each refusal has its own code', async (t) => {
   ]);
 });
 
-t.test(
-  'a refused acquire and a closed session leave nothing behind that a later one meets',
-  async (t) => {
-    const log = new LockDriver();
-    log.after(0, open('o'));
-    log.after(0, inSession('a', 1, { expectedRevision: 0, waitMs: 5 }));
-    const held = log.answer(0, inSession('a', 2));
-    t.equal(held.code, OutcomeCode.Ok);
-    log.after(0, closeSession(1));
-    matchExactly(t, log.answer(0, release(held.token)), {
-      code: OutcomeCode.StaleLease,
-      cause: LeaseEnd.SessionClosed,
-    });
-  },
-);
+t.test('a refused acquire and a closed session do not affect later requests', async (t) => {
+  const log = new LockDriver();
+  log.after(0, open('o'));
+  log.after(0, inSession('a', 1, { expectedRevision: 0, waitMs: 5 }));
+  const held = log.answer(0, inSession('a', 2));
+  t.equal(held.code, OutcomeCode.Ok);
+  log.after(0, closeSession(1));
+  matchExactly(t, log.answer(0, release(held.token)), {
+    code: OutcomeCode.StaleLease,
+    cause: LeaseEnd.SessionClosed,
+  });
+});
 
 t.test('an ended session is forgotten when its retention is over, swept or not', async (t) => {
   const log = new LockDriver({ expiriesPerEntryMax: 1, resultRetentionMs: 60_000 });
@@ -372,7 +363,7 @@ t.test('an id is one request whatever session another command names with it', as
   });
 });
 
-t.test('a mark drops what it covers also after the window was made smaller', async (t) => {
+t.test('a cumulative acknowledgement still works after the window shrinks', async (t) => {
   const log = new LockDriver({ sessionWindow: 4 });
   log.after(0, open('o'), inSession('a', 4));
   const smaller = [SettingNumber.sessionWindow, 1];
@@ -396,7 +387,7 @@ t.test(
   },
 );
 
-t.test('a cancel of its own id is refused, and stays so', async (t) => {
+t.test('a cancel of its own request id is refused, also when it is repeated', async (t) => {
   const log = new LockDriver();
   const own = cancel('id', { request: free('id') });
   const refused = { code: OutcomeCode.BadRequest, blob: 'target' };
@@ -404,37 +395,34 @@ t.test('a cancel of its own id is refused, and stays so', async (t) => {
   matchExactly(t, log.answer(0, own), { ...refused, replay: true });
 });
 
-t.test('a renewal is carried out whatever its id was used for, in a full table too', async (t) => {
+t.test('a renewal ignores earlier uses of its id, and a full result table', async (t) => {
   const log = new LockDriver({ freeResultsMax: 1 });
   const { token } = log.answer(0, acquire('a', 'id'));
   t.equal(log.answer(1, renew(token, { request: free('id') })).code, OutcomeCode.Ok);
   t.equal(log.answer(1, renew(token, { request: free('new') })).code, OutcomeCode.Ok);
 });
 
-t.test(
-  'settings change by the cluster alone, all or none, and only to what is valid',
-  async (t) => {
-    const log = new LockDriver({ waitersPerLockMax: 5 });
-    const { waitersPerLockMax, sessionWindow, leaseTtlMsLeast } = SettingNumber;
-    const foreign = { ...changeSettings(waitersPerLockMax, 1), principal: 1 };
-    const codes = log
-      .after(
-        0,
-        foreign,
-        changeSettings(waitersPerLockMax, 1, sessionWindow, 0),
-        changeSettings(waitersPerLockMax, 1, 99, 1),
-        changeSettings(waitersPerLockMax, 1, leaseTtlMsLeast, 30_001),
-        acquire('a', 'h'),
-        acquire('a', 'w1', { waitMs: 9 }),
-        acquire('a', 'w2', { waitMs: 9 }),
-      )
-      .outcomes.map(({ code }) => code);
-    const { Forbidden, BadRequest, Ok, Queued } = OutcomeCode;
-    t.strictSame(codes, [Forbidden, BadRequest, BadRequest, BadRequest, Ok, Queued, Queued]);
-  },
-);
+t.test('only the cluster changes settings, atomically and to valid values', async (t) => {
+  const log = new LockDriver({ waitersPerLockMax: 5 });
+  const { waitersPerLockMax, sessionWindow, leaseTtlMsLeast } = SettingNumber;
+  const foreign = { ...changeSettings(waitersPerLockMax, 1), principal: 1 };
+  const codes = log
+    .after(
+      0,
+      foreign,
+      changeSettings(waitersPerLockMax, 1, sessionWindow, 0),
+      changeSettings(waitersPerLockMax, 1, 99, 1),
+      changeSettings(waitersPerLockMax, 1, leaseTtlMsLeast, 30_001),
+      acquire('a', 'h'),
+      acquire('a', 'w1', { waitMs: 9 }),
+      acquire('a', 'w2', { waitMs: 9 }),
+    )
+    .outcomes.map(({ code }) => code);
+  const { Forbidden, BadRequest, Ok, Queued } = OutcomeCode;
+  t.strictSame(codes, [Forbidden, BadRequest, BadRequest, BadRequest, Ok, Queued, Queued]);
+});
 
-t.test('a session goes on after a mark over everything or a sequence far ahead', async (t) => {
+t.test('a session survives a full acknowledgement or a sequence far ahead', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o'));
   const huge = Number.MAX_SAFE_INTEGER;

@@ -54,7 +54,7 @@ function restore(log: LockDriver, inputs: Partial<RestoreInputs> = {}): void {
   log.machine.restore({ ...INPUTS, ...inputs });
 }
 
-t.test('the counter is bumped past all that may have been granted since', async (t) => {
+t.test('a restore raises the revision past every token granted since the backup', async (t) => {
   const { unixSeconds } = INPUTS;
   const clock = unixSeconds * REVISIONS_PER_SECOND;
   t.equal(revisionBumpOf(7, INPUTS), clock, 'a young state: the clock');
@@ -78,7 +78,7 @@ t.test('the counter is bumped past all that may have been granted since', async 
   }
 });
 
-t.test('a counter below the clock’s floor gets that floor alone', async (t) => {
+t.test('a revision below the clock’s floor is raised to exactly that floor', async (t) => {
   const clock = INPUTS.unixSeconds * REVISIONS_PER_SECOND;
   const restoredBefore = clock - 3_600 * REVISIONS_PER_SECOND;
   t.equal(revisionBumpOf(restoredBefore, INPUTS), clock);
@@ -122,7 +122,7 @@ t.test('sessions, leases, waits, results and lock records are gone; settings sta
   t.equal(log.answer(0, acquire('b', 'y', { session: 1 })).code, OutcomeCode.SessionExpired);
 });
 
-t.test('old lease ids are stale: those that were held by the restore', async (t) => {
+t.test('lease ids that were held at the restore are stale afterwards', async (t) => {
   const { log, held, inSession, gone } = oldLog();
   restore(log);
   for (const token of [held, inSession]) {
@@ -138,7 +138,7 @@ t.test('old lease ids are stale: those that were held by the restore', async (t)
   );
 });
 
-t.test('of more leases than are remembered, the newest are', async (t) => {
+t.test('with more leases than can be remembered, the newest are remembered', async (t) => {
   const log = new LockDriver({ endedLeasesMax: 16 });
   const tokens = Array.from({ length: 20 }, (_, at) => {
     return log.answer(0, acquire(`n${at}`, `n${at}`)).token;
@@ -149,25 +149,22 @@ t.test('of more leases than are remembered, the newest are', async (t) => {
   t.strictSame(causes, [...new Array(4).fill(unknown), ...new Array(16).fill(restored)]);
 });
 
-t.test(
-  'no expected_revision of before passes, also where the lock was only waited for',
-  async (t) => {
-    const { log } = oldLog();
-    restore(log);
-    const floor = INPUTS.unixSeconds * REVISIONS_PER_SECOND;
-    log.after(0, acquire('w', 'w', { waitMs: 1_000 }));
-    log.after(1_000);
-    log.after(GRACE_MS);
-    for (const name of ['held', 'new', 'w']) {
-      const expectedRevision = floor - 1;
-      const answer = log.answer(0, acquire(name, `old ${name}`, { expectedRevision }));
-      matchExactly(t, answer, { code: OutcomeCode.Conflict, revision: floor }, name);
-    }
-    t.equal(log.answer(0, acquire('held', 'f', { expectedRevision: floor })).code, OutcomeCode.Ok);
-  },
-);
+t.test('an expected_revision from before the restore never passes', async (t) => {
+  const { log } = oldLog();
+  restore(log);
+  const floor = INPUTS.unixSeconds * REVISIONS_PER_SECOND;
+  log.after(0, acquire('w', 'w', { waitMs: 1_000 }));
+  log.after(1_000);
+  log.after(GRACE_MS);
+  for (const name of ['held', 'new', 'w']) {
+    const expectedRevision = floor - 1;
+    const answer = log.answer(0, acquire(name, `old ${name}`, { expectedRevision }));
+    matchExactly(t, answer, { code: OutcomeCode.Conflict, revision: floor }, name);
+  }
+  t.equal(log.answer(0, acquire('held', 'f', { expectedRevision: floor })).code, OutcomeCode.Ok);
+});
 
-t.test('in the grace a try is busy, without a holder, and says until when', async (t) => {
+t.test('in the grace period a try is busy, with no holder and an end time', async (t) => {
   const { log } = oldLog();
   restore(log);
   const until = log.now + GRACE_MS;
@@ -181,32 +178,29 @@ t.test('in the grace a try is busy, without a holder, and says until when', asyn
   t.equal(log.answer(1, acquire('never', 'on time')).code, OutcomeCode.Ok);
 });
 
-t.test(
-  'waiters of the grace are granted when it is over, in the order of their places',
-  async (t) => {
-    const { log } = oldLog();
-    restore(log);
-    const names = ['c', 'a', 'a', 'b'];
-    const places = names.map((name, at) => {
-      const answer = log.answer(1, acquire(name, `w${at}`, { waitMs: 60_000 }));
-      matchExactly(t, answer, { code: OutcomeCode.Queued, ahead: at === 2 ? 1 : 0 });
-      return answer.revision;
-    });
-    t.equal(log.answer(0, acquire('a', 'no barging')).code, OutcomeCode.LockBusy);
-    t.strictSame(log.after(GRACE_MS - 5).events, [], 'not yet');
-    const step = log.after(1);
-    t.strictSame(
-      grantsIn(step).map(({ name, place }) => [name, place]),
-      [
-        ['c', places[0]],
-        ['a', places[1]],
-        ['b', places[3]],
-      ],
-    );
-    t.equal(completionOf(step, places[0]!).code, OutcomeCode.Ok);
-    t.strictSame(log.get('a').places, [places[2]]);
-  },
-);
+t.test('waiters are granted in queue order when the grace period ends', async (t) => {
+  const { log } = oldLog();
+  restore(log);
+  const names = ['c', 'a', 'a', 'b'];
+  const places = names.map((name, at) => {
+    const answer = log.answer(1, acquire(name, `w${at}`, { waitMs: 60_000 }));
+    matchExactly(t, answer, { code: OutcomeCode.Queued, ahead: at === 2 ? 1 : 0 });
+    return answer.revision;
+  });
+  t.equal(log.answer(0, acquire('a', 'no barging')).code, OutcomeCode.LockBusy);
+  t.strictSame(log.after(GRACE_MS - 5).events, [], 'not yet');
+  const step = log.after(1);
+  t.strictSame(
+    grantsIn(step).map(({ name, place }) => [name, place]),
+    [
+      ['c', places[0]],
+      ['a', places[1]],
+      ['b', places[3]],
+    ],
+  );
+  t.equal(completionOf(step, places[0]!).code, OutcomeCode.Ok);
+  t.strictSame(log.get('a').places, [places[2]]);
+});
 
 t.test('a waiter that leaves in the grace delays nobody, and leaves an idle lock', async (t) => {
   const { log } = oldLog();
@@ -225,7 +219,7 @@ t.test('a waiter that leaves in the grace delays nobody, and leaves an idle lock
   t.equal(log.answer(0, acquire('b', 'try')).code, OutcomeCode.Ok, 'b is idle, and free');
 });
 
-t.test('what an entry cannot hand over is settled by whoever asks, or by the next', async (t) => {
+t.test('grants that do not fit one entry follow on demand or in the next', async (t) => {
   const { log } = oldLog({ expiriesPerEntryMax: 1 });
   restore(log);
   const names = ['a', 'b', 'c', 'd'];
@@ -251,7 +245,7 @@ t.test('what an entry cannot hand over is settled by whoever asks, or by the nex
   t.equal(log.machine.grantsFrom, 0, 'the grace is forgotten');
 });
 
-t.test('snapshots in the grace go on as the machine that wrote them', async (t) => {
+t.test('a snapshot from the grace period behaves like the original machine', async (t) => {
   const straight = oldLog({ expiriesPerEntryMax: 2 }).log;
   const broken = oldLog({ expiriesPerEntryMax: 2 }).log;
   restore(straight);
@@ -327,7 +321,7 @@ t.test('rows with waiters of a free lock are refused outside a grace', async (t)
   t.not(log.machine.faultOf(late), '');
 });
 
-t.test('the first entry tells of the restore; a client cannot', async (t) => {
+t.test('the first entry logs the restore event, and a client cannot', async (t) => {
   const { log } = oldLog();
   restore(log);
   const note = { kind: CommandKind.Restored, request: { kind: 'none' as const }, metadata: 'why' };

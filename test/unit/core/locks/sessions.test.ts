@@ -38,7 +38,7 @@ t.test('a renewal never moves a session deadline back', async (t) => {
   matchExactly(t, log.answer(8_500, renewSession(1)), { deadline: 11_500, ttlMs: 2_000 });
 });
 
-t.test('a session is dead at its deadline, and everything of it in one entry', async (t) => {
+t.test('a session expires at its deadline, with all it owns, in one entry', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o', { ttlMs: 1_000 }));
   const held = log.answer(0, acquire('a', 'i1', { session: 1 })).token;
@@ -82,28 +82,23 @@ t.test('an operation on an overdue session settles it whatever the sweep left', 
   );
 });
 
-t.test(
-  'closing ends waits in the order of their places, then leases in that of their tokens',
-  async (t) => {
-    const log = new LockDriver();
-    log.after(0, open('o'), acquire('x', 'h1'), acquire('y', 'h2'));
-    const own = ['b', 'a'].map((name) => acquire(name, name, { session: 1 }));
-    const tokens = log.after(0, ...own).outcomes.map(({ token }) => token);
-    const waits = ['y', 'x'].map((name) =>
-      acquire(name, `w${name}`, { session: 1, waitMs: 9_000 }),
-    );
-    const places = log.after(0, ...waits).outcomes.map(({ revision }) => revision);
-    const step = log.after(0, closeSession(1));
-    t.strictSame(
-      step.events.map(({ place, token }) => place + token),
-      [...places, ...tokens],
-    );
-    t.equal(answerAt(step, 0).code, OutcomeCode.Ok);
-    matchExactly(t, log.answer(5, closeSession(1)), { code: OutcomeCode.Ok, replay: true });
-  },
-);
+t.test('closing ends waits in queue order, then leases in token order', async (t) => {
+  const log = new LockDriver();
+  log.after(0, open('o'), acquire('x', 'h1'), acquire('y', 'h2'));
+  const own = ['b', 'a'].map((name) => acquire(name, name, { session: 1 }));
+  const tokens = log.after(0, ...own).outcomes.map(({ token }) => token);
+  const waits = ['y', 'x'].map((name) => acquire(name, `w${name}`, { session: 1, waitMs: 9_000 }));
+  const places = log.after(0, ...waits).outcomes.map(({ revision }) => revision);
+  const step = log.after(0, closeSession(1));
+  t.strictSame(
+    step.events.map(({ place, token }) => place + token),
+    [...places, ...tokens],
+  );
+  t.equal(answerAt(step, 0).code, OutcomeCode.Ok);
+  matchExactly(t, log.answer(5, closeSession(1)), { code: OutcomeCode.Ok, replay: true });
+});
 
-t.test('a wait is not taken with a session that was closed before it came', async (t) => {
+t.test('a wait in a session that is already closed is refused', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o'), acquire('a', 'h'));
   log.after(0, closeSession(1));

@@ -29,7 +29,7 @@ const arbitraryTerms = fc.array(fc.nat({ max: 2 }), { maxLength: 12 }).map((step
   });
 });
 
-t.test('an empty log', (t) => {
+t.test('an empty log has no entries', (t) => {
   const log = new RaftLog(0, 0);
   t.equal(log.lastIndex, 0);
   t.equal(log.lastTerm, 0);
@@ -43,7 +43,7 @@ t.test('an empty log', (t) => {
   t.end();
 });
 
-t.test('a log behind a snapshot', (t) => {
+t.test('a log can start after a snapshot', (t) => {
   const log = logOf([3, 4], 10, 3);
   t.equal(log.lastIndex, 12);
   t.strictSame(
@@ -157,7 +157,7 @@ t.test('trimWindow keeps the newest entries within both bounds, and those after 
   t.end();
 });
 
-t.test('what left the window is not kept alive', (t) => {
+t.test('entries that left the window are no longer referenced', (t) => {
   const log = new RaftLog(0, 0);
   const bytes = 1 << 20;
   for (let index = 1; index <= 100; index += 1) {

@@ -34,7 +34,7 @@ t.test('a probe goes out once, and again after an answer or a heartbeat interval
   t.end();
 });
 
-t.test('a refusal of something else than the probe is stale', (t) => {
+t.test('a rejection that does not answer the probe is stale', (t) => {
   const progress = new Progress(2);
   progress.nextIndex = 10;
   progress.onSent(12, 3, 100);
@@ -44,7 +44,7 @@ t.test('a refusal of something else than the probe is stale', (t) => {
   t.end();
 });
 
-t.test('a refusal never goes behind what is known to match, nor forward', (t) => {
+t.test('a rejection never moves nextIndex forward, or below the match', (t) => {
   fc.assert(
     fc.property(fc.nat(50), fc.nat(50), fc.nat(100), (match, ahead, hint) => {
       const progress = new Progress(2);

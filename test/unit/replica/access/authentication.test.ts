@@ -175,29 +175,26 @@ t.test('a joining node is closed until it has applied its own addition', async (
   }
 });
 
-t.test(
-  'refusals and privileged reads are noted once in a while, each with its caller',
-  async (t) => {
-    const node = new LoneLeader().enable();
-    const [noisy, quiet] = ['noisy', 'quiet'].map((name) => node.connect(node.principal(name)));
-    const noted = () => node.submitted.splice(0).map((operation) => operation.slice(5, 10));
-    for (const _ of times(5, String)) node.ask(Commands.ForceRelease, { name: 'a' }, noisy);
-    t.strictSame(noted(), [[3, 'force_release', 24, 'a', 1]]);
-    node.pass(NOTE_REFUSAL_MS + 10);
-    t.strictSame(noted(), [[3, 'force_release', 24, 'a', 4]]);
-    for (const name of times(500, String)) node.ask(Commands.ForceRelease, { name }, noisy);
-    t.ok(noted().length <= 2 * NOTE_NAMES_MAX, 'a flood is merged');
-    node.ask(Commands.Disable, { name: 'b' }, quiet);
-    t.strictSame(noted().at(-1), [4, 'disable', 24, 'b', 1]);
-    node.pass(NOTE_REFUSAL_MS + 10);
-    noted();
-    node.root.burst(times(3, () => operationOf(Commands.Audit, {})));
-    node.pass(NOTE_READ_MS + 10);
-    t.strictSame(noted(), [[2, 'audit', 0, null, null]]);
-  },
-);
+t.test('refusals and privileged reads are audited at intervals, by caller', async (t) => {
+  const node = new LoneLeader().enable();
+  const [noisy, quiet] = ['noisy', 'quiet'].map((name) => node.connect(node.principal(name)));
+  const noted = () => node.submitted.splice(0).map((operation) => operation.slice(5, 10));
+  for (const _ of times(5, String)) node.ask(Commands.ForceRelease, { name: 'a' }, noisy);
+  t.strictSame(noted(), [[3, 'force_release', 24, 'a', 1]]);
+  node.pass(NOTE_REFUSAL_MS + 10);
+  t.strictSame(noted(), [[3, 'force_release', 24, 'a', 4]]);
+  for (const name of times(500, String)) node.ask(Commands.ForceRelease, { name }, noisy);
+  t.ok(noted().length <= 2 * NOTE_NAMES_MAX, 'a flood is merged');
+  node.ask(Commands.Disable, { name: 'b' }, quiet);
+  t.strictSame(noted().at(-1), [4, 'disable', 24, 'b', 1]);
+  node.pass(NOTE_REFUSAL_MS + 10);
+  noted();
+  node.root.burst(times(3, () => operationOf(Commands.Audit, {})));
+  node.pass(NOTE_READ_MS + 10);
+  t.strictSame(noted(), [[2, 'audit', 0, null, null]]);
+});
 
-t.test('an expiry has only its own connections judged again', async (t) => {
+t.test('a token’s expiry rechecks only its own connections', async (t) => {
   const node = new LoneLeader().enable();
   const brief = node.connect(node.principal('brief', 'app', '', node.unixMs + 100));
   const { connection } = node.connect(null, { certificateName: 'root', certificateUris: 's://a' });

@@ -49,7 +49,7 @@ t.test('a connection that the review has not reached cannot use its token', asyn
   t.equal(outcomeOf(node.root.call(node.acquire('a'))), 'OK', 'the lock stayed free');
 });
 
-t.test('nor does it get a later event', async (t) => {
+t.test('a connection that the review has not reached gets no later event', async (t) => {
   const { node, last, revoke } = setUp();
   const watch = last.send([operationOf(Commands.Watch, { name: 'a' })]);
   node.pass(20);

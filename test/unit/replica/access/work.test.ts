@@ -79,7 +79,7 @@ t.test('unapplied work is bounded, but holds no plain request back', async (t) =
   t.equal(outcomeOf(a.call(set('a/later'))), 'OK');
 });
 
-t.test('a debt outlasts a pause, and a debtor keeps and ends what it holds', async (t) => {
+t.test('a debt survives a pause, and a debtor can still renew and release', async (t) => {
   const { node, a, b, limit, set } = tenants();
   const [large, { session, secret }] = [a.openSession().session, a.openSession()];
   a.burst(times(25, (at) => set(`a/${at}`, {}, large)));

@@ -12,7 +12,7 @@ t.test('directories are made level by level, and those that are there stay', asy
   t.equal(fs.readFileSync(path.join(directory, '../../file'), 'utf8'), 'x');
 });
 
-t.test('what cannot be made ends with the system’s code, below /proc too', async (t) => {
+t.test('a directory that cannot be made fails with its errno, also below /proc', async (t) => {
   const file = path.join(t.testdir({ file: '' }), 'file');
   t.throws(() => makeDirectories(file), { code: 'ENOTDIR' });
   t.throws(() => makeDirectories(path.join(file, 'x')), { code: 'ENOTDIR' });

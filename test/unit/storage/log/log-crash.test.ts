@@ -53,7 +53,7 @@ t.test('kill -9 with many append requests in flight, rolling segments all the ti
   await killAndReopen(t, ['3000', '32', '20000'], 500);
 });
 
-t.test('a process that was killed is followed by one that goes on', async (t) => {
+t.test('after a kill, the next process continues the log', async (t) => {
   const directory = t.testdir({});
   for (const from of [0, 1, 2]) {
     const child = new Child(t, WRITER, [directory, '500', '4', '50000']);
@@ -159,7 +159,7 @@ t.test('whole old segments are dropped, and what is left opens', async (t) => {
   await last.log.close();
 });
 
-t.test('the log stops before its disk is full, and gives its ballast back before', (t) => {
+t.test('the log frees its ballast, and then stops before its disk is full', (t) => {
   let [free, ballast, asked] = [100 << 20, 0, 0];
   const guard = new SpaceGuard(
     '/data',

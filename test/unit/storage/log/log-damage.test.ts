@@ -59,7 +59,7 @@ function damage(directory: string, first: number, index: number): void {
   flip(file, at + 1_000);
 }
 
-t.test('a bad record at the very end may have been acknowledged: refused, never cut', async (t) => {
+t.test('a bad last record is refused, not cut: it may have been acknowledged', async (t) => {
   const directory = t.testdir({});
   copyLog(directory);
   damage(directory, 7, 8);
@@ -121,7 +121,7 @@ t.test('a file that was cut short is refused before it is mapped', async (t) => 
   }
 });
 
-t.test('term, vote and identity that are damaged or lost keep the node out', async (t) => {
+t.test('a damaged or missing term, vote or identity prevents the start', async (t) => {
   const directory = t.testdir({});
   const { log, driver } = await open(directory);
   await driver.append({ entries: [makeEntry(1, 7)], hardState: { term: 7, votedFor: 1 } });

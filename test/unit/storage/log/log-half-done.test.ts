@@ -183,7 +183,7 @@ for (const [name, index, term] of [
   });
 }
 
-t.test('a change of members in a log that is dropped at a start is in force no more', async (t) => {
+t.test('a membership change in a log that is dropped at startup no longer applies', async (t) => {
   const place = path.join(t.testdir({}), 'data');
   const changed = LAST - 3;
   const entries = makeEntries(1, LAST, 1, 600).map((entry) => {
@@ -243,7 +243,7 @@ t.test('a drop of old segments leaves a log that opens at each of its steps', as
   t.ok(steps > 4, `${steps} steps`);
 });
 
-t.test('a directory that ended before its first record was stored is drawn anew', async (t) => {
+t.test('a directory that crashed before its first record starts as new', async (t) => {
   const directory = t.testdir({});
   Environment.create(path.join(directory, 'state'), 1 << 20).close();
   const { log, state } = await open(t, directory);

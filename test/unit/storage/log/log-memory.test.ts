@@ -25,7 +25,7 @@ async function census(thread: Worker): Promise<(name: string) => number> {
   return (name) => names.filter((index) => strings[index] === name).length;
 }
 
-t.test('segments that were dropped, and reads that were served, leave nothing', async (t) => {
+t.test('dropped segments and served reads leak no memory', async (t) => {
   const started = once(process, 'worker');
   const { log } = await openLog({ directory: t.testdir({}), nodeId: 1, onFatal: t.fail });
   const [thread] = (await started) as [Worker];

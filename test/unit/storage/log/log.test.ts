@@ -27,12 +27,12 @@ function makeStorage(directory: string, segmentBytesMax: number) {
   };
 }
 
-t.test('with small segments', async (t) => {
+t.test('the log conforms with small segments', async (t) => {
   const directory = t.testdir({});
   logConformance(t, () => makeStorage(directory, 2_000), sized(3, 6));
 });
 
-t.test('with segments of full size', async (t) => {
+t.test('the log conforms with segments of full size', async (t) => {
   const directory = t.testdir({});
   logConformance(t, () => makeStorage(directory, 64 << 20), sized(1, 3));
   t.teardown(() => fs.rmSync(directory, { recursive: true, force: true }));

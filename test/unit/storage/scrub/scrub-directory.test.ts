@@ -98,7 +98,7 @@ t.test('the state at an index before the end can be asked for', async (t) => {
   }
 });
 
-t.test('flipped bits are told by segment and index, all of them', async (t) => {
+t.test('every flipped bit is reported by segment and index', async (t) => {
   const directory = copyUsual(t);
   const places = [500, 501, 610].map((index) => damageEntry(directory, index));
   const faults = demandFaults(t, directory, [
@@ -119,7 +119,7 @@ t.test('flipped bits are told by segment and index, all of them', async (t) => {
   );
 });
 
-t.test('damage in what only the audit stream needs is told as such', async (t) => {
+t.test('damage that affects only the audit stream is reported as such', async (t) => {
   const directory = copyUsual(t);
   damageEntry(directory, 60);
   const [fault] = demandFaults(t, directory, [['history', 60, /has a wrong checksum/]]);
@@ -133,7 +133,7 @@ t.test('damage in what only the audit stream needs is told as such', async (t) =
   );
 });
 
-t.test('a snapshot that is not whole is told with its chunk', async (t) => {
+t.test('an incomplete snapshot is reported with its chunk', async (t) => {
   const directory = copyUsual(t);
   const place = snapshotPath(directory, 400);
   flipAt(chunkFile(place, 2), 77);
@@ -171,7 +171,7 @@ t.test('a snapshot that is not whole is told with its chunk', async (t) => {
   });
 });
 
-t.test('a missing segment, an emptied one and two that were swapped are told', async (t) => {
+t.test('missing, emptied and swapped segments are reported', async (t) => {
   const directory = await makeFixture(t, { last: 620 });
   const log = logOf(directory);
   const firsts = segmentsOf(log);
@@ -200,7 +200,7 @@ t.test('a missing segment, an emptied one and two that were swapped are told', a
   matchExactly(t, faults[2], { index: second, found: /is out of place, wanted \d+/ });
 });
 
-t.test('a file that was cut short is told, and what lies behind it is still read', async (t) => {
+t.test('a truncated file is reported, and later files are still read', async (t) => {
   const directory = await makeFixture(t, { last: 620 });
   damageEntry(directory, 600);
   const log = logOf(directory);
@@ -233,7 +233,7 @@ t.test('a segment of another log does not follow, though its checksums are right
   ]);
 });
 
-t.test('a term that falls, and one that the node has not been in, are told', async (t) => {
+t.test('a falling term, and a term that the node never had, are reported', async (t) => {
   const { directory, log, driver, append } = await openFixture(t, {});
   await append(3);
   await driver.append({ entries: [lockEntry(4, 3)], commitIndex: 3 });
@@ -252,7 +252,7 @@ t.test('a term that falls, and one that the node has not been in, are told', asy
   ]);
 });
 
-t.test('a directory of another disk, or a snapshot of another cluster, is told', async (t) => {
+t.test('a directory of another disk or a snapshot of another cluster is reported', async (t) => {
   const directory = copyUsual(t);
   const store = StateStore.open(directory, 1, true);
   store.saveBootstrapRecord(encodeBootstrap(bootstrapRecordOf(new Uint8Array(16).fill(9))));
@@ -282,7 +282,7 @@ t.test('a directory of another disk, or a snapshot of another cluster, is told',
   t.match(checkDirectory(directory).faults[0]?.found, /node 1 is not a member/);
 });
 
-t.test('a state record that is damaged or lost is told', async (t) => {
+t.test('a damaged or missing state record is reported', async (t) => {
   const directory = await makeFixture(t, { last: 30 });
   const file = path.join(directory, 'state', 'data.mdb');
   const bytes = fs.readFileSync(file);
@@ -303,7 +303,7 @@ t.test('a state record that is damaged or lost is told', async (t) => {
   matchExactly(t, checkDirectory(directory), { faults: [], remarks: [/is empty/] });
 });
 
-t.test('a log that is gone, or begins behind the snapshot, is told', async (t) => {
+t.test('a log that is missing or starts after the snapshot is reported', async (t) => {
   const directory = await makeFixture(t, { ...USUAL, keepsHistory: false });
   const first = segmentsOf(logOf(directory))[0]!;
   const snapshot = snapshotPath(directory, 400);
@@ -317,7 +317,7 @@ t.test('a log that is gone, or begins behind the snapshot, is told', async (t) =
   demandFaults(t, directory, [['log', 0, /no segment is there/]]);
 });
 
-t.test('what a snapshot has superseded is a remark, as a start takes it', async (t) => {
+t.test('a log that a snapshot has superseded is only a remark, as at startup', async (t) => {
   const directory = await makeFixture(t, { ...USUAL, keepsHistory: false, tail: 250 });
   const log = logOf(directory);
   const [first = 0, second = 0, third = 0] = segmentsOf(log);
@@ -330,7 +330,7 @@ t.test('what a snapshot has superseded is a remark, as a start takes it', async 
   t.not(first, third);
 });
 
-t.test('history that does not reach the log is told', async (t) => {
+t.test('history that does not reach the log is reported', async (t) => {
   const directory = copyUsual(t);
   const history = historyDirectory(directory);
   const newest = segmentsOf(history).at(-1)!;
@@ -341,7 +341,7 @@ t.test('history that does not reach the log is told', async (t) => {
   ]);
 });
 
-t.test('a snapshot that is whole and of another state is told by its digest', async (t) => {
+t.test('an intact snapshot of a different state is detected by its digest', async (t) => {
   const directory = copyUsual(t);
   const machine = machineWith(399);
   const files = new SnapshotFiles(snapshotPath(directory, 400));
@@ -356,7 +356,7 @@ t.test('a snapshot that is whole and of another state is told by its digest', as
   t.equal(second?.file, snapshotPath(directory, 400));
 });
 
-t.test('an entry that is intact but cannot be applied is told', async (t) => {
+t.test('an intact entry that cannot be applied is reported', async (t) => {
   const { directory, log, driver, append } = await openFixture(t, {});
   await append(20);
   await driver.append({ entries: [makeEntry(21, 1)], commitIndex: 20 });
@@ -374,7 +374,7 @@ t.test('a node that was never bootstrapped is a remark', async (t) => {
   matchExactly(t, report, { faults: [], remarks: [/never bootstrapped/], replay: null });
 });
 
-t.test('a directory with very many faults is told with their number', async (t) => {
+t.test('a directory with very many faults is reported with their count', async (t) => {
   const directory = await makeFixture(t, { last: 110 });
   for (let index = 1; index <= 80; index += 1) damageEntry(directory, index);
   const report = checkDirectory(directory);

@@ -119,7 +119,7 @@ t.test('a tree of small records has branches over branches', async (t) => {
   }
 });
 
-t.test('a flipped bit is told, or changes nothing that is read', async (t) => {
+t.test('a flipped bit is reported, or changes nothing that is read', async (t) => {
   const { directory } = makeEnvironment(t, 6, 400, [25, 200, 900]);
   const file = path.join(directory, 'data.mdb');
   const saved = fs.readFileSync(file);
@@ -146,7 +146,7 @@ t.test('a flipped bit is told, or changes nothing that is read', async (t) => {
   t.ok(told > 30, `${told} of 400 were told`);
 });
 
-t.test('every kind of damage has its words', async (t) => {
+t.test('every kind of damage has a message', async (t) => {
   const { directory } = makeEnvironment(t, 8, 200);
   const file = path.join(directory, 'data.mdb');
   const saved = fs.readFileSync(file);

@@ -88,7 +88,7 @@ async function setUp(t: Test) {
   return { leader, dataDirectory, snapshotSender, server, manifest, machine, fetch };
 }
 
-t.test('a fetched snapshot is the machine that the leader had', async (t) => {
+t.test('a fetched snapshot restores the leader’s state', async (t) => {
   const { dataDirectory, snapshotSender, manifest, machine, fetch } = await setUp(t);
   t.notOk(snapshotSender.isPinned);
   const result = await fetch({ leastIndex: INDEX });
@@ -101,7 +101,7 @@ t.test('a fetched snapshot is the machine that the leader had', async (t) => {
   t.equal(again.resumed, manifest.chunks.length, 'a second fetch finds everything there');
 });
 
-t.test('a fetch that breaks off at any chunk goes on there', async (t) => {
+t.test('a fetch that is interrupted at any chunk resumes there', async (t) => {
   const { snapshotSender, server, manifest, fetch } = await setUp(t);
   const count = manifest.chunks.length;
   t.ok(count >= 10, `${count} chunks`);
@@ -151,7 +151,7 @@ t.test('no member, no snapshot, too old or gone: each is refused by name', async
   t.notOk(fs.existsSync(path.join(incomingPath(dataDirectory, INDEX), 'MANIFEST')));
 });
 
-t.test('what was gathered of another snapshot goes when a newer one is fetched', async (t) => {
+t.test('a partial fetch is discarded when a newer snapshot is fetched', async (t) => {
   const { dataDirectory, fetch } = await setUp(t);
   fs.mkdirSync(incomingPath(dataDirectory, 12));
   await fetch();

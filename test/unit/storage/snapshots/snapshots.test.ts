@@ -44,7 +44,7 @@ function openIn(directory: string) {
   return { index: manifest?.index ?? 0, manifest, notes };
 }
 
-t.test('a published snapshot is found, and is the machine that it was', async (t) => {
+t.test('a published snapshot is found, and restores the same state', async (t) => {
   const directory = t.testdir({});
   t.equal(openIn(directory).index, 0, 'none yet');
   makeSnapshot(directory, 5);
@@ -60,7 +60,7 @@ t.test('a published snapshot is found, and is the machine that it was', async (t
   t.strictSame(listSnapshots(directory), [9]);
 });
 
-t.test('a draft counts for nothing and is gone after a start, what is fetched stays', async (t) => {
+t.test('a restart deletes a draft, but keeps what was fetched', async (t) => {
   const directory = t.testdir({});
   makeSnapshot(directory, 5);
   makeDraft(directory, 9);
@@ -70,7 +70,7 @@ t.test('a draft counts for nothing and is gone after a start, what is fetched st
   t.ok(fs.existsSync(incomingPath(directory, 7)));
 });
 
-t.test('a snapshot that is half deleted is none', async (t) => {
+t.test('a half-deleted snapshot is ignored', async (t) => {
   const directory = t.testdir({});
   makeSnapshot(directory, 5);
   makeSnapshot(directory, 9);
@@ -144,7 +144,7 @@ t.test('rows that are whole but not those of the manifest are refused by the dig
   t.match(restoreNow(place, { ...manifest, index: 8 }, new Uint32Array(2)), /is of index 9/);
 });
 
-t.test('of two at one index the whole one stays, a damaged one is replaced', async (t) => {
+t.test('of two snapshots at one index, an intact one stays and a damaged one goes', async (t) => {
   const directory = t.testdir({});
   makeSnapshot(directory, 5);
   const chunk = chunkFile(snapshotPath(directory, 5), 0);

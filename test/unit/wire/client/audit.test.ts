@@ -45,7 +45,7 @@ const HEAD: readonly PackValue[] = ['op-1', null, null, null];
 const SAID: readonly PackValue[] = ['änna', 'it hangs'];
 const FORCE: PackValue[] = [CommandKind.ForceRelease, ...HEAD, 'a', LEASE, 41, ...SAID];
 
-t.test('a row has seventeen elements, the last three of what was said', async (t) => {
+t.test('an audit row has seventeen elements, and the last three are attribution', async (t) => {
   const rows = rowsOf(FORCE, [CommandKind.Release, null, null, null, null, LEASE]);
   const forced = { kind: EventKind.Ended, token: 41, cause: LeaseEnd.Forced };
   const head = [7, EventKind.Ended, 'a', 41, 0, LeaseEnd.Forced, 1, 9_600, 310];

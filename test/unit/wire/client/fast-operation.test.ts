@@ -54,7 +54,7 @@ t.test('what clients write most is taken by the fast path', async (t) => {
   );
 });
 
-t.test('between other commands nothing of one is left in the next', async (t) => {
+t.test('a decoded command leaves no field behind for the next', async (t) => {
   const command = new Command();
   holds(
     t,
@@ -68,7 +68,7 @@ t.test('between other commands nothing of one is left in the next', async (t) =>
   );
 });
 
-t.test('flipped bits and cuts are judged alike', async (t) => {
+t.test('both paths judge flipped bits and truncations alike', async (t) => {
   const command = new Command();
   holds(
     t,

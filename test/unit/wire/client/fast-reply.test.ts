@@ -21,7 +21,7 @@ const outcomes = fc.record({
   ttlMs: number,
 });
 
-t.test('a grant and a release, with numbers of every width', async (t) => {
+t.test('a grant and a release are encoded correctly with numbers of every width', async (t) => {
   const bytes = new Uint8Array(128);
   holds(
     t,

@@ -140,7 +140,7 @@ t.test('a frame is read in any array width', async (t) => {
   }
 });
 
-t.test('what is wrong with a frame has its code', async (t) => {
+t.test('each kind of malformed frame has its code', async (t) => {
   const reader = new FrameReader();
   const cases: readonly (readonly [number, string])[] = [
     [0, '92 01 00'],

@@ -33,7 +33,7 @@ function faultOf(operation: readonly PackValue[]): string {
   return faultField(decodeOperation(bytes, 0, bytes.length, new Command()));
 }
 
-t.test('what is written by us or by msgpackr, in full or trimmed, is read alike', async (t) => {
+t.test('full and trimmed operations, ours or msgpackr’s, decode alike', async (t) => {
   const command = new Command();
   holds(
     t,
@@ -153,7 +153,7 @@ const HEAD_FAULTS: readonly (readonly [string, PackValue[]])[] = [
   ['more_names', acquireWith(20, Array(64).fill('a'))],
 ];
 
-t.test('what is wrong with a head is named', async (t) => {
+t.test('a malformed head is refused with its field', async (t) => {
   t.equal(faultOf(ACQUIRE), '');
   t.equal(faultOf(acquireWith(3, [5, ...Array.from({ length: 64 }, (_, i) => 6 + i)])), '');
   t.equal(faultOf(acquireWith(16, null)), '');
@@ -162,7 +162,7 @@ t.test('what is wrong with a head is named', async (t) => {
   }
 });
 
-t.test('what is no array of at least a command is named', async (t) => {
+t.test('an operation that is not an array with a command is refused', async (t) => {
   const command = new Command();
   for (const hex of ['', '90', 'c0', '24', 'a0', '80', 'dc0000', 'dd00000000', 'dc', 'dd0000']) {
     const bytes = bytesOf(hex);
@@ -198,7 +198,7 @@ t.test('an acquire names the field that is wrong', async (t) => {
   t.equal(faultOf(acquireWith(13, 'x'.repeat(1_024))), '');
 });
 
-t.test('what has to be there, and what goes together, is checked', async (t) => {
+t.test('required fields and combinations of fields are checked', async (t) => {
   const cases: readonly (readonly [string, PackValue[]])[] = [
     ['request', [CommandKind.Acquire, null, ID, null, null, 'name']],
     ['name', [CommandKind.Acquire, 'id']],
@@ -271,7 +271,7 @@ const ADMIN_FAULTS: readonly (readonly [string, readonly PackValue[], number, Pa
   ['guard', REPORT, 9, ['', 'x'.repeat(65), 7, 'a\tb', Uint8Array.of(0xff)]],
 ];
 
-t.test('what is wrong with what operators and guards say is named', async (t) => {
+t.test('malformed fields of operator and guard commands are named', async (t) => {
   for (const operation of [FORCE, RULE, RULE.with(0, 44), EXPEL, REPORT]) {
     t.equal(faultOf(operation), '');
     const checkedEpoch = operation === FORCE || operation === REPORT ? [null] : [];
@@ -295,7 +295,7 @@ t.test('what is wrong with what operators and guards say is named', async (t) =>
   }
 });
 
-t.test('what an operator or a guard leaves out is named, or may be left out', async (t) => {
+t.test('missing required fields of operator and guard commands are named', async (t) => {
   const cases: readonly (readonly [string, PackValue[]])[] = [
     ['name', replaced(FORCE, 5)],
     ['actor', replaced(FORCE, 8)],

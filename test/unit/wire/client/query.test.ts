@@ -155,7 +155,7 @@ t.test('what is left out has its default', async (t) => {
   t.notOk(lookup.hasSession);
 });
 
-t.test('what is wrong with a query is named', async (t) => {
+t.test('a malformed query is refused with its field', async (t) => {
   const cases: readonly (readonly [string, PackValue[]])[] = [
     ['version', [CommandKind.Hello]],
     ['version', [CommandKind.Hello, 0]],

@@ -209,7 +209,7 @@ function bytesBy(encode: (out: OutBuffer) => void): unknown {
   return unpackOracle(out.bytes.slice(0, out.length));
 }
 
-t.test('refusals say what, why, when to come back, and in detail', async (t) => {
+t.test('a refusal has its code, reason, retry time and details', async (t) => {
   t.same(
     bytesBy((out) => encodeRefusal(out, 7, 43)),
     [7, 43, null, false, null, null],

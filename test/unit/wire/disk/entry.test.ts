@@ -23,7 +23,7 @@ const headers = fc.record({
   entropy: fc.uint8Array({ minLength: ENTROPY_BYTES, maxLength: ENTROPY_BYTES }),
 });
 
-t.test('what is written is read again, and batches do not mix', async (t) => {
+t.test('entries decode as they were written, and batches do not mix', async (t) => {
   const writer = new EntryWriter();
   const reader = new EntryReader();
   holds(
@@ -122,7 +122,7 @@ t.test(
   },
 );
 
-t.test('another format, and anything set that is reserved, is refused', async (t) => {
+t.test('an unknown format and any reserved bit are refused', async (t) => {
   const writer = new EntryWriter();
   const reader = new EntryReader();
   writer.addOperation(1, 1, bytesOf('9126'), 0, 2);

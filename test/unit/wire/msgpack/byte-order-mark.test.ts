@@ -7,7 +7,7 @@ import { writeValue } from '../../../../src/wire/msgpack/writer.js';
 process.env['MSGPACKR_NATIVE_ACCELERATION_DISABLED'] = 'true';
 const { unpackValue } = await import('../../../../src/wire/msgpack/values.js');
 
-t.test('strings of every length keep it', async (t) => {
+t.test('strings of every length keep a byte order mark', async (t) => {
   const names = [0, 5, 40, 100, 500].map((length) => `\ufeff${'x'.repeat(length)}`);
   const value = [1, null, [names, []], true];
   const out = new OutBuffer();

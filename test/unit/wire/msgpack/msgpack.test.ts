@@ -194,7 +194,7 @@ t.test('booleans are nothing but true and false', async (t) => {
   for (const hex of ['01', '00', '', 'a0']) t.equal(booleanAt(bytesOf(hex), 0, hex.length / 2), -2);
 });
 
-t.test('bombs are refused after a few bytes', async (t) => {
+t.test('values that claim huge sizes are refused after a few bytes', async (t) => {
   const bombs: readonly (readonly [string, Uint8Array])[] = [
     ['10,000 nested arrays', new Uint8Array(10_000).fill(0x91)],
     ['10,000 nested maps', new Uint8Array(10_000).fill(0x81)],

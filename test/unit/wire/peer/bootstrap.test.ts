@@ -83,7 +83,7 @@ function withMember(field: number, value: PackValue): Uint8Array {
   });
 }
 
-t.test('what is wrong with a record is said', async (t) => {
+t.test('an invalid bootstrap record is refused with a reason', async (t) => {
   const cases: readonly (readonly [RegExp, Uint8Array])[] = [
     [/not a bootstrap record/, new Uint8Array(0)],
     [/not a bootstrap record/, packOurs('x')],
@@ -134,7 +134,7 @@ function frameOf(encode: (out: OutBuffer) => void): Uint8Array {
   return out.take().slice();
 }
 
-t.test('unfounded nodes ask, tell, offer and answer', async (t) => {
+t.test('the bootstrap messages ask, tell, offer and answer are decoded', async (t) => {
   const start = PEER_HEADER_BYTES;
   const ask = frameOf((out) => encodeBootstrapRequest(out, checksum));
   t.ok(isBootstrapRequest(ask, start, ask.length));
@@ -163,7 +163,7 @@ function tellOf(...parts: PackValue[]): Uint8Array {
   return Uint8Array.from([PeerKind.BootstrapResponse, ...packOurs(parts)]);
 }
 
-t.test('a tell without a zone is that of an older build, and reads as no zone', async (t) => {
+t.test('a tell message from an older build decodes without a zone', async (t) => {
   const disk = new Uint8Array(16).fill(9);
   const old = tellOf(3, disk, null);
   const told = { nodeId: 3, diskId: disk, record: null, zone: null };
@@ -172,7 +172,7 @@ t.test('a tell without a zone is that of an older build, and reads as no zone', 
   t.same(ours.subarray(PEER_HEADER_BYTES), old, 'and an unlabelled node is read by such a build');
 });
 
-t.test('a tell that is malformed is none', async (t) => {
+t.test('a malformed tell message is refused', async (t) => {
   const disk = new Uint8Array(16).fill(9);
   const cases: readonly Uint8Array[] = [
     tellOf(3, disk),

@@ -184,7 +184,7 @@ t.test('entries are bounded before anything is allocated for them', async (t) =>
   t.equal(decodeMessage(most, PEER_HEADER_BYTES, most.length)?.entries.length, APPEND_ENTRIES_MAX);
 });
 
-t.test('a length of nothing, or of more than a frame may have, is refused', async (t) => {
+t.test('a frame length of zero or above the limit is refused', async (t) => {
   t.equal(peerFrameBytesAt(bytesOf('00000000 00000000'), 0, 8), -2);
   t.equal(peerFrameBytesAt(bytesOf('ffffffff 00000000'), 0, 8), -2);
   t.equal(peerFrameBytesAt(bytesOf('00000005 000000'), 0, 7), 0);
@@ -240,7 +240,7 @@ t.test('a hello may tell who the members are, and nothing else', async (t) => {
   t.equal(decodePeerHello(long, PEER_HEADER_BYTES, long.length), null, 'larger than any record');
 });
 
-t.test('the reply to a hello is a verdict and plain words', async (t) => {
+t.test('the reply to a hello has a verdict and a message', async (t) => {
   const frame = frameOf((out) => {
     encodePeerHelloReply(out, { verdict: 260, text: 'node 3 is gone' }, checksum);
   });
