@@ -7,6 +7,7 @@ import {
   type ErrorRow,
   errorRow,
 } from '../schema/errors.js';
+import { ErrorReason } from '../schema/reasons.js';
 import type { SilentNode } from './connection/unreachable.js';
 
 export { ErrorCode };
@@ -87,6 +88,10 @@ export interface ErrorDetails {
   readonly revision?: number;
   /** BAD_REQUEST, LIMIT: the field or bound that the refusal names. */
   readonly field?: string;
+  /** Tells apart errors that share a code, such as `absent`. See docs/reference/errors.md. */
+  readonly reason?: string;
+  /** WAIT_TIMEOUT: a clause for people that names the held lock and its holder. */
+  readonly obstacle?: string;
   /** COMPACTED: the oldest revision that the asked node still has. */
   readonly oldestRevision?: number;
   /** CANCELLED: the lock had been granted before the cancel arrived, and was given back. */
@@ -201,7 +206,8 @@ export function explainUnknown(error: unknown, command: { name: string; level: n
   const level = Math.max(command.level, FEATURE_LEVEL_ACCESS);
   const needs = `${command.name} needs feature level ${level}`;
   const message = `${needs}; the node runs a version that does not know it`;
-  throw new HoldfastError(ErrorCode.UnsupportedVersion, { message });
+  const details = { reason: ErrorReason.FeatureLevel };
+  throw new HoldfastError(ErrorCode.UnsupportedVersion, { message, details });
 }
 
 /**

@@ -7,9 +7,10 @@ import { Connection } from '../replica/connections/connection.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../replica/limits.js';
 import type { Transport } from '../replica/ports.js';
 import { ErrorCode } from '../schema/errors.js';
+import type { ErrorReason } from '../schema/reasons.js';
 import { FRAME_HEADER_BYTES, frameBytesAt } from '../wire/client/frame.js';
 import { FrameAssembler } from '../wire/client/frame-assembler.js';
-import { encodeRefusal } from '../wire/client/reply.js';
+import { encodeRefusal, fieldAndReason } from '../wire/client/reply.js';
 import { INVALID, u32At } from '../wire/msgpack/reader.js';
 import type { ByteSocket } from './byte-socket.js';
 import { originOf } from './socket-origin.js';
@@ -30,7 +31,7 @@ export interface ConnectionHandlers {
 
 /** Appends an error for the whole connection (correlation id 0). */
 export function appendNotice(connection: Connection, code: number, field: string | null): void {
-  encodeRefusal(connection.beginItem(), 0, code, null, -1, field === null ? [] : [field]);
+  encodeRefusal(connection.beginItem(), 0, code, null, -1, fieldAndReason(field, null));
   connection.endItem();
 }
 
@@ -107,8 +108,8 @@ export class ClientSocket implements Transport {
   }
 
   /** Sends an error for the whole connection, and closes it. */
-  closeWith(code: number, message: string | null): void {
-    encodeRefusal(this.connection.beginItem(), 0, code, message);
+  closeWith(code: number, message: string | null, reason: ErrorReason | null = null): void {
+    encodeRefusal(this.connection.beginItem(), 0, code, message, -1, fieldAndReason(null, reason));
     this.connection.endItem();
     this.close();
   }

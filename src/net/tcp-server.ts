@@ -7,8 +7,9 @@ import net from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { CONNECTIONS_MAX } from '../replica/limits.js';
 import { ErrorCode } from '../schema/errors.js';
+import { ErrorReason } from '../schema/reasons.js';
 import { beginFrame, endFrame } from '../wire/client/frame.js';
-import { encodeRefusal } from '../wire/client/reply.js';
+import { encodeRefusal, fieldAndReason } from '../wire/client/reply.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { Acceptor, type ToldDropReason } from './acceptor.js';
 import type { ByteSocket } from './byte-socket.js';
@@ -26,12 +27,13 @@ import type { IoThreads } from './threads/io-threads.js';
 
 const BACKLOG = 1_024;
 const SWEEPS_A_TIMEOUT = 8;
-const NOTICES: Readonly<Record<ToldDropReason, readonly [number, string | null]>> = {
+const NOTICES: Readonly<Record<ToldDropReason, readonly [number, string | null, ErrorReason?]>> = {
   full: [ErrorCode.Overloaded, null],
   address_limit: [ErrorCode.Overloaded, 'this address has too many connections to the node'],
   plain_text: [
     ErrorCode.Unauthenticated,
     'this node accepts only TLS: connect with the option tls, or with --tls-ca',
+    ErrorReason.TlsRequired,
   ],
 };
 
@@ -188,7 +190,8 @@ export class TcpServer {
 function noticeFrame(refusal: ToldDropReason): Uint8Array {
   const out = new OutBuffer();
   const position = beginFrame(out);
-  encodeRefusal(out, 0, ...NOTICES[refusal]);
+  const [code, message, reason = null] = NOTICES[refusal];
+  encodeRefusal(out, 0, code, message, -1, fieldAndReason(null, reason));
   endFrame(out, position, 1);
   return out.take();
 }

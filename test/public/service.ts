@@ -8,6 +8,7 @@ import { COMMAND_ROWS } from '../../src/schema/commands.js';
 import { ERROR_ROWS } from '../../src/schema/errors.js';
 import { EventKind, LeaseEnd, MembersAction } from '../../src/schema/events.js';
 import { faultField } from '../../src/schema/faults.js';
+import { ErrorReason } from '../../src/schema/reasons.js';
 import { SettingNumber } from '../../src/schema/settings.js';
 import { filesBelow, projectFile } from '../repo/paths.js';
 import { metricsText } from '../unit/observe/metrics-text.js';
@@ -29,6 +30,7 @@ function protocolNames(): string[] {
     ...commands,
     ...faults.filter(Boolean).map((field) => `bad_request field ${field}`),
     ...ERROR_ROWS.map(({ code, number, status }) => `error ${code} = ${number}, HTTP ${status}`),
+    ...Object.values(ErrorReason).map((reason) => `error reason ${reason}`),
     ...numbered('event', EventKind),
     ...numbered('lease end', LeaseEnd),
     ...numbered('members action', MembersAction),

@@ -51,7 +51,7 @@ function lockLines(explanation: Json): string[] {
   const frees = String(explanation['frees']);
   const isHeld = explanation['holder'] !== null;
   return [
-    frees.startsWith('it is free') ? `  ${capitalized(frees)}.` : `  Frees it: ${frees}.`,
+    explanation['is_free'] === true ? `  ${capitalized(frees)}.` : `  Frees it: ${frees}.`,
     ...(isHeld ? [`  ${FENCING[String(explanation['fencing'])]}`] : []),
     ...queue.map((waiter) => {
       const { position, place } = waiter;

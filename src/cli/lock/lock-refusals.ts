@@ -6,6 +6,7 @@ import type { HolderView } from '../../client/row-views.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { explainField, reworded } from '../../ops/terminal/error-hints.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import { describeClaimant } from '../../views/claimant-text.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { describeGrace } from '../grace-text.js';
@@ -75,12 +76,12 @@ async function describeBusy(
 }
 
 function explainValue(error: HoldfastError, lock: LockArguments, input: CommandInput): unknown {
-  const { field = '' } = error.details;
+  const { field = '', reason } = error.details;
   if (field === 'owner') return reworded(error, `--owner: ${error.message}`);
   const flag = FLAG_BY_FIELD[field];
   if (flag === undefined) return error;
   const value = { option: `--${flag}`, text: input.text(flag) ?? lock.waitText };
-  if (field !== 'ttl_ms' && error.message.includes('by policy')) {
+  if (field !== 'ttl_ms' && reason === ErrorReason.Policy) {
     return reworded(error, `${value.option}: ${error.message}`);
   }
   const explained = explainField(error, {

@@ -7,6 +7,9 @@ import { hexOf } from '../../collections/bytes.js';
 import type { CamelCase, CommandRow, FieldRow } from '../../schema/define.js';
 import { leaseEndName } from '../../schema/events.js';
 import { HOLDER } from '../../schema/fields.js';
+import { ErrorReason } from '../../schema/reasons.js';
+import { errorReasonOf } from '../../views/error-reason.js';
+import { obstacleByMessage } from '../../views/released-messages.js';
 import type { Member } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
@@ -274,17 +277,27 @@ export function withWait(
 ): unknown {
   if (!(error instanceof HoldfastError) || error.number !== ErrorCode.WaitTimeout) return error;
   const what = names.length === 1 ? name : `${name} and ${names.length - 1} more`;
-  // A node adds the holder after this colon, if it knows one.
-  const [, holder = ''] = /^the wait timed out(: .*)/s.exec(error.message) ?? [];
-  const message = `the wait for ${what} timed out after ${Math.round(waitedMs)} ms${holder}`;
   const { details, outcome } = error;
+  const holder = details.obstacle === undefined ? '' : `: ${details.obstacle}`;
+  const message = `the wait for ${what} timed out after ${Math.round(waitedMs)} ms${holder}`;
   return new HoldfastError(error.number, { message, details, outcome });
 }
 
-/** A node's message about a range begins with the wire's name of the field. */
-function withOptionName(message: string, field: string | undefined): string {
-  const isRange = field !== undefined && message.startsWith(field) && message.includes('it must');
-  return isRange ? optionOfField(field) + message.slice(field.length) : message;
+/** A node's message about a range has the wire's name of the field. */
+function withOptionName(message: string, { field, reason }: ErrorDetails): string {
+  const isRange = reason === ErrorReason.OutOfRange || reason === ErrorReason.Policy;
+  return isRange && field !== undefined ? message.replace(field, optionOfField(field)) : message;
+}
+
+/** The details that a node of an earlier release gives only in its message. */
+function explanationOf(reply: Reply): ErrorDetails {
+  if (reply.code === ErrorCode.WaitTimeout) {
+    const [sent] = reply.fields;
+    const obstacle = typeof sent === 'string' ? sent : obstacleByMessage(reply.message);
+    return obstacle === undefined ? {} : { obstacle };
+  }
+  const reason = errorReasonOf(reply);
+  return reason === undefined ? {} : { reason };
 }
 
 function quoted(metadata: Uint8Array): string {
@@ -298,7 +311,8 @@ function quoted(metadata: Uint8Array): string {
 export function errorOf(reply: Reply, mayHaveEffect: boolean): HoldfastError {
   const isNodes = reply.clusterTimeMs < 0;
   const details = detailsOf(reply.code, reply.fields, reply.clusterTimeMs);
-  const message = withOptionName(reply.message, details.field) || messageOf(reply.code, details);
+  Object.assign(details, explanationOf(reply));
+  const message = withOptionName(reply.message, details) || messageOf(reply.code, details);
   return new HoldfastError(reply.code, {
     details,
     retryAfterMs: reply.retryAfterMs,

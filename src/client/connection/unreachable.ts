@@ -15,11 +15,13 @@ export const WRONG_PROTOCOL =
 /** The other side kept the connection open but did not answer Hello. */
 export const NO_HANDSHAKE_REPLY =
   'accepts connections but does not answer: an HTTP or peer port, or it hangs';
+/** Nothing listens at the address. */
+export const REFUSED = 'refused';
 /** The cause is unknown. */
 export const NO_ANSWER = 'no answer';
 
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'refused',
+  ECONNREFUSED: REFUSED,
   ENOTFOUND: 'host name not found',
   EAI_AGAIN: 'host name not found: the name server does not answer',
   ETIMEDOUT: NO_ANSWER,

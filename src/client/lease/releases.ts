@@ -8,6 +8,7 @@
 import { hexOf } from '../../collections/bytes.js';
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_UNFINISHED } from '../../schema/primitives.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { CallListener } from '../connection/call.js';
@@ -198,7 +199,8 @@ function releasedElsewhere(): HoldfastError {
 function delayedByClient(cause: HoldfastError): HoldfastError {
   const needs = `an unfinished release needs feature level ${FEATURE_LEVEL_UNFINISHED}`;
   const message = `${needs}; the lease is released after its lock delay, or expires`;
-  return new HoldfastError(ErrorCode.UnsupportedVersion, { message, cause });
+  const details = { reason: ErrorReason.FeatureLevel };
+  return new HoldfastError(ErrorCode.UnsupportedVersion, { message, details, cause });
 }
 
 /** It needs no request id, because the lease that it names ends only once. */

@@ -3,8 +3,10 @@
  * down, or that has just cut this caller off, does not keep the change from the rest.
  */
 
-import { CommandKind } from '../../schema/commands.js';
+import { commandRow } from '../../schema/commands.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
+import { ErrorReason } from '../../schema/reasons.js';
+import { isAbsentByMessage } from '../../views/released-messages.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { asHoldfastError, HoldfastError, isBadRequest } from '../errors.js';
@@ -12,24 +14,22 @@ import type { TimeLeft } from '../time/time-left.js';
 import type { ShardMapCache } from './map-cache.js';
 import type { Shard } from './shard.js';
 
-/** How a shard refuses to remove what it does not have. Its other refusals name the same fields. */
-const ABSENT = new Map<unknown, RegExp>([
-  [CommandKind.PrincipalRemove, /^there is no /],
-  [CommandKind.TokenRevoke, /^no token has /],
-  [CommandKind.RoleRemove, /^there is no /],
-  [CommandKind.RoleRevoke, /^there is no |has no rule for |^the rule has /],
-  [CommandKind.IssuerRemove, /^there is no /],
-  [CommandKind.BindingRemove, / has no such binding$/],
-]);
-
 /** The position of `verbs` in a role_revoke. */
 const VERBS_AT = HEAD_ROWS.length + 1;
 
 function isRemovedAlready(operation: PackValue[], error: HoldfastError): boolean {
-  if (!isBadRequest(error) || !ABSENT.get(operation[0])?.test(error.message)) return false;
-  // A rule that lacks one of the verbs may still have another.
-  const kept = /^the rule has (.*), but not /.exec(error.message)?.[1]?.split(', ') ?? [];
-  return !kept.some((verb) => String(operation[VERBS_AT]).split(',').includes(verb));
+  if (!isBadRequest(error)) return false;
+  const { reason } = error.details;
+  if (reason !== undefined) return reason === ErrorReason.Absent;
+  const command = commandRow(Number(operation[0]))?.name ?? '';
+  return isAbsentByMessage(error.message, command, String(operation[VERBS_AT]).split(','));
+}
+
+/** Shards that cannot be reached do not refuse alike: each has its own silent nodes. */
+function isSameRefusal({ number, details }: HoldfastError, other: HoldfastError): boolean {
+  const { field, reason, silent } = other.details;
+  const isSame = number === other.number && details.field === field && details.reason === reason;
+  return isSame && details.silent === silent;
 }
 
 type Answer = Reply | HoldfastError;
@@ -80,7 +80,10 @@ export async function broadcast(
   if (reply !== undefined && lacking.length === 0) return reply;
 
   const cause = (lacking[0] ?? refusals[0])?.error as HoldfastError;
-  const isUnanimous = !reply && refusals.every(({ error }) => error.message === cause.message);
+  const isUnanimous =
+    !reply &&
+    lacking.length === refusals.length &&
+    refusals.every(({ error }) => isSameRefusal(error, cause));
   const isUntouched = !reply && refusals.every(({ error }) => error.outcome === 'none');
   if (!mapCache.isSharded || lacking.length === 0 || (isUnanimous && isUntouched)) throw cause;
   const shards = lacking.map(({ name }) => name);

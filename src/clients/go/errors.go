@@ -85,7 +85,7 @@ func (e *Error) wrapping(err error) *Error {
 
 // refusal is the member "error" of a response.
 type refusal struct {
-	Code, Message, Outcome, Name, Field, Cause string
+	Code, Message, Outcome, Name, Field, Cause, Reason string
 
 	Holder       *Holder
 	RequestID    string `json:"request_id"`
@@ -96,8 +96,18 @@ type refusal struct {
 	CheckedEpoch int64 `json:"checked_epoch"`
 }
 
+const onlyTLS = "this node accepts only TLS"
+
+func (r *refusal) needsTLS() bool {
+	if r.Reason != "" {
+		return r.Reason == "tls_required"
+	}
+	// The fallback for nodes of earlier releases, which send no reason.
+	return r.Code == "FORBIDDEN" && strings.HasPrefix(r.Message, onlyTLS)
+}
+
 func (r *refusal) toError() *Error {
-	if onlyTLS := "this node accepts only TLS"; r.Code == "FORBIDDEN" && strings.HasPrefix(r.Message, onlyTLS) {
+	if r.needsTLS() {
 		return newError("NO_QUORUM", "%s; give CAFile, HOLDFAST_TLS_CA or an https endpoint", onlyTLS).wrapping(ErrTLS)
 	} else if r.Field == "shard" {
 		r.Message = strings.ReplaceAll(r.Message, "?shard=", "WatchOptions.Shard")

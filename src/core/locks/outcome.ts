@@ -1,4 +1,5 @@
 /** The result of a command, in a record that is reused. */
+import type { ErrorReason } from '../../schema/reasons.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -49,6 +50,8 @@ export class Outcome {
   blob: Uint8Array = NO_BYTES;
   /** Explains a BadRequest or Limit. It is not stored, so a replay has none. */
   message = '';
+  /** The reason of a BadRequest that is never stored. See badRequestReason for the others. */
+  reason: ErrorReason | null = null;
 
   /** ModeMismatch: the lock's capacity, 0 if it is not a semaphore. */
   get capacity(): number {
@@ -129,5 +132,6 @@ export class Outcome {
     this.holderPrincipal = 0;
     this.blob = NO_BYTES;
     this.message = '';
+    this.reason = null;
   }
 }

@@ -2,18 +2,16 @@
  * What the panel says of a lock's explanation. The node's text is written for a terminal, so it
  * repeats the holders, the queue and their times, which the panel already shows.
  */
+
+import { topicByText } from '../../views/released-messages.js';
 import type { Explanation, Lock } from './requests.js';
 
-/** How the sentences begin whose facts are nowhere else in the panel. */
-const NEW_FACTS = [
-  /^The first waiter /,
-  /^Token \d+ (replaced|was downgraded) /,
-  /^(The last lease|The lease before the present one|One of its leases), /,
-];
+/** The topics whose facts are nowhere else in the panel. */
+const SHOWN_TOPICS = ['cause', 'obstacle', 'replacement', 'forced'];
 
 /** The cause, and the sentences that add to the panel. */
-export function sentencesOf({ says }: Pick<Explanation, 'says'>): string[] {
-  return says.filter((text, at) => at === 0 || NEW_FACTS.some((start) => start.test(text)));
+export function sentencesOf({ says, topics }: Pick<Explanation, 'says' | 'topics'>): string[] {
+  return says.filter((text, at) => SHOWN_TOPICS.includes(topics?.[at] ?? topicByText(text, at)));
 }
 
 /** What would free the lock, without the times; '' if it is free or about to be granted. */

@@ -135,10 +135,10 @@ export class Authentication {
     const { peer, method } = call.head;
     if (!call.mayWait || !access.mayBeBehind) {
       const attempt = { name: '', ...need, identity, address: peer.address };
-      const { code, message } = access.deny(attempt, credential, peer);
+      const { code, message, reason } = access.deny(attempt, credential, peer);
       const retryMs = identity === NOBODY ? access.failedLoginRetryMs(peer) : 0;
       if (retryMs > 0) this.answerOverRate(call, retryMs);
-      else answerError(call, this.nodeInfo(), code, message);
+      else answerError(call, this.nodeInfo(), code, message, reason ? { reason } : {});
     } else if (this.confirming >= HTTP_CONFIRMING_MAX) {
       answerOverloaded(call, this.nodeInfo());
     } else {

@@ -62,7 +62,9 @@ export function dashboardAssets(isAdmin: boolean): ReadonlyMap<string, Asset> {
     const type = TYPES[path.extname(file)];
     if (type) assets.set(`/ui/${file.replaceAll(path.sep, '/')}`, asset(type, own(file)));
   }
-  assets.set('/views/shell-quote.js', asset(SCRIPT, own('../views/shell-quote.js')));
+  for (const view of ['/views/shell-quote.js', '/views/released-messages.js']) {
+    assets.set(view, asset(SCRIPT, own(`..${view}`)));
+  }
   assets.set('/ui/preact.js', asset(SCRIPT, packageFile('preact', 'preact.mjs')));
   assets.set('/ui/hooks.js', asset(SCRIPT, packageFile('preact/hooks', 'hooks.mjs')));
   assets.set('/ui/htm.js', asset(SCRIPT, packageFile('htm', 'htm.module.js')));

@@ -8,7 +8,7 @@ import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
 import type { PeerHello } from '../../wire/peer/messages.js';
 import type { PeerMember } from './membership.js';
-import type { NodeEndpoint } from './node-socket.js';
+import { CredentialsRefused, type NodeEndpoint } from './node-socket.js';
 
 export interface SearchPlan {
   /** The member's possible addresses, the preferred one first. Never empty. */
@@ -27,7 +27,7 @@ export class AddressSearch {
   /** True if the running dial began after that answer. */
   private isLastChance = false;
   private readonly asking = new Set<string>();
-  private readonly failures = new Map<string, string>();
+  private readonly failures = new Map<string, Error>();
 
   constructor(
     private readonly member: Pick<PeerMember, 'nodeId' | 'diskId'>,
@@ -38,8 +38,15 @@ export class AddressSearch {
 
   /** Why the other addresses did not do, for the log. */
   get reasons(): string[] {
-    const others = [...this.failures].filter(([address]) => !this.isCurrent(address));
-    return others.map(([, reason]) => reason).sort();
+    return this.otherFailures.map(({ message }) => message).sort();
+  }
+
+  get areCredentialsRefused(): boolean {
+    return this.otherFailures.some((failure) => failure instanceof CredentialsRefused);
+  }
+
+  private get otherFailures(): Error[] {
+    return [...this.failures].flatMap(([address, error]) => (this.isCurrent(address) ? [] : error));
   }
 
   onDial(): void {
@@ -83,11 +90,11 @@ export class AddressSearch {
       .identify({ ...candidate, nodeId })
       .catch((error: Error) => error);
     this.asking.delete(address);
-    if (answer instanceof Error) this.failures.set(address, answer.message);
+    if (answer instanceof Error) this.failures.set(address, answer);
     else if (answer.nodeId !== nodeId) {
-      this.failures.set(address, `${address} is node ${answer.nodeId}`);
+      this.failures.set(address, new Error(`${address} is node ${answer.nodeId}`));
     } else if (!isSameBytes(answer.diskId, diskId)) {
-      this.failures.set(address, `${address} has another data directory`);
+      this.failures.set(address, new Error(`${address} has another data directory`));
     } else if (this.found === null && !this.isCurrent(address)) {
       this.found = candidate;
       this.plan.onFound();

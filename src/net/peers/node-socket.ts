@@ -70,12 +70,16 @@ const chains = new Map<Socket, ChainSummary>();
 /** Set at a reload, for the handshakes that began before it. */
 let newestTrust: Trust | undefined;
 
+function notAccepted(cause: string): CredentialsRefused {
+  return new CredentialsRefused(`its certificate is not accepted: ${cause}`);
+}
+
 function checkChain(socket: tls.TLSSocket, ca: string, trust: Trust): void {
   try {
     const bundle = certificatesIn({ label: '--tls-ca', text: ca });
     const chain = summarizePeer(socket.getPeerCertificate(true), bundle);
     const cause = distrustOf(newestTrust ?? trust, chain, true);
-    if (cause !== '') throw new CredentialsRefused(`its certificate is not accepted: ${cause}`);
+    if (cause !== '') throw notAccepted(cause);
     chains.set(socket, chain);
     socket.once('close', () => chains.delete(socket));
   } catch (error) {
@@ -89,7 +93,7 @@ export function closeDistrustedNodes(trust: Trust): void {
   newestTrust = trust;
   for (const [socket, chain] of chains) {
     const cause = distrustOf(trust, chain, true);
-    if (cause !== '') socket.destroy(new Error(`its certificate is not accepted: ${cause}`));
+    if (cause !== '') socket.destroy(notAccepted(cause));
   }
 }
 

@@ -29,7 +29,7 @@ import {
 } from '../limits.js';
 import { AddressSearch, type SearchPlan } from './address-search.js';
 import { judgeHello, type Membership, type PeerMember } from './membership.js';
-import { openNodeSocket, type PeerCredentials } from './node-socket.js';
+import { CredentialsRefused, openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket, type PeerSocketOwner } from './peer-socket.js';
 
 export interface PeerDialerOwner extends Pick<SearchPlan, 'identify'> {
@@ -61,6 +61,8 @@ export class PeerDialer implements PeerSocketOwner {
   private isKnown = false;
   /** True when the hello on this connection was that of a different member. */
   private isOtherMember = false;
+  /** One end of the latest dial refused the other's certificate, or its use of plain text. */
+  private areCredentialsRefused = false;
   private isClosed = false;
   private backoffMs = PEER_BACKOFF_MS_MIN;
   private redialTimer: NodeJS.Timeout | null = null;
@@ -113,12 +115,20 @@ export class PeerDialer implements PeerSocketOwner {
     openNodeSocket({ ...address, nodeId }, this.owner.credentials(), dialling.signal).then(
       (socket) => {
         this.isTls = socket instanceof TLSSocket;
+        socket.on('error', (error) => this.onError(error));
         this.link = new PeerSocket(socket, this);
         this.shakeHands(this.link);
         this.reviewTls();
       },
-      (error: Error) => this.onEnd(error.message),
+      (error: Error) => {
+        this.onError(error);
+        this.onEnd(error.message);
+      },
     );
+  }
+
+  private onError(error: Error): void {
+    this.areCredentialsRefused ||= error instanceof CredentialsRefused;
   }
 
   /** The member runs, so the pause before the next dial is cut short. */
@@ -197,8 +207,10 @@ export class PeerDialer implements PeerSocketOwner {
     if (this.isClosed) return;
     const reasons = [reason, ...this.search.reasons].filter((text) => text !== '').join('; ');
     if (reasons !== '') {
-      this.note(`${this.name} is unreachable: ${reasons}`, reasons.includes('certificate'));
+      const needsOperator = this.areCredentialsRefused || this.search.areCredentialsRefused;
+      this.note(`${this.name} is unreachable: ${reasons}`, needsOperator);
     }
+    this.areCredentialsRefused = false;
     if (this.isOtherMember) this.search.onOtherMember();
     this.isOtherMember = false;
     if (this.search.onDialFailed()) this.backoffMs = PEER_BACKOFF_MS_MIN;
@@ -244,6 +256,7 @@ export class PeerDialer implements PeerSocketOwner {
     if (reply === null) return false;
     this.owner.onVerdict(this.member.nodeId, reply.verdict as PeerVerdict);
     if (reply.verdict !== PeerVerdict.Welcome) {
+      this.areCredentialsRefused = reply.verdict === PeerVerdict.Unauthenticated;
       this.link!.destroy(`it refuses this node: ${reply.text}`);
       return true;
     }

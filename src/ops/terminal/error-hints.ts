@@ -6,10 +6,12 @@
 import {
   NO_ANSWER,
   NO_HANDSHAKE_REPLY,
+  REFUSED,
   type SilentNode,
   tlsAdvice,
 } from '../../client/connection/unreachable.js';
 import { HoldfastError, isHoldfastError } from '../../client/errors.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import type { SettingName } from '../../schema/settings.js';
 import { defaultSettings } from '../../schema/settings.js';
 import { formatDuration } from './duration.js';
@@ -51,7 +53,7 @@ export function withAdvice(error: unknown): unknown {
   if (!(error instanceof HoldfastError) || silent.length === 0) return error;
   const missing = tlsAdvice(silent).filter((sentence) => !error.message.includes(sentence));
   if (tlsAdvice(silent).length > 0) return reworded(error, [error.message, ...missing].join('. '));
-  const isDown = silent.every(({ reason }) => reason === 'refused');
+  const isDown = silent.every(({ reason }) => reason === REFUSED);
   const advice = isDown
     ? 'Is the cluster running? Start one with holdfast dev, or give --endpoints. ' +
       'A node that waits for holdfast init also refuses clients; see /readyz on its HTTP port'
@@ -89,18 +91,22 @@ export function isLastingLimit(error: unknown): boolean {
   return isHoldfastError(error, 'LIMIT') && ACCESS_FIELDS.test(error.details.field ?? '');
 }
 
-function hintFor({ code, message, details, retryAfterMs }: HoldfastError): string {
-  if (
-    code === 'UNAUTHENTICATED' &&
-    !/accepts only TLS|admits nobody|token was refused/.test(message)
-  ) {
+/** With these reasons, the message of an UNAUTHENTICATED says itself what is wrong. */
+const SELF_EXPLAINING: ReadonlySet<string | undefined> = new Set([
+  ErrorReason.TlsRequired,
+  ErrorReason.AwaitingAuth,
+  ErrorReason.TokenRefused,
+]);
+
+function hintFor({ code, details, retryAfterMs }: HoldfastError): string {
+  if (code === 'UNAUTHENTICATED' && !SELF_EXPLAINING.has(details.reason)) {
     return (
       'Set HOLDFAST_AUTH_TOKEN to a token that is neither revoked nor expired, or give ' +
       '--auth-token-file, or --tls-cert and --tls-key'
     );
   }
   // FORBIDDEN is also the answer to a wrong session secret.
-  if (code === 'FORBIDDEN' && message.includes('lacks the verb')) {
+  if (details.reason === ErrorReason.MissingVerb) {
     return 'See its rules with holdfast auth whoami; holdfast auth role grant adds one';
   }
   if (code === 'LIMIT' && QUOTA_FIELDS.test(details.field ?? '')) {
@@ -110,7 +116,7 @@ function hintFor({ code, message, details, retryAfterMs }: HoldfastError): strin
   if (code === 'LIMIT' && details.field === 'memory') {
     return 'Release leases, or give the nodes more memory';
   }
-  if (!message.includes('needs feature level')) return '';
+  if (details.reason !== ErrorReason.FeatureLevel) return '';
   return 'The level rises when every member is up and runs this version; see holdfast member list';
 }
 

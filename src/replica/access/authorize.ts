@@ -8,6 +8,7 @@ import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { RequestKind } from '../../schema/flat-fields.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import { VERB_ROWS, type Verb } from '../../schema/verbs.js';
 import { UNNAMED_LOCK } from '../../views/explain/question.js';
 import type { Query } from '../../wire/client/query.js';
@@ -17,7 +18,7 @@ import type { Identity } from '../connections/identity.js';
 import { replyRefusal } from '../connections/replies.js';
 import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 import type { AccessContext } from './context.js';
-import { UNAUTHENTICATED_MESSAGE } from './logins.js';
+import { type LoginRefusal, UNAUTHENTICATED_MESSAGE } from './logins.js';
 
 /** A caller needs these commands to keep or end a lease whose id or session secret it has. */
 const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
@@ -155,10 +156,7 @@ export interface Attempt {
 }
 
 /** Counts and audits a refusal. Returns what the caller is told. */
-export function onDenied(
-  state: AccessContext,
-  attempt: Attempt,
-): { code: number; message: string } {
+export function onDenied(state: AccessContext, attempt: Attempt): LoginRefusal {
   const { identity, verb } = attempt;
   const isNamed = identity.kind === 'named';
   const code = isNamed ? ErrorCode.Forbidden : ErrorCode.Unauthenticated;
@@ -167,7 +165,8 @@ export function onDenied(
   if (hasVerb(identity, 'self')) note(state, attempt, code);
   if (!isNamed) return { code, message: UNAUTHENTICATED_MESSAGE };
   const where = VERB_ROWS[verb].scope === 'name' ? ' on this name' : '';
-  return { code, message: `the principal ${identity.name} lacks the verb ${verb}${where}` };
+  const message = `the principal ${identity.name} lacks the verb ${verb}${where}`;
+  return { code, message, reason: ErrorReason.MissingVerb };
 }
 
 /** Writes an audit note if the verb is privileged. Code 0 is a read that was allowed. */
@@ -200,6 +199,6 @@ export function replyDenied(
     replyRefusal(state, connection, correlation, ErrorCode.Forbidden, 'only nodes write this');
     return;
   }
-  const { code, message } = onDenied(state, attempt);
-  replyRefusal(state, connection, correlation, code, message);
+  const { code, message, reason } = onDenied(state, attempt);
+  replyRefusal(state, connection, correlation, code, message, -1, null, reason);
 }

@@ -9,7 +9,7 @@ import { type Credential, type Identity, NO_CREDENTIAL, NOBODY } from '../connec
 import { addressRetryMs, failedLoginRetryMs } from '../quotas/node-quotas.js';
 import { type Attempt, hasVerb, note, onDenied } from './authorize.js';
 import type { AccessContext } from './context.js';
-import { presentToken, refuseLogin } from './logins.js';
+import { type LoginRefusal, presentToken, refuseLogin } from './logins.js';
 import type { AccessPolicy } from './policy.js';
 import { followAccess, needsConfirmation } from './review.js';
 
@@ -88,11 +88,7 @@ export class AccessGate implements AccessPolicy {
   }
 
   /** Counts, logs and audits a refusal. Returns what the caller is told. */
-  deny(
-    attempt: Attempt,
-    credential: Credential,
-    origin: Origin,
-  ): { code: number; message: string } {
+  deny(attempt: Attempt, credential: Credential, origin: Origin): LoginRefusal {
     const refusal = onDenied(this.state, attempt);
     return attempt.identity === NOBODY ? refuseLogin(this.state, credential, origin) : refusal;
   }

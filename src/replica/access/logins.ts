@@ -1,6 +1,7 @@
 /** Turns a presented token into a credential, and reports a login that has failed. */
 import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import type { Origin } from '../base/origin.js';
 import { TOKEN_FAULTS } from '../base/signed-token.js';
 import type { Credential } from '../connections/identity.js';
@@ -16,6 +17,7 @@ export const CLOSED_MESSAGE =
 export interface LoginRefusal {
   readonly code: number;
   readonly message: string;
+  readonly reason?: ErrorReason;
 }
 
 /** If `signed` is pending, the caller must wait for it before it identifies the credential. */
@@ -44,6 +46,10 @@ export function refuseLogin(
   if (origin !== null && fault !== null) port.verifier?.onRefused(fault);
   const isTemporary = fault === 'overloaded' || fault === 'keys_unavailable';
   const code = isTemporary ? ErrorCode.Overloaded : ErrorCode.Unauthenticated;
-  if (fault !== null) return { code, message: `the token was refused: ${TOKEN_FAULTS[fault]}` };
-  return { code, message: identities.isClosed ? CLOSED_MESSAGE : UNAUTHENTICATED_MESSAGE };
+  if (fault !== null) {
+    const message = `the token was refused: ${TOKEN_FAULTS[fault]}`;
+    return { code, message, reason: ErrorReason.TokenRefused };
+  }
+  if (!identities.isClosed) return { code, message: UNAUTHENTICATED_MESSAGE };
+  return { code, message: CLOSED_MESSAGE, reason: ErrorReason.AwaitingAuth };
 }

@@ -206,7 +206,7 @@ export function disconnect(
   // The gateway's shared connections stand for no caller.
   const isCaller = connection.id !== 0 || origin.address !== '';
   if (isCaller) counters.unauthenticated += 1;
-  const { code, message } = refuseLogin(state, credential, isCaller ? origin : null);
+  const { code, message, reason } = refuseLogin(state, credential, isCaller ? origin : null);
   const retryMs = correlation === 0 ? 0 : failedLoginRetryMs(state, origin);
   if (retryMs > 0) {
     replyLimit(state, connection, correlation, {
@@ -215,7 +215,7 @@ export function disconnect(
       retryAfterMs: retryMs,
     });
   } else {
-    replyRefusal(state, connection, correlation, code, message);
+    replyRefusal(state, connection, correlation, code, message, -1, null, reason);
   }
   connection.transport.close();
 }

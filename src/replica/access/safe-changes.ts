@@ -11,13 +11,13 @@ import type { Command } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
 import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import type { MemberQuery } from '../../wire/client/member-query.js';
 import { reachableMembers } from '../base/context.js';
 import { describeLevel } from '../members/feature-level.js';
 import type { AccessContext } from './context.js';
 
-/** This text describes a member that uses plain text, and also one that is not connected. */
-export const NO_TLS_LINK = 'is not connected by TLS';
+type UnsafeChange = readonly [field: string, message: string, reason?: ErrorReason];
 
 function exposure({ access }: AccessContext, addresses: readonly string[]): string | null {
   const address = access.port.exposedAddress(addresses);
@@ -44,13 +44,13 @@ function hasOnlyExpiredTokens({ machine, access }: AccessContext): boolean {
   return tokens.length > 0 && tokens.every(({ expiresAt }) => expiresAt > 0 && expiresAt <= unixMs);
 }
 
-/** Returns the faulty field and the reason, or null if the command may be logged. */
-export function unsafeChange(state: AccessContext, command: Command): [string, string] | null {
+/** Null if the command may be logged. */
+export function unsafeChange(state: AccessContext, command: Command): UnsafeChange | null {
   const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
-  const needsTls = (field: string): [string, string] | null => {
+  const needsTls = (field: string): UnsafeChange | null => {
     const addresses = reachableMembers(state).flatMap(({ peer, client }) => [peer, client]);
-    const reason = exposure(state, addresses);
-    return reason === null ? null : [field, reason];
+    const message = exposure(state, addresses);
+    return message === null ? null : [field, message];
   };
   if (command.kind === CommandKind.AuthEnable && !isTlsRequired) {
     if (!hasOnlyExpiredTokens(state)) return needsTls('tls');
@@ -66,7 +66,7 @@ export function unsafeChange(state: AccessContext, command: Command): [string, s
   if (command.kind !== CommandKind.SettingsSet) return unsafeLogins(state, command);
   const { tls, encryption, freeResultsMax } = Object.fromEntries(changesOf(command));
   const unready = encryption === undefined ? null : unsafeEncryption(state, encryption);
-  if (unready !== null) return ['changes', unready];
+  if (unready !== null) return unready;
   const { freeResults } = state.machine.usage;
   // Beyond the reserves, the command that would raise the bound again would be refused too.
   if (Number(freeResultsMax) < Math.min(freeResults, state.machine.settings.freeResultsMax)) {
@@ -76,10 +76,7 @@ export function unsafeChange(state: AccessContext, command: Command): [string, s
   return tls === 'required' && !isTlsRequired ? plainLinks(state) : null;
 }
 
-function unsafeLogins(
-  { access: { port } }: AccessContext,
-  command: Command,
-): [string, string] | null {
+function unsafeLogins({ access: { port } }: AccessContext, command: Command): UnsafeChange | null {
   const { kind, bytes } = command;
   if (kind === CommandKind.AuthDisable && port.isAuthRequired) {
     return ['administrators', 'the leader runs with --auth-required, and would then admit nobody'];
@@ -90,20 +87,23 @@ function unsafeLogins(
   return port.verifier?.sourceFault({ jwksUrl, jwks }) ?? null;
 }
 
-function unsafeEncryption(state: AccessContext, value: string): string | null {
+function unsafeEncryption(state: AccessContext, value: string): UnsafeChange | null {
   const { machine, access } = state;
   if (machine.featureLevel < FEATURE_LEVEL_ISOLATION) {
-    return describeLevel(state, 'the setting encryption', FEATURE_LEVEL_ISOLATION);
+    const message = describeLevel(state, 'the setting encryption', FEATURE_LEVEL_ISOLATION);
+    return ['changes', message, ErrorReason.FeatureLevel];
   }
   if (value !== 'required' || machine.access.get('switch', Switch.Encryption)) return null;
   const plain = access.port.unencryptedMembers?.() ?? [];
   if (plain.length === 0) return null;
-  return `node ${plain.join(', ')} is down or does not encrypt; every member needs a master key`;
+  const advice = 'every member needs a master key';
+  return ['changes', `node ${plain.join(', ')} is down or does not encrypt; ${advice}`];
 }
 
-function plainLinks({ access }: AccessContext): [string, string] | null {
+function plainLinks({ access }: AccessContext): UnsafeChange | null {
   const plain = access.port.plainMembers();
   if (plain.length === 0) return null;
   const advice = 'start every member with --tls-cert, --tls-key and --tls-ca first';
-  return ['changes', `node ${plain.join(', ')} ${NO_TLS_LINK}; ${advice}`];
+  const message = `node ${plain.join(', ')} is not connected by TLS; ${advice}`;
+  return ['changes', message, ErrorReason.MemberWithoutTls];
 }

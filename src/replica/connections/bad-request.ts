@@ -1,20 +1,28 @@
 /**
- * Finds the refused value in a request, so that its BAD_REQUEST can name the value and the range.
+ * Explains a BAD_REQUEST with a reason, and with a message that names the value and the range.
  *
  * It decodes the request a second time, and runs only for a request that is refused anyway. The
- * message is no part of the replicated result.
+ * message and the reason are no part of the replicated result.
  */
+
+import { textBytes } from '../../collections/byte-text.js';
+import type { Command } from '../../core/locks/command.js';
+import type { Outcome } from '../../core/locks/outcome.js';
+import { badRequestReason } from '../../core/locks/queries/bad-request-reason.js';
 import { commandRow } from '../../schema/commands.js';
+import { ErrorCode } from '../../schema/errors.js';
 import { faultCode, faultField } from '../../schema/faults.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import { rangeMessage } from '../../views/range-message.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
 import { unpackValue } from '../../wire/msgpack/values.js';
 import type { Connection } from './connection.js';
 import type { ReplyContext } from './context.js';
-import { replyRefusal } from './replies.js';
+import { replyOutcome, replyRefusal } from './replies.js';
 
 /** The message for `field` of the operation in `bytes`; null when no range explains the refusal. */
-export function badRequestMessage(
+function badRequestMessage(
   { machine }: ReplyContext,
   field: string,
   bytes: Uint8Array,
@@ -41,5 +49,26 @@ export function replyFault(
   const { correlation, operationStart, operationEnd } = state.frame;
   const field = faultField(fault);
   const message = badRequestMessage(state, field, bytes, operationStart, operationEnd);
-  replyRefusal(state, connection, correlation, faultCode(fault), message, -1, field);
+  const code = faultCode(fault);
+  const reason = message !== null && code === ErrorCode.BadRequest ? ErrorReason.OutOfRange : null;
+  replyRefusal(state, connection, correlation, code, message, -1, field, reason);
+}
+
+/** Sends a BAD_REQUEST of the lock machine, new or stored. `reader` is at the command. */
+export function replyBadRequest(
+  state: ReplyContext & { readonly command: Command; readonly outcome: Outcome },
+  connection: Connection,
+  correlation: number,
+  bytes: Uint8Array,
+  reader: { readonly start: number; readonly end: number },
+): void {
+  const { machine, command, outcome } = state;
+  const field = decodeText(outcome.blob);
+  const range = badRequestMessage(state, field, bytes, reader.start, reader.end);
+  const reason =
+    outcome.reason ??
+    badRequestReason(machine, command, field) ??
+    (range === null ? null : ErrorReason.OutOfRange);
+  const message = outcome.message === '' ? range : decodeText(textBytes(outcome.message));
+  replyOutcome(state, connection, correlation, outcome, message, -1, reason);
 }

@@ -2,12 +2,14 @@
 import type { Outcome } from '../../core/locks/outcome.js';
 import { CONNECTION_REQUESTS_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
+import type { ErrorReason } from '../../schema/reasons.js';
 import {
   encodeFieldRefusal,
   encodeFields,
   encodeNotLeader,
   encodeOutcome,
   encodeRefusal,
+  fieldAndReason,
 } from '../../wire/client/reply.js';
 import { leaderAddress } from '../base/context.js';
 import { FLUSH_US_MAX } from '../limits.js';
@@ -41,27 +43,38 @@ export function replyOutcome(
   outcome: Outcome,
   message: string | null = null,
   retryAfterMs = -1,
+  reason: ErrorReason | null = null,
 ): void {
   if (connection.closed) return;
   const out = connection.beginItem();
-  if (message === null && retryAfterMs < 0) encodeOutcome(out, correlation, outcome);
+  if (reason !== null)
+    encodeFieldRefusal(out, correlation, outcome, message, retryAfterMs, [reason]);
+  else if (message === null && retryAfterMs < 0) encodeOutcome(out, correlation, outcome);
   else encodeFieldRefusal(out, correlation, outcome, message, retryAfterMs);
   connection.endItem();
   markDirty(state, connection);
   onAnswered(state, connection);
 }
 
-/** Sends the final result of a wait whose acquire was answered Queued before. */
+/**
+ * Sends the final result of a wait whose acquire was answered Queued before.
+ *
+ * @param obstacle of a WAIT_TIMEOUT, the lock that is held and its holder
+ */
 export function replyCompletion(
   state: ReplyContext,
   connection: Connection,
   correlation: number,
   outcome: Outcome,
-  message: string | null,
+  obstacle: string | null,
 ): void {
   if (connection.closed) return;
-  if (message === null) encodeOutcome(connection.beginItem(), correlation, outcome);
-  else encodeFieldRefusal(connection.beginItem(), correlation, outcome, message, -1);
+  const out = connection.beginItem();
+  if (obstacle === null) encodeOutcome(out, correlation, outcome);
+  else
+    encodeFieldRefusal(out, correlation, outcome, `the wait timed out: ${obstacle}`, -1, [
+      obstacle,
+    ]);
   connection.endItem();
   markDirty(state, connection);
   state.counters.replies += 1;
@@ -76,9 +89,10 @@ export function replyRefusal(
   message: string | null = null,
   retryAfterMs = -1,
   field: string | null = null,
+  reason: ErrorReason | null = null,
 ): void {
   if (connection.closed) return;
-  const detail = field === null ? [] : [field];
+  const detail = fieldAndReason(field, reason);
   encodeRefusal(connection.beginItem(), correlation, code, message, retryAfterMs, detail);
   connection.endItem();
   markDirty(state, connection);

@@ -11,6 +11,7 @@ import { MEMBERS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { MembersAction } from '../../schema/events.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import type { MemberQuery } from '../../wire/client/member-query.js';
 import { encodeMembersChange } from '../../wire/client/member-query.js';
 import {
@@ -121,7 +122,8 @@ export function changeMembers(state: BatchContext, caller: Caller, query: Member
   const needsLevel = next.kind !== 'refused' && !isKnownToAll(state, next, query);
   const early = needsLevel ? refuseCommand(state, CHANGE, 'member') : null;
   if (early !== null) {
-    replyRefusal(state, connection, correlation, early.code, early.text, RETRY_MS);
+    const reason = ErrorReason.FeatureLevel;
+    replyRefusal(state, connection, correlation, early.code, early.text, RETRY_MS, null, reason);
     return;
   }
   if (next.kind === 'done' && raft.membershipIndex <= state.appliedIndex) {

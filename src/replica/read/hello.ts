@@ -88,8 +88,8 @@ function renew(
   const { connection, correlation } = read;
   if (identity === NOBODY) {
     state.counters.unauthenticated += 1;
-    const { code, message } = refuseLogin(state, credential, connection.origin);
-    replyRefusal(state, connection, correlation, code, message);
+    const { code, message, reason } = refuseLogin(state, credential, connection.origin);
+    replyRefusal(state, connection, correlation, code, message, -1, null, reason);
   } else if (identity.principal !== connection.identity.principal) {
     const message = 'the new token is that of another principal';
     replyRefusal(state, connection, correlation, ErrorCode.Forbidden, message);

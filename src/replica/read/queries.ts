@@ -8,6 +8,7 @@ import type { QueryCommands } from '../../schema/commands.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import { VERB_ROWS } from '../../schema/verbs.js';
 import { isReplicated } from '../../wire/client/inventory.js';
 import { decodeQuery, Query } from '../../wire/client/query.js';
@@ -161,7 +162,16 @@ function transfer(state: ReadContext, read: PendingRead): void {
   if (!raft.members.voters.includes(nodeId)) {
     const code = OutcomeCode.BadRequest;
     const message = `node_id is ${nodeId}; it must be a voter: ${raft.members.voters.join(', ')}`;
-    replyRefusal(state, connection, correlation, code, message, -1, 'node_id');
+    replyRefusal(
+      state,
+      connection,
+      correlation,
+      code,
+      message,
+      -1,
+      'node_id',
+      ErrorReason.OutOfRange,
+    );
   } else if (raft.transfer(nodeId)) {
     options.turn.soon();
     replyOk(state, read);

@@ -10,6 +10,7 @@ import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { ApplyProgress } from '../base/apply-progress.js';
 import { knownMembers, membersOfState } from '../base/members.js';
 import type { PendingBatch } from '../batches/pending.js';
+import { replyBadRequest } from '../connections/bad-request.js';
 import type { Connection } from '../connections/connection.js';
 import {
   replyLostWait,
@@ -106,18 +107,24 @@ function answerSkipped(state: SnapshotContext, batch: PendingBatch, entry: Entry
     }
     const connection = batch.connections[position] as Connection | null;
     if (connection === null || connection.closed) continue;
-    answerCaller(state, connection, batch.correlations[position] as number, isKnown);
+    answerCaller(
+      state,
+      connection,
+      batch.correlations[position] as number,
+      isKnown ? entry.data : null,
+    );
   }
 }
 
+/** @param bytes the entry at whose command `entryReader` is; null if that command is not known */
 function answerCaller(
   state: SnapshotContext,
   connection: Connection,
   correlation: number,
-  isKnown: boolean,
+  bytes: Uint8Array | null,
 ): void {
   const { machine, command, outcome, attachments } = state;
-  if (!isKnown || !machine.recall(command, outcome)) {
+  if (bytes === null || !machine.recall(command, outcome)) {
     state.counters.unknown_outcomes += 1;
     replyRefusal(state, connection, correlation, ErrorCode.UnknownOutcome);
     return;
@@ -127,5 +134,7 @@ function answerCaller(
     connection.waiting += 1;
   }
   if (outcome.code === ErrorCode.WrongShard) replyWrongShard(state, connection, correlation);
-  else replyOutcome(state, connection, correlation, outcome);
+  else if (outcome.code === OutcomeCode.BadRequest) {
+    replyBadRequest(state, connection, correlation, bytes, state.entryReader);
+  } else replyOutcome(state, connection, correlation, outcome);
 }

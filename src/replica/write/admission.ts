@@ -12,6 +12,7 @@ import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.j
 import type { CommandRow } from '../../schema/define.js';
 import { isLoggedCommand } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import { decodeOperation } from '../../wire/client/operation.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
 import { mayRunCommand, replyDenied } from '../access/authorize.js';
@@ -148,15 +149,17 @@ function refuseAboveLevel(
   correlation: number,
   row: CommandRow,
 ): boolean {
+  const reason = ErrorReason.FeatureLevel;
   const refusal = refuseCommand(state, row.number, row.name);
   if (refusal !== null) {
-    replyRefusal(state, connection, correlation, refusal.code, refusal.text);
+    replyRefusal(state, connection, correlation, refusal.code, refusal.text, -1, null, reason);
     return true;
   }
   const field = fieldAbove(state.machine.featureLevel, state.command);
   if (field === null) return false;
   const text = describeLevel(state, field.name, field.level);
-  replyRefusal(state, connection, correlation, ErrorCode.UnsupportedVersion, text, -1, field.name);
+  const code = ErrorCode.UnsupportedVersion;
+  replyRefusal(state, connection, correlation, code, text, -1, field.name, reason);
   return true;
 }
 
@@ -203,7 +206,8 @@ function isAllowed(
   }
   const unsafe = row.isAdmin && !isDecided(state, command) ? unsafeChange(state, command) : null;
   if (unsafe !== null) {
-    replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, unsafe[1], -1, unsafe[0]);
+    const [field, text, reason] = unsafe;
+    replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, text, -1, field, reason);
     return false;
   }
   if (!command.isFast && !hasPrintableOwner(command)) {

@@ -15,8 +15,8 @@ import type { SettingName } from '../../schema/settings.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PendingBatch } from '../batches/pending.js';
 import { isGateway } from '../connections/attachments.js';
-import { badRequestMessage } from '../connections/bad-request.js';
-import { busyMessage, timeoutMessage } from '../connections/claimant-names.js';
+import { replyBadRequest } from '../connections/bad-request.js';
+import { busyMessage, timeoutObstacle } from '../connections/claimant-names.js';
 import type { Connection } from '../connections/connection.js';
 import type { Listener } from '../connections/listener-table.js';
 import {
@@ -218,10 +218,7 @@ function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, positi
     replyWrongShard(state, connection, correlation);
     return;
   } else if (outcome.code === OutcomeCode.BadRequest) {
-    const { start, end } = state.applying.reader;
-    const field = decodeText(outcome.blob);
-    const message = messageOf(outcome) ?? badRequestMessage(state, field, entry.data, start, end);
-    replyOutcome(state, connection, correlation, outcome, message);
+    replyBadRequest(state, connection, correlation, entry.data, state.applying.reader);
     return;
   } else if (outcome.code === OutcomeCode.Limit && decodeText(outcome.blob) !== 'sequence') {
     // A full session window opens with the next acknowledgement, so that needs no pause.
@@ -313,9 +310,9 @@ function sendCompletions(state: ApplyContext): void {
       const { connection, correlation } = listeners[j] as Listener;
       const { outcome, locks } = completion;
       const isLate = outcome.code === OutcomeCode.WaitTimeout;
-      const why = isLate ? timeoutMessage(state, connection, locks) : null;
+      const obstacle = isLate ? timeoutObstacle(state, connection, locks) : null;
       connection.waiting -= 1;
-      replyCompletion(state, connection, correlation, outcome, why);
+      replyCompletion(state, connection, correlation, outcome, obstacle);
     }
   }
   completions.drop();

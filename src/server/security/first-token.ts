@@ -6,10 +6,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
 import type { AccessGate } from '../../replica/access/gate.js';
-import { NO_TLS_LINK } from '../../replica/access/safe-changes.js';
 import { NO_CREDENTIAL } from '../../replica/connections/identity.js';
 import { Commands } from '../../schema/commands.js';
 import { codeName, ErrorCode } from '../../schema/errors.js';
+import { ErrorReason } from '../../schema/reasons.js';
+import { errorReasonOf } from '../../views/error-reason.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { ServeOptions } from '../serve-options.js';
 import { exposedListeners } from './exposure.js';
@@ -110,7 +111,7 @@ export class FirstToken {
     const operation = operationOf(Commands.AuthInit, fields, { request: hash.slice(0, 32) });
     const reply = await this.requests.send(operation, isWanted);
     // A majority elects the first leader, so the link to the last member may come up later.
-    if (reply === null || reply.message.includes(NO_TLS_LINK)) return '';
+    if (reply === null || errorReasonOf(reply) === ErrorReason.MemberWithoutTls) return '';
     return reply.code === ErrorCode.Ok ? ACCEPTED : reply.message || codeName(reply.code);
   }
 }

@@ -16,8 +16,9 @@ import {
   ruleSentence,
 } from './attribution.js';
 import { holdingSentences, replacementSentences, whatEndsUse } from './holding.js';
+import { about, type Sentence, sentencesJson, type Topic } from './sentences.js';
 import { queueSentences, waitsForOtherLocks } from './waiting.js';
-import { capitalized, durationOf } from './words.js';
+import { durationOf } from './words.js';
 
 /** Every cause, with its sentence. */
 export const EXPLAIN_CAUSES = {
@@ -143,6 +144,7 @@ export function explanationOf(reply: Reply, name: string): Json {
   };
   const { lock, events, request, lease, rule, attributions } = facts;
   const cause = causeOf(facts);
+  const frees = freesOf(facts, cause);
   const {
     name: _name,
     last_revision: _revision,
@@ -151,8 +153,9 @@ export function explanationOf(reply: Reply, name: string): Json {
   return {
     name,
     cause,
-    says: [`${EXPLAIN_CAUSES[cause]}.`, ...sentencesOf(facts)].map(capitalized),
-    frees: freesOf(facts, cause),
+    ...sentencesJson([...about('cause', `${EXPLAIN_CAUSES[cause]}.`), ...sentencesOf(facts)]),
+    frees: frees ?? describeFree(facts),
+    is_free: frees === null,
     ...shown,
     events,
     disabled: rule,
@@ -264,42 +267,49 @@ const REMEDIES: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-function sentencesOf(facts: Facts): string[] {
-  const sentences: string[] = [];
+function sentencesOf(facts: Facts): Sentence[] {
+  const sentences: Sentence[] = [];
+  const say = (topic: Topic, ...texts: string[]): number =>
+    sentences.push(...about(topic, ...texts));
   const { lock, events, request, lease, now } = facts;
-  if (lock !== null) sentences.push(...holdingSentences(lock, now, lease?.['fencing_token']));
-  if (lock !== null) sentences.push(...replacementSentences(lock, events));
+  if (lock !== null) say('holding', ...holdingSentences(lock, now, lease?.['fencing_token']));
+  if (lock !== null) say('replacement', ...replacementSentences(lock, events));
   const place = request?.['state'] === 'queued' ? Number(request['place']) : null;
   sentences.push(...queueSentences(lock, place, now));
   if (lease?.['state'] === 'ended' && lease['ended_revision'] !== 0) {
     const moved = lease['cause'] === 'taken_over' ? ', which is its new holder’s token' : '';
-    sentences.push(`your lease ended with revision ${lease['ended_revision']}${moved}.`);
+    say('lease', `your lease ended with revision ${lease['ended_revision']}${moved}.`);
   }
   if (lease?.['state'] === 'held' && !isOfLock(facts, lease)) {
-    sentences.push(`it is a lease of ${lease['name']}, with token ${lease['fencing_token']}.`);
+    say('lease', `it is a lease of ${lease['name']}, with token ${lease['fencing_token']}.`);
   }
   if (request?.['code'] != null) {
-    sentences.push(`your request was answered ${request['code']}.`);
-    sentences.push(...(REMEDIES[String(request['code'])] ?? []));
+    say('request', `your request was answered ${request['code']}.`);
+    say('request', ...(REMEDIES[String(request['code'])] ?? []));
   }
   sentences.push(...operatorSentences(facts));
   const last = events.at(-1);
   if (last !== undefined) {
     const when = durationOf(now - Number(last['cluster_time']));
     const why = last['cause'] === null ? '' : ` (${last['cause']})`;
-    sentences.push(`last event: ${last['type']}${why}, revision ${last['revision']}, ${when} ago.`);
+    say(
+      'last_event',
+      `last event: ${last['type']}${why}, revision ${last['revision']}, ${when} ago.`,
+    );
   }
   return sentences;
 }
 
 /** Sentences on the disabling rule and on a forced release, where they apply. */
-function operatorSentences({ request, lease, events, rule, attributions, now }: Facts): string[] {
-  const sentences: string[] = [];
-  if (rule !== null) sentences.push(ruleSentence(rule, durationOf(now - Number(rule['since']))));
+function operatorSentences({ request, lease, events, rule, attributions, now }: Facts): Sentence[] {
+  const sentences: Sentence[] = [];
+  const say = (topic: Topic, ...texts: string[]): number =>
+    sentences.push(...about(topic, ...texts));
+  if (rule !== null) say('disabled', ruleSentence(rule, durationOf(now - Number(rule['since']))));
   const refused = request?.['code'] === 'DISABLED' ? request['revision'] : null;
-  if (refused !== null && refused !== rule?.['revision']) sentences.push(oldRuleSentence(refused));
+  if (refused !== null && refused !== rule?.['revision']) say('disabled', oldRuleSentence(refused));
   if (lease?.['cause'] === 'forced') {
-    sentences.push(forcedSentence('your lease', lease['ended_revision'], attributions));
+    say('forced', forcedSentence('your lease', lease['ended_revision'], attributions));
     return sentences;
   }
   const ended = events.findLast(({ type }) => ENDS.has(type));
@@ -310,12 +320,12 @@ function operatorSentences({ request, lease, events, rule, attributions, now }: 
   const which = isHeldSince ? 'the lease before the present one' : 'the last lease';
   const subject = ended['type'] === 'ended' ? which : 'one of its leases';
   const named = `${subject}, token ${ended['fencing_token']},`;
-  sentences.push(forcedSentence(named, ended['revision'], attributions));
+  say('forced', forcedSentence(named, ended['revision'], attributions));
   return sentences;
 }
 
-/** Describes what would free the lock. */
-function freesOf({ lock, rule, grantsFrom, now }: Facts, cause: ExplainCause): string {
+/** Describes what would free the lock; null if it is free. */
+function freesOf({ lock, rule, grantsFrom, now }: Facts, cause: ExplainCause): string | null {
   if (grantsFrom > 0) {
     const left = durationOf(grantsFrom - now);
     return `the end of the grace period in ${left}, or holdfast admin shorten-grace`;
@@ -328,6 +338,10 @@ function freesOf({ lock, rule, grantsFrom, now }: Facts, cause: ExplainCause): s
   if (cause === 'overdue' || cause === 'yours_overdue' || lock?.waiters) {
     return 'the next log entry; no action is needed';
   }
+  return null;
+}
+
+function describeFree({ rule }: Facts): string {
   if (rule !== null) return `it is free, and acquires are rejected until ${enableCommand(rule)}`;
   return 'it is free: an acquire is granted at once';
 }

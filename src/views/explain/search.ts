@@ -94,5 +94,5 @@ function withoutLock(reply: Reply, rule: PackValue[] | null): Json {
   const [, , request, lease, revision, index, , attributions] = reply.fields;
   const fields = [null, [], request, lease, revision, index, rule, attributions];
   const explanation = explanationOf({ ...reply, fields }, UNNAMED_LOCK);
-  return { ...explanation, name: null, frees: null };
+  return { ...explanation, name: null, frees: null, is_free: null };
 }

@@ -15,7 +15,8 @@ import type { LockJson } from '../json-types.js';
 import { countAt, listAt, lockJson } from '../lock-json.js';
 import { EXPLAIN_CAUSES, type ExplainCause, explanationOf } from './lock.js';
 import { answered, type ExplainSteps, UNNAMED_LOCK } from './question.js';
-import { capitalized, counted, durationOf } from './words.js';
+import { about, sentencesJson } from './sentences.js';
+import { counted, durationOf } from './words.js';
 
 /** A placeholder: any sequence reveals whether the session is known. */
 const ANY_SEQUENCE = 1;
@@ -200,7 +201,14 @@ function sessionExplanation(
   const { rows } = history;
   const attributions = rows.map(attributionIn).filter((attribution) => attribution !== null);
   const fields = [null, rows, null, null, first.fields[4], first.fields[5], null, attributions];
-  const sentences = [`${EXPLAIN_CAUSES[cause]}.`, ...says].map(capitalized);
+  const sentences = [...about('cause', `${EXPLAIN_CAUSES[cause]}.`), ...about('session', ...says)];
   const explanation = explanationOf({ ...first, fields }, UNNAMED_LOCK);
-  return { ...explanation, name: null, frees: null, cause, says: sentences };
+  return {
+    ...explanation,
+    name: null,
+    frees: null,
+    is_free: null,
+    cause,
+    ...sentencesJson(sentences),
+  };
 }

@@ -1,6 +1,7 @@
 /** The sentences of an explanation about a lock's queue, and about what a waiter waits for. */
 
 import type { LockJson, WaiterJson } from '../json-types.js';
+import { about, type Sentence } from './sentences.js';
 import { counted, durationOf } from './words.js';
 
 /** True if the holders and delays leave room for the waiter. */
@@ -17,11 +18,15 @@ export function waitsForOtherLocks(lock: LockJson): boolean {
 }
 
 /** `place`: the caller's queue ticket, or null if it asks about the lock. */
-export function queueSentences(lock: LockJson | null, place: number | null, now: number): string[] {
+export function queueSentences(
+  lock: LockJson | null,
+  place: number | null,
+  now: number,
+): Sentence[] {
   const own = lock?.queue.find((waiter) => waiter.place === place);
   // Too far back in the queue, or queued for another lock.
   if (place !== null && own === undefined) {
-    return [`you queued with revision ${place}, and are not among those shown.`];
+    return about('queue', `you queued with revision ${place}, and are not among those shown.`);
   }
   const waiter = own ?? lock?.queue[0];
   if (lock === null || waiter === undefined) return [];
@@ -31,10 +36,11 @@ export function queueSentences(lock: LockJson | null, place: number | null, now:
     ? `you are number ${own.position} of ${lock.waiters} in the queue, since revision ${place}.`
     : `${lock.waiters} waiting; the first queued with revision ${waiter.place}, and ${ends}.`;
   const obstacle = obstacleOf(lock, waiter);
+  const who = own ? 'your request' : 'the first waiter';
   return [
-    rank,
-    ...(obstacle === null ? [] : [`${own ? 'your request' : 'the first waiter'} ${obstacle}.`]),
-    ...(lock.yield_requested ? ['a waiter has asked the holders to yield.'] : []),
+    ...about('queue', rank),
+    ...(obstacle === null ? [] : about('obstacle', `${who} ${obstacle}.`)),
+    ...(lock.yield_requested ? about('queue', 'a waiter has asked the holders to yield.') : []),
   ];
 }
 

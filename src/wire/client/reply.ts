@@ -10,6 +10,7 @@ import { COMMAND_ROWS, CommandKind } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST, type FieldRow, type OutcomeSource } from '../../schema/define.js';
 import { ErrorCode, errorRow, OutcomeCode } from '../../schema/errors.js';
 import { QUEUED_FIELDS } from '../../schema/fields.js';
+import type { ErrorReason } from '../../schema/reasons.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import {
@@ -53,17 +54,19 @@ export function encodeOutcome(out: OutBuffer, correlation: number, outcome: Outc
   out.length = putOutcome(bytes, at, outcome, writers);
 }
 
-/** Appends a refusal of the lock machine with a message or a retry time; -1 for none. */
+/** Appends a refusal of the lock machine with a message, a retry time or `more` fields. */
 export function encodeFieldRefusal(
   out: OutBuffer,
   correlation: number,
   outcome: Outcome,
   message: string | null,
   retryAfterMs: number,
+  more: readonly PackValue[] = NO_DETAIL,
 ): void {
   const { code, entryTime, replay } = outcome;
   const retry = retryAfterMs < 0 ? null : retryAfterMs;
-  writeValue(out, [correlation, code, entryTime, replay, message, retry, ...detailOf(outcome)]);
+  const detail = [...detailOf(outcome), ...more];
+  writeValue(out, [correlation, code, entryTime, replay, message, retry, ...detail]);
 }
 
 function detailOf(outcome: Outcome): PackValue[] {
@@ -200,6 +203,15 @@ function putOutcomeId(bytes: Uint8Array, at: number, outcome: Outcome): number {
 }
 
 const NO_DETAIL: readonly PackValue[] = [];
+
+/** The detail of an error that names a field, has a reason, or both. */
+export function fieldAndReason(
+  field: string | null,
+  reason: ErrorReason | null,
+): readonly PackValue[] {
+  if (reason !== null) return [field, reason];
+  return field === null ? NO_DETAIL : [field];
+}
 
 /**
  * Appends a rejection that did not go through the log. `correlation` 0 makes it a notice to the

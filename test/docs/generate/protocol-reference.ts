@@ -7,9 +7,10 @@ import { shardParametersOf } from '../../../src/gateway/http/api/shard-parameter
 import { COMMAND_ROWS } from '../../../src/schema/commands.js';
 import { WORK_UNITS, workUnitsOf } from '../../../src/schema/costs.js';
 import type { CommandRow, FieldRow } from '../../../src/schema/define.js';
-import { ERROR_ROWS, type ErrorRow } from '../../../src/schema/errors.js';
+import { codeName, ERROR_ROWS, type ErrorRow } from '../../../src/schema/errors.js';
 import { HEAD_ROWS } from '../../../src/schema/fields.js';
 import { RESERVED_COMMANDS } from '../../../src/schema/query-commands.js';
+import { REASON_ROWS } from '../../../src/schema/reasons.js';
 import { VERB_ROWS } from '../../../src/schema/verbs.js';
 import { unpackOracle } from '../../unit/wire/oracle.js';
 import { table } from './markdown-table.js';
@@ -199,6 +200,22 @@ export function errorsPage(): string[] {
     between(40, 60),
     '## Decided by the client',
     between(60, Number.POSITIVE_INFINITY),
+    '## Reasons',
+    'A message is for people, and its wording can change. Where a program must tell apart errors ' +
+      'that share a code, the error has a `reason`: `details.reason` in the TypeScript client, ' +
+      'and `error.reason` in HTTP. Treat an unknown reason like none. Nodes of earlier releases ' +
+      'send none.',
+    table(
+      ['reason', 'codes', 'meaning'],
+      Object.entries(REASON_ROWS).map(([reason, { codes, meaning }]) => [
+        `\`${reason}\``,
+        codes.map(codeName).join(', '),
+        meaning,
+      ]),
+    ),
+    'A reason is not stored with a result. The node derives it again for a retry, which gets the ' +
+      'same reason unless the role, policy or setting concerned has changed since. A lookup of ' +
+      'a request id shows no reason.',
   ];
 }
 

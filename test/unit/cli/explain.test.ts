@@ -84,8 +84,8 @@ t.test('an explanation numbers the queue, and says when each event was', async (
     '  7  at 1.000 s, 1m ago  jobs/a  granted with token 7',
     '  8  at 1.500 s, 1m ago  jobs/a  token 7 ended: forced, by ops@b',
   ]);
-  const free = { ...explanation, frees: 'it is free: an acquire is granted at once', queue: [] };
-  t.equal(explanationLines(free, null)[3], '  It is free: an acquire is granted at once.');
+  const free = { ...explanation, frees: 'nothing keeps it', is_free: true, queue: [] };
+  t.equal(explanationLines(free, null)[3], '  Nothing keeps it.');
   const nameless = { ...explanation, name: null, says: ['None.'], events: [] };
   t.same(explanationLines(nameless, null), [
     'a lock whose name is no longer known: handing_over',

@@ -256,6 +256,7 @@ t.test('an error does not repeat a token that was given in the wrong place', asy
 
 t.test('a node that wants TLS is not answered with advice on tokens', async (t) => {
   const message = 'this node accepts only TLS: connect with the option tls, or with --tls-ca';
-  const refuse = () => Promise.reject(new HoldfastError(ErrorCode.Unauthenticated, { message }));
+  const init = { message, details: { reason: 'tls_required' } };
+  const refuse = () => Promise.reject(new HoldfastError(ErrorCode.Unauthenticated, init));
   t.match((await show(['thing', 'a'], refuse)).err, /--tls-ca\n$/);
 });

@@ -18,6 +18,7 @@ import { TcpServer } from '../../../src/net/tcp-server.js';
 import { checkNodeCertificate, readTlsFiles } from '../../../src/net/tls/node-certificate.js';
 import { validFor } from '../../../src/ops/certificates/issue.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
+import { decodeReplies } from '../../../src/wire/client/reply-decoder.js';
 import { type Pem, TestCa, writePem } from '../../cluster/harness/tls.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -179,6 +180,19 @@ t.test('only a few connections may buffer a large frame before their hello', asy
   for (let count = 0; count < EARLY_FRAMES_MAX + 3; count += 1) await dial(t, port, frame);
   await waitFor('the evictions', () => refusals.length === 3);
   t.strictSame(refusals, Array(3).fill('evicted'));
+});
+
+t.test('plain text is refused with a reason, and the message of released clients', async (t) => {
+  const { policy } = recording({ certificate, isTlsRequired: true });
+  const handlers = { onOpen: () => undefined, onFrame: () => true, onClose: () => undefined };
+  const server = new TcpServer({ host, port: 0, principal: 1, handlers, policy });
+  const socket = net.connect(await server.listen(), host);
+  t.teardown(() => server.close());
+  socket.write(Uint8Array.of(0, 0, 0, 3));
+  const frame = Buffer.concat(await socket.toArray());
+  const [notice] = decodeReplies(frame, 4, frame.length) ?? [];
+  t.match(notice?.message, /accepts only TLS/);
+  t.strictSame(notice?.fields, [null, 'tls_required']);
 });
 
 t.test('the peer port serves a backup client only with permission', async (t) => {

@@ -1,5 +1,6 @@
 /** The peer port and its links: handshake validation, message delivery and bounds. */
 
+import { once } from 'node:events';
 import net from 'node:net';
 import t, { type Test } from 'tap';
 import { Entry, EntryKind, Message, MessageKind } from '../../../src/core/raft/message.js';
@@ -25,9 +26,11 @@ import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
 import {
   encodeMessage,
   encodePeerHello,
+  encodePeerHelloReply,
   type MembersResponse,
   PEER_VERSION,
   type PeerHello,
+  PeerVerdict,
 } from '../../../src/wire/peer/messages.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -213,6 +216,32 @@ t.test('a peer that restarts is found again', async (t) => {
     await waitFor('a message over it', () => two.received.at(-1)?.term === round);
   }
   t.ok(one.states.includes('2 down'));
+});
+
+t.test('a refusal of credentials needs the operator, whatever its text says', async (t) => {
+  for (const [verdict, text, expected] of [
+    [PeerVerdict.Unauthenticated, 'reworded', true],
+    [PeerVerdict.NotBootstrapped, 'it has a certificate, but no record', false],
+  ] as const) {
+    const { nodes, members } = await makeNodes(t, 2);
+    const [one, two] = nodes as [Node, Node];
+    await two.close();
+    const out = new OutBuffer();
+    encodePeerHelloReply(out, { verdict, text }, checksum);
+    const reply = out.take();
+    const server = net.createServer((socket) =>
+      socket
+        .on('error', () => undefined)
+        .resume()
+        .end(reply),
+    );
+    await once(server.listen(two.port, HOST), 'listening');
+    t.teardown(() => void server.close());
+    const needs: unknown[] = [];
+    one.join(members, { onNote: (note, isNeeded) => note.includes(text) && needs.push(isNeeded) });
+    await waitFor('the note', () => needs.length > 0);
+    t.equal(needs[0], expected, text);
+  }
 });
 
 t.test('messages to an unreachable peer are dropped, and others are delivered', async (t) => {

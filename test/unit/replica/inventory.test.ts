@@ -119,7 +119,7 @@ t.test('a cursor of another kind, node or start is refused, and so is nonsense',
   ];
   for (const [field, ...fields] of cases) {
     const refusal = call(operator, [Inventory, ...fields]);
-    t.same([refusal.code, refusal.fields.at(-1)], [ErrorCode.BadRequest, field], String(fields));
+    t.same([refusal.code, refusal.fields[2]], [ErrorCode.BadRequest, field], String(fields));
   }
 });
 

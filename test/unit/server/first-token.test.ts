@@ -1,5 +1,4 @@
 import t from 'tap';
-import { NO_TLS_LINK } from '../../../src/replica/access/safe-changes.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import {
   ACCEPTED,
@@ -7,19 +6,25 @@ import {
   readFirstToken,
   writeFirstToken,
 } from '../../../src/server/security/first-token.js';
+import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import { REFUSALS, VERSIONS } from '../replica/real-refusals.js';
 
 t.test('init --auth waits for a member that has not connected to the leader yet', async (t) => {
   const dataDirectory = t.testdir();
-  const answerTo = async (code: number, message: string) => {
+  const answerTo = async (reply: Reply) => {
     const options = { dataDirectory, nodeId: 1, isTlsForced: true };
     const gate = { isClosed: true, knows: () => false };
-    const requests = { send: async () => ({ code, message }) };
+    const requests = { send: async () => reply };
     await new FirstToken(options as never, gate as never, requests as never).check();
     return readFirstToken(dataDirectory)?.answer;
   };
+  const refusal = REFUSALS.member_without_tls();
+  const bare = { ...refusal, fields: [] };
+  for (const [version, as] of VERSIONS) {
+    writeFirstToken(dataDirectory, new Uint8Array(32));
+    t.equal(await answerTo(as(refusal)), '', version);
+    t.equal(await answerTo({ ...bare, code: ErrorCode.Ok, message: '' }), ACCEPTED);
+  }
   writeFirstToken(dataDirectory, new Uint8Array(32));
-  t.equal(await answerTo(ErrorCode.BadRequest, `node 3 ${NO_TLS_LINK}; start it`), '');
-  t.equal(await answerTo(ErrorCode.Ok, ''), ACCEPTED);
-  writeFirstToken(dataDirectory, new Uint8Array(32));
-  t.equal(await answerTo(ErrorCode.BadRequest, 'another reason'), 'another reason');
+  t.equal(await answerTo({ ...bare, message: 'another reason' }), 'another reason');
 });

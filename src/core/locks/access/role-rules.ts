@@ -1,6 +1,7 @@
 /** The rules for roles. A role has at most one rule for each prefix. */
 
 import { byteText } from '../../../collections/byte-text.js';
+import { CommandKind } from '../../../schema/commands.js';
 import { ADMIN_ROLE, GRANTABLE_VERBS, VERB_ROWS, type Verb } from '../../../schema/verbs.js';
 import type { Command } from '../command.js';
 import {
@@ -13,6 +14,8 @@ import {
 } from './change.js';
 import type { Rule } from './records.js';
 
+type Roles = Pick<Change, 'access' | 'featureLevel'>;
+
 function refuseRole(name: string): RuleViolation | null {
   if (name === ADMIN_ROLE) return invalid('role', `the role ${ADMIN_ROLE} is built in`);
   return refuseName('role', name);
@@ -23,7 +26,7 @@ function noRole(name: string): RuleViolation {
 }
 
 /** The command's prefix and verbs. */
-function ruleOf({ featureLevel }: Change, command: Command): Rule | RuleViolation {
+function ruleOf({ featureLevel }: Roles, command: Command): Rule | RuleViolation {
   const prefix = byteText(command.bytes, command.rulePrefixOffset, command.rulePrefixBytes);
   const words = listOf(command, command.verbsOffset, command.verbsBytes);
   const known = GRANTABLE_VERBS.filter((verb) => (VERB_ROWS[verb].level ?? 0) <= featureLevel);
@@ -45,8 +48,8 @@ function putRule(change: Change, name: string, prefix: string, verbs: readonly V
   change.put('role', name, { rules });
 }
 
-function verbsAt(change: Change, name: string, prefix: string): readonly Verb[] {
-  return change.access.get('role', name)?.rules.find((rule) => rule.prefix === prefix)?.verbs ?? [];
+function verbsAt({ access }: Roles, name: string, prefix: string): readonly Verb[] {
+  return access.get('role', name)?.rules.find((rule) => rule.prefix === prefix)?.verbs ?? [];
 }
 
 export function grantToRole(change: Change, command: Command): RuleViolation | null {
@@ -90,4 +93,17 @@ export function removeRole(change: Change, command: Command): RuleViolation | nu
   }
   change.put('role', name);
   return null;
+}
+
+/** True if a role_remove or role_revoke that was refused for `field` has nothing to take away. */
+export function isAbsentFromRoles(roles: Roles, command: Command, field: string): boolean {
+  const name = subjectOf(command);
+  if (refuseRole(name) !== null) return false;
+  if (command.kind === CommandKind.RoleRemove) {
+    return field === 'role' && roles.access.get('role', name) === undefined;
+  }
+  const rule = ruleOf(roles, command);
+  if ('code' in rule) return false;
+  if (field !== 'verbs') return field === 'role' || field === 'prefix';
+  return !verbsAt(roles, name, rule.prefix).some((verb) => rule.verbs.includes(verb));
 }

@@ -43,8 +43,29 @@ export function readAcquire(state: MachineState, command: Command, outcome: Outc
   return false;
 }
 
+/** True if a policy is why an acquire was refused for `field`. */
+export function isRefusedByPolicy(
+  state: Pick<MachineState, 'access' | 'settings'>,
+  command: Command,
+  field: string,
+): boolean {
+  const policies = policiesOf(state, command);
+  const isBeyond = (ms: number, limit: number): boolean =>
+    ms > limit && ms <= state.settings.leaseTtlMsGreatest;
+  switch (field) {
+    case 'ttl_ms':
+      return policies.length > 0;
+    case 'lock_delay_ms':
+      return isBeyond(command.lockDelayMs, leastOf(policies, 'lockDelayMsMax'));
+    case 'hold_ms_min':
+      return isBeyond(command.holdMsMin, leastOf(policies, 'holdMsMinMax'));
+    default:
+      return false;
+  }
+}
+
 /** Empty if no name has a policy. */
-function policiesOf({ access }: MachineState, command: Command): Policies {
+function policiesOf({ access }: Pick<MachineState, 'access'>, command: Command): Policies {
   if (access.policyPrefixes.length === 0) return NO_POLICIES;
   const policies = [];
   for (let at = 0; at < command.nameCount; at += 1) {

@@ -4,6 +4,7 @@ import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
+import { ErrorReason } from '../../../schema/reasons.js';
 import { ttlMessage, ttlRangeOf } from '../access/policy-rules.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storeResult } from '../dedup/requests.js';
@@ -63,7 +64,10 @@ function refuseTtl(state: MachineState, lease: number, ttlMs: number, outcome: O
   const range = ttlRangeOf(policies, state.settings);
   if (ttlMs >= range[0] && ttlMs <= range[1]) return false;
   refuseField(outcome, OutcomeCode.BadRequest, 'ttl_ms');
-  if (policies.some(Boolean)) outcome.message = ttlMessage(ttlMs, range);
+  if (policies.some(Boolean)) {
+    outcome.message = ttlMessage(ttlMs, range);
+    outcome.reason = ErrorReason.Policy;
+  }
   return true;
 }
 

@@ -2,6 +2,7 @@
 import { Commands } from '../../../schema/commands.js';
 import { ERROR_ROWS } from '../../../schema/errors.js';
 import { HOLDER as HOLDER_FIELDS } from '../../../schema/fields.js';
+import { ErrorReason } from '../../../schema/reasons.js';
 import { AUDIT_ROW, AUDIT_SCHEMA, EVENT_ROW } from '../../../schema/rows/event-rows.js';
 import {
   HOLDER_ROW,
@@ -61,6 +62,7 @@ const ERROR = object({
       retryable: FLAG,
       outcome: { ...TEXT, enum: ['none', 'applied', 'unknown'] },
       field: TEXT,
+      reason: openEnum(Object.values(ErrorReason)),
       retry_after_ms: COUNT,
       holder: nullable(object(propertiesOf(HOLDER_FIELDS), ['metadata_base64'])),
       name: { ...TEXT, description: 'LOCK_BUSY of an acquire: the lock that is busy' },

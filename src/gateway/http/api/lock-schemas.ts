@@ -3,8 +3,10 @@
 import { without } from '../../../schema/rows/define.js';
 import { HOLDER_ROW, LOCK_ROW, WAITER_ROW } from '../../../schema/rows/lock-rows.js';
 import { EXPLAIN_CAUSES } from '../../../views/explain/lock.js';
+import { TOPICS } from '../../../views/explain/sentences.js';
 import {
   COUNT,
+  FLAG,
   ID,
   listOf,
   METADATA,
@@ -50,7 +52,9 @@ const EXPLAINED = {
   name: nullable(TEXT),
   cause: openEnum(Object.keys(EXPLAIN_CAUSES)),
   says: { type: 'array', items: TEXT },
+  topics: { ...listOf(openEnum(TOPICS)), description: 'one for each sentence of `says`' },
   frees: nullable(TEXT),
+  is_free: nullable(FLAG),
   events: { type: 'array', items: ref('Event') },
   disabled: nullable(ref('Rule')),
   said: {

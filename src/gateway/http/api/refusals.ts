@@ -2,6 +2,7 @@
 import { ErrorCode, errorRow } from '../../../schema/errors.js';
 import { leaseEndName } from '../../../schema/events.js';
 import { HOLDER } from '../../../schema/fields.js';
+import { errorReasonOf } from '../../../views/error-reason.js';
 import type { Json } from '../../../views/event-json.js';
 import { fieldsJson } from '../../../views/fields-json.js';
 import { countAt } from '../../../views/lock-json.js';
@@ -18,10 +19,12 @@ const BUSY = { token: 0, deadline: 2, principal: 3, nameIndex: 5 } as const;
  */
 export function detailOf(reply: Reply, names: readonly string[] = []): Json {
   const { retryAfterMs, clusterTimeMs } = reply;
+  const reason = errorReasonOf(reply);
   return {
     ...(retryAfterMs >= 0 && { retry_after_ms: retryAfterMs }),
     ...(clusterTimeMs >= 0 && { cluster_time: clusterTimeMs }),
     ...errorFieldsOf(reply, names),
+    ...(reason !== undefined && { reason }),
   };
 }
 

@@ -6,6 +6,7 @@ import type { PortPolicy } from '../../../net/port-policy.js';
 import type { IoThreads } from '../../../net/threads/io-threads.js';
 import { CERTIFICATE_REFUSED } from '../../../replica/base/origin.js';
 import { ErrorCode, errorRow } from '../../../schema/errors.js';
+import { ErrorReason } from '../../../schema/reasons.js';
 import { errorBody } from '../answer.js';
 import { isEventSource, isTemporary, retryStream } from '../event-source.js';
 import type { Headers, HttpCall } from '../http-call.js';
@@ -15,10 +16,14 @@ import type { HttpEngine } from './engine.js';
 
 type HttpRefusal = ToldDropReason | 'certificate';
 
-const ERRORS: Readonly<Record<HttpRefusal, readonly [number, string]>> = {
+const ERRORS: Readonly<Record<HttpRefusal, readonly [number, string, ErrorReason?]>> = {
   full: [ErrorCode.Overloaded, 'this node has too many connections'],
   address_limit: [ErrorCode.Overloaded, 'this address has too many connections to the node'],
-  plain_text: [ErrorCode.Forbidden, 'this node accepts only TLS: use https:// or wss://'],
+  plain_text: [
+    ErrorCode.Forbidden,
+    'this node accepts only TLS: use https:// or wss://',
+    ErrorReason.TlsRequired,
+  ],
   certificate: [ErrorCode.Unauthenticated, CERTIFICATE_REFUSED],
 };
 const CLOSE = ['connection', 'close'] as const;
@@ -33,9 +38,9 @@ interface Answer {
 }
 
 function answerOf(refusal: HttpRefusal, wantsEvents = false): Answer {
-  const [code, message] = ERRORS[refusal];
+  const [code, message, reason] = ERRORS[refusal];
   const { status } = errorRow(code);
-  const error = errorBody(code, message, {});
+  const error = errorBody(code, message, reason ? { reason } : {});
   if (wantsEvents && isTemporary(status)) return { status: 200, ...retryStream(error) };
   const headers = withStatusHeader(status, [['content-type', 'application/json']]);
   return { status, headers, body: JSON.stringify(error) };

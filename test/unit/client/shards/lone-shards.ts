@@ -27,6 +27,8 @@ export class LoneShard implements FakeServer {
   /** The next request with this command is lost with its connection, and kept in `lost`. */
   loses: number | undefined;
   lost: PackValue[] = [];
+  /** Changes the frames that the shard sends. */
+  alter = (frames: Uint8Array): Uint8Array => frames;
   private readonly connections = new Map<FakeWire, Connection>();
 
   constructor(
@@ -127,7 +129,7 @@ export class LoneShard implements FakeServer {
   private accept(wire: FakeWire): Connection {
     const flush = (): void => {
       connection.sealFrame();
-      wire.send(Uint8Array.from(connection.out.take()));
+      wire.send(this.alter(Uint8Array.from(connection.out.take())));
     };
     const close = (): void => {
       flush();

@@ -118,6 +118,9 @@ export class LoneLeader {
   exposed: string | null = null;
   plain: number[] = [];
   joinedIndex = 0;
+  /** These two apply from the next `start` on. */
+  featureLevel = FEATURE_LEVEL_MAX;
+  port: Partial<SecurityPort> = {};
   root!: Caller;
   rootToken: string | null = null;
   readonly log: Entry[] = [];
@@ -150,7 +153,7 @@ export class LoneLeader {
       members: [{ nodeId: 1, diskId, peer: 'p:1', client: 'c:1', zone: null, isLearner: false }],
       membersIndex: 0,
       settings: { ...defaultSettings(), ...this.settings },
-      featureLevel: FEATURE_LEVEL_MAX,
+      featureLevel: this.featureLevel,
       seed: 1,
       history: this.history,
       applyStepsMax: this.applyStepsMax,
@@ -177,7 +180,7 @@ export class LoneLeader {
   }
 
   lead(): void {
-    while (this.replica.featureLevel < FEATURE_LEVEL_MAX || !this.replica.isServing) this.pass(10);
+    while (this.replica.featureLevel < this.featureLevel || !this.replica.isServing) this.pass(10);
     this.root = this.connect(this.rootToken);
   }
 
@@ -262,6 +265,7 @@ export class LoneLeader {
       plainMembers: () => this.plain,
       submit: (operation) => this.submitted.push(operation),
       onUnauthenticated: (cause) => this.causes.push(cause),
+      ...this.port,
     };
   }
 }

@@ -1,0 +1,61 @@
+/** The client's messages and the CLI's hints follow from a reason, not from a message's wording. */
+import t from 'tap';
+import { explainRefusal } from '../../../src/cli/lock/lock-refusals.js';
+import { errorOf, withWait } from '../../../src/client/connection/reply.js';
+import { explainUnknown, HoldfastError } from '../../../src/client/errors.js';
+import { messageWithHint } from '../../../src/ops/terminal/error-hints.js';
+import { Commands } from '../../../src/schema/commands.js';
+import { ErrorCode } from '../../../src/schema/errors.js';
+import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import { LoneLeader } from '../replica/access/lone-leader.js';
+import { REFUSALS, timedOut, VERSIONS } from '../replica/real-refusals.js';
+
+for (const [version, as] of VERSIONS) {
+  const errorFrom = (reply: Reply): HoldfastError => errorOf(as(reply), false);
+
+  t.test(`with ${version}, a missing verb and a feature level get their hints`, async (t) => {
+    t.match(messageWithHint(errorFrom(REFUSALS.missing_verb())), /holdfast auth whoami/);
+    t.match(messageWithHint(errorFrom(REFUSALS.feature_level())), /The level rises/);
+  });
+
+  t.test(`with ${version}, a token is advised only if it could help`, async (t) => {
+    const unknown = new LoneLeader().enable().connect('hf_unknown').hello;
+    t.match(messageWithHint(errorFrom(unknown)), /HOLDFAST_AUTH_TOKEN/);
+    const plain = {
+      ...unknown,
+      message: 'this node accepts only TLS',
+      fields: [null, 'tls_required'],
+    };
+    for (const reply of [REFUSALS.awaiting_auth(), REFUSALS.token_refused(), plain]) {
+      t.equal(messageWithHint(errorFrom(reply)), as(reply).message);
+    }
+  });
+
+  t.test(`with ${version}, a value out of range is named by its option`, async (t) => {
+    t.match(errorFrom(REFUSALS.out_of_range()).message, /ttlMs/);
+    t.match(errorFrom(REFUSALS.policy()).message, /lockDelayMs/);
+  });
+
+  t.test(`with ${version}, holdfast lock passes on what a policy allows`, async (t) => {
+    const error = errorFrom(REFUSALS.policy());
+    const [lock, input] = [{ names: ['p/a'] }, { text: () => '2s' }];
+    const explained = await explainRefusal(error, lock as never, input as never, null, 0);
+    t.equal((explained as Error).message, `--lock-delay: ${error.message}`);
+  });
+
+  t.test(`with ${version}, a wait that timed out names the holder`, async (t) => {
+    const { message } = withWait(errorFrom(timedOut()), { name: 'a' }, 100) as Error;
+    t.match(
+      message,
+      /^the wait for a timed out after 100 ms: "a" is held by "job 7" with token \d+$/,
+    );
+  });
+}
+
+t.test('a command that the node does not know has the reason feature_level', async (t) => {
+  const unknown = new HoldfastError(ErrorCode.BadRequest, { details: { field: 'command' } });
+  t.throws(() => explainUnknown(unknown, Commands.PolicySet), {
+    code: 'UNSUPPORTED_VERSION',
+    details: { reason: 'feature_level' },
+  });
+});
