@@ -2,7 +2,8 @@
 import { checkInteger, checkOptions, checkWork, propertyOf, shown } from './arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
 import { asHoldfastError, badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
-import { type AcquireResult, acquire, type OwnedPlan, type Refused } from './lease/acquire.js';
+import { acquire } from './lease/acquire.js';
+import type { AcquireResult, OwnedPlan, Refused } from './lease/acquire-plan.js';
 import { Handle } from './lease/handle.js';
 import {
   type Acquirer,

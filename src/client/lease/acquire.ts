@@ -2,61 +2,31 @@
  * One acquire, including the race between grant, cancel, deadline and session loss.
  *
  * On abort, a request that was never written simply fails. Otherwise a cancel follows it, and the
- * first final reply decides; both replies agree, because one log entry decided. An unwanted grant
- * is released. A lease is returned only with a fresh sample of cluster time.
+ * first final reply decides. An unwanted grant is released. A lease is returned only with a fresh
+ * sample of cluster time.
  */
 
 import type { Link } from '../../collections/linked-list.js';
-import { REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import type { PackValue } from '../../wire/msgpack/writer.js';
 import { ABORT_WAIT_MS } from '../bounds.js';
 import type { Call, CallListener } from '../connection/call.js';
-import { isOver } from '../connection/cleanup-queue.js';
-import { type Grant, grantAt, numberAt, withBusyName, withWait } from '../connection/reply.js';
+import { type Grant, grantAt, withBusyName, withWait } from '../connection/reply.js';
 import { OwnRequest, type Sample } from '../connection/time-sample.js';
 import { ErrorCode, HoldfastError, isBadRequest, isHoldfastError, isRedirect } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
-import type { Resolver } from '../results.js';
 import { takeSequence } from '../session/sequence-wait.js';
 import type { SessionCore, SessionRequest } from '../session/session-core.js';
-import { Route } from '../shards/route.js';
 import type { Router } from '../shards/router.js';
 import type { Shard } from '../shards/shard.js';
 import type { Instant } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
-import { boundOf, remainingMs } from './deadline.js';
-import { OwnedLease, periodOf, renewOperation } from './owned-lease.js';
-import type { OwnerEntry } from './owners.js';
-import type { LeaseRef, LeaseUser } from './releases.js';
-
-/** A grant with less than this share of its TTL left is renewed before it is returned. */
-const FRESH_SHARE = 0.5;
-
-/** A plan as it is sent. With an owner entry, its fields have that owner. */
-export interface OwnedPlan extends AcquirePlan {
-  readonly ownerEntry?: OwnerEntry;
-  /** The previous hop of a free-form id. */
-  readonly earlier?: Refused | undefined;
-}
-
-/** An attempt that ended in WRONG_SHARD or SHARD_MOVING, and may be followed by another. */
-export interface Refused {
-  readonly shard: Shard;
-  readonly error: unknown;
-  readonly ownRequest: OwnRequest | undefined;
-  readonly waitMs: number;
-  readonly hasWaited: boolean;
-  /** A lost attempt may still be granted. Whoever gives the request up must cancel it. */
-  readonly mayHaveEffect: boolean;
-  cancel(): Promise<void>;
-}
-
-export interface AcquireResult extends Resolver<OwnedLease> {
-  reject(error: unknown, refused?: Refused): void;
-}
+import { AcquireCancel } from './acquire-cancel.js';
+import { type AcquireResult, cancelled, type OwnedPlan } from './acquire-plan.js';
+import { freshSample, GrantRenewal } from './fresh-grant.js';
+import { OwnedLease } from './owned-lease.js';
+import { giveBack } from './unwanted-grant.js';
 
 /**
  * Acquires a lock or set, in a session if given. Settles `result` within `timeLeft`, plus the
@@ -84,12 +54,7 @@ export function acquire(
   }
 }
 
-export function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): HoldfastError {
-  const message = `the acquire of ${plan.name} was cancelled by its signal`;
-  return new HoldfastError(ErrorCode.Cancelled, { message, outcome, cause: plan.signal?.reason });
-}
-
-class Acquisition implements CallListener, LeaseUser, SessionRequest {
+class Acquisition implements CallListener, SessionRequest {
   readonly #router: Router;
   readonly #dependencies: Shard;
   readonly #plan: OwnedPlan;
@@ -107,10 +72,7 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
   readonly #sessionLink: Link<SessionRequest> | undefined;
   #hasWaited = false;
   #isAborted = false;
-  /** The renewal that confirms a grant. */
-  #renewal: Call | undefined;
-  /** Set when another call of this client released the lease of this request id. */
-  #released: HoldfastError | undefined;
+  #renewal: GrantRenewal | undefined;
 
   constructor(
     router: Router,
@@ -186,9 +148,9 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
     // A replay, too, has the time of the entry that made the grant.
     this.#grantedAtMs = reply.clusterTimeMs;
     const now = this.#dependencies.context.clock.read();
-    const sample = this.#freshSample(reply, grant, now);
+    const sample = freshSample(this.#dependencies, this.#plan, this.#call, reply, grant, now);
     if (sample !== undefined || this.#isAborted) this.#accept(grant, sample, now);
-    else void this.#renewAndAccept(grant);
+    else this.#renewAndAccept(grant);
   }
 
   onFailure(error: unknown): void {
@@ -237,11 +199,6 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
     this.#call.beginWait();
   }
 
-  onReleasedElsewhere(error: HoldfastError): void {
-    this.#released = error;
-    this.#renewal?.fail(error);
-  }
-
   onLost(error: HoldfastError): void {
     const message = `the session was lost while it acquired ${this.#plan.name}: ${error.message}`;
     const outcome = this.#call.mayHaveEffect ? 'unknown' : 'none';
@@ -286,48 +243,8 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
     void this.cancel();
   }
 
-  /** Cancels the request in the background, and gives back its grant if there is one. */
   cancel(): Promise<void> {
-    const { ownerEntry } = this.#plan;
-    ownerEntry?.retain();
-    return new Promise((resolve) => {
-      const settle = (): void => {
-        this.#settle();
-        ownerEntry?.drop();
-        resolve();
-      };
-      this.#enqueueCancel(this.#route(), settle);
-    });
-  }
-
-  #route(): Route {
-    const route = new Route(this.#router, this.#plan.name, this.#dependencies);
-    route.checkedEpoch = this.#plan.fields.checkedEpoch ?? null;
-    return route;
-  }
-
-  #enqueueCancel(route: Route, settle: () => void): void {
-    const { shard } = route;
-    const { counters } = shard.context;
-    const drop = (): void => {
-      counters.debtsDropped += 1;
-      settle();
-    };
-    shard.cleanup.enqueue({
-      operation: this.#cancelOperation(route),
-      ...(this.#sessionCore === null ? {} : { binding: this.#sessionCore }),
-      onDone: (reply) => {
-        settle();
-        if (reply.fields[0] !== ErrorCode.Ok || reply.fields.length === 1) return;
-        counters.grantsReturned += 1;
-        this.#enqueueRelease(grantAt(reply.fields, 1), shard);
-      },
-      onDropped: settle,
-      onRedirect: (error) => {
-        const followed = route.follow(error, this.#router.timeLeft(REQUEST_DEADLINE_MAX_MS));
-        followed.then(() => this.#enqueueCancel(route, settle), drop);
-      },
-    });
+    return this.#newCancel().enqueue();
   }
 
   /** True if the request may have been granted, or may still be, without this client knowing. */
@@ -335,29 +252,6 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
     if (error.outcome === 'none') return false;
     if (error.number === ErrorCode.RequestForgotten) return false;
     return this.#sessionCore === null || this.#sessionCore.isLive;
-  }
-
-  #refOf({ leaseId }: Grant): LeaseRef {
-    const { requestId, ownerEntry, keptOptions } = this.#plan;
-    // Nobody has worked under this grant, unless an earlier call with the same requestId had it.
-    const isReplayable = requestId !== null;
-    const owedDelayMs = isReplayable ? keptOptions.lockDelayMs : 0;
-    const waivesHold = !isReplayable && keptOptions.holdMsMin > 0;
-    return { leaseId, isReplayable, ownerEntry, owedDelayMs, waivesHold };
-  }
-
-  /** Gives back a grant in the background, unless a retry under the same request id holds it. */
-  #enqueueRelease(grant: Grant, { releases } = this.#dependencies): void {
-    const lease = this.#refOf(grant);
-    releases.removeUser(lease, this);
-    if (!releases.isInUse(lease)) releases.enqueue(lease);
-  }
-
-  #cancelOperation({ checkedEpoch } = this.#route()): PackValue[] {
-    const session = this.#sessionCore?.idBytes ?? null;
-    const isRouted = session === null && this.#router.mapCache.isSharded;
-    const routing = isRouted && { lockName: this.#plan.name, checkedEpoch };
-    return operationOf(Commands.Cancel, { target: this.#request, ...routing }, { session });
   }
 
   #abort(): void {
@@ -369,55 +263,29 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
       this.#call.fail(cancelled(this.#plan, 'none'));
       return;
     }
-    const cancel = this.#dependencies.leader.call({
-      operation: this.#cancelOperation(),
-      deadlineMs: this.#stepMs,
-      isLogged: true,
-      isEssential: true,
-      ...(this.#sessionCore === null ? {} : { binding: this.#sessionCore }),
-    });
-    cancel.result.then(
-      (reply) => this.#onCancelled(reply),
-      (error: unknown) => this.#onCancelFailed(error),
+    this.#newCancel().send(this.#call, this.#stepMs);
+  }
+
+  #newCancel(): AcquireCancel {
+    return new AcquireCancel(
+      this.#router,
+      this.#dependencies,
+      this.#plan,
+      this.#sessionCore,
+      this.#request,
     );
-  }
-
-  /** Fields of the answer: the code of the final result, and the grant if there was one. */
-  #onCancelled(reply: Reply): void {
-    if (this.#call.isSettled) return;
-    const [cause, ...grant] = reply.fields;
-    if (cause === ErrorCode.Ok && grant.length > 0) {
-      this.#call.settle({ ...reply, fields: grant });
-    } else if (
-      typeof cause !== 'number' ||
-      cause === ErrorCode.Cancelled ||
-      cause === ErrorCode.WrongShard
-    ) {
-      this.#call.fail(cancelled(this.#plan, 'none'));
-    } else {
-      this.#call.fail(new HoldfastError(cause, { outcome: 'none' }));
-    }
-  }
-
-  #onCancelFailed(error: unknown): void {
-    if (isRedirect(error)) {
-      this.#call.fail(cancelled(this.#plan, this.#call.mayHaveEffect ? 'unknown' : 'none'));
-      return;
-    }
-    const message = `the cancel of ${this.#plan.name} was not answered: it may be granted yet`;
-    this.#call.fail(new HoldfastError(ErrorCode.UnknownOutcome, { message, cause: error }));
   }
 
   /** Turns a grant into a lease, or releases it if the caller no longer wants it. */
   #accept(grant: Grant, sample: Sample | undefined, now: Instant): void {
     const leaseSession = this.#sessionCore;
     if (this.#isAborted || sample === undefined) {
-      void this.#giveBack(grant, cancelled(this.#plan, 'none'));
+      this.#giveBack(grant, cancelled(this.#plan, 'none'));
       return;
     }
     leaseSession?.hold.review(now);
     if (leaseSession?.hold.hasEnded === true) {
-      void this.#giveBack(grant, new HoldfastError(ErrorCode.SessionExpired));
+      this.#giveBack(grant, new HoldfastError(ErrorCode.SessionExpired));
       return;
     }
     const { name, names, keptOptions, requestId, ownerEntry } = this.#plan;
@@ -439,7 +307,7 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
       // Release it, so that other clients need not wait for its TTL.
       const isReleased = hold.error?.number === ErrorCode.StaleLease;
       if (isReleased) this.#reject(hold.error);
-      else void this.#giveBack(grant, hold.error ?? new HoldfastError(ErrorCode.LeaseExpired));
+      else this.#giveBack(grant, hold.error ?? new HoldfastError(ErrorCode.LeaseExpired));
       return;
     }
     leaseSession?.add(ownedLease);
@@ -447,89 +315,17 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
     this.#result.resolve(ownedLease);
   }
 
-  /** Releases the grant and rejects with `reason`, which describes the grant. */
-  async #giveBack(grant: Grant, reason: HoldfastError): Promise<void> {
-    const { token, revision } = grant;
-    this.#dependencies.context.counters.grantsReturned += 1;
-    const { releases } = this.#dependencies;
-    const lease = this.#refOf(grant);
-    const isInUse = releases.isInUse(lease);
-    const fate = isInUse ? 'an earlier call with this requestId holds it' : 'was given back';
-    const error = new HoldfastError(reason.number, {
-      message: `${reason.message}; it had been granted and ${fate}`,
-      outcome: 'applied',
-      details: { ...reason.details, granted: { token, revision } },
-      cause: reason.cause,
+  #giveBack(grant: Grant, reason: HoldfastError): void {
+    const reject = (error: unknown): void => this.#reject(error);
+    void giveBack(this.#dependencies, this.#plan, grant, reason, this.#stepMs, reject);
+  }
+
+  #renewAndAccept(grant: Grant): void {
+    const { clock } = this.#dependencies.context;
+    this.#renewal = new GrantRenewal(this.#dependencies, this.#plan, grant);
+    void this.#renewal.run(this.#stepMs, {
+      resolve: (fresh) => this.#accept(fresh.grant, fresh.sample, clock.read()),
+      reject: (error) => this.#reject(error),
     });
-    try {
-      if (!isInUse) await releases.release(lease, this.#stepMs).promise;
-    } catch (failure) {
-      error.suppressed.push(failure);
-    }
-    this.#reject(error);
   }
-
-  /**
-   * The sample that keeps the grant longest. With none that leaves half the TTL, the lease is
-   * renewed first. So is a replay of the caller's request id: its lease may have been released.
-   */
-  #freshSample(reply: Reply, grant: Grant, now: Instant): Sample | undefined {
-    if (reply.isReplay && this.#plan.requestId !== null) return undefined;
-    const { clock, loopDelay, sample: newest } = this.#dependencies.context;
-    const own = this.#call.sample;
-    const leftMs = (sample: Sample | undefined, delayMs: number): number =>
-      sample === undefined
-        ? Number.NEGATIVE_INFINITY
-        : remainingMs(clock, boundOf(sample, grant.deadlineMs), now, delayMs);
-    const best = leftMs(newest, 0) >= leftMs(own, 0) ? newest : own;
-    return leftMs(best, loopDelay.ms) >= periodOf(grant) * FRESH_SHARE ? best : undefined;
-  }
-
-  async #renewAndAccept(grant: Grant): Promise<void> {
-    const { releases, context } = this.#dependencies;
-    const lease = this.#refOf(grant);
-    let fresh: Fresh;
-    releases.addUser(lease, this);
-    try {
-      if (this.#released !== undefined) throw this.#released;
-      fresh = await this.#renewed(grant);
-      if (this.#released !== undefined) throw this.#released;
-    } catch (error) {
-      this.#reject(error);
-      return;
-    } finally {
-      releases.removeUser(lease, this);
-    }
-    this.#accept(fresh.grant, fresh.sample, context.clock.read());
-  }
-
-  async #renewed(grant: Grant): Promise<Fresh> {
-    const call = this.#dependencies.leader.call({
-      operation: renewOperation(grant.leaseId, null, null),
-      deadlineMs: this.#stepMs,
-      isLogged: true,
-      isEssential: true,
-    });
-    this.#renewal = call;
-    try {
-      const reply = await call.result;
-      const deadlineMs = numberAt(reply.fields, 0);
-      // An earlier call with this request id may have upgraded the lease.
-      const token =
-        this.#plan.keptOptions.mode === 'shared' ? numberAt(reply.fields, 2) : grant.token;
-      return {
-        grant: { ...grant, token, deadlineMs, ttlMs: numberAt(reply.fields, 1) },
-        sample: call.provenSample,
-      };
-    } catch (error) {
-      if (!isOver(error)) this.#enqueueRelease(grant);
-      throw error;
-    }
-  }
-}
-
-/** A grant with a sample that gives it a safe deadline. */
-interface Fresh {
-  readonly grant: Grant;
-  readonly sample: Sample;
 }

@@ -7,7 +7,7 @@ import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import { optionOfField } from '../field-options.js';
 import type { AcquirePlan } from '../options.js';
 import { elapsedMs } from '../time/clock.js';
-import { cancelled } from './acquire.js';
+import { cancelled } from './acquire-plan.js';
 import type { KeptOptions } from './kept-options.js';
 import type { OwnedLease } from './owned-lease.js';
 

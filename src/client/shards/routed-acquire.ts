@@ -8,7 +8,12 @@ import { assert } from '../../collections/assert.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { ErrorCode, isRedirect } from '../errors.js';
-import { type AcquireResult, cancelled, type OwnedPlan, type Refused } from '../lease/acquire.js';
+import {
+  type AcquireResult,
+  cancelled,
+  type OwnedPlan,
+  type Refused,
+} from '../lease/acquire-plan.js';
 import type { OwnedLease } from '../lease/owned-lease.js';
 import type { SessionCore } from '../session/session-core.js';
 import type { TimeLeft } from '../time/time-left.js';

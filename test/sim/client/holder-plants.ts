@@ -18,7 +18,9 @@ const TIME_PLANTS: readonly ClientPlant[] = [
     seed: 71,
     file: 'client/lease/acquire.ts',
     find: 'reply.clusterTimeMs;',
-    replace: 'reply.isReplay ? grant.deadlineMs - periodOf(grant) : reply.clusterTimeMs;',
+    replace: `reply.isReplay
+      ? grant.deadlineMs - Math.min(grant.ttlMs, grant.holdMsMax || grant.ttlMs)
+      : reply.clusterTimeMs;`,
   },
   {
     name: "a session's renewal is given up after a third of the shortest TTL",
