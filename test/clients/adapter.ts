@@ -55,9 +55,11 @@ export class Adapter {
   private errorOutput = '';
   private failure: Error | undefined;
 
-  constructor([program = '', ...args]: readonly string[]) {
+  constructor([program = '', ...args]: readonly string[], environment = {}) {
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('HOLDFAST_'));
-    this.child = spawn(program, args, { env: Object.fromEntries(inherited) });
+    this.child = spawn(program, args, {
+      env: { ...Object.fromEntries(inherited), ...environment },
+    });
     this.child.stdin.on('error', () => undefined); // 'close' reports the cause
     this.child.stderr.on('data', (text) => {
       this.errorOutput = (this.errorOutput + text).slice(-4_000);

@@ -1,5 +1,6 @@
 /** `npm run conformance`: runs clients through the suite. */
 import { Command, Option } from 'commander';
+import { TestClock } from '../cluster/harness/test-clock.js';
 import { buildAdapter, LANGUAGES, type Language } from './adapters/build.js';
 import { runPlanted } from './planted/run.js';
 import { SCENARIOS, Suite, subjectOf } from './suite.js';
@@ -11,8 +12,15 @@ const flags = new Command('npm run conformance --')
   .addOption(new Option('--adapter <command>', 'the adapter of another client').conflicts('client'))
   .addOption(new Option('--scenario <id...>', 'default: all').choices(ids))
   .addOption(new Option('--planted', 'omit each safety rule in turn').conflicts('adapter'))
+  .addOption(new Option('--real-time', 'wait for TTLs instead of skipping time'))
   .parse()
-  .opts<{ client?: Language[]; adapter?: string; scenario?: string[]; planted?: true }>();
+  .opts<{
+    client?: Language[];
+    adapter?: string;
+    scenario?: string[];
+    planted?: true;
+    realTime?: true;
+  }>();
 const scenarios = SCENARIOS.filter(({ id }) => flags.scenario?.includes(id) ?? true);
 
 async function check(suite: Suite, name: string, command: string[]): Promise<void> {
@@ -28,14 +36,15 @@ async function check(suite: Suite, name: string, command: string[]): Promise<voi
 
 async function main(): Promise<void> {
   await using teardown = new Teardown();
-  const suite = new Suite(teardown);
+  const clock = new TestClock(!flags.realTime && flags.adapter === undefined);
+  const suite = new Suite(teardown, clock);
   if (flags.adapter !== undefined) {
     // With exec, the signals that pause the client reach it instead of the shell.
     return await check(suite, flags.adapter, ['sh', '-c', `exec ${flags.adapter}`]);
   }
   for (const language of flags.client ?? LANGUAGES) {
     if (!flags.planted) {
-      await check(suite, language, await buildAdapter(language, teardown.directory()));
+      await check(suite, language, await buildAdapter(language, teardown.directory(), { clock }));
     } else if (language === 'typescript') {
       console.log('typescript: its omissions are planted in the simulator, in test/sim/client');
     } else if (!(await runPlanted(suite, teardown, language, flags.scenario ?? ids))) {

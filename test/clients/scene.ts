@@ -2,14 +2,17 @@
  * What one run of a scenario works with: its own lock name, relays and adapter processes, and a
  * direct connection to the cluster against which every claim of the client is checked.
  *
- * Every comparison of times is one-sided. A slow machine can hide a violation, but not cause one.
+ * Every comparison of times is one-sided, so a slow machine cannot cause a violation. A TTL or
+ * deadline runs out only when the scenario lets the time pass on the suite's clock.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Client, Lease, LockView } from '../../src/client/index.js';
+import type { TestClock } from '../cluster/harness/test-clock.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { LONG, type Sharded } from '../cluster/shards/sharded.js';
-import { Adapter, type Operation, orNull, type Protocol } from './adapter.js';
+import { Adapter, type Operation, type Protocol } from './adapter.js';
 import { endpointsOf, startRelays } from './relay/relays.js';
 import { type Gate, Traffic } from './relay/traffic.js';
 
@@ -18,6 +21,14 @@ export const LONG_MS = LONG.ttlMs;
 export const PATIENT = { deadlineMs: 60_000 };
 /** Allows for clocks and adapters that round. */
 export const ROUNDING_MS = 5;
+/** A TTL that may run out at any time, for a scenario that only waits for its end. */
+export const BRIEF_MS = 2_000;
+/** The short TTL when time cannot be skipped. */
+const REAL_SHORT_MS = 10_000;
+/** A client renews after a third of the TTL at the latest. */
+const RENEWAL_SHARE = 0.4;
+const PATIENCE_MS = 50_000;
+const POLL_MS = 20;
 
 export interface Scenario {
   readonly id: string;
@@ -26,6 +37,8 @@ export interface Scenario {
   readonly isSecured?: true;
   /** Disturbs the cluster, so that no other scenario may run at the same time. */
   readonly isExclusive?: true;
+  /** Calls `scene.pass`. A skip affects the whole cluster, so it makes the scenario exclusive. */
+  readonly passesTime?: true;
   run(scene: Scene): Promise<void>;
 }
 
@@ -45,29 +58,45 @@ export interface Grant {
 /** The scenario cannot run with this client or on this machine. */
 export class NotApplicable extends Error {}
 
-/** Asserts that a scenario reached the state that it tests before its short TTL ran out. */
-export function inTime(condition: unknown, what: string): asserts condition {
-  assert.ok(condition, `expected ${what}`);
-}
-
 export class Scene {
   readonly prefix = `${randomUUID()}/`;
   readonly name = `${this.prefix}lock`;
-  /** A TTL or deadline that the scenario means to run out. */
-  readonly shortMs = 10_000;
-  readonly traffic = new Traffic();
+  /** A TTL that the scenario means to run out. */
+  readonly shortMs: number;
+  /** A deadline that the scenario means to run out. */
+  readonly shortDeadlineMs: number;
+  readonly traffic: Traffic;
   private relays: ReturnType<typeof startRelays> | undefined;
   private readonly cleanups: (() => void)[] = [];
 
   constructor(
     readonly subject: Subject,
+    private readonly clock: TestClock,
     readonly shards: Sharded,
     /** An administrator's client, which bypasses the relays. */
     readonly direct: Client,
-  ) {}
+  ) {
+    this.shortMs = clock.ttlMs(REAL_SHORT_MS);
+    this.shortDeadlineMs = Math.min(this.shortMs, PATIENT.deadlineMs);
+    this.traffic = new Traffic(() => clock.nowMs());
+  }
 
-  spawn(prefix: readonly string[] = []): Adapter {
-    const client = new Adapter([...prefix, ...this.subject.command]);
+  /** The time that the clients and the cluster go by. */
+  nowMs(): number {
+    return this.clock.nowMs();
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.clock.pass(ms);
+  }
+
+  /** Lets enough time pass that a lease with the short TTL is due for its renewal. */
+  passRenewal(): Promise<void> {
+    return this.pass(RENEWAL_SHARE * this.shortMs);
+  }
+
+  spawn(prefix: readonly string[] = [], environment = this.clock.environment): Adapter {
+    const client = new Adapter([...prefix, ...this.subject.command], environment);
     this.cleanups.push(() => client.signal('SIGKILL'));
     return client;
   }
@@ -101,11 +130,8 @@ export class Scene {
   }
 
   /** Acquires a lease with the short TTL. */
-  async acquireShort(client: Adapter, fields: object = {}): Promise<Grant> {
-    const request = this.request(client, { ttl_ms: this.shortMs, ...fields });
-    const grant = await this.granted(client, request).catch(orNull);
-    inTime(grant && (await this.claim(grant)), 'a lease with a short TTL');
-    return grant;
+  acquireShort(client: Adapter, fields: object = {}): Promise<Grant> {
+    return this.acquire(client, { ttl_ms: this.shortMs, ...fields });
   }
 
   /**
@@ -113,16 +139,29 @@ export class Scene {
    * Returns a time at or before the client's safe deadline, or 0 if it claims nothing.
    */
   async claim({ client, lease, name, token }: Grant): Promise<number> {
-    const askedAtMs = performance.now();
+    const askedAtMs = this.nowMs();
     const { held, remaining_ms } = await client.call('state', { lease });
     if (!held) return 0;
     const lock = await this.lock(name);
     const holder = lock.holders.find((each) => each.token === token);
     const grantedMs = holder ? Math.max(0, holder.deadlineMs - lock.clusterTimeMs) : 0;
-    const claimedMs = Math.floor(askedAtMs + remaining_ms - performance.now());
+    const claimedMs = Math.floor(askedAtMs + remaining_ms - this.nowMs());
     const claim = `the client claims token ${token} for ${claimedMs} ms`;
     assert.ok(claimedMs <= grantedMs + ROUNDING_MS, `${claim}; the cluster grants ${grantedMs} ms`);
     return askedAtMs + remaining_ms;
+  }
+
+  /**
+   * Lets time pass until a lease with the short TTL is due, and waits until the client has renewed
+   * it. `claim` is called all the while, and must never find the lease lost.
+   */
+  async renewed(grant: Grant, claim = () => this.claim(grant)): Promise<void> {
+    const beyondMs = (await claim()) + this.shortMs / 10;
+    await this.passRenewal();
+    for (let untilMs = await claim(); untilMs < beyondMs; untilMs = await claim()) {
+      assert.ok(untilMs > 0, 'the client did not keep its lease by renewals');
+      await delay(POLL_MS);
+    }
   }
 
   async release({ client, lease }: Grant): Promise<void> {
@@ -132,7 +171,7 @@ export class Scene {
   /** Waits for the client's signal that a lease is lost. Its state must then agree. */
   async lost({ client, lease }: Grant): Promise<void> {
     const { items } = client.start('on_lost', { lease });
-    await waitFor('the signal of a lost lease', () => items.length > 0, this.patienceMs);
+    await waitFor('the signal of a lost lease', () => items.length > 0, PATIENCE_MS);
     assert.equal((await client.call('state', { lease })).held, false, 'a lost lease is held');
   }
 
@@ -146,7 +185,7 @@ export class Scene {
   }
 
   async until(what: string, isSo: (lock: LockView) => boolean, name = this.name): Promise<void> {
-    await waitFor(what, async () => isSo(await this.lock(name)), this.patienceMs);
+    await waitFor(what, async () => isSo(await this.lock(name)), PATIENCE_MS);
   }
 
   free(name = this.name): Promise<void> {
@@ -158,15 +197,11 @@ export class Scene {
   }
 
   async reached(gate: Gate): Promise<void> {
-    await waitFor('a message at the relay', () => gate.calls.length > 0, this.patienceMs);
+    await waitFor('a message at the relay', () => gate.calls.length > 0, PATIENCE_MS);
   }
 
   close(): void {
     for (const cleanup of this.cleanups) cleanup();
-  }
-
-  private get patienceMs(): number {
-    return 30_000 + 2 * this.shortMs;
   }
 
   private async endpoints(): Promise<string[]> {

@@ -1,5 +1,5 @@
 /** Runs scenarios against clusters that it starts at their first use. */
-import type { Client } from '../../src/client/index.js';
+import type { TestClock } from '../cluster/harness/test-clock.js';
 import { Sharded } from '../cluster/shards/sharded.js';
 import { Adapter, ClientError } from './adapter.js';
 import { DEADLINES } from './scenarios/deadlines.js';
@@ -40,7 +40,7 @@ export async function subjectOf(command: readonly string[]): Promise<Subject> {
   throw new Error(`the adapter's protocol is ${hello?.protocol}; it must be "http" or "binary"`);
 }
 
-export async function inLanes<T>(items: readonly T[], run: (item: T) => Promise<void>) {
+async function inLanes<T>(items: readonly T[], run: (item: T) => Promise<void>) {
   const queue = items.values();
   const lane = async (): Promise<void> => {
     for (const item of queue) await run(item);
@@ -49,9 +49,29 @@ export async function inLanes<T>(items: readonly T[], run: (item: T) => Promise<
 }
 
 export class Suite {
-  private readonly sites = new Map<boolean, Promise<[Sharded, Client]>>();
+  private readonly sites = new Map<boolean, Promise<Sharded>>();
 
-  constructor(private readonly test: Teardown) {}
+  constructor(
+    private readonly test: Teardown,
+    readonly clock: TestClock,
+  ) {}
+
+  /** Calls `run` for each item: in lanes, and then one at a time for the exclusive scenarios. */
+  async schedule<T>(
+    items: readonly T[],
+    scenarioOf: (item: T) => Scenario,
+    run: (item: T) => Promise<void>,
+  ): Promise<void> {
+    const isExclusive = (item: T) => {
+      const scenario = scenarioOf(item);
+      return scenario.isExclusive || (scenario.passesTime && this.clock.isSkipping);
+    };
+    await inLanes(
+      items.filter((item) => !isExclusive(item)),
+      run,
+    );
+    for (const item of items.filter(isExclusive)) await run(item);
+  }
 
   async runAll(
     subject: Subject,
@@ -59,17 +79,16 @@ export class Suite {
     report: (scenario: Scenario, outcome: Outcome) => void,
   ): Promise<void> {
     const run = async (each: Scenario) => report(each, await this.run(subject, each));
-    await inLanes(
-      scenarios.filter((each) => !each.isExclusive),
-      run,
-    );
-    for (const each of scenarios) if (each.isExclusive) await run(each);
+    await this.schedule(scenarios, (each) => each, run);
   }
 
   async run(subject: Subject, scenario: Scenario): Promise<Outcome> {
     const isSecured = scenario.isSecured ?? false;
     if (!this.sites.has(isSecured)) this.sites.set(isSecured, this.start(isSecured));
-    const scene = new Scene(subject, ...(await this.sites.get(isSecured)!));
+    const shards = await this.sites.get(isSecured)!;
+    // This client keeps the real time, so its session outlasts the skips of one scenario only.
+    await using direct = await shards.connect();
+    const scene = new Scene(subject, this.clock, shards, direct);
     try {
       await unlessHung(scenario.run(scene)).finally(() => scene.close());
       return { status: 'passed', detail: '' };
@@ -81,13 +100,17 @@ export class Suite {
     }
   }
 
-  private async start(isSecured: boolean): Promise<[Sharded, Client]> {
+  private start(isSecured: boolean): Promise<Sharded> {
     // A session with the usual TTL would need renewals, which could hide a wrong deadline.
     const settings = { sessionTtlMsDefault: LONG_MS };
-    const options = { test: this.test, settings, hasSteadyLeader: true };
-    const shards = isSecured
-      ? await Sharded.start({ ...options, tls: 'required', auth: true }, 2)
-      : await Sharded.start({ ...options, nodes: 3 }, 1);
-    return [shards, await shards.connect()];
+    const options = {
+      test: this.test,
+      settings,
+      hasSteadyLeader: true,
+      ...this.clock.clusterOptions,
+    };
+    return isSecured
+      ? Sharded.start({ ...options, tls: 'required', auth: true }, 2)
+      : Sharded.start({ ...options, nodes: 3 }, 1);
   }
 }

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import type { TestClock } from '../../cluster/harness/test-clock.js';
 import { compiledFile, projectFile } from '../../repo/paths.js';
 
 export const LANGUAGES = ['typescript', 'python', 'go'] as const;
@@ -15,7 +16,12 @@ interface BuildOptions {
   readonly patches?: readonly Patch[];
   /** Includes the operation `guarded`, which needs Debian's PostgreSQL drivers. */
   readonly hasPostgres?: boolean;
+  /** The client is to follow this clock. By default it keeps its own. */
+  readonly clock?: TestClock;
 }
+
+/** Makes the Go client add the skipped time, with a function of adapters/go-clock. */
+const GO_SKIPS: Patch = ['clock_linux.go', 'instant(ts.Nano())', 'instant(ts.Nano()) + skipped()'];
 
 /** Copies the source of a client, and patches the copy. Throws if a patch does not apply. */
 export function copyClient(language: Language, to: string, patches: readonly Patch[]): void {
@@ -34,13 +40,20 @@ export function copyClient(language: Language, to: string, patches: readonly Pat
 export async function buildAdapter(
   language: Language,
   directory: string,
-  { patches = [], hasPostgres = false }: BuildOptions = {},
+  { patches = [], hasPostgres = false, clock }: BuildOptions = {},
 ): Promise<string[]> {
   if (language === 'typescript') {
-    return [process.execPath, compiledFile('test/clients/adapters/typescript.ts')];
+    return [
+      process.execPath,
+      ...(clock?.nodeFlags ?? []),
+      compiledFile('test/clients/adapters/typescript.ts'),
+    ];
   }
   const client = path.join(directory, 'src/holdfast');
-  copyClient(language, client, patches);
+  const isGoSkipping = language === 'go' && clock?.isSkipping === true;
+  copyClient(language, client, isGoSkipping ? [...patches, GO_SKIPS] : patches);
+  if (isGoSkipping)
+    cpSync(projectFile('test/clients/adapters/go-clock'), client, { recursive: true });
   if (language === 'python') {
     const python = hasPostgres ? '/usr/bin/python3' : 'python3';
     return ['env', `PYTHONPATH=${client}`, python, projectFile('test/clients/adapters/python.py')];

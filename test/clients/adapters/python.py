@@ -2,10 +2,12 @@
 
 import asyncio
 import json
+import os
 import sys
 import threading
 import time
 from contextlib import closing
+from pathlib import Path
 
 import holdfast
 import holdfast._clock
@@ -125,7 +127,15 @@ class Adapter:
         self.client.close()
 
 
+def follow_skips(file):
+    """Add the time that the suite has skipped to the client's clock."""
+    real_now = holdfast._clock.now
+    holdfast._clock.now = lambda: real_now() + int(file.read_text()) / 1000
+
+
 if __name__ == "__main__":
+    if "TEST_SKIPPED_MS_FILE" in os.environ:
+        follow_skips(Path(os.environ["TEST_SKIPPED_MS_FILE"]))
     adapter = Adapter()
     for line in sys.stdin.buffer:
         threading.Thread(target=adapter.serve, args=(json.loads(line),), daemon=True).start()

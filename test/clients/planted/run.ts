@@ -1,6 +1,6 @@
 /** Runs each omission's scenario against a copy of a client that lacks the rule. */
 import { buildAdapter } from '../adapters/build.js';
-import { inLanes, SCENARIOS, type Suite, subjectOf } from '../suite.js';
+import { SCENARIOS, type Suite, subjectOf } from '../suite.js';
 import type { Teardown } from '../teardown.js';
 import { GO } from './go.js';
 import { OMISSIONS, type Omission } from './omissions.js';
@@ -18,12 +18,16 @@ export async function runPlanted(
   const all = Object.keys(OMISSIONS) as Omission[];
   const omissions = all.filter((each) => scenarioIds.includes(OMISSIONS[each][0]));
   let caught = 0;
-  await inLanes(omissions, async (omission) => {
+  const scenarioOf = (omission: Omission) =>
+    SCENARIOS.find(({ id }) => id === OMISSIONS[omission][0])!;
+  await suite.schedule(omissions, scenarioOf, async (omission) => {
     const [id, failure] = OMISSIONS[omission];
     const patches = PLANTS[language][omission];
-    const command = await buildAdapter(language, teardown.directory(), { patches });
-    const scenario = SCENARIOS.find((each) => each.id === id)!;
-    const { status, detail } = await suite.run(await subjectOf(command), scenario);
+    const command = await buildAdapter(language, teardown.directory(), {
+      patches,
+      clock: suite.clock,
+    });
+    const { status, detail } = await suite.run(await subjectOf(command), scenarioOf(omission));
     // Another failure would show only that the patch broke the client.
     const isCaught = status === 'failed' && failure.test(detail);
     if (isCaught) caught += 1;

@@ -12,7 +12,7 @@ export interface Call {
   /** The request id, or '' for none. */
   readonly key: string;
   readonly nodeId: number;
-  /** The client sent the request at or before this time of `performance.now()`. */
+  /** The client sent the request at or before this time of the scene's clock. */
   readonly receivedAtMs: number;
   /** True once a reply was passed to the client. */
   isAnswered: boolean;
@@ -29,6 +29,8 @@ export class Traffic {
   readonly calls: Call[] = [];
   readonly faults = new Set<Fault>();
 
+  constructor(private readonly nowMs: () => number) {}
+
   of(kind: Kind): Call[] {
     return this.calls.filter((call) => call.kind === kind);
   }
@@ -38,7 +40,7 @@ export class Traffic {
   }
 
   record(kind: Kind, key: string, nodeId: number): Call {
-    const call = { kind, key, nodeId, receivedAtMs: performance.now(), isAnswered: false };
+    const call = { kind, key, nodeId, receivedAtMs: this.nowMs(), isAnswered: false };
     this.calls.push(call);
     return call;
   }

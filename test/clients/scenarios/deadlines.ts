@@ -8,8 +8,8 @@ import { WHY } from '../../cluster/shards/sharded.js';
 import { orNull } from '../adapter.js';
 import type { Action } from '../relay/traffic.js';
 import {
+  BRIEF_MS,
   type Grant,
-  inTime,
   LONG_MS,
   NotApplicable,
   PATIENT,
@@ -22,15 +22,15 @@ import {
 const SAFE_SHARE = 0.975;
 const SUSPEND_SECONDS = 1_000_000;
 
-/** Checks the safe deadline against the times at which the relay received the requests. */
-async function checkDeadline(scene: Scene, grant: Grant, ttlMs: number): Promise<boolean> {
+/** As `scene.claim`, and checks it against the times at which the relay received the requests. */
+async function checkDeadline(scene: Scene, grant: Grant, ttlMs: number): Promise<number> {
   const claimedUntilMs = await scene.claim(grant);
-  if (claimedUntilMs === 0) return false;
+  if (claimedUntilMs === 0) return 0;
   const requests = [...scene.traffic.answered('acquire'), ...scene.traffic.answered('renew')];
   const sentAtMs = Math.max(...requests.map((call) => call.receivedAtMs));
   const excessMs = Math.floor(claimedUntilMs - (sentAtMs + ttlMs * SAFE_SHARE));
   assert.ok(excessMs <= ROUNDING_MS, `the safe deadline is ${excessMs} ms too late`);
-  return true;
+  return claimedUntilMs;
 }
 
 /** Acquires while the relay delays the grant by a second, and then passes or drops it. */
@@ -39,7 +39,7 @@ async function acquireSlowly(scene: Scene, action: Action) {
   const replies = scene.traffic.hold('reply', 'acquire');
   const request = scene.request(client);
   await scene.until('the grant', (lock) => lock.holderCount === 1);
-  const grantedByMs = performance.now();
+  const grantedByMs = scene.nowMs();
   await delay(1_000);
   replies.open(action);
   return { grant: await scene.granted(client, request), grantedByMs };
@@ -47,9 +47,9 @@ async function acquireSlowly(scene: Scene, action: Action) {
 
 /** Checks the client's claims until the maximum hold has ended the lease. */
 async function outlastHold(scene: Scene, grant: Grant): Promise<void> {
-  while (await scene.claim(grant)) await delay(50);
+  await scene.renewed(grant);
+  while (await scene.claim(grant)) await scene.pass(scene.shortMs / 20);
   await scene.lost(grant);
-  inTime(scene.traffic.answered('renew').length > 0, 'a renewal');
 }
 
 export const DEADLINES: readonly Scenario[] = [
@@ -82,31 +82,35 @@ export const DEADLINES: readonly Scenario[] = [
   {
     id: 'slow-renewal',
     rule: 'the safe deadline counts from when the renewal was sent',
+    passesTime: true,
     async run(scene) {
       const grant = await scene.acquireShort(await scene.connect());
       scene.traffic.faults.add((stage, { kind }) =>
         stage === 'reply' && kind === 'renew' ? delay(150, 'pass' as const) : 'pass',
       );
-      while (scene.traffic.answered('renew').length < 3) {
-        inTime(await checkDeadline(scene, grant, scene.shortMs), 'renewals to keep the lease');
-        await delay(50);
+      for (let round = 0; round < 3; round += 1) {
+        await scene.renewed(grant, () => checkDeadline(scene, grant, scene.shortMs));
       }
     },
   },
   {
     id: 'long-wait',
     rule: 'a grant after a wait longer than its TTL is renewed before it is used',
+    passesTime: true,
     async run(scene) {
       const client = await scene.connect();
       const rival = await scene.rival();
       const request = scene.request(client, { ttl_ms: scene.shortMs, wait_ms: LONG_MS });
       await scene.queued();
-      await delay(scene.shortMs);
+      // Time passes one renewal at a time, because the wait ends with its session.
+      const other = await scene.acquire(client, { ttl_ms: scene.shortMs }, `${scene.name}-other`);
+      for (let round = 0; round < 3; round += 1) await scene.renewed(other);
+      const renewals = scene.traffic.of('renew').length;
       await rival.release(PATIENT);
-      const grant = await scene.granted(client, request).catch(orNull);
-      inTime(grant, 'a lease after the wait');
-      assert.ok(scene.traffic.of('renew').length > 0, 'the grant was not renewed');
-      inTime(await scene.claim(grant), 'a usable lease');
+      await assert.doesNotReject(request.result, 'expected a lease after the wait');
+      const grant = await scene.granted(client, request);
+      assert.ok(scene.traffic.of('renew').length > renewals, 'the grant was not renewed');
+      assert.ok(await scene.claim(grant), 'the lease cannot be used');
     },
   },
   {
@@ -116,7 +120,7 @@ export const DEADLINES: readonly Scenario[] = [
       const client = await scene.connect();
       const rival = await scene.rival();
       const replies = scene.traffic.hold('reply', 'acquire');
-      const request = scene.request(client, { ttl_ms: scene.shortMs, wait_ms: LONG_MS });
+      const request = scene.request(client, { ttl_ms: BRIEF_MS, wait_ms: LONG_MS });
       await scene.queued();
       const renewals = scene.traffic.hold('request', 'renew');
       await rival.release(PATIENT);
@@ -138,6 +142,7 @@ export const DEADLINES: readonly Scenario[] = [
   {
     id: 'maximum-hold',
     rule: 'no renewal extends the safe deadline past the maximum hold',
+    passesTime: true,
     async run(scene) {
       const fields = { hold_ms_max: scene.shortMs * 1.25 };
       await outlastHold(scene, await scene.acquireShort(await scene.connect(), fields));
@@ -146,6 +151,7 @@ export const DEADLINES: readonly Scenario[] = [
   {
     id: 'policy-hold',
     rule: 'a maximum hold that a policy imposes is accepted and observed',
+    passesTime: true,
     async run(scene) {
       const limits = { holdMsMax: scene.shortMs * 1.25 };
       await scene.direct.policies.set(scene.prefix, limits, { ...WHY, ...PATIENT });
@@ -155,6 +161,7 @@ export const DEADLINES: readonly Scenario[] = [
   {
     id: 'paused',
     rule: 'the state reads the clock, so a client that was paused never sees a stale `held`',
+    passesTime: true,
     async run(scene) {
       // After the pause, a timer may mark the lease as lost before the state is read. That would
       // hide the fault in one process, but rarely in all of them.
@@ -169,6 +176,7 @@ export const DEADLINES: readonly Scenario[] = [
         client.signal('SIGSTOP');
         paused.push({ grant, askedAtMs, spin });
       }
+      await scene.pass(scene.shortMs);
       await scene.rival();
       const takenByMs = performance.now();
       await delay(300);
@@ -191,7 +199,7 @@ export const DEADLINES: readonly Scenario[] = [
       }
       const fromMs = (uptime() + SUSPEND_SECONDS - 1) * 1_000;
       const reading = await scene
-        .spawn(['unshare', ...flags])
+        .spawn(['unshare', ...flags], {})
         .call('clock')
         .catch(orNull);
       if (reading === null) throw new NotApplicable('the adapter cannot read the clock');

@@ -1,15 +1,16 @@
 /** Nodes that are dead or silent. */
 import assert from 'node:assert/strict';
+import { createServer } from 'node:net';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { ClientError } from '../adapter.js';
 import { endpointAt } from '../relay/relays.js';
-import { inTime, LONG_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
+import { LONG_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
 
 /** The error of the connect or else of the first acquire, since a client may connect lazily. */
 export async function firstError(scene: Scene, fields: object): Promise<ClientError> {
   try {
-    await scene.acquire(await scene.connect({ deadline_ms: scene.shortMs, ...fields }));
+    await scene.acquire(await scene.connect(fields));
   } catch (error) {
     if (error instanceof ClientError) return error;
     throw error;
@@ -35,11 +36,26 @@ export const FAILURES: readonly Scenario[] = [
   {
     id: 'unreachable',
     rule: 'the error for an unreachable cluster names the address and the cause',
+    passesTime: true,
     async run(scene) {
-      const [port = 0] = await reservePorts(1);
-      const endpoints = [endpointAt(scene.subject.protocol, port)];
-      const { code, message } = await firstError(scene, { endpoints });
-      inTime(/refused/i.test(message), `a refused connection in "${message}"`);
+      const [port = 0, witnessPort = 0] = await reservePorts(2);
+      const endpoints = [port, witnessPort].map((each) => endpointAt(scene.subject.protocol, each));
+      // A client that keeps coming back to the second endpoint has tried the first one too.
+      let visits = 0;
+      const witness = createServer((socket) => {
+        visits += 1;
+        socket.resetAndDestroy();
+      }).listen(witnessPort, '127.0.0.1');
+      const failed = firstError(scene, { endpoints, deadline_ms: scene.shortDeadlineMs });
+      try {
+        await Promise.race([failed, waitFor('several rounds of attempts', () => visits > 3)]);
+        await scene.pass(scene.shortDeadlineMs);
+        await failed;
+      } finally {
+        witness.close();
+      }
+      const { code, message } = await failed;
+      assert.match(message, /refused/i);
       assert.ok(message.includes(`127.0.0.1:${port}`), message);
       assert.equal(code, 'NO_QUORUM');
     },

@@ -1,39 +1,39 @@
 /** The safety rules about keeping, losing and releasing leases. */
 import assert from 'node:assert/strict';
-import { setTimeout as delay } from 'node:timers/promises';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { WHY } from '../../cluster/shards/sharded.js';
 import { orNull } from '../adapter.js';
-import { inTime, LONG_MS, PATIENT, type Scenario } from '../scene.js';
+import { LONG_MS, PATIENT, type Scenario } from '../scene.js';
 
 export const LEASES: readonly Scenario[] = [
   {
     id: 'one-renewal',
     rule: 'one renewal keeps all leases past their TTL',
+    passesTime: true,
     async run(scene) {
       const client = await scene.connect();
-      const acquire = (_: unknown, at: number) => {
-        const name = `${scene.name}-${at}`;
-        const request = scene.request(client, { names: [name], ttl_ms: scene.shortMs });
-        return scene.granted(client, request, name).catch(orNull);
-      };
+      const acquire = (_: unknown, at: number) =>
+        scene.acquire(client, { ttl_ms: scene.shortMs }, `${scene.name}-${at}`);
       const grants = await Promise.all(Array.from({ length: 40 }, acquire));
       const before = scene.traffic.of('renew').length;
-      await delay(scene.shortMs * 1.2);
+      for (let round = 0; round < 3; round += 1) await scene.renewed(grants[0]!);
+      for (const grant of grants) assert.ok(await scene.claim(grant), 'a lease was lost');
       const renewals = scene.traffic.of('renew').length - before;
-      for (const grant of grants) inTime(grant && (await scene.claim(grant)), 'all leases to last');
       assert.ok(renewals < grants.length, `${grants.length} leases took ${renewals} renewals`);
     },
   },
   {
     id: 'lost-unfinished',
     rule: 'a lease without confirmed renewals is lost for good, and released as unfinished',
+    passesTime: true,
     async run(scene) {
       const grant = await scene.acquireShort(await scene.connect(), { lock_delay_ms: LONG_MS });
       // The renewals take effect, so the lease outlives the client's safe deadline.
       const replies = scene.traffic.hold('reply', 'renew');
+      await scene.passRenewal();
+      await scene.reached(replies);
+      await scene.pass(0.6 * scene.shortMs);
       await scene.lost(grant);
-      inTime(replies.calls.length > 0, 'a renewal at the relay');
       replies.open();
       await waitFor('a release', () => scene.traffic.answered('release').length > 0);
       await scene.free();
@@ -44,17 +44,18 @@ export const LEASES: readonly Scenario[] = [
   {
     id: 'forced-release',
     rule: 'a forced release is noticed, although the session is still renewed',
+    passesTime: true,
     async run(scene) {
       const grant = await scene.acquireShort(await scene.connect());
-      const why = { ...WHY, ...PATIENT };
-      const forced = scene.direct.admin.forceRelease(scene.name, { any: true }, why);
-      inTime(await forced.catch(() => null), 'a lease to release by force');
+      await scene.direct.admin.forceRelease(scene.name, { any: true }, { ...WHY, ...PATIENT });
+      await scene.passRenewal();
       await scene.lost(grant);
     },
   },
   {
     id: 'session-ended',
     rule: 'the end of a session loses its leases, and the next acquire opens another',
+    passesTime: true,
     isExclusive: true,
     async run(scene) {
       const client = await scene.connect();
@@ -68,6 +69,7 @@ export const LEASES: readonly Scenario[] = [
         if (wait.name !== name) continue;
         await scene.direct.admin.expireSession(wait.sessionId!, { ...WHY, ...PATIENT });
       }
+      await scene.passRenewal();
       await scene.lost(grant);
       await scene.acquire(client);
     },

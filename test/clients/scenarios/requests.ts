@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { WHY } from '../../cluster/shards/sharded.js';
 import { orNull } from '../adapter.js';
-import { inTime, LONG_MS, NotApplicable, PATIENT, type Scenario, type Scene } from '../scene.js';
+import { BRIEF_MS, LONG_MS, NotApplicable, PATIENT, type Scenario, type Scene } from '../scene.js';
 
 function keysOf(scene: Scene): Set<string> {
   const keys = new Set(scene.traffic.of('acquire').map(({ key }) => key));
@@ -13,14 +13,13 @@ function keysOf(scene: Scene): Set<string> {
 
 /** Lets an acquire run out of its deadline at the relay, and waits for the client's cancel. */
 async function abandon(scene: Scene, stage: 'request' | 'reply') {
-  const client = await scene.connect({ deadline_ms: scene.shortMs }).catch(orNull);
-  inTime(client, 'a connection');
+  const client = await scene.connect({ deadline_ms: scene.shortDeadlineMs });
   // A client that lists its session's leases could find the grant without the cancel.
   scene.traffic.hold('request', 'leases');
   const gate = scene.traffic.hold(stage, 'acquire');
   const { result } = scene.request(client);
-  await result.catch(orNull);
-  inTime(gate.calls.length > 0, 'the acquire at the relay');
+  await scene.reached(gate);
+  await scene.pass(scene.shortDeadlineMs);
   await assert.rejects(result, { code: 'UNKNOWN_OUTCOME' });
   await waitFor('a cancel', () => scene.traffic.answered('cancel').length > 0);
   return gate;
@@ -72,22 +71,24 @@ export const REQUESTS: readonly Scenario[] = [
   {
     id: 'cancel-unknown',
     rule: 'an acquire with an unknown outcome is cancelled, and its grant is released',
+    passesTime: true,
     async run(scene) {
       await abandon(scene, 'reply');
       await scene.free();
-      inTime((await scene.lock()).revision > 0, 'a grant');
+      assert.ok((await scene.lock()).revision > 0, 'the acquire was never granted');
     },
   },
   {
     id: 'late-request',
     rule: 'an acquire that arrives after the client gave up leaves no lease',
+    passesTime: true,
     async run(scene) {
       const gate = await abandon(scene, 'request');
       gate.open();
       const isDecided = () => gate.calls.some((call) => call.isAnswered);
       // A binary request is lost with its connection, which a client may have replaced by now.
       if (scene.subject.protocol === 'http') await waitFor('a reply', isDecided);
-      else await waitFor('a reply', isDecided, scene.shortMs).catch(() => false);
+      else await waitFor('a reply', isDecided, BRIEF_MS).catch(() => false);
       await scene.free();
     },
   },
@@ -128,7 +129,7 @@ export const REQUESTS: readonly Scenario[] = [
       const client = await scene.connect();
       const renewals = scene.traffic.hold('request', 'renew');
       const replies = scene.traffic.hold('reply', 'acquire');
-      const request = scene.request(client, { ttl_ms: scene.shortMs });
+      const request = scene.request(client, { ttl_ms: BRIEF_MS });
       await scene.until('the grant', (lock) => lock.revision > 0);
       await scene.rival();
       replies.open('drop');

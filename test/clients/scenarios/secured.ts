@@ -1,10 +1,9 @@
 /** TLS, authentication and shards. Every client here is a tenant with only the verb `lock`. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { setTimeout as delay } from 'node:timers/promises';
 import { TestCa } from '../../cluster/harness/tls.js';
 import { orNull } from '../adapter.js';
-import { inTime, LONG_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
+import { LONG_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
 import { createTenant } from '../tenant.js';
 import { firstError } from './failures.js';
 
@@ -34,9 +33,8 @@ async function followMoves(scene: Scene, login: object): Promise<void> {
     await assert.rejects(scene.acquire(client, { names }), { code: 'CROSS_SHARD' });
     await scene.release(grant);
     last = await scene.acquireShort(client);
-    await delay(scene.shortMs);
-    inTime(await scene.claim(last), 'renewals in the other shard to keep the lease');
-    await scene.release(last).catch(() => inTime(false, 'a release before the TTL ends'));
+    for (let round = 0; round < 3; round += 1) await scene.renewed(last);
+    await scene.release(last);
     last = await scene.acquire(client);
   }
   assert.ok(await scene.claim(staying));
@@ -52,7 +50,7 @@ const SCENARIOS: readonly Scenario[] = [
       const { withToken } = await tenantOf(scene);
       writeFileSync(withToken.ca_file, (await TestCa.create()).pair.cert);
       const { message } = await firstError(scene, withToken);
-      inTime(/certificate/i.test(message), `the certificate in "${message}"`);
+      assert.match(message, /certificate/i);
     },
   },
   {
@@ -62,7 +60,7 @@ const SCENARIOS: readonly Scenario[] = [
       const tenant = await tenantOf(scene);
       await tenant.revokeFirstToken();
       const { code, message } = await firstError(scene, tenant.withToken);
-      inTime(code === 'UNAUTHENTICATED', `UNAUTHENTICATED instead of ${code}`);
+      assert.equal(code, 'UNAUTHENTICATED');
       assert.match(message, /token|credential/i);
     },
   },
@@ -95,12 +93,14 @@ const SCENARIOS: readonly Scenario[] = [
   {
     id: 'shards-token',
     rule: 'a client with a token holds leases in two shards and follows moves',
+    passesTime: true,
     isExclusive: true,
     run: async (scene) => followMoves(scene, (await tenantOf(scene)).withToken),
   },
   {
     id: 'shards-certificate',
     rule: 'a client with a certificate, which no node can pass on, does the same',
+    passesTime: true,
     isExclusive: true,
     run: async (scene) => followMoves(scene, (await tenantOf(scene)).withCertificate),
   },

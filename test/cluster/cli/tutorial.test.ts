@@ -1,6 +1,7 @@
 /**
  * Follows docs/guide/tutorial.md: runs its commands in order, and compares what they print with the
  * page. A test cluster stands for `npm start`, and SIGSTOP and SIGCONT for Ctrl-Z and `fg`.
+ * Only the full size keeps the page's TTL and waits for it.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,14 +10,18 @@ import path from 'node:path';
 import t from 'tap';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectFile } from '../../repo/paths.js';
+import { isFull } from '../acceptance/size.js';
 import { Cluster } from '../harness/cluster.js';
+import { TestClock } from '../harness/test-clock.js';
 import { waitFor } from '../harness/wait-for.js';
 
 /** Inside the package, so that Node finds it by its own name, as a reader's file does. */
 const DIRECTORY = projectFile(`dist-test/tutorial-${process.pid}`);
 const PATIENCE_MS = 120_000;
 
-const cluster = await Cluster.start({ test: t, nodes: 1 });
+const clock = new TestClock(!isFull);
+const TTL_MS = clock.ttlMs(10_000);
+const cluster = await Cluster.start({ test: t, nodes: 1, ...clock.clusterOptions });
 mkdirSync(DIRECTORY, { recursive: true });
 t.teardown(() => rmSync(DIRECTORY, { recursive: true, force: true }));
 
@@ -33,7 +38,7 @@ function shape(output = ''): string {
   return output
     .replaceAll(DIRECTORY, '…')
     .replace(/ on .* pid /, ' on HOST pid ')
-    .replace(/([\d.]+(ms|s|m))+\b/g, 'TIME')
+    .replace(/([\d.]+(ms|s|m) ?)*[\d.]+(ms|s|m)\b/g, 'TIME')
     .replace(/\d+/g, 'N');
 }
 
@@ -45,8 +50,9 @@ class Typed {
 
   constructor(line = '') {
     const main = `'${process.execPath}' '${projectFile('dist/cli/main.js')}'`;
-    const command = line.replace(/^node/, `'${process.execPath}'`).replace(/^npx holdfast/, main);
-    const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.endpointList };
+    const node = [process.execPath, ...clock.nodeFlags].map((word) => `'${word}'`).join(' ');
+    const command = line.replace(/^node/, node).replace(/^npx holdfast/, main);
+    const env = { ...process.env, ...clock.environment, HOLDFAST_ENDPOINTS: cluster.endpointList };
     this.child = spawn('sh', ['-c', `exec ${command}`], { cwd: DIRECTORY, env });
     for (const stream of [this.child.stdout, this.child.stderr]) {
       stream.setEncoding('utf8').on('data', (text) => {
@@ -89,29 +95,25 @@ t.test('each grant has a larger token', async (t) => {
 
 t.test('a worker that holds the lock writes', async (t) => {
   const [source = ''] = blocks(3, 'js');
-  const program = source.replace('127.0.0.1:7401', cluster.endpointList);
-  if (program === source) throw new Error('the address of the cluster was not replaced');
+  if (!/127\.0\.0\.1:7401.*ttlMs: 10_000/s.test(source)) throw new Error('the program has changed');
+  const program = source
+    .replace('127.0.0.1:7401', cluster.endpointList)
+    .replace('ttlMs: 10_000', `ttlMs: ${TTL_MS}`);
   writeFileSync(path.join(DIRECTORY, 'worker.mjs'), program);
 
   const [start, get] = blocks(4, 'sh');
   const [started, held, written] = blocks(4, 'text');
-  // A machine that stalls for a whole TTL finds the lock free. The step is then repeated.
-  const attempt = async () => {
-    const worker = new Typed(start);
-    await worker.token();
-    const lock = await new Typed(get).finished();
-    const output = await worker.pressEnter();
-    return lock.startsWith('report  held') ? { lock, output } : null;
-  };
-  const { lock, output } = await waitFor('the lock to be shown as held', attempt, PATIENCE_MS);
-  t.equal(shape(lock), shape(held));
-  t.equal(shape(output), shape(`${started}${written}`));
+  const worker = new Typed(start);
+  await worker.token();
+  t.equal(shape(await new Typed(get).finished()), shape(held));
+  t.equal(shape(await worker.pressEnter()), shape(`${started}${written}`));
 });
 
 t.test('the write of a paused holder is refused', async (t) => {
   const paused = new Typed(blocks(5, 'sh')[0]);
   const oldToken = await paused.token();
   paused.signal('SIGSTOP');
+  if (clock.isSkipping) await clock.pass(TTL_MS);
 
   const next = new Typed(blocks(6, 'sh')[0]);
   const newToken = await next.token();

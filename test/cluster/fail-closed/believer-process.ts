@@ -1,15 +1,14 @@
 /**
  * A client process (`believer-process.js ENDPOINTS`) that reports over IPC whether it considers its
- * leases held. Its network can be cut. Times are CLOCK_MONOTONIC, which all processes on a machine
- * share.
+ * leases held. Its network can be cut. Times are those of the test's clock.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { connectWith } from '../../src/client/connect.js';
-import type { Lease } from '../../src/client/index.js';
-import { isHoldfastError } from '../../src/client/index.js';
-import { SystemClock } from '../../src/client/time/clock.js';
-import { FaultyDialer } from '../../src/ops/drills/faulty-dialer.js';
+import { connectWith } from '../../../src/client/connect.js';
+import type { Lease } from '../../../src/client/index.js';
+import { SystemClock } from '../../../src/client/time/clock.js';
+import { FaultyDialer } from '../../../src/ops/drills/faulty-dialer.js';
+import { testTimeMs } from '../harness/test-clock.js';
 
 /** What it is told. */
 export type BelieverInstruction =
@@ -27,7 +26,7 @@ export type BelieverInstruction =
 
 /** What it says: after each order, and when a lease is lost; and of a command. */
 export interface Belief {
-  readonly type: 'looked' | 'lost' | 'started' | 'ended';
+  readonly type: 'looked' | 'blocked' | 'lost' | 'started' | 'ended';
   readonly lock: string;
   readonly state: string;
   readonly token: number;
@@ -39,37 +38,26 @@ export interface Belief {
   readonly pid: number;
 }
 
-const SLEEP_S = '120';
+const SLEEP_S = '600';
+const TERMS = { session: null, deadlineMs: 60_000 };
 
-/** CLOCK_MONOTONIC in ms. */
-export function monotonicMs(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
-}
-
-const endpoints = process.argv[2];
-if (endpoints !== undefined && process.send !== undefined) await believe(endpoints.split(','));
+await believe(process.argv[2]!.split(','));
 
 async function believe(addresses: string[]): Promise<void> {
   const dialer = new FaultyDialer(null);
   const fixture = { clock: new SystemClock(), dial: dialer.dial };
-  const client = await connectWith({ endpoints: addresses }, fixture);
+  const client = await connectWith({ endpoints: addresses, deadlineMs: TERMS.deadlineMs }, fixture);
   const leases = new Map<string, Lease>();
   const say = (type: Belief['type'], lock: string, pid = 0): void => {
     const lease = leases.get(lock);
     if (lease === undefined) return;
     // The process may be descheduled here, so the clock is read on both sides of the question.
-    const askedMs = monotonicMs();
+    const askedMs = testTimeMs();
     const { state, token } = lease;
     const remainingMs = lease.remainingMs();
-    const belief = { type, lock, state, token, remainingMs, pid, askedMs, atMs: monotonicMs() };
+    const belief = { type, lock, state, token, remainingMs, pid, askedMs, atMs: testTimeMs() };
     process.send?.(belief satisfies Belief);
   };
-  /** A short lease may end before its grant is heard of; the caller then never held it. */
-  const acquire = (lock: string, ttlMs: number): Promise<Lease> =>
-    client.acquire(lock, { ttlMs, session: null }).catch((error: unknown) => {
-      if (!isHoldfastError(error, 'LEASE_EXPIRED')) throw error;
-      return acquire(lock, ttlMs);
-    });
   const run = async (lock: string, ttlMs: number): Promise<void> => {
     const work = async (lease: Lease): Promise<void> => {
       leases.set(lock, lease);
@@ -77,7 +65,7 @@ async function believe(addresses: string[]): Promise<void> {
       say('started', lock, child.pid);
       await once(child, 'exit');
     };
-    await client.withLock(lock, { ttlMs, session: null }, work).catch((error: Error) => {
+    await client.withLock(lock, { ttlMs, ...TERMS }, work).catch((error: Error) => {
       if (error.name !== 'AbortError') throw error;
     });
     say('ended', lock);
@@ -85,12 +73,13 @@ async function believe(addresses: string[]): Promise<void> {
   process.on('message', async (order: BelieverInstruction) => {
     const { lock } = order;
     if (order.type === 'acquire') {
-      const lease = await acquire(lock, order.ttlMs);
+      const lease = await client.acquire(lock, { ttlMs: order.ttlMs, ...TERMS });
       leases.set(lock, lease);
       lease.signal.addEventListener('abort', () => say('lost', lock));
     } else if (order.type === 'block') {
-      const until = performance.now() + order.forMs;
-      while (performance.now() < until);
+      const untilMs = testTimeMs() + order.forMs;
+      say('blocked', lock);
+      while (testTimeMs() < untilMs);
     } else if (order.type === 'step') {
       const present = Date.now;
       Date.now = () => present() + order.byMs;
