@@ -333,6 +333,9 @@ interface ProxyAnswer {
   readonly code: string;
 }
 
+/** No write takes this long. The test fires the timer of the one that it holds. */
+const UPSTREAM_MS = 1_234_567;
+
 /** A proxy of its own, before a service that can be reached through a relay. */
 async function startSlowProxy(t: Test, directory: string) {
   const service = new PlainService();
@@ -340,8 +343,7 @@ async function startSlowProxy(t: Test, directory: string) {
   const relay = await HoldingRelay.start(service.port);
   const database = new DatabaseSync(path.join(directory, 'slow.sqlite'));
   const upstream = `http://127.0.0.1:${relay.port}`;
-  // The writes that are not held must be answered within it, on a busy machine too.
-  const options = { upstream, database, upstreamMsMax: 2_000 };
+  const options = { upstream, database, upstreamMsMax: UPSTREAM_MS };
   const proxy = await WriteProxy.start(options, '127.0.0.1', 0);
   t.teardown(async () => {
     await proxy.close();
@@ -365,7 +367,13 @@ async function proxyCases(t: Test, { place }: Resource): Promise<void> {
     const { service, relay, database, proxy, put } = await startSlowProxy(t, place.directory);
     matchExactly(t, await put(40, 'first'), { status: 200 });
     relay.holdFrom('PUT');
-    matchExactly(t, await put(41, 'by A'), { status: 504, code: 'UNKNOWN_OUTCOME' });
+    const timers = t.capture(globalThis, 'setTimeout', setTimeout);
+    const held = put(41, 'by A');
+    await relay.holds();
+    const { args } = timers().find((call) => call.args[1] === UPSTREAM_MS)!;
+    timers.restore();
+    args[0]();
+    matchExactly(t, await held, { status: 504, code: 'UNKNOWN_OUTCOME' });
     matchExactly(
       t,
       await put(42, 'by B'),

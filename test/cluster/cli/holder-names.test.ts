@@ -3,10 +3,14 @@ import { hostname } from 'node:os';
 import { inspect } from 'node:util';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { Commands } from '../../../src/schema/commands.js';
+import { ErrorCode } from '../../../src/schema/errors.js';
+import { operationOf } from '../../../src/wire/client/encode.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
+import { Wire } from '../security/wire.js';
 
 const cluster = await Cluster.start({ nodes: 3, test: t });
 const { endpoints } = cluster;
@@ -58,8 +62,13 @@ t.test('another principal’s names need a verb, and a quota says its value', as
     tokens[name] = (await admin.auth.createToken(name, {}, why)).token;
   }
   await admin.auth.enable({}, why);
-  const as = (name: string, deadlineMs = 60_000) =>
-    connect({ endpoints, authToken: tokens[name]!, clientName: `${name}-process`, deadlineMs });
+  const as = (name: string) =>
+    connect({
+      endpoints,
+      authToken: tokens[name]!,
+      clientName: `${name}-process`,
+      deadlineMs: 60_000,
+    });
   await using root = await as('root');
   await using a = await as('a');
   await using b = await as('b');
@@ -77,17 +86,25 @@ t.test('another principal’s names need a verb, and a quota says its value', as
     await t.rejects(b.acquire('jobs/b', { waitMs }), { message: unnamed });
     await t.rejects(root.acquire('jobs/b', { waitMs }), { message: /"a-process" \(principal a\)/ });
   }
+  // The client would retry these refusals until its deadline, so they are read from the wire.
+  cluster.credentials = { authToken: () => tokens['root']! };
+  const leader = cluster.endpoint(await cluster.leader());
+  const open = () => {
+    const wire = Wire.tcp(leader);
+    t.teardown(() => wire.close());
+    return wire;
+  };
+  const wire = open();
+  await wire.hello(tokens['b']!);
   await root.quotas.set({ scope: 'principal', subject: 'b' }, { rate: 0 }, why);
-  await t.rejects(b.acquire('jobs/c', { deadlineMs: 2_000 }), {
-    code: 'LIMIT',
+  const acquire = operationOf(Commands.Acquire, { name: 'jobs/c' }, { request: 'c' });
+  matchExactly(t, await wire.call(acquire), {
+    code: ErrorCode.Limit,
     message: 'the principal b has reached its limit of 0 requests a second',
   });
   await root.quotas.set({ scope: 'principal', subject: 'b' }, { connections: 0 }, why);
-  await waitFor('a refused connection', async () => {
-    const error = await as('b', 1_000).then(
-      (each) => each.close(),
-      (thrown) => thrown,
-    );
-    return error?.code === 'LIMIT' && error.message.includes('limit of 0 connections');
+  matchExactly(t, await open().hello(tokens['b']!), {
+    code: ErrorCode.Limit,
+    message: /limit of 0 connections/,
   });
 });

@@ -14,12 +14,24 @@ import type { PackValue } from '../../../src/wire/msgpack/writer.js';
 
 const DEADLINE_MS = 60_000;
 
+/** Returns a function that takes the bytes of one connection, and calls `onReply` for each reply. */
+export function replyReader(onReply: (reply: Reply) => void): (bytes: Uint8Array) => void {
+  let unread = Buffer.alloc(0);
+  return (bytes) => {
+    unread = Buffer.concat([unread, bytes]);
+    while (unread.length >= 4 && unread.length >= 4 + unread.readUInt32BE(0)) {
+      const end = 4 + unread.readUInt32BE(0);
+      for (const reply of decodeReplies(unread, 4, end) ?? []) onReply(reply);
+      unread = unread.subarray(end);
+    }
+  };
+}
+
 export class Wire {
   /** Every reply, also the later ones of a watch, and notices. */
   readonly replies: Reply[] = [];
   isClosed = false;
   private readonly waiting = new Map<number, (reply: Reply) => void>();
-  private unread = Buffer.alloc(0);
   private lastCorrelation = 0;
 
   private constructor(
@@ -77,18 +89,11 @@ export class Wire {
     this.waiting.clear();
   }
 
-  private take(bytes: Buffer): void {
-    this.unread = Buffer.concat([this.unread, bytes]);
-    while (this.unread.length >= 4 && this.unread.length >= 4 + this.unread.readUInt32BE(0)) {
-      const end = 4 + this.unread.readUInt32BE(0);
-      for (const reply of decodeReplies(this.unread, 4, end) ?? []) {
-        this.replies.push(reply);
-        this.waiting.get(reply.correlation)?.(reply);
-        this.waiting.delete(reply.correlation);
-      }
-      this.unread = this.unread.subarray(end);
-    }
-  }
+  private readonly take = replyReader((reply) => {
+    this.replies.push(reply);
+    this.waiting.get(reply.correlation)?.(reply);
+    this.waiting.delete(reply.correlation);
+  });
 }
 
 /** 101, or the status with which the upgrade was refused. */

@@ -20,7 +20,10 @@ const CATCH_UP_MS_MAX = 300_000;
 const AT_ONCE = 500;
 const SSE = 'server-sent events';
 const JSON_SOCKET = 'JSON in a WebSocket';
-/** uWebSockets.js drops what is still unread some seconds after the node has ended a WebSocket. */
+/**
+ * HTTP may hang up on a reader that takes nothing for long, and on a busy machine the load lasts
+ * that long. uWebSockets.js also drops what is still unread after the node has ended a WebSocket.
+ */
 const MAY_BE_CLOSED =
   process.env['HOLDFAST_TEST_HTTP_ENGINE'] === 'uws' ? [SSE, JSON_SOCKET] : [SSE];
 
@@ -34,29 +37,37 @@ class Watcher {
   bytes = 0;
   /** The events that came in order, without a gap. */
   events = 0;
-  private tail = '';
-  private isClosed = false;
+  socket!: Pausable;
+  isClosed = false;
 
+  /** @param open starts a watch, from a revision if one is given. */
   constructor(
     readonly kind: string,
-    readonly socket: Pausable,
+    private readonly open: (revision?: number) => Pausable,
   ) {
+    this.follow(open());
+  }
+
+  /** Goes on after the last event that came, as a reader does whose stream was closed. */
+  reopen(firstRevision: number): void {
+    this.isClosed = false;
+    this.follow(this.open(firstRevision + this.events));
+  }
+
+  private follow(socket: Pausable): void {
+    this.socket = socket;
+    let tail = '';
     socket.on('error', () => undefined); // the node is killed at the end
     socket.on('close', () => {
       this.isClosed = true;
     });
     socket.on(socket instanceof WebSocket ? 'message' : 'data', (bytes) => {
       this.bytes += bytes.length;
-      const text = this.tail + bytes.toString('latin1');
+      const text = tail + bytes.toString('latin1');
       for (const [, key] of text.matchAll(/<(\d+)>/g))
         if (Number(key) === this.events) this.events += 1;
-      this.tail = text.slice(-NAME_BYTES_MAX);
+      tail = text.slice(-NAME_BYTES_MAX);
     });
-  }
-
-  /** HTTP hangs up on who takes nothing for 10 s, which the load lasts on a busy machine. */
-  get isDone(): boolean {
-    return this.events === EVENTS || (MAY_BE_CLOSED.includes(this.kind) && this.isClosed);
   }
 }
 
@@ -67,15 +78,18 @@ async function watchersOf(cluster: Cluster): Promise<Watcher[]> {
   const hello = frames.frame(1, [CommandKind.Hello, 1, 'stalled', null]);
   const asked = Buffer.concat([hello, frames.frame(2, [CommandKind.Watch, null, ''])]);
   frames.socket.send(asked);
-  const tcp = connect(endpointOf(cluster.endpoint(1)));
-  tcp.write(asked);
-  const sse = connect(endpointOf(host));
-  sse.write(`GET /v1/watch HTTP/1.1\r\nhost: ${host}\r\naccept: text/event-stream\r\n\r\n`);
+  const send = (endpoint: string, bytes: string | Buffer) => {
+    const socket = connect(endpointOf(endpoint));
+    socket.write(bytes);
+    return socket;
+  };
+  const target = (revision?: number) => `/v1/watch${revision ? `?revision=${revision}` : ''}`;
+  const head = `HTTP/1.1\r\nhost: ${host}\r\naccept: text/event-stream\r\n\r\n`;
   return [
-    new Watcher('TCP', tcp),
-    new Watcher('frames in a WebSocket', frames.socket),
-    new Watcher(JSON_SOCKET, new WebSocket(`ws://${host}/v1/watch`)),
-    new Watcher(SSE, sse),
+    new Watcher('TCP', () => send(cluster.endpoint(1), asked)),
+    new Watcher('frames in a WebSocket', () => frames.socket),
+    new Watcher(JSON_SOCKET, (revision) => new WebSocket(`ws://${host}${target(revision)}`)),
+    new Watcher(SSE, (revision) => send(host, `GET ${target(revision)} ${head}`)),
   ];
 }
 
@@ -87,6 +101,7 @@ t.test('I9: a watcher that stops reading stays within its bound, and misses noth
   const watchers = await watchersOf(cluster);
   await waitFor('all to watch', () => watchers.every(({ bytes }) => bytes > 0));
   for (const { socket } of watchers) socket.pause();
+  const firstRevision = (await cluster.status(1)).revision + 1;
   for (let done = 0; done < EVENTS; done += AT_ONCE) {
     const keys = Array.from({ length: AT_ONCE }, (_, at) => String(done + at));
     await caller.callAll(
@@ -98,7 +113,12 @@ t.test('I9: a watcher that stops reading stays within its bound, and misses noth
   t.ok(sentBytes < UNREAD_BYTES_MAX, `${sentBytes} bytes wait for each`);
   for (const { socket } of watchers) socket.resume();
   for (const watcher of watchers) {
-    await waitFor(`${watcher.kind} to catch up`, () => watcher.isDone, CATCH_UP_MS_MAX);
-    t.pass(`${watcher.kind}: ${watcher.events} events`);
+    const isOver = () => watcher.events === EVENTS || watcher.isClosed;
+    await waitFor(`${watcher.kind} to catch up`, isOver, CATCH_UP_MS_MAX);
+    if (watcher.events < EVENTS && MAY_BE_CLOSED.includes(watcher.kind)) {
+      watcher.reopen(firstRevision);
+      await waitFor(`${watcher.kind} to catch up on a new stream`, isOver, CATCH_UP_MS_MAX);
+    }
+    t.equal(watcher.events, EVENTS, watcher.kind);
   }
 });
