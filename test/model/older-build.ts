@@ -27,7 +27,7 @@ const PARTS = {
 /** Knows the first feature level only: no change_members, no members in a hello. */
 export const OLD_COMMIT = '1effd87e83d24b1ca5871f5a6a362b2780c3d957';
 
-/** The released version: feature levels 2 and 3. */
+/** The first release: feature levels 2 and 3. */
 export const RELEASED_COMMIT = '37d15af9ef5a14175ce05637d5fdb9c2a647f92e';
 
 /** The last commit without feature level 4. */
@@ -47,6 +47,9 @@ export const LEVEL_7_COMMIT = 'caccd11ca8f96d03789e87e453c131c9b50ac836';
 
 /** The last commit without feature level 9. */
 export const LEVEL_8_COMMIT = '012176bed906dc985cd54d6ad9ee856adfa866a4';
+
+/** The last release: feature level 9. */
+export const LAST_RELEASE_COMMIT = '1c37c9bbe1ea2551f7180011f860c7a45f147bcb';
 
 /** The slice of a tap test that is needed here. */
 interface Declarer {

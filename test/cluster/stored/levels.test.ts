@@ -1,0 +1,131 @@
+/** The data directory and the backup of every feature level open whole in this build. */
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import t, { type Test } from 'tap';
+import { connect } from '../../../src/client/index.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
+import { matchExactly } from '../../repo/match-exactly.js';
+import { runInProcess } from '../harness/cli-in-process.js';
+import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
+import { json, memberArguments, scratch } from '../harness/restored-cluster.js';
+import { waitFor } from '../harness/wait-for.js';
+import { ARCHIVES, type Archive, type Contents, fileOf, jsonLines } from './archives.js';
+
+const PATIENT = { deadlineMs: 60_000 };
+const LONG = { ttlMs: 600_000, ...PATIENT };
+
+class Unpacked {
+  readonly directory: string;
+  readonly contents: Contents;
+  readonly keyFlags: string[];
+  readonly loginFlags: string[] = [];
+
+  constructor(
+    private readonly t: Test,
+    archive: Archive,
+  ) {
+    this.directory = scratch(t);
+    execFileSync('tar', ['-xzf', fileOf(archive), '--no-same-owner', '-C', this.directory]);
+    this.contents = JSON.parse(fs.readFileSync(this.at('contents.json'), 'utf8'));
+    this.keyFlags = archive.isEncrypted ? ['--encryption-key-file', this.at('key')] : [];
+    if (this.contents.authTokens === undefined) return;
+    fs.writeFileSync(this.at('token'), this.contents.authTokens.admin);
+    this.loginFlags.push('--auth-token-file', this.at('token'));
+  }
+
+  at(name: string): string {
+    return path.join(this.directory, name);
+  }
+
+  /** Starts a node on one of the archive's directories. */
+  async start(name: string, flags: readonly string[] = []): Promise<Cluster> {
+    const cluster = await Cluster.start({
+      test: this.t,
+      nodes: 1,
+      waitsForLeader: false,
+      nodeArguments: () => [...this.keyFlags, ...flags],
+      prepareDirectory: (_, to) => fs.renameSync(this.at(name), path.join(to, 'data')),
+    });
+    const token = this.contents.authTokens?.admin;
+    if (token !== undefined) cluster.credentials = { authToken: () => token };
+    await cluster.leader(CLUSTER_START_MS_MAX);
+    return cluster;
+  }
+
+  /** Checks that the rules of the old cluster still hold: disabled names, policies and access. */
+  async checkRules({ endpoints, credentials }: Cluster, level: number): Promise<void> {
+    const { t } = this;
+    await using admin = await connect({ endpoints, ...credentials, ...PATIENT });
+    await t.rejects(admin.acquire('off/job', LONG), { code: 'DISABLED' });
+    if (level >= 6) await t.rejects(admin.acquire('short/job', LONG), { code: 'BAD_REQUEST' });
+    const authToken = this.contents.authTokens?.worker;
+    if (authToken === undefined) return;
+    await t.rejects(connect({ endpoints, ...PATIENT }), { code: 'UNAUTHENTICATED' });
+    await using worker = await connect({ endpoints, authToken, ...PATIENT });
+    await t.rejects(worker.acquire('other', LONG), { code: 'FORBIDDEN' });
+    await t.resolves(worker.acquire('held/new', { ...LONG, waitMs: 600_000 }));
+  }
+}
+
+async function openDirectory(t: Test, archive: Archive): Promise<void> {
+  const stored = new Unpacked(t, archive);
+  const { revision, digest, tokens, leaseId, audit } = stored.contents;
+  await json('verify', '--folder', stored.at('data'), ...stored.keyFlags);
+  const flags = ['--feature-level-max', String(archive.level)];
+  const cluster = await stored.start('data', flags);
+  matchExactly(t, await cluster.status(1), { featureLevel: archive.level, revision, digest });
+  const read = await runInProcess(['audit', '--json', ...stored.loginFlags], cluster.endpointList);
+  // A read of the audit stream can itself be an event.
+  matchExactly(
+    t,
+    jsonLines(read.out).slice(0, audit.length),
+    audit,
+    'every event has its old fields and values',
+  );
+
+  t.comment('the level rises, and the leases and the waiter stay');
+  flags.length = 0;
+  await cluster.restart(1);
+  const isRaised = async () => (await cluster.status(1)).featureLevel === FEATURE_LEVEL_MAX;
+  await waitFor('the newest level', isRaised);
+  const { endpoints, credentials } = cluster;
+  await using client = await connect({ endpoints, ...credentials, ...PATIENT });
+  for (const [name, token] of Object.entries(tokens)) {
+    t.equal((await client.get(name, PATIENT)).holder?.token, token, name);
+  }
+  const admin = stored.contents.authTokens?.admin;
+  const headers = admin === undefined ? {} : { authorization: `Bearer ${admin}` };
+  const url = `${cluster.httpUrl(1)}/v1/leases/${leaseId}`;
+  t.equal((await fetch(url, { method: 'DELETE', headers })).status, 200, 'an old lease id works');
+  t.ok((await client.get('held/alone', PATIENT)).holder!.token > revision, 'the waiter is granted');
+  await stored.checkRules(cluster, archive.level);
+}
+
+async function restoreBackup(t: Test, archive: Archive): Promise<void> {
+  const stored = new Unpacked(t, archive);
+  await json('verify', '--backup', stored.at('backup'), ...stored.keyFlags);
+  const places = ['--from', stored.at('backup'), '--to', stored.at('restored')];
+  await json('restore', ...places, '--grace', '1s', ...memberArguments(1), ...stored.keyFlags);
+  const cluster = await stored.start('restored/node-1');
+  const { endpoints, credentials } = cluster;
+  await using client = await connect({ endpoints, ...credentials, ...PATIENT });
+  const { token } = await client.acquire('held/alone', { ...LONG, waitMs: 600_000 });
+  t.ok(token > stored.contents.revision, 'tokens go on above those of the old cluster');
+  await stored.checkRules(cluster, archive.level);
+}
+
+t.test('every released feature level has an archive', async (t) => {
+  // The newest level may be unreleased, and can then still change.
+  for (let level = 1; level < FEATURE_LEVEL_MAX; level += 1) {
+    t.ok(
+      ARCHIVES.some((archive) => archive.level === level),
+      `level ${level}`,
+    );
+  }
+});
+
+for (const archive of ARCHIVES) {
+  t.test(`the data directory ${archive.name} opens`, (t) => openDirectory(t, archive));
+  t.test(`the backup ${archive.name} is restored`, (t) => restoreBackup(t, archive));
+}
