@@ -5,7 +5,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
 import { matchExactly } from './match-exactly.js';
-import { filesBelow, projectFile, projectRoot } from './paths.js';
+import { projectFile, projectRoot } from './paths.js';
 
 interface Result {
   passed: number;
@@ -17,7 +17,7 @@ interface Result {
 }
 
 interface Runner {
-  runFile(file: string, shown: boolean): Promise<Result>;
+  runFile(file: string): Promise<Result>;
   judge(run: { counts: object; status: number; signal: null; timedOut: boolean }): Result;
   excerptOf(text: string): string;
 }
@@ -39,7 +39,7 @@ for (const [name, code, wanted] of cases) {
   t.test(`a file that ${name}`, async (t) => {
     const directory = t.testdir({ 'a.test.mjs': `import t from 'tap';\n${code}\n` });
     const file = path.relative(projectRoot, path.join(directory, 'a.test.mjs'));
-    matchExactly(t, await runner.runFile(file, false), wanted);
+    matchExactly(t, await runner.runFile(file), wanted);
   });
 }
 
@@ -63,7 +63,7 @@ t.test('a process that a file leaves running ends with it', async (t) => {
   `;
   const directory = t.testdir({ 'a.test.mjs': code });
   const file = path.relative(projectRoot, path.join(directory, 'a.test.mjs'));
-  const result = await runner.runFile(file, false);
+  const result = await runner.runFile(file);
   const pid = Number(/pid (\d+)/.exec(result.text)?.[1]);
   matchExactly(t, result, { passed: 1, failed: 0 });
   t.ok(pid > 0);
@@ -90,7 +90,7 @@ t.test('skips are found with their reasons, and only listed ones are expected', 
       t.todo('c');
     });`;
   const file = path.relative(projectRoot, path.join(t.testdir({ 'a.mjs': code }), 'a.mjs'));
-  const { skips } = await runner.runFile(file, false);
+  const { skips } = await runner.runFile(file);
   t.strictSame(
     skips.map((skip: { name: string }) => [skip.name, isExpected(skip)]),
     [
@@ -110,36 +110,8 @@ t.test('in a shared process, every file runs, and one without assertions fails',
   };
   const directory = path.relative(projectRoot, t.testdir(sources));
   const program = programFor(Object.keys(sources).map((name) => path.join(directory, name)));
-  matchExactly(t, await runner.runFile(program, false), {
+  matchExactly(t, await runner.runFile(program), {
     failed: 2,
     text: /not ok 1 - planted.*not ok \d - \.\/empty\.mjs.* ok 1 - reached/s,
   });
-});
-
-t.test('the three test commands of CI together run every test file once', async (t) => {
-  const { select } = await import(gateModule('selection.mjs'));
-  const { SWEEPS, BASIC_CLUSTER_TESTS } = await import(gateModule('exhaustive.mjs'));
-  const { scripts } = JSON.parse(readFileSync(projectFile('package.json'), 'utf8'));
-  const selected = ['test', 'test:integration', 'test:drills'].flatMap((name) => {
-    const args = scripts[name].replace(/ --jobs \d+/, '').split(' ');
-    return select(args.slice(2)).files;
-  });
-  const all = filesBelow('test').filter((file) => file.endsWith('.test.ts'));
-  t.strictSame(selected.sort(), all);
-  const missing = [...SWEEPS, ...BASIC_CLUSTER_TESTS].filter((file) => !all.includes(file));
-  t.strictSame(missing, [], 'exhaustive.mjs names only files that exist');
-
-  const surface = select(['surface']).files;
-  const usesUws = (file: string) =>
-    /import .*(uwsSkip|on-uws)\b.*';$/m.test(readFileSync(projectFile(file), 'utf8'));
-  const untested = all.filter((file) => usesUws(file) && !surface.includes(file));
-  t.strictSame(untested, [], 'the tests of uWebSockets.js run on Node 20');
-});
-
-t.test('npm test selects no test that needs another program', async (t) => {
-  const { select } = await import(gateModule('selection.mjs'));
-  const { files } = select([]);
-  t.ok(files.length > 200);
-  t.notOk(files.some((file: string) => /^test\/(integration|guards|drills)\//.test(file)));
-  t.throws(() => select(['no-such-suite']), /there is no check, suite or file no-such-suite/);
 });

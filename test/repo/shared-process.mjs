@@ -27,7 +27,7 @@ export function groupFiles(files) {
 /** The program that runs these compiled files of one directory. Paths are relative to the root. */
 export function programFor(files) {
   if (files.length === 1) return files[0];
-  const program = path.join(path.dirname(files[0]), 'all.mjs');
+  const program = files[0].replace(/\.m?js$/, `.and-${files.length - 1}-more.mjs`);
   const names = JSON.stringify(files.map((file) => `./${path.basename(file)}`));
   // tap runs subtests in order, so the added one starts when those of the file have ended.
   const text = `import t from 'tap';
@@ -36,6 +36,8 @@ export function programFor(files) {
       await import(name);
       await t.test(name, async (last) => last.ok(t.assertTotals.total > before, 'has assertions'));
     }`;
-  fs.writeFileSync(path.join(root, program), text);
+  // A repeat of the same files may be reading the program.
+  fs.writeFileSync(path.join(root, `${program}.${process.pid}`), text);
+  fs.renameSync(path.join(root, `${program}.${process.pid}`), path.join(root, program));
   return program;
 }

@@ -2,14 +2,11 @@
  * Which skipped tests are expected. With `--strict-skips`, as in .ci/run, any other fails the run.
  */
 
-/** The reason of a skip must match one of these. */
-const EXPECTED = [
-  // The pinned build has binaries for Node 20 only, where these tests must run.
-  ...(process.versions.node.startsWith('20.') ? [] : [/uWebSockets\.js has no build for Node/]),
-  // The services that benchmarks compare with are not installed for tests.
-  /(etcd|ZooKeeper) is not installed/,
-];
+/** The pinned build has binaries for Node 20 only, where these tests must run. */
+const NO_UWS = /uWebSockets\.js has no build for Node v(?!20\.)/;
+/** The services that benchmarks compare with are not installed for tests. */
+const NO_PEER = /(etcd|ZooKeeper) is not installed/;
 
 export function isExpected({ reason }) {
-  return EXPECTED.some((pattern) => pattern.test(reason));
+  return NO_UWS.test(reason) || NO_PEER.test(reason);
 }

@@ -1,39 +1,18 @@
 /**
- * Runs compiled test files, each in a process group of its own, and counts their assertions.
+ * Runs compiled test files and counts their assertions.
  *
  * A test file prints TAP when node runs it; starting it under tap's own runner costs a second a
  * file, so this only uses its parser. A file that breaks its plan, runs no assertion, exits
- * non-zero, or outlives its time counts as failed. What a file leaves running is killed with it.
+ * non-zero, or outlives its time counts as failed.
  */
 
-import { spawn } from 'node:child_process';
 import path from 'node:path';
 import { Parser } from 'tap-parser';
 import { root } from '../../src/tools/project.mjs';
+import { runProgram } from './process-group.mjs';
 
 /** Only a file that hangs comes near it. */
 const fileTimeMsMax = 600_000;
-const outputBytesMax = 8 * 1024 * 1024;
-const running = new Set();
-
-function killGroup(child) {
-  try {
-    process.kill(-child.pid, 'SIGKILL');
-  } catch (error) {
-    if (error.code !== 'ESRCH') throw error; // ESRCH: everybody in the group has ended already
-  }
-}
-
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-  process.once(signal, () => {
-    for (const child of running) killGroup(child);
-    process.exit(130);
-  });
-}
-
-function keepEnd(text) {
-  return text.length > outputBytesMax ? text.slice(-outputBytesMax / 2) : text;
-}
 
 /** Counts the assertions of the TAP that is written to `parser`. A TODO counts as a skip. */
 function countingParser() {
@@ -46,20 +25,6 @@ function countingParser() {
     else counts[ok ? 'passed' : 'failed'] += 1;
   });
   return { parser, counts };
-}
-
-/** The tests start thousands of processes, so these settings make a start cheaper. */
-function environmentOf(file) {
-  const environment = { ...process.env };
-  // Node 22 and later can cache compiled code, but cached code gives imprecise coverage.
-  if (environment.NODE_V8_COVERAGE === undefined) {
-    environment.NODE_COMPILE_CACHE ??= path.join(root, 'dist-test/compile-cache');
-  }
-  // Node 20 parses these certificates at every start. Only tests that use a registry need them.
-  if (!/integration\/(package|deploy)\/|npm-start|generated-client/.test(file)) {
-    delete environment.NODE_EXTRA_CA_CERTS;
-  }
-  return environment;
 }
 
 /** The failed assertions of a TAP text, each with its diagnostics; the tail if there is none. */
@@ -94,45 +59,18 @@ export function judge({ counts, status, signal, timedOut, timeMsMax = fileTimeMs
   return { passed, failed, skipped: skips.length, reason };
 }
 
-/**
- * Runs one compiled file, given relative to the root. With `shown`, its output is also printed. The
- * default time limit is for the files of `npm test`; others may be given more.
- */
-export function runFile(file, shown, timeMsMax = fileTimeMsMax) {
-  return new Promise((resolve) => {
-    const started = Date.now();
-    const child = spawn(process.execPath, ['--enable-source-maps', path.join(root, file)], {
-      cwd: root,
-      detached: true,
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...environmentOf(file), TAP_TIMEOUT: String(timeMsMax / 1_000) },
-    });
-    running.add(child);
-    const { parser, counts } = countingParser();
-    let text = '';
-    let noise = '';
-    let timedOut = false;
-    const timer = setTimeout(() => {
-      timedOut = true;
-      killGroup(child);
-    }, timeMsMax);
-    child.stdout.setEncoding('utf8').on('data', (chunk) => {
-      parser.write(chunk);
-      text = keepEnd(text + chunk);
-      if (shown) process.stdout.write(chunk);
-    });
-    child.stderr.on('data', (chunk) => {
-      noise = keepEnd(noise + chunk);
-      if (shown) process.stderr.write(chunk);
-    });
-    // 'exit' comes before the pipes close, which a stray grandchild would hold open for ever.
-    child.once('exit', () => killGroup(child));
-    child.once('close', (status, signal) => {
-      clearTimeout(timer);
-      running.delete(child);
-      parser.end();
-      const verdict = judge({ counts, status, signal, timedOut, timeMsMax });
-      resolve({ file, ...verdict, skips: counts.skips, text, noise, ms: Date.now() - started });
-    });
+/** Runs one compiled file, given relative to the root. With `isShown`, its output is printed. */
+export async function runFile(file, options = {}) {
+  const { isShown = false, timeMsMax = fileTimeMsMax } = options;
+  const { node = process.execPath, env = process.env } = options;
+  const { parser, counts } = countingParser();
+  const end = await runProgram([node, '--enable-source-maps', path.join(root, file)], {
+    env: { ...env, TAP_TIMEOUT: String(timeMsMax / 1_000) },
+    timeMsMax,
+    isShown,
+    onText: (chunk) => parser.write(chunk),
   });
+  parser.end();
+  const { text, noise, ms } = end;
+  return { file, ...judge({ ...end, counts, timeMsMax }), skips: counts.skips, text, noise, ms };
 }

@@ -84,7 +84,7 @@ async function main() {
   for (const file of files.filter((name) => /\.(test|accept)\.ts$/.test(name))) {
     if (names.length > 0 && !names.some((name) => path.basename(file).includes(name))) continue;
     console.error(`running ${file}`);
-    results.push(await runFile(outputOf(file), false, fileTimeMsMax));
+    results.push(await runFile(outputOf(file), { timeMsMax: fileTimeMsMax }));
   }
   console.log('\nHoldfast acceptance');
   printMachine(size, before);

@@ -1,0 +1,35 @@
+/**
+ * `node test/repo/install.mjs NAME…` installs these programs of programs.mjs, with apt-get and
+ * micromamba. The runner starts it for `--install`, beside the tests that need no program.
+ */
+
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { packagesOf } from './programs.mjs';
+
+function run(program, ...words) {
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
+  const { status, error } = spawnSync(program, words, { stdio: 'inherit', env });
+  if (error) console.error(`${program} did not start: ${error.message}`);
+  return status === 0;
+}
+
+function installFromDebian(packages) {
+  const install = () => run('apt-get', 'install', '-yq', '--no-install-recommends', ...packages);
+  // The package lists may be absent or old. They are fetched only then.
+  return install() || (run('apt-get', 'update', '-q') && install());
+}
+
+function installFromCondaForge(packages) {
+  const bin = process.env.HOLDFAST_TEST_TOOLS_BIN;
+  if (!bin) throw new Error('set HOLDFAST_TEST_TOOLS_BIN to the bin/ of a directory to install in');
+  const prefix = path.dirname(bin);
+  const action = fs.existsSync(path.join(prefix, 'conda-meta')) ? 'install' : 'create';
+  return run('micromamba', action, '-y', '-q', '-p', prefix, '-c', 'conda-forge', ...packages);
+}
+
+const names = process.argv.slice(2);
+const [apt, forge] = [packagesOf(names, 'apt'), packagesOf(names, 'conda')];
+if (apt.length > 0 && !installFromDebian(apt)) process.exit(1);
+if (forge.length > 0 && !installFromCondaForge(forge)) process.exit(1);

@@ -1,0 +1,125 @@
+/**
+ * The programs that a row of test/tiers.txt can need: how to find each, and which packages have it.
+ *
+ * Most come from Debian. Those from conda-forge stay off PATH, in HOLDFAST_TEST_TOOLS_BIN, because
+ * the benchmarks' tests would find that etcd, and that Go would hide Debian's older one.
+ */
+
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+
+const onPath = () => (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
+
+/** Debian installs servers outside an ordinary user's PATH. */
+function systemDirectories() {
+  const postgres = '/usr/lib/postgresql';
+  const versions = fs.existsSync(postgres) ? fs.readdirSync(postgres) : [];
+  return [...onPath(), '/usr/bin', '/usr/sbin', ...versions.map((v) => `${postgres}/${v}/bin`)];
+}
+
+/** conda-forge installs .NET outside bin/. */
+function toolDirectories() {
+  const tools = process.env.HOLDFAST_TEST_TOOLS_BIN;
+  return tools ? [tools, `${tools}/../lib/dotnet`] : onPath();
+}
+
+function found(directories, name) {
+  return directories.map((directory) => path.join(directory, name)).filter(fs.existsSync);
+}
+
+function debian(packages, ...names) {
+  const isThere = () => names.every((name) => found(systemDirectories(), name).length > 0);
+  return { apt: packages, isThere };
+}
+
+function conda(packages, ...names) {
+  const isThere = () => names.every((name) => found(toolDirectories(), name).length > 0);
+  return { conda: packages, isThere };
+}
+
+function imports(python, modules) {
+  return spawnSync(python, ['-c', `import ${modules}`]).status === 0;
+}
+
+/** For tests that run Debian's interpreter, whichever one is first on PATH. */
+function debianPython(packages, modules) {
+  return { apt: packages, isThere: () => imports('/usr/bin/python3', modules) };
+}
+
+function goLibrary(packages, name) {
+  return { apt: packages, isThere: () => fs.existsSync(`/usr/share/gocode/src/${name}`) };
+}
+
+/** The directory of a Node 20, or undefined. */
+export function node20Directory() {
+  if (process.versions.node.startsWith('20.')) return path.dirname(process.execPath);
+  return process.env.HOLDFAST_NODE20_BIN || undefined;
+}
+
+export const PROGRAMS = {
+  root: { isThere: () => process.getuid?.() === 0, advice: 'Run it as root.' },
+  node20: {
+    isThere: () => node20Directory() !== undefined,
+    advice: 'Set HOLDFAST_NODE20_BIN to the directory of a Node 20.',
+  },
+  actionlint: conda('actionlint=1.7.12', 'actionlint'),
+  cc: debian('gcc libc6-dev', 'cc'),
+  ceph: debian('radosgw ceph-mon ceph-osd', 'radosgw', 'ceph-mon', 'ceph-osd'),
+  chromium: debian('chromium', 'chromium'),
+  compose: conda('docker-compose=5.5.1', 'docker-compose'),
+  curl: debian('curl uuid-runtime', 'curl', 'uuidgen'),
+  dotnet: conda('dotnet-sdk=8.0.408 dotnet-aspnetcore=8.0.15 dotnet-runtime=8.0.15', 'dotnet'),
+  flock: debian('util-linux bsdutils make procps', 'flock', 'script', 'make', 'ps'),
+  go: debian('golang-go', 'go'),
+  'go-etcd': goLibrary('golang-etcd-server-dev', 'go.etcd.io/etcd/clientv3'),
+  'go-newest': conda('go-nocgo=1.26.3', 'go'),
+  'go-pq': goLibrary('golang-github-lib-pq-dev', 'github.com/lib/pq'),
+  hosts: debian('iproute2 util-linux mount passwd', 'ip', 'nsenter', 'mount', 'useradd'),
+  kubernetes: conda(
+    'kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16',
+    'kube-apiserver',
+    'kubectl',
+    'etcd',
+  ),
+  mount: debian('mount', 'mount'),
+  msgpack: {
+    apt: 'python3-msgpack',
+    isThere: () => found(systemDirectories(), 'python3').some((each) => imports(each, 'msgpack')),
+  },
+  mypy: conda('mypy=2.3.0', 'mypy'),
+  openssl: debian('openssl', 'openssl'),
+  postgres: debian('postgresql', 'postgres'),
+  promtool: debian('prometheus', 'promtool'),
+  proxies: debian('nginx-light haproxy', 'nginx', 'haproxy'),
+  psycopg: debianPython('python3-psycopg python3-psycopg2', 'psycopg, psycopg2'),
+  python: debian('python3', 'python3'),
+  redis: debian('redis-server', 'redis-server'),
+  ruff: conda('ruff=0.16.9', 'ruff'),
+  shellcheck: debian('shellcheck', 'shellcheck'),
+  shells: debian('zsh fish', 'zsh', 'fish'),
+  sqlite: debian('sqlite3', 'sqlite3'),
+  systemd: debian('systemd', 'systemd-analyze'),
+  tini: debian('tini', 'tini'),
+  venv: debianPython('python3-venv', 'ensurepip'),
+};
+
+/** Those of these programs that this machine lacks. */
+export function missingOf(names) {
+  return [...new Set(names)].filter((name) => !PROGRAMS[name].isThere());
+}
+
+/** The packages of these programs from one source, `apt` or `conda`. */
+export function packagesOf(names, source) {
+  return [...new Set(names.flatMap((name) => PROGRAMS[name][source]?.split(' ') ?? []))];
+}
+
+/** How to get these programs, a line for each source. */
+export function adviceFor(names) {
+  const [apt, forge] = ['apt', 'conda'].map((source) => packagesOf(names, source).join(' '));
+  return [
+    apt && `On Debian: apt-get install ${apt}`,
+    forge && `From conda-forge, with its bin/ in HOLDFAST_TEST_TOOLS_BIN: ${forge}`,
+    ...names.map((name) => PROGRAMS[name].advice),
+  ].filter(Boolean);
+}
