@@ -111,7 +111,7 @@ function rowProblems(rows, testFiles, scripts) {
 function untieredCommands(rows, files, scripts) {
   const inTable = rows.filter((row) => row.kind === 'command').map(scriptOf);
   const untiered = Object.entries(scripts)
-    .filter(([, line]) => /\btest\//.test(line) && !OTHER_SCRIPTS.test(line))
+    .filter(([, line]) => / test\/\S+\.(ts|mjs)/.test(line) && !OTHER_SCRIPTS.test(line))
     .filter(([name]) => !inTable.includes(name))
     .map(([name]) => `npm run ${name}`);
   const unscripted = files

@@ -14,7 +14,7 @@ import type { PackValue } from '../../../src/wire/msgpack/writer.js';
 
 const DEADLINE_MS = 60_000;
 
-/** Returns a function that takes the bytes of one connection, and calls `onReply` for each reply. */
+/** Returns a function that takes the bytes of a connection, and calls `onReply` for each reply. */
 export function replyReader(onReply: (reply: Reply) => void): (bytes: Uint8Array) => void {
   let unread = Buffer.alloc(0);
   return (bytes) => {

@@ -27,7 +27,7 @@ class Turns {
     this.running = Promise.all(clients.map((client) => this.work(client)));
   }
 
-  /** Waits until every client has had the lock again, since the queue is first come, first served. */
+  /** Waits until the lock has changed hands several times. */
   async more(): Promise<void> {
     const wanted = this.tokens.length + 4;
     await Promise.race([
