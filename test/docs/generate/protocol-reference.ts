@@ -214,7 +214,7 @@ export function errorsPage(): string[] {
       ]),
     ),
     'A reason is not stored with a result. The node derives it again for a retry, which gets the ' +
-      'same reason unless the role, policy or setting concerned has changed since. A lookup of ' +
+      'same reason unless the record, policy or setting concerned has changed since. A lookup of ' +
       'a request id shows no reason.',
   ];
 }

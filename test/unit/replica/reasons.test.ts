@@ -9,6 +9,7 @@ import { Commands } from '../../../src/schema/commands.js';
 import type { CommandRow } from '../../../src/schema/define.js';
 import { Mode } from '../../../src/schema/primitives.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
+import { TERMS, TestIssuer } from '../../cluster/harness/issuer.js';
 import { outcomeOf } from './access/lone-leader.js';
 import { change, configured, REFUSALS, timedOut, VERSIONS } from './real-refusals.js';
 
@@ -56,12 +57,28 @@ t.test('a removal that leaves something has no reason, nor has its replay', asyn
   }
 });
 
-t.test('a replay does not call a role absent that exists again', async (t) => {
-  const node = configured();
-  const operation = change(node, RoleRemove, { subject: 'other' });
-  node.root.call(operation);
-  node.change(Commands.RoleGrant, { subject: 'other', verbs: 'lock' });
-  t.strictSame(node.root.call(operation).fields, ['role']);
+t.test('a replay does not call absent what has been created since', async (t) => {
+  const grant = (fields: object) => [Commands.RoleGrant, { verbs: 'force', ...fields }] as const;
+  const hash = Buffer.alloc(32, 0xab);
+  const issuer = { ...TERMS, jwks: new TestIssuer().jwks };
+  const creations: readonly (readonly [CommandRow, object])[] = [
+    [Commands.PrincipalSet, { subject: 'bob' }],
+    [Commands.TokenAdd, { subject: 'ann', tokenHash: hash }],
+    grant({ subject: 'other' }),
+    grant({ subject: 'other' }),
+    grant({ subject: 'app', rulePrefix: 'a/' }),
+    grant({ subject: 'app' }),
+    [Commands.IssuerSet, { subject: 'ci', ...issuer }],
+    [Commands.BindingSet, { subject: 'ann', value: 'spiffe://a/b' }],
+  ];
+  for (const [at, [command, fields]] of ABSENT.entries()) {
+    const node = configured();
+    const operation = change(node, command, fields);
+    node.root.call(operation);
+    t.equal(outcomeOf(node.ask(...creations[at]!)), 'OK');
+    const again = node.root.call(operation);
+    t.strictSame([again.fields.length, again.isReplay], [1, true], command.name);
+  }
 });
 
 t.test(

@@ -73,10 +73,16 @@ export function setBinding(change: Change, command: Command): RuleViolation | nu
   return issuer === '' ? refuseUri(binding) : null;
 }
 
+/** True if the binding that a command names exists, for the principal that it names. */
+export function hasBinding({ access }: Pick<Change, 'access'>, command: Command): boolean {
+  const binding = bindingOf(command);
+  return access.get('binding', bindingName(binding))?.principal === binding.principal;
+}
+
 /** Refuses a binding that does not exist, because the operator may believe that another is gone. */
 export function removeBinding(change: Change, command: Command): RuleViolation | null {
   const binding = bindingOf(command);
-  if (change.access.get('binding', bindingName(binding))?.principal !== binding.principal) {
+  if (!hasBinding(change, command)) {
     return invalid('value', `${binding.principal} has no such binding`);
   }
   change.put('binding', bindingName(binding));

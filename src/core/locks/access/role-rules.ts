@@ -95,6 +95,8 @@ export function removeRole(change: Change, command: Command): RuleViolation | nu
   return null;
 }
 
+const REVOKE_FIELDS = ['role', 'prefix', 'verbs'];
+
 /** True if a role_remove or role_revoke that was refused for `field` has nothing to take away. */
 export function isAbsentFromRoles(roles: Roles, command: Command, field: string): boolean {
   const name = subjectOf(command);
@@ -104,6 +106,6 @@ export function isAbsentFromRoles(roles: Roles, command: Command, field: string)
   }
   const rule = ruleOf(roles, command);
   if ('code' in rule) return false;
-  if (field !== 'verbs') return field === 'role' || field === 'prefix';
-  return !verbsAt(roles, name, rule.prefix).some((verb) => rule.verbs.includes(verb));
+  const isRevoked = (verb: Verb): boolean => rule.verbs.length === 0 || rule.verbs.includes(verb);
+  return REVOKE_FIELDS.includes(field) && !verbsAt(roles, name, rule.prefix).some(isRevoked);
 }

@@ -3,11 +3,13 @@
  * no room for a reason, so the first answer and a replay both get it from here.
  *
  * Where the field alone leaves it open, the present state decides. A replay therefore never says
- * `absent` of a role or verb that exists again.
+ * `absent` of something that exists by now.
  */
 import { CommandKind } from '../../../schema/commands.js';
 import { Mode } from '../../../schema/primitives.js';
 import { ErrorReason } from '../../../schema/reasons.js';
+import { subjectOf } from '../access/change.js';
+import { hasBinding } from '../access/identity-rules.js';
 import { isAbsentFromRoles } from '../access/role-rules.js';
 import type { Command } from '../command.js';
 import { isRefusedByPolicy } from '../commands/acquire-request.js';
@@ -15,13 +17,25 @@ import type { MachineState } from '../machine-state.js';
 
 type Rules = Pick<MachineState, 'access' | 'settings' | 'featureLevel'>;
 
-/** These commands refuse this field only if what it names does not exist. */
-const ABSENT_FIELDS = new Map<number, string>([
-  [CommandKind.PrincipalRemove, 'principal'],
-  [CommandKind.TokenRevoke, 'token_id'],
-  [CommandKind.IssuerRemove, 'issuer_name'],
-  [CommandKind.BindingRemove, 'value'],
-]);
+/** True if the command is a removal that was refused for `field`, and has nothing to remove. */
+function isAbsent(state: Rules, command: Command, field: string): boolean {
+  const { access } = state;
+  switch (command.kind) {
+    case CommandKind.RoleRemove:
+    case CommandKind.RoleRevoke:
+      return isAbsentFromRoles(state, command, field);
+    case CommandKind.PrincipalRemove:
+      return field === 'principal' && access.get('principal', subjectOf(command)) === undefined;
+    case CommandKind.TokenRevoke:
+      return field === 'token_id' && !access.ownerOfToken(subjectOf(command));
+    case CommandKind.IssuerRemove:
+      return field === 'issuer_name' && access.get('issuer', subjectOf(command)) === undefined;
+    case CommandKind.BindingRemove:
+      return field === 'value' && !hasBinding(state, command);
+    default:
+      return false;
+  }
+}
 
 /** Null if there is none, or only the field's range in the schema. Changes no state. */
 export function badRequestReason(
@@ -29,15 +43,10 @@ export function badRequestReason(
   command: Command,
   field: string,
 ): ErrorReason | null {
-  switch (command.kind) {
-    case CommandKind.Acquire:
-      // The range of `permits` ends at the request's own capacity, which the schema cannot say.
-      if (field === 'permits' && command.mode === Mode.Semaphore) return ErrorReason.OutOfRange;
-      return isRefusedByPolicy(state, command, field) ? ErrorReason.Policy : null;
-    case CommandKind.RoleRemove:
-    case CommandKind.RoleRevoke:
-      return isAbsentFromRoles(state, command, field) ? ErrorReason.Absent : null;
-    default:
-      return ABSENT_FIELDS.get(command.kind) === field ? ErrorReason.Absent : null;
+  if (command.kind !== CommandKind.Acquire) {
+    return isAbsent(state, command, field) ? ErrorReason.Absent : null;
   }
+  // The range of `permits` ends at the request's own capacity, which the schema cannot say.
+  if (field === 'permits' && command.mode === Mode.Semaphore) return ErrorReason.OutOfRange;
+  return isRefusedByPolicy(state, command, field) ? ErrorReason.Policy : null;
 }
