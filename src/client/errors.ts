@@ -90,8 +90,6 @@ export interface ErrorDetails {
   readonly field?: string;
   /** Tells apart errors that share a code, such as `absent`. See docs/reference/errors.md. */
   readonly reason?: string;
-  /** WAIT_TIMEOUT: a clause for people that names the held lock and its holder. */
-  readonly obstacle?: string;
   /** COMPACTED: the oldest revision that the asked node still has. */
   readonly oldestRevision?: number;
   /** CANCELLED: the lock had been granted before the cancel arrived, and was given back. */

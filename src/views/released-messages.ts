@@ -42,11 +42,6 @@ export function isAbsentByMessage(
   return !kept.some((verb) => verbs.includes(verb));
 }
 
-/** The `obstacle` of a WAIT_TIMEOUT. */
-export function obstacleByMessage(message: string): string | undefined {
-  return /^the wait timed out: (.*)/s.exec(message)?.[1];
-}
-
 const TOPICS: readonly (readonly [RegExp, string])[] = [
   [/^The first waiter /, 'obstacle'],
   [/^Token \d+ (replaced|was downgraded) /, 'replacement'],

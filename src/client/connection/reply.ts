@@ -9,7 +9,6 @@ import { leaseEndName } from '../../schema/events.js';
 import { HOLDER } from '../../schema/fields.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { errorReasonOf } from '../../views/error-reason.js';
-import { obstacleByMessage } from '../../views/released-messages.js';
 import type { Member } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
@@ -278,8 +277,9 @@ export function withWait(
   if (!(error instanceof HoldfastError) || error.number !== ErrorCode.WaitTimeout) return error;
   const what = names.length === 1 ? name : `${name} and ${names.length - 1} more`;
   const { details, outcome } = error;
-  const holder = details.obstacle === undefined ? '' : `: ${details.obstacle}`;
-  const message = `the wait for ${what} timed out after ${Math.round(waitedMs)} ms${holder}`;
+  // What follows a colon explains the error, and is shown as it is. It may name the holder.
+  const explanation = error.message.replace(/^[^:]*/, '');
+  const message = `the wait for ${what} timed out after ${Math.round(waitedMs)} ms${explanation}`;
   return new HoldfastError(error.number, { message, details, outcome });
 }
 
@@ -287,17 +287,6 @@ export function withWait(
 function withOptionName(message: string, { field, reason }: ErrorDetails): string {
   const isRange = reason === ErrorReason.OutOfRange || reason === ErrorReason.Policy;
   return isRange && field !== undefined ? message.replace(field, optionOfField(field)) : message;
-}
-
-/** The details that a node of an earlier release gives only in its message. */
-function explanationOf(reply: Reply): ErrorDetails {
-  if (reply.code === ErrorCode.WaitTimeout) {
-    const [sent] = reply.fields;
-    const obstacle = typeof sent === 'string' ? sent : obstacleByMessage(reply.message);
-    return obstacle === undefined ? {} : { obstacle };
-  }
-  const reason = errorReasonOf(reply);
-  return reason === undefined ? {} : { reason };
 }
 
 function quoted(metadata: Uint8Array): string {
@@ -311,7 +300,8 @@ function quoted(metadata: Uint8Array): string {
 export function errorOf(reply: Reply, mayHaveEffect: boolean): HoldfastError {
   const isNodes = reply.clusterTimeMs < 0;
   const details = detailsOf(reply.code, reply.fields, reply.clusterTimeMs);
-  Object.assign(details, explanationOf(reply));
+  const reason = errorReasonOf(reply);
+  if (reason !== undefined) Object.assign(details, { reason });
   const message = withOptionName(reply.message, details) || messageOf(reply.code, details);
   return new HoldfastError(reply.code, {
     details,

@@ -97,8 +97,8 @@ function describe(
   });
 }
 
-/** The `obstacle` of a WAIT_TIMEOUT; null if none of the locks has a holder. */
-export function timeoutObstacle(
+/** The message of a WAIT_TIMEOUT; null if none of the locks has a holder. */
+export function timeoutMessage(
   state: NamingContext,
   caller: Connection,
   lockSlots: readonly number[],
@@ -108,7 +108,7 @@ export function timeoutObstacle(
   const { name, token } = blocker;
   const who = describe(state, caller, name, blocker);
   const held = `is held${who && ` by ${who}`} with token ${token}`;
-  return `${JSON.stringify(decodeText(name))} ${held}`;
+  return `the wait timed out: ${JSON.stringify(decodeText(name))} ${held}`;
 }
 
 /** The message of a LOCK_BUSY whose holder has no metadata; null if that holder has no name. */

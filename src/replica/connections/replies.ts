@@ -56,25 +56,17 @@ export function replyOutcome(
   onAnswered(state, connection);
 }
 
-/**
- * Sends the final result of a wait whose acquire was answered Queued before.
- *
- * @param obstacle of a WAIT_TIMEOUT, the lock that is held and its holder
- */
+/** Sends the final result of a wait whose acquire was answered Queued before. */
 export function replyCompletion(
   state: ReplyContext,
   connection: Connection,
   correlation: number,
   outcome: Outcome,
-  obstacle: string | null,
+  message: string | null,
 ): void {
   if (connection.closed) return;
-  const out = connection.beginItem();
-  if (obstacle === null) encodeOutcome(out, correlation, outcome);
-  else
-    encodeFieldRefusal(out, correlation, outcome, `the wait timed out: ${obstacle}`, -1, [
-      obstacle,
-    ]);
+  if (message === null) encodeOutcome(connection.beginItem(), correlation, outcome);
+  else encodeFieldRefusal(connection.beginItem(), correlation, outcome, message, -1);
   connection.endItem();
   markDirty(state, connection);
   state.counters.replies += 1;

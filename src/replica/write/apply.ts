@@ -16,7 +16,7 @@ import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PendingBatch } from '../batches/pending.js';
 import { isGateway } from '../connections/attachments.js';
 import { replyBadRequest } from '../connections/bad-request.js';
-import { busyMessage, timeoutObstacle } from '../connections/claimant-names.js';
+import { busyMessage, timeoutMessage } from '../connections/claimant-names.js';
 import type { Connection } from '../connections/connection.js';
 import type { Listener } from '../connections/listener-table.js';
 import {
@@ -310,9 +310,9 @@ function sendCompletions(state: ApplyContext): void {
       const { connection, correlation } = listeners[j] as Listener;
       const { outcome, locks } = completion;
       const isLate = outcome.code === OutcomeCode.WaitTimeout;
-      const obstacle = isLate ? timeoutObstacle(state, connection, locks) : null;
+      const why = isLate ? timeoutMessage(state, connection, locks) : null;
       connection.waiting -= 1;
-      replyCompletion(state, connection, correlation, outcome, obstacle);
+      replyCompletion(state, connection, correlation, outcome, why);
     }
   }
   completions.drop();

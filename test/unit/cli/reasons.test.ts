@@ -42,15 +42,17 @@ for (const [version, as] of VERSIONS) {
     const explained = await explainRefusal(error, lock as never, input as never, null, 0);
     t.equal((explained as Error).message, `--lock-delay: ${error.message}`);
   });
-
-  t.test(`with ${version}, a wait that timed out names the holder`, async (t) => {
-    const { message } = withWait(errorFrom(timedOut()), { name: 'a' }, 100) as Error;
-    t.match(
-      message,
-      /^the wait for a timed out after 100 ms: "a" is held by "job 7" with token \d+$/,
-    );
-  });
 }
+
+t.test('a wait that timed out keeps the explanation of the node, in any words', async (t) => {
+  const reply = timedOut();
+  const shown = (message: string) =>
+    (withWait(errorOf({ ...reply, message }, false), { name: 'a' }, 100) as Error).message;
+  const own = 'the wait for a timed out after 100 ms';
+  t.match(shown(reply.message), new RegExp(`^${own}: "a" is held by "job 7" with token \\d+$`));
+  t.equal(shown('too late: somebody has it'), `${own}: somebody has it`);
+  t.equal(shown(''), own);
+});
 
 t.test('a command that the node does not know has the reason feature_level', async (t) => {
   const unknown = new HoldfastError(ErrorCode.BadRequest, { details: { field: 'command' } });
