@@ -131,7 +131,7 @@ export class ProductionMachine {
     const restorer = this.restorerOf(chunks);
     const restored = restorer.finish();
     if (restored === null) throw new Error(`the snapshot is refused: ${restorer.fault}`);
-    restored.raiseLevel(FEATURE_LEVEL_MAX);
+    if (restored.featureLevel < FEATURE_LEVEL_MAX) restored.raiseLevel(FEATURE_LEVEL_MAX);
     return `${restored.digest()} at ${restored.now}, entry ${restored.appliedIndex}`;
   }
 

@@ -105,12 +105,10 @@ export const DEADLINES: readonly Scenario[] = [
       // Time passes one renewal at a time, because the wait ends with its session.
       const other = await scene.acquire(client, { ttl_ms: scene.shortMs }, `${scene.name}-other`);
       for (let round = 0; round < 3; round += 1) await scene.renewed(other);
-      const renewals = scene.traffic.of('renew').length;
       await rival.release(PATIENT);
       await assert.doesNotReject(request.result, 'expected a lease after the wait');
       const grant = await scene.granted(client, request);
-      assert.ok(scene.traffic.of('renew').length > renewals, 'the grant was not renewed');
-      assert.ok(await scene.claim(grant), 'the lease cannot be used');
+      assert.ok(await checkDeadline(scene, grant, scene.shortMs), 'the lease cannot be used');
     },
   },
   {

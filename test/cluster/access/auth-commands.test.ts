@@ -9,6 +9,7 @@ import { Cli, type CliEnd } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { stateOf } from '../harness/process-state.js';
+import { TestClock } from '../harness/test-clock.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 1 });
@@ -118,24 +119,33 @@ t.test('settings take durations, change all or none, and suggest a name', async 
 
 t.test('lock works with few verbs, and ends its job when the token is revoked', async (t) => {
   const token = await output('auth token create worker');
-  const environment = { HOLDFAST_AUTH_TOKEN: token, HOLDFAST_ENDPOINTS: cluster.endpointList };
+  const clock = new TestClock(true);
+  const environment = {
+    HOLDFAST_AUTH_TOKEN: token,
+    HOLDFAST_ENDPOINTS: cluster.endpointList,
+    NODE_OPTIONS: clock.nodeFlags.join(' '),
+    ...clock.environment,
+  };
   const job = ['sh', '-c', 'echo $$; exec sleep 600'];
-  const lock = new Cli(t, ['lock', 'jobs/a', '--ttl', '4s', '--', ...job], environment);
-  const elect = new Cli(t, ['elect', 'jobs/primary', 'me', '--ttl', '4s'], environment);
+  const lock = new Cli(t, ['lock', 'jobs/a', '--ttl', '10m', '--', ...job], environment);
+  const elect = new Cli(t, ['elect', 'jobs/primary', 'me', '--ttl', '10m'], environment);
   const watch = new Cli(t, ['watch', '--prefix', 'jobs/', '--from', '1'], environment);
   const pid = await waitFor('the job', () => Number(lock.out) || null);
   await waitFor('the election', () => watch.out.includes('jobs/primary  granted'));
-  t.match(await output('get jobs/a', token), /jobs\/a/);
+  t.match(await output('get jobs/a', token), /^jobs\/a +held/);
   const hint = /FORBIDDEN: .*lacks the verb read.*auth whoami/;
   matchExactly(t, await run('get other', token), { status: ExitCode.Forbidden, err: hint });
   matchExactly(t, await run('auth status', token), { status: ExitCode.Forbidden });
 
   const revoked = await run(`auth token revoke ${token}`);
   t.match(revoked.out, /^token [0-9a-f]{16} is revoked/);
+  // Renewals are refused from now on, so both leases end at their safe deadline.
+  matchExactly(t, await watch.ended, { status: ExitCode.Forbidden, err: /UNAUTHENTICATED/ });
+  await clock.pass(600_000);
   matchExactly(t, await lock.ended, { status: ExitCode.Lost });
   t.match(stateOf(pid), /^Z?$/, 'the job is gone');
+  t.match(await output('get jobs/a'), /^jobs\/a +held/, 'its release was refused too');
   matchExactly(t, await elect.ended, { status: ExitCode.Lost });
-  matchExactly(t, await watch.ended, { status: ExitCode.Forbidden, err: /UNAUTHENTICATED/ });
 });
 
 t.test('audit and watch show changes, reads and refusals with their principals', async (t) => {

@@ -2,15 +2,21 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { MARGIN_SHARE } from '../../../src/client/lease/deadline.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import { isFull } from '../acceptance/size.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
-import { isAlive } from '../harness/process-state.js';
+import { programWithWatchdogOn } from '../harness/patched-clocks.js';
+import { isAlive, stateOf } from '../harness/process-state.js';
+import { TestClock } from '../harness/test-clock.js';
 import { waitFor } from '../harness/wait-for.js';
 
-/** Of a lease whose expiry the test waits for. It has to last until its command has started. */
-const EXPIRING_TTL = '6s';
+/** Only the full size lets a lease expire, and races its watchdog against the next holder. */
+const clock = new TestClock(!isFull);
+const EXPIRING_TTL_MS = clock.ttlMs(6_000);
+const EXPIRING_TTL = `${EXPIRING_TTL_MS}ms`;
 
 const cluster = await Cluster.start({
   test: t,
@@ -165,6 +171,12 @@ t.test('SIGTERM while waiting: the command never starts, the place is given up',
   t.notOk(existsSync(ran));
 });
 
+/** Waits until a command is gone, and then ends its lease, which must have lasted until then. */
+async function endLeaseAfter(pid: number, name: string): Promise<void> {
+  await waitFor('the command to be gone', () => !isAlive(pid));
+  await client.admin.forceRelease(name, { any: true }, { actor: 'test', reason: 'expiry' });
+}
+
 t.test('kill -9 of the CLI: its command is gone before the next one starts', async (t) => {
   const directory = t.testdir({});
   const first = new Cli(
@@ -176,6 +188,7 @@ t.test('kill -9 of the CLI: its command is gone before the next one starts', asy
   const words = lockWords('handover', lookFor(firstPid), '--wait', '30s');
   const second = runCli(t, words, ENDPOINTS);
   first.signal('SIGKILL');
+  if (clock.isSkipping) await endLeaseAfter(firstPid, 'handover');
   const { status, out, err } = await second;
   t.equal(status, 0, err);
   t.equal(out, 'alone\n');
@@ -185,9 +198,15 @@ t.test('kill -9 of the CLI: its command is gone before the next one starts', asy
 t.test('a stopped CLI: its command is gone before the next one starts', async (t) => {
   const directory = t.testdir({});
   const script = `trap "" TERM; ${loop(directory, 'first')}`;
-  const first = new Cli(t, lockWords('stopped', script, '--ttl', EXPIRING_TTL), ENDPOINTS);
+  const holding = lockWords('stopped', script, '--ttl', EXPIRING_TTL);
+  const first = new Cli(t, holding, ENDPOINTS, undefined, programWithWatchdogOn(t, clock));
   const firstPid = await pidIn(path.join(directory, 'first'));
   first.signal('SIGSTOP');
+  if (clock.isSkipping) {
+    await waitFor('the CLI to stop', () => stateOf(first.child.pid!) === 'T');
+    await clock.pass((1 - MARGIN_SHARE) * EXPIRING_TTL_MS);
+    await endLeaseAfter(firstPid, 'stopped');
+  }
   const words = lockWords('stopped', lookFor(firstPid), '--wait', '30s');
   const second = await runCli(t, words, ENDPOINTS);
   t.equal(second.status, 0, second.err);

@@ -33,8 +33,9 @@ export class Cli {
     words: readonly string[],
     environment: Readonly<Record<string, string>> = {},
     cwd = process.cwd(),
+    program = compiledFile('src/cli/main.ts'),
   ) {
-    this.child = spawn(process.execPath, [compiledFile('src/cli/main.ts'), ...words], {
+    this.child = spawn(process.execPath, [program, ...words], {
       cwd,
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...environment },

@@ -51,8 +51,10 @@ async function skipClientTime(file: string): Promise<void> {
 if (isMainThread && process.argv[2] === 'serve') {
   await skipClusterTime();
 } else if (isMainThread) {
-  // A test's own program imports the compiled sources. An example imports the built package.
-  const isCompiled = process.argv[1]?.startsWith(compiledFile('test/'));
+  // An example imports the built package. Every other program imports the compiled sources.
+  const isCompiled = ['src/', 'test/'].some((top) =>
+    process.argv[1]?.startsWith(compiledFile(top)),
+  );
   await skipClientTime(
     projectFile(`${isCompiled ? 'dist-test/src' : 'dist'}/client/time/clock.js`),
   );

@@ -6,14 +6,18 @@ import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import { compiledFile } from '../../repo/paths.js';
 import { runInProcess } from '../harness/cli-in-process.js';
-import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
+import { CLUSTER_START_MS_MAX, Cluster, type ClusterOptions } from '../harness/cluster.js';
+import { programWithoutExpiry } from '../harness/patched-clocks.js';
 import { json, memberArguments, scratch } from '../harness/restored-cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 import { ARCHIVES, type Archive, type Contents, fileOf, jsonLines } from './archives.js';
 
 const PATIENT = { deadlineMs: 60_000 };
 const LONG = { ttlMs: 600_000, ...PATIENT };
+
+const withoutExpiry = programWithoutExpiry(t);
 
 class Unpacked {
   readonly directory: string;
@@ -39,13 +43,14 @@ class Unpacked {
   }
 
   /** Starts a node on one of the archive's directories. */
-  async start(name: string, flags: readonly string[] = []): Promise<Cluster> {
+  async start(name: string, options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.start({
       test: this.t,
       nodes: 1,
       waitsForLeader: false,
-      nodeArguments: () => [...this.keyFlags, ...flags],
+      nodeArguments: () => this.keyFlags,
       prepareDirectory: (_, to) => fs.renameSync(this.at(name), path.join(to, 'data')),
+      ...options,
     });
     const token = this.contents.authTokens?.admin;
     if (token !== undefined) cluster.credentials = { authToken: () => token };
@@ -72,8 +77,13 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   const stored = new Unpacked(t, archive);
   const { revision, digest, tokens, leaseId, audit } = stored.contents;
   await json('verify', '--folder', stored.at('data'), ...stored.keyFlags);
-  const flags = ['--feature-level-max', String(archive.level)];
-  const cluster = await stored.start('data', flags);
+  // The digest changes with the level, and when a stored result or a hold expires.
+  let isUnchanged = true;
+  const level = ['--feature-level-max', String(archive.level)];
+  const cluster = await stored.start('data', {
+    nodeProgram: () => (isUnchanged ? withoutExpiry : compiledFile('src/cli/main.ts')),
+    nodeArguments: () => [...stored.keyFlags, ...(isUnchanged ? level : [])],
+  });
   matchExactly(t, await cluster.status(1), { featureLevel: archive.level, revision, digest });
   const read = await runInProcess(['audit', '--json', ...stored.loginFlags], cluster.endpointList);
   // A read of the audit stream can itself be an event.
@@ -85,7 +95,7 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   );
 
   t.comment('the level rises, and the leases and the waiter stay');
-  flags.length = 0;
+  isUnchanged = false;
   await cluster.restart(1);
   const isRaised = async () => (await cluster.status(1)).featureLevel === FEATURE_LEVEL_MAX;
   await waitFor('the newest level', isRaised);

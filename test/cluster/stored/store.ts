@@ -101,6 +101,8 @@ async function store(archive: Archive, directory: string): Promise<void> {
     const peers = ['--peers', cluster.peerEndpoint(1)];
     run('backup', '--to', path.join(directory, 'backup'), ...peers, ...keyFlags);
     const audit = jsonLines(run('audit', '--json'));
+    // An entry between these two lines would change the digest. The new archive's test then fails,
+    // and the archive has to be made again.
     const { revision, digest } = await status();
     await cluster.kill(1);
     const tokens = Object.fromEntries(leases.map(({ name, token }) => [name, token]));

@@ -12,17 +12,19 @@ import t, { type Test } from 'tap';
 import { signalProcess } from '../../../src/cli/watchdog/job-processes.js';
 import { listWithPs, readProcess } from '../../../src/cli/watchdog/process-table.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
+import { programWithWatchdogOn } from '../../cluster/harness/patched-clocks.js';
 import { isAlive, stateOf } from '../../cluster/harness/process-state.js';
+import { TestClock } from '../../cluster/harness/test-clock.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
-import { compiledFile } from '../../repo/paths.js';
 import { findProgram } from './programs.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 1 });
-const HOLDFAST = `"${process.execPath}" "${compiledFile('src/cli/main.ts')}"`;
+const clock = new TestClock(true);
+const HOLDFAST = `"${process.execPath}" "${programWithWatchdogOn(t, clock)}"`;
 const WRAPPERS = {
   flock: `exec ${findProgram('flock', 'util-linux')} "$@"`,
-  holdfast: `exec ${HOLDFAST} lock --wait 5m --ttl "\${TTL:-5m}" $LOCK_FLAGS "$@"`,
+  holdfast: `exec ${HOLDFAST} lock --wait 5m --ttl 5m $LOCK_FLAGS "$@"`,
 };
 type Tool = keyof typeof WRAPPERS;
 const TOOLS = Object.keys(WRAPPERS) as Tool[];
@@ -239,7 +241,7 @@ t.test('unlike under flock', async (t) => {
 
   await t.test('SIGUSR1, SIGUSR2 and SIGALRM are forwarded and do nothing else', async (t) => {
     const script = `locked a sh -c 'for s in USR1 USR2 ALRM; do trap "touch $s" $s; done
-        touch up; until [ -e go ]; do sleep 0.05; done' 2>err &
+        touch up; until [ -e go ]; do sleep 0.05 || true; done' 2>err &
       await up; for s in USR1 USR2 ALRM; do kill -$s $!; await $s; done; touch go; wait $!
       echo $?; grep -ci debugger err`;
     t.equal(await outputOf(t, script), '0\n0\n');
@@ -264,19 +266,16 @@ t.test('unlike under flock', async (t) => {
     t.equal(await outputOf(t, `locked $'caf\\xe9' echo ran; echo $?`), '64\n');
   });
 
-  for (const [signal, ttl] of [
-    ['KILL', '5m'],
-    ['STOP', '6s'],
-  ] as const) {
+  for (const signal of ['KILL', 'STOP']) {
     await t.test(`at a terminal, SIG${signal} to the group ends all of the job`, async (t) => {
       t.testdir({});
       const shell = new Shell(t, 'holdfast', 'terminal');
       // timeout(1) moves to a process group of its own.
-      shell.type(
-        `TTL=${ttl} locked ${signal} timeout 600 sh -c 'echo $$ >pid; exec sleep 600' &\n`,
-      );
+      shell.type(`locked ${signal} timeout 600 sh -c 'echo $$ >pid; exec sleep 600' &\n`);
       const pid = await shell.pidIn('pid');
-      shell.type(`kill -${signal} %1\n`);
+      shell.type(`kill -${signal} %1; wait %1; echo "waited $?"\n`);
+      await shell.expect(/waited \d/);
+      if (signal === 'STOP') await clock.pass(300_000);
       await t.resolves(waitFor('the job to end', () => !isAlive(pid)));
       shell.type('kill -KILL %1; echo "status $?"\n');
       await shell.expect(/status \d/);

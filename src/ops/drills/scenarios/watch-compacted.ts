@@ -9,7 +9,6 @@
 
 import { connect, HoldfastError, type Lease } from '../../../client/index.js';
 import { markHandled } from '../../../client/mark-handled.js';
-import type { NodeStatus } from '../../cluster/node-status.js';
 import type { Drill, DrillSetup, Stage } from '../drill.js';
 import type { DrillCluster } from '../drill-cluster.js';
 import { until } from '../until.js';
@@ -51,8 +50,7 @@ class RecordingClient {
 /** Makes every node drop its watch events up to `revision`. */
 async function forget(stage: Stage, cluster: DrillCluster, revision: number): Promise<void> {
   const { timeline } = stage;
-  const askLeader = async (): Promise<NodeStatus> => cluster.status(await cluster.leader());
-  const { appliedIndex: index } = await until('the status of the leader', askLeader);
+  const index = (await cluster.status(await cluster.leader())).appliedIndex;
   const has = async (name: string, least: number): Promise<boolean> => {
     const all = await Promise.all(cluster.nodeIds.map((nodeId) => cluster.status(nodeId)));
     return all.every(({ counters }) => (counters[name] ?? 0) >= least);

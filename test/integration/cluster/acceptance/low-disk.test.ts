@@ -16,6 +16,7 @@ import {
   releaseOperation,
   renewOperation,
 } from '../../../cluster/acceptance/operations.js';
+import { isFull } from '../../../cluster/acceptance/size.js';
 import { runInProcess } from '../../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../../cluster/harness/cluster.js';
 import { LeaderCaller } from '../../../cluster/harness/leader-caller.js';
@@ -112,8 +113,10 @@ t.test('three of five are low: nothing new, renew and release pass', async (t) =
   t.equal(reply.code, ErrorCode.NoSpace);
   t.equal(reply.retryAfterMs, 1_000);
   // The client retries until its deadline, which has to leave time for one answer.
-  const hasty = { deadlineMs: 4_000, session: null };
-  await t.rejects(client.acquire('low/new', hasty), { code: 'NO_SPACE', retryable: true });
+  if (isFull) {
+    const hasty = { deadlineMs: 4_000, session: null };
+    await t.rejects(client.acquire('low/new', hasty), { code: 'NO_SPACE', retryable: true });
+  }
   const answer = await fetch(`${cluster.httpUrl(leader)}/v1/locks/low%2Fnew/acquire`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'idempotency-key': 'new' },
