@@ -61,7 +61,10 @@ export async function exampleCases(
     for (const _ of wanted) printed.push(await run(name));
     t.same(printed, wanted, name);
   };
-  await Promise.all(isRun.map(runAll));
+  // The example for S3 needs only that store, and the others need all the rest.
+  const hasS3 = portOf('s3') !== 0;
+  await Promise.all(isRun.filter((name) => name.startsWith('s3-') === hasS3).map(runAll));
+  if (hasS3) return;
   const client = await connect({ endpoints });
   try {
     await whileHeld(t, client, run);

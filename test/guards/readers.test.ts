@@ -1,19 +1,19 @@
 /**
- * Readers on Redis, S3, SQLite and the proxy: whether a shared fence may write, and what holds
+ * Readers on Redis, SQLite and an object store: whether a shared fence may write, and what holds
  * beside the released guards. PostgreSQL has a file of its own.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { DatabaseSync } from '@photostructure/sqlite';
-import t, { type Test } from 'tap';
-import type { Fence } from '../../src/guards/fence.js';
-import type { Guard } from '../../src/guards/guard.js';
+import t from 'tap';
 import * as today from '../../src/guards/index.js';
 import { matchExactly } from '../repo/match-exactly.js';
-import { LOCK, NEEDS_EXCLUSIVE, reader, staleBelow, writer } from './fences.js';
+import { MemoryStore } from '../unit/guards/memory-store.js';
+import { NEEDS_EXCLUSIVE, reader, staleBelow, writer } from './fences.js';
+import { mixVersions, type Version } from './mixed-versions.js';
+import { objectReaderCases } from './object-readers.js';
 import { releasedGuards } from './released-guards.js';
-import { startS3, storeAt } from './resources/s3-resource.js';
 import { runPatiently } from './run-guard.js';
 import { connectRedis, RedisServer } from './servers/redis-server.js';
 
@@ -24,29 +24,6 @@ t.teardown(() => rmSync(scratch, { recursive: true, force: true }));
 function directoryOf(name: string): string {
   mkdirSync(path.join(scratch, name));
   return path.join(scratch, name);
-}
-
-/** One version's guard on a store. `check` presents a fence and changes no data. */
-interface Version {
-  readonly guard: Guard;
-  check(fence: Fence): Promise<unknown>;
-}
-
-/** @param keepsSharedMark whether the shared mark outlasts an access by a released guard. */
-async function mixVersions(t: Test, old: Version, now: Version, keepsSharedMark = true) {
-  await old.check(writer(5));
-  t.strictSame(await now.guard.mark(LOCK), await old.guard.mark(LOCK), 'a stored mark opens');
-  await t.rejects(now.check(writer(4)), staleBelow(5));
-  await old.check(reader(7));
-  await t.resolves(now.check(writer(5)), 'a released reader is not protected');
-  await now.check(reader(8));
-  await t.rejects(now.check(writer(5)), staleBelow(8));
-  t.equal((await old.guard.mark(LOCK)).token, 5, 'the released guard reads the mark');
-  await t.resolves(old.check(reader(6)), 'a released reader is not shut out');
-  await t.resolves(old.check(writer(5)), 'a released writer ignores the shared mark');
-  t.equal((await now.guard.mark(LOCK)).sharedToken, keepsSharedMark ? 8 : undefined);
-  await now.check(writer(9));
-  await t.rejects(old.check(writer(8)), staleBelow(9));
 }
 
 t.test('SQLite', async (t) => {
@@ -129,59 +106,4 @@ t.test('Redis', async (t) => {
   });
 });
 
-t.test('S3', async (t) => {
-  const resource = await startS3(directoryOf('s3'));
-  t.teardown(() => resource.close());
-  const store = storeAt(resource.place);
-  const textOf = (found: today.GuardedObject | null) => Buffer.from(found?.body ?? []).toString();
-  await t.test('beside the released guard', async (t) => {
-    const versionOf = ({ ObjectGuard }: typeof today): Version => {
-      const guard = new ObjectGuard(store, 'mixed');
-      return { guard, check: (fence) => guard.claim(fence) };
-    };
-    await mixVersions(t, versionOf(released), versionOf(today), false);
-  });
-  await t.test('each version reads the objects of the other', async (t) => {
-    const [old, now] = [new released.ObjectGuard(store, 'o'), new today.ObjectGuard(store, 'o')];
-    await old.write(writer(5), Buffer.from('old'), 'text/csv');
-    const stored = await old.read();
-    t.strictSame(await now.claim(reader(8)), stored);
-    t.strictSame(await old.read(), stored);
-    await now.write(writer(9), Buffer.from('new'));
-    t.equal(textOf(await old.read()), 'new');
-  });
-  await t.test('a shared fence neither writes nor removes', async (t) => {
-    const guard = new today.ObjectGuard(store, 'kept');
-    await guard.write(writer(5), Buffer.from('first'));
-    for (const fence of [reader(8), reader(5)]) {
-      await t.rejects(guard.write(fence, Buffer.from('by a reader')), NEEDS_EXCLUSIVE);
-      await t.rejects(guard.remove(fence), NEEDS_EXCLUSIVE);
-    }
-    t.equal(textOf(await guard.read()), 'first');
-  });
-  await t.test('a write in flight fails once a newer reader has read', async (t) => {
-    for (const key of ['absent', 'present']) {
-      const guard = new today.ObjectGuard(store, key);
-      if (key === 'present') await guard.write(writer(5), Buffer.from('first'));
-      let seen: string | undefined;
-      const delaying: today.ObjectStore = {
-        get: (name) => store.get(name),
-        delete: (name) => store.delete(name),
-        put: async (name, body, options) => {
-          if (name === key) seen ??= textOf(await guard.claim(reader(8)));
-          return store.put(name, body, options);
-        },
-      };
-      const late = new today.ObjectGuard(delaying, key).write(writer(5), Buffer.from('late'));
-      await t.rejects(late, staleBelow(8), key);
-      t.equal(textOf(await guard.read()), seen);
-    }
-  });
-  await t.test('a reader at or below the shared mark replaces no head', async (t) => {
-    const guard = new today.ObjectGuard(store, 'busy');
-    await guard.claim(reader(8));
-    const head = await store.get('busy');
-    for (const token of [8, 7]) await guard.claim(reader(token));
-    t.strictSame(await store.get('busy'), head);
-  });
-});
+t.test('an object store in memory', (t) => objectReaderCases(t, new MemoryStore()));

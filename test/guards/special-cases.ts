@@ -372,7 +372,7 @@ async function proxyCases(t: Test, { place }: Resource): Promise<void> {
     await relay.holds();
     const { args } = timers().find((call) => call.args[1] === UPSTREAM_MS)!;
     timers.restore();
-    args[0]();
+    (args[0] as () => void)();
     matchExactly(t, await held, { status: 504, code: 'UNKNOWN_OUTCOME' });
     matchExactly(
       t,

@@ -16,7 +16,8 @@ function run(program, ...words) {
 }
 
 function installFromDebian(packages) {
-  const install = () => run('apt-get', 'install', '-yq', '--no-install-recommends', ...packages);
+  const flags = ['-yq', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=600'];
+  const install = () => run('apt-get', 'install', ...flags, ...packages);
   // The package lists may be absent or old. They are fetched only then.
   return install() || (run('apt-get', 'update', '-q') && install());
 }

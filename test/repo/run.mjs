@@ -76,6 +76,8 @@ function setEnvironment(options) {
   // A developer's own profile must not send the tests' commands to a real cluster.
   process.env.HOLDFAST_PROFILE = 'none';
   if (options.full) process.env.HOLDFAST_TEST_SIZE = 'full';
+  // An inherited filter would skip tests without a failure.
+  for (const name of ['TAP_GREP', 'TAP_INVERT', 'TAP_ONLY']) delete process.env[name];
   if (options.grep !== undefined) process.env.TAP_GREP = String(new RegExp(options.grep));
   process.env.HOLDFAST_TEST_IO_THREADS = options['io-threads'];
 }

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { listFiles, root } from '../../src/tools/project.mjs';
 import { CHECKS } from './checks.mjs';
 import { groupFiles } from './shared-process.mjs';
-import { covers, groupsOf, isTestFile, rowOf } from './table.mjs';
+import { covers, groupsOf, isTestFile, rowOf, tableProblems } from './table.mjs';
 
 /** A new file can be run by its name before it has a row. */
 const NO_ROW = { kind: 'files', tier: 'gate', seconds: 0, options: [], needs: ['dist'] };
@@ -39,7 +39,9 @@ function filesOf(testFiles, word) {
 function choose(rows, testFiles, word) {
   const tiers = tiersOf(rows, word);
   if (tiers !== undefined) {
-    const isOf = (row, file) => (row.isRepeat ? covers(row, file) : rowOf(rows, file) === row);
+    const problems = tableProblems(rows);
+    if (problems.length > 0) throw new Error(problems.join('\n'));
+    const isOf = (row, file) => covers(row, file) && (row.isRepeat || rowOf(rows, file) === row);
     const inTiers = rows.filter(({ tier }) => tiers.includes(tier));
     return inTiers.map((row) => [row, testFiles.filter((file) => isOf(row, file))]);
   }
@@ -52,7 +54,9 @@ function fileJob(rows, row, files) {
   const own = rowOf(rows, files[0]) ?? NO_ROW;
   const both = (field) => [...new Set([...own[field], ...row[field]])];
   const what = files.length === 1 ? files[0] : `${path.dirname(files[0])}/`;
-  const options = both('options').map((option) => option.replace(/^only-/, ''));
+  const options = both('options').flatMap((each) =>
+    each === 'uws' ? ['node20', 'threads'] : each,
+  );
   return {
     ...row,
     name: row.isRepeat ? `${what} (${row.options.join(' ')})` : what,
@@ -65,7 +69,8 @@ function fileJob(rows, row, files) {
 
 /**
  * The jobs that these words select, the quick tier by default. A job is a row with the `files` that
- * one process runs; a check or command has none. Throws for a word that selects nothing.
+ * one process runs; a check or command has none. Throws for a word that selects nothing, and
+ * for a tier while the table is incomplete.
  */
 export function select(rows, words) {
   const testFiles = listFiles(['test']).filter(isTestFile);

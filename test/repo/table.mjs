@@ -11,7 +11,7 @@ export const TABLE_FILE = 'test/tiers.txt';
 const TIER = /^(quick|gate|long:[a-z0-9-]+)$/;
 /** A row with one of these options repeats tests that also have a row without them. */
 const REPEATS = ['node20', 'threads', 'full'];
-const OPTIONS = ['alone', 'registry', 'only-node20', ...REPEATS];
+const OPTIONS = ['alone', 'registry', 'uws', ...REPEATS];
 /** `dist` is the built package. Everything else that a row can need is a program. */
 const NEEDS = ['dist', ...Object.keys(PROGRAMS)];
 /** These scripts run a program under test/ that is not a long command. */
@@ -57,7 +57,7 @@ function parseRow(line, isShort) {
 /** The rows of a table. Of `{A,B}` they have A, or B if `isShort`. Throws for a malformed row. */
 export function parseTable(text, isShort = false) {
   const lines = text.split('\n').filter((line) => !/^\s*(#|$)/.test(line));
-  return lines.map((line) => parseRow(line, isShort));
+  return lines.map((line) => parseRow(line, isShort)).filter(({ name }) => name !== '');
 }
 
 export function readTable(isShort = false) {
@@ -71,8 +71,9 @@ export function isTestFile(file) {
 /** Whether a row names this file, as `unit/wire/frames` or by a directory such as `unit/wire/`. */
 export function covers(row, file) {
   if (row.kind !== 'files') return false;
-  const name = file.replace(/^test\/|\.(test|accept)\.ts$/g, '');
-  return row.name.endsWith('/') ? name.startsWith(row.name) : name === row.name;
+  if (!file.startsWith(row.name, 'test/'.length)) return false;
+  const rest = file.slice('test/'.length + row.name.length);
+  return row.name.endsWith('/') || rest === '.test.ts' || rest === '.accept.ts';
 }
 
 /** The row that gives a file its tier: the most specific one that is not a repeat. */

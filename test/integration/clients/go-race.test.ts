@@ -1,14 +1,13 @@
-/** The Go client's own tests under the race detector, and the checks of the newest Go. */
+/** The slow checks of Go: the race detector, the newest Go, and the benchmark of etcd. */
 import t from 'tap';
-import { projectFile } from '../../repo/paths.js';
+import { projectFile, projectRoot } from '../../repo/paths.js';
 import { programsNamed, toolPath } from '../cluster/programs.js';
 import { run } from '../package/project.js';
 import { GO_ENVIRONMENT } from './go-environment.js';
-
-const GO = 'src/clients/go';
+import { GO, otherGoFiles, vetOtherPrograms } from './go-programs.js';
 
 t.test('gofmt of the newest Go', async (t) => {
-  t.equal(await run(projectFile(GO), [toolPath('gofmt'), '-d', '.']), '');
+  t.equal(await run(projectRoot, [toolPath('gofmt'), '-d', GO, ...otherGoFiles]), '');
 });
 
 // In CI, these are the oldest supported version, from Debian, and the current one.
@@ -23,3 +22,5 @@ for (const go of new Set([...programsNamed('go').slice(0, 1), toolPath('go')])) 
     );
   });
 }
+
+t.test('go vet of the benchmark of etcd', (t) => vetOtherPrograms(t, (tag) => tag === 'etcd'));

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t, { type Test } from 'tap';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
+import { isFull } from '../../cluster/acceptance/size.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { LONG, Sharded, WHY } from '../../cluster/shards/sharded.js';
@@ -23,6 +24,7 @@ async function upgrade(t: Test, commit: string): Promise<void> {
   const main = await Cluster.start({
     test: t,
     nodes: 3,
+    hasSteadyLeader: true,
     nodeArguments: () => ['--snapshot-entries', '16'],
     nodeProgram: (nodeId) =>
       upgraded.has(nodeId) ? compiledFile('src/cli/main.ts') : path.join(build, 'src/cli/main.js'),
@@ -81,5 +83,5 @@ async function upgrade(t: Test, commit: string): Promise<void> {
   t.notOk(held.signal.aborted);
 }
 
-testWithOldBuild(t, 'from the released version', (t) => upgrade(t, LEVEL_6_COMMIT));
 testWithOldBuild(t, 'from feature level 8', (t) => upgrade(t, LEVEL_8_COMMIT));
+if (isFull) testWithOldBuild(t, 'from feature level 6', (t) => upgrade(t, LEVEL_6_COMMIT));

@@ -3,6 +3,9 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import t from 'tap';
 import { compiledFile } from '../../repo/paths.js';
+import { sized } from '../../repo/size.js';
+import { changedSources } from '../planted/image.js';
+import { patchesOf } from '../planted/plants.js';
 import { CLIENT_PLANTS } from './plants.js';
 import type { QuickResults } from './quick-worker.js';
 
@@ -20,7 +23,9 @@ async function inWorker(words: readonly (number | string)[]): Promise<QuickResul
   return JSON.parse(stdout) as QuickResults;
 }
 
-const { runs, catches } = await inWorker([...SEEDS, 'planted']);
+/** The hunt takes longer than the seeds. */
+const HUNT = sized([], ['planted']);
+const { runs, catches } = await inWorker([...SEEDS, ...HUNT]);
 
 t.test('the shipped client breaks no rule, and every checker has work', async (t) => {
   t.strictSame(
@@ -40,8 +45,10 @@ t.test('a seed gives the same trace in another process and after other seeds', a
   t.equal(new Set(runs.map(({ digest }) => digest)).size, SEEDS.length, 'other seeds differ');
 });
 
-t.test('every planted bug is caught by its checker', async (t) => {
-  for (const { name, checker } of PLANTS) {
-    t.type(catches[name], 'number', `${name}: ${checker}, seed ${catches[name]}`);
+t.test('every planted bug fits the source, and at full size is caught', async (t) => {
+  for (const plant of PLANTS) {
+    const { name, checker } = plant;
+    t.doesNotThrow(() => changedSources(patchesOf(plant)), name);
+    if (HUNT.length > 0) t.type(catches[name], 'number', `${checker}, seed ${catches[name]}`);
   }
 });

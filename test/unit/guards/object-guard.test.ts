@@ -2,52 +2,11 @@
  * The object guard over a store in memory whose answers the test decides: what real servers do
  * only now and then.
  */
-import { createHash } from 'node:crypto';
 import t from 'tap';
 import { decodeHead, encodeHead, type Head } from '../../../src/guards/object-store/head.js';
 import { ObjectGuard } from '../../../src/guards/object-store/object-guard.js';
-import type {
-  ObjectStore,
-  PutOptions,
-  StoredObject,
-} from '../../../src/guards/object-store/object-store.js';
 import { matchExactly } from '../../repo/match-exactly.js';
-
-const KEY = 'reports/today';
-
-/** Tags are digests of the content alone, as in S3. */
-class MemoryStore implements ObjectStore {
-  readonly objects = new Map<string, Uint8Array>();
-  /** Called before a write of the head: 'lose' drops it, 'mute' does it and loses the answer. */
-  onHead: () => 'answer' | 'mute' | 'lose' = () => 'answer';
-  /** Called before each read of the head. */
-  onLook: () => void = () => undefined;
-
-  async get(key: string): Promise<StoredObject | null> {
-    if (key === KEY) this.onLook();
-    const body = this.objects.get(key);
-    return body === undefined ? null : { body, etag: tagOf(body) };
-  }
-
-  async put(key: string, body: Uint8Array, { condition }: PutOptions): Promise<boolean> {
-    const fate = key === KEY ? this.onHead() : 'answer';
-    if (fate === 'lose') throw new Error('connection lost on the way there');
-    const present = this.objects.get(key);
-    const tag = present === undefined ? null : tagOf(present);
-    const isDone = tag === condition;
-    if (isDone) this.objects.set(key, body);
-    if (fate === 'mute') throw new Error('connection lost on the way back');
-    return isDone;
-  }
-
-  async delete(key: string): Promise<void> {
-    this.objects.delete(key);
-  }
-}
-
-function tagOf(body: Uint8Array): string {
-  return createHash('md5').update(body).digest('hex');
-}
+import { KEY, MemoryStore } from './memory-store.js';
 
 function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
