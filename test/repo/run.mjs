@@ -1,8 +1,7 @@
 /**
  * The test runner behind `npm test`, `.ci/run` and `.ci/long`. Its arguments name tiers, checks,
- * suites, directories or files, and test/tiers.txt says how each runs. docs/CONTRIBUTING.md
- * describes the flags. The last line is `N passed, N failed`: assertions, plus one for each check
- * and command.
+ * suites, directories or files, and test/tiers.txt says how each runs. The last line is
+ * `N passed, N failed`: assertions, plus one for each check and command.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -30,7 +29,19 @@ const OPTIONS = {
   coverage: { type: 'boolean', default: false },
   list: { type: 'boolean', default: false },
   groups: { type: 'boolean', default: false },
+  help: { type: 'boolean', default: false },
 };
+const USAGE = `usage: npm test -- [FLAG...] [quick | gate | long[:GROUP] | CHECK | PATH]...
+  --list          print the tier of each test instead of running it
+  --groups        print the groups of the long tier
+  --grep PATTERN  run only the top-level tests whose name matches
+  --full          run at full size, one file at a time
+  --short         shorten the runs of the long tier
+  --io-threads N  give that flag to the nodes of the cluster tests
+  --jobs N        run this many files at once
+  --coverage      report which lines of src ran
+  --install       install missing programs, with apt-get and micromamba
+  --strict-skips  fail on a skip that test/repo/skips.mjs does not list`;
 /** Cluster tests mostly wait, so more files run at once than there are cores. */
 const JOBS_DEFAULT = Math.min(2 * os.availableParallelism(), 12);
 const RAW_COVERAGE = path.join(root, 'coverage/tmp');
@@ -79,6 +90,7 @@ function setEnvironment(options) {
   // An inherited filter would skip tests without a failure.
   for (const name of ['TAP_GREP', 'TAP_INVERT', 'TAP_ONLY']) delete process.env[name];
   if (options.grep !== undefined) process.env.TAP_GREP = String(new RegExp(options.grep));
+  if (!/^(\d+|auto)$/.test(options['io-threads'])) throw new Error('--io-threads: give a number');
   process.env.HOLDFAST_TEST_IO_THREADS = options['io-threads'];
 }
 
@@ -119,17 +131,19 @@ async function main() {
   const { values: options, positionals } = parseArgs({ options: OPTIONS, allowPositionals: true });
   const rows = readTable(options.short);
   const jobs = select(rows, positionals);
-  if (options.groups) console.log(groupsOf(rows).join('\n'));
+  if (options.help) console.log(USAGE);
+  else if (options.groups) console.log(groupsOf(rows).join('\n'));
   else if (options.list) for (const job of jobs) console.log(`${job.tier.padEnd(16)} ${job.name}`);
   else await runAll(rows, jobs, options);
-  return !options.groups && !options.list;
+  return !options.help && !options.groups && !options.list;
 }
 
 const hasRun = await main().catch(async (error) => {
   // An installation that is killed leaves the package database damaged.
   await Promise.all(pending.values());
   killAll();
-  report.fail(error.constructor === Error || error.code ? error.message : error.stack);
+  const isExpected = [Error, SyntaxError].includes(error.constructor) || error.code;
+  report.fail(isExpected ? error.message : error.stack);
   return true;
 });
 if (hasRun) report.finish();

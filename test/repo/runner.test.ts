@@ -32,6 +32,7 @@ const cases: [name: string, code: string, wanted: Partial<Result>][] = [
   ['exits early', 't.plan(2); t.equal(1, 1); process.exit(0);', { passed: 1, failed: 1 }],
   ['is killed', "process.kill(process.pid, 'SIGKILL');", { failed: 1, reason: 'ended by SIGKILL' }],
   ['asserts nothing', '', { passed: 0, failed: 1 }],
+  ['has only an empty test', "t.test('a', async () => {});", { passed: 0, failed: 1 }],
   ['never settles', "t.test('a', () => new Promise(() => {}));", { passed: 0, failed: 1 }],
 ];
 

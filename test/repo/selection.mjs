@@ -1,6 +1,5 @@
 /** Turns the runner's arguments into jobs, by the rows of test/tiers.txt. */
 
-import fs from 'node:fs';
 import path from 'node:path';
 import { listFiles, root } from '../../src/tools/project.mjs';
 import { CHECKS } from './checks.mjs';
@@ -8,7 +7,7 @@ import { groupFiles } from './shared-process.mjs';
 import { covers, groupsOf, isTestFile, rowOf, tableProblems } from './table.mjs';
 
 /** A new file can be run by its name before it has a row. */
-const NO_ROW = { kind: 'files', tier: 'gate', seconds: 0, options: [], needs: ['dist'] };
+const NO_ROW = { kind: 'files', tier: 'no row', seconds: 0, options: [], needs: [] };
 
 /** `gate` includes the quick tier, and `long` all of its groups. */
 function tiersOf(rows, word) {
@@ -21,18 +20,18 @@ function tiersOf(rows, word) {
   throw new Error(`there is no group ${word.slice(5)}; there are ${groupsOf(rows).join(', ')}`);
 }
 
-/** The test files of a path, or of a suite, which is a directory of test/. */
+/** The test files of a path from the root, or of a name as the table writes it. */
 function filesOf(testFiles, word) {
-  const suite = path.join(root, 'test', word);
-  const isSuite = /^[a-z]+$/.test(word) && fs.existsSync(suite);
-  const name = path.relative(root, isSuite ? suite : path.resolve(word));
-  if (!fs.existsSync(path.join(root, name))) {
-    throw new Error(`there is no tier, check, suite or file ${word}`);
+  const fromRoot = path.relative(root, path.resolve(root, word));
+  for (const name of [fromRoot, path.join('test', word).replace(/\/$/, '')]) {
+    const isNamed = (file) => [file, file.replace(/\.(test|accept)\.ts$/, '')].includes(name);
+    const files = testFiles.filter((file) => isNamed(file) || file.startsWith(`${name}/`));
+    if (files.length > 0) return files;
   }
-  if (name.endsWith('.ts')) return [name];
-  const files = testFiles.filter((file) => file.startsWith(`${name}/`));
-  if (files.length === 0) throw new Error(`there is no test below ${word}`);
-  return files;
+  throw new Error(
+    `there is no tier, check or test file for ${word}. Give a path from the project's root to a ` +
+      '.test.ts file or a directory, or long:GROUP for a group.',
+  );
 }
 
 /** The rows that a word selects, each with its test files if it has any. */

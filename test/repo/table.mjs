@@ -17,6 +17,8 @@ const NEEDS = ['dist', ...Object.keys(PROGRAMS)];
 /** These scripts run a program under test/ that is not a long command. */
 const OTHER_SCRIPTS = /test\/(repo\/run\.mjs|docs\/generate\/)/;
 
+const LOOKS_LIKE_A_TEST = /\.(test|spec|accept)\.[cm]?[jt]s$/;
+
 function wordsOf(text) {
   return text.split(' ').filter(Boolean);
 }
@@ -44,7 +46,12 @@ function parseRow(line, isShort) {
   demand(cells.length <= 5, `the row has ${cells.length} columns; the table has 5`);
   demand(TIER.test(tier), `the tier is "${tier}"; it must be quick, gate or long:GROUP`);
   demand(row.seconds >= 0, `the seconds are "${seconds}"; they must be a number`);
+  const isPath = row.kind === 'files' && /^test\/|\.ts$/.test(name);
+  demand(!isPath, 'write a file without test/ and without its suffix');
+  const [, , , separator = '--'] = wordsOf(name);
+  demand(row.kind !== 'command' || separator === '--', 'put -- before the flags of a script');
   for (const option of row.options) {
+    demand(tier !== 'quick' || option === 'alone', `a quick test cannot have the option ${option}`);
     demand(OPTIONS.includes(option), `${option} is not one of the options ${OPTIONS.join(', ')}`);
   }
   for (const need of row.needs) {
@@ -65,7 +72,7 @@ export function readTable(isShort = false) {
 }
 
 export function isTestFile(file) {
-  return /\.(test|accept)\.ts$/.test(file);
+  return /^test\/.*\.(test|accept)\.ts$/.test(file);
 }
 
 /** Whether a row names this file, as `unit/wire/frames` or by a directory such as `unit/wire/`. */
@@ -104,7 +111,9 @@ function rowProblems(rows, testFiles, scripts) {
       check: () => Object.hasOwn(CHECKS, row.name.slice('check '.length)),
       command: () => Object.hasOwn(scripts, scriptOf(row)),
     };
-    if (!exists[row.kind]()) problems.push(`${row.name} has a row, but does not exist`);
+    const isDirectory = testFiles.some((file) => file.startsWith(`test/${row.name}/`));
+    const hint = isDirectory ? '; end a directory with /' : '';
+    if (!exists[row.kind]()) problems.push(`${row.name} has a row, but does not exist${hint}`);
   }
   return problems;
 }
@@ -116,7 +125,7 @@ function untieredCommands(rows, files, scripts) {
     .filter(([name]) => !inTable.includes(name))
     .map(([name]) => `npm run ${name}`);
   const unscripted = files
-    .filter((file) => file.endsWith('/main.ts'))
+    .filter((file) => file.startsWith('test/') && file.endsWith('/main.ts'))
     .filter((file) => !Object.values(scripts).some((line) => line.includes(file)));
   return [...untiered, ...unscripted];
 }
@@ -127,7 +136,7 @@ function untieredCommands(rows, files, scripts) {
  */
 export function tableProblems(
   rows,
-  files = listFiles(['test']),
+  files = listFiles(['src', 'test', 'loadtest', 'native-bench']),
   scripts = readJson('package.json').scripts,
 ) {
   const testFiles = files.filter(isTestFile);
@@ -137,7 +146,9 @@ export function tableProblems(
     ...checks.filter((check) => !rows.some(({ name }) => name === check)),
     ...untieredCommands(rows, files, scripts),
   ];
+  const strays = files.filter((file) => LOOKS_LIKE_A_TEST.test(file) && !isTestFile(file));
   return [
+    ...strays.map((file) => `${file} would never run; a test is a .test.ts file below test/`),
     ...untiered.map((name) => `${name} is in no tier; give it a row in ${TABLE_FILE}`),
     ...rowProblems(rows, testFiles, scripts),
   ];

@@ -39,6 +39,9 @@ t.test('a test or long command in no tier is a problem, and so is a stale row', 
   for (const file of ['test/cluster/new.test.ts', 'test/new/a.accept.ts', 'test/new/main.ts']) {
     matchExactly(t, tableProblems(rows, [...files, file], scripts), [/new.* is in no tier/]);
   }
+  for (const file of ['test/unit/cli/a.spec.ts', 'test/unit/cli/a.test.js', 'src/a.test.ts']) {
+    matchExactly(t, tableProblems(rows, [...files, file], scripts), [/would never run/]);
+  }
   const withScript = { ...scripts, soak: 'node src/tools/exec.mjs test/long/new.ts' };
   matchExactly(t, tableProblems(rows, files, withScript), [/^npm run soak is in no tier/]);
   const without = (name: string) => rows.filter((row: Job) => row.name !== name);
@@ -66,6 +69,9 @@ t.test('a malformed row is refused, with what is wrong', async (t) => {
     ['unit/ | gate | | | cobol', /has no program cobol/],
     ['unit/ | quick | | | redis', /a quick test needs only Node/],
     ['unit/ | gate | | | cc | go', /6 columns/],
+    ['unit/ | quick | | uws', /a quick test cannot have the option uws/],
+    ['test/unit/a.test.ts | gate', /without test\/ and without its suffix/],
+    ['npm run sim --seeds 7 | long:a', /put -- before the flags/],
   ] as const) {
     t.throws(() => parseTable(row), { message }, row);
   }
@@ -107,8 +113,16 @@ t.test('a repeat keeps the needs of the test that it repeats', async (t) => {
   matchExactly(t, repeat, { options: ['node20', 'threads'], needs: ['proxies', 'node20'] });
 });
 
+t.test('a file is selected by its path or by its name in the table', async (t) => {
+  for (const word of ['test/cluster/admin.test.ts', './test/cluster/admin', 'cluster/admin']) {
+    matchExactly(t, jobsOf(word), [{ tier: 'gate', files: ['test/cluster/admin.test.ts'] }], word);
+  }
+  matchExactly(t, select([], ['cluster/admin']), [{ tier: 'no row' }]);
+});
+
 t.test('a word that selects nothing is refused', async (t) => {
-  t.throws(() => jobsOf('no-such-suite'), /there is no tier, check, suite or file no-such-suite/);
+  t.throws(() => jobsOf('no-such-suite'), /there is no tier, check or test file for no-such-suite/);
+  t.throws(() => jobsOf('src/limits.ts'), /there is no tier, check or test file/);
   t.throws(() => jobsOf('long:none'), /there is no group none; there are .*simulator/);
   t.equal(spawnSync('bash', [projectFile('.ci/long'), '--list', 'none']).status, 1);
 });

@@ -72,5 +72,7 @@ export async function runFile(file, options = {}) {
   });
   parser.end();
   const { text, noise, ms } = end;
+  // tap reports a test without assertions as one that has passed.
+  counts.passed -= text.match(/^ +1\.\.0\n *ok /gm)?.length ?? 0;
   return { file, ...judge({ ...end, counts, timeMsMax }), skips: counts.skips, text, noise, ms };
 }
