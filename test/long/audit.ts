@@ -35,8 +35,6 @@ const { values } = parseArgs({
   },
 });
 const prng = new Prng(Number(values.seed));
-const untilMs = performance.now() + Number(values.minutes) * 60_000;
-const isOver = (): boolean => performance.now() >= untilMs;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 const execute = promisify(execFile);
@@ -48,6 +46,8 @@ const cluster = await Cluster.start({
   nodeArguments: () => NODE_WORDS,
   logLevel: 'warn',
 });
+const untilMs = performance.now() + Number(values.minutes) * 60_000;
+const isOver = (): boolean => performance.now() >= untilMs;
 const witness = new LogWitness(cluster, { ...defaultSettings(), ...SETTINGS });
 const counts = { consumers: 0, nodes: 0, all: 0, grants: 0 };
 const consumers: ChildProcess[] = [];

@@ -72,7 +72,7 @@ try {
   await cluster.settled(120_000);
   peaks.push(report('after a node has caught up'));
   const readers = [granted - 20_000, granted - 40_000].map(async (from) => {
-    for await (const _ of client.audit({ from })) break;
+    for await (const _ of client.audit({ from: Math.max(1, from) })) break;
   });
   await Promise.all([...readers, snapshot()]);
   peaks.push(report('after reading the history'));
