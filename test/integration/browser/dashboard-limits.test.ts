@@ -143,7 +143,8 @@ t.test('a principal sees only its disabled names, and which verbs it lacks', asy
   t.strictSame(await needed(), ['settings', 'settings', 'status']);
   matchExactly(t, await root.status(), { counters: { forbidden: 0 } });
   t.strictSame(
-    problems.filter((problem) => !problem.includes('401')),
+    // The browser words the 401 of a WebSocket differently.
+    problems.filter((problem) => !/401|HTTP Authentication failed/.test(problem)),
     [],
   );
 });
