@@ -6,7 +6,8 @@
  *
  * The bounds that have a setting (idle locks, ended leases, results, history, log tail) are set so
  * low that they are full within the first third; the events kept for watches take longer. The rows
- * are samples: minutes, then the most of any node in MiB.
+ * are samples: minutes, then the most of any node in MiB. A run of a few minutes is still warming
+ * up, so `--ignore-growth` judges only its failures and leftovers.
  */
 import { lstatSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -58,6 +59,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '60' },
     visitors: { type: 'string', default: '24' },
     seed: { type: 'string', default: '1' },
+    'ignore-growth': { type: 'boolean', default: false },
   },
 });
 const minutes = Number(values.minutes);
@@ -155,6 +157,7 @@ function judge(samples: readonly Sample[], visits: Visits): string[] {
     const second = medianOf(series.slice(third, 2 * third));
     const last = medianOf(series.slice(2 * third));
     process.stdout.write(`${name}: ${second} in the second third, ${last} in the last\n`);
+    if (values['ignore-growth']) continue;
     if (!(last <= second * (1 + GROWTH_MAX))) faults.push(`${name} grows: ${second}, then ${last}`);
   }
   for (const [what, count] of Object.entries(visits)) {
