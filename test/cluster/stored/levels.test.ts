@@ -6,18 +6,14 @@ import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { matchExactly } from '../../repo/match-exactly.js';
-import { compiledFile } from '../../repo/paths.js';
 import { runInProcess } from '../harness/cli-in-process.js';
-import { CLUSTER_START_MS_MAX, Cluster, type ClusterOptions } from '../harness/cluster.js';
-import { programWithoutExpiry } from '../harness/patched-clocks.js';
+import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
 import { json, memberArguments, scratch } from '../harness/restored-cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 import { ARCHIVES, type Archive, type Contents, fileOf, jsonLines } from './archives.js';
 
 const PATIENT = { deadlineMs: 60_000 };
 const LONG = { ttlMs: 600_000, ...PATIENT };
-
-const withoutExpiry = programWithoutExpiry(t);
 
 class Unpacked {
   readonly directory: string;
@@ -43,14 +39,13 @@ class Unpacked {
   }
 
   /** Starts a node on one of the archive's directories. */
-  async start(name: string, options: ClusterOptions = {}): Promise<Cluster> {
+  async start(name: string): Promise<Cluster> {
     const cluster = await Cluster.start({
       test: this.t,
       nodes: 1,
       waitsForLeader: false,
       nodeArguments: () => this.keyFlags,
       prepareDirectory: (_, to) => fs.renameSync(this.at(name), path.join(to, 'data')),
-      ...options,
     });
     const token = this.contents.authTokens?.admin;
     if (token !== undefined) cluster.credentials = { authToken: () => token };
@@ -76,15 +71,10 @@ class Unpacked {
 async function openDirectory(t: Test, archive: Archive): Promise<void> {
   const stored = new Unpacked(t, archive);
   const { revision, digest, tokens, leaseId, audit } = stored.contents;
-  await json('verify', '--folder', stored.at('data'), ...stored.keyFlags);
-  // The digest changes with the level, and when a stored result or a hold expires.
-  let isUnchanged = true;
-  const level = ['--feature-level-max', String(archive.level)];
-  const cluster = await stored.start('data', {
-    nodeProgram: () => (isUnchanged ? withoutExpiry : compiledFile('src/cli/main.ts')),
-    nodeArguments: () => [...stored.keyFlags, ...(isUnchanged ? level : [])],
-  });
-  matchExactly(t, await cluster.status(1), { featureLevel: archive.level, revision, digest });
+  // A running node logs the use of a token, which changes its digest. So the replay is offline.
+  const replayed = await json('verify', '--folder', stored.at('data'), ...stored.keyFlags);
+  matchExactly(t, replayed, { sound: true, state: { revision, digest } });
+  const cluster = await stored.start('data');
   const read = await runInProcess(['audit', '--json', ...stored.loginFlags], cluster.endpointList);
   // A read of the audit stream can itself be an event.
   matchExactly(
@@ -95,8 +85,6 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   );
 
   t.comment('the level rises, and the leases and the waiter stay');
-  isUnchanged = false;
-  await cluster.restart(1);
   const isRaised = async () => (await cluster.status(1)).featureLevel === FEATURE_LEVEL_MAX;
   await waitFor('the newest level', isRaised);
   const { endpoints, credentials } = cluster;
