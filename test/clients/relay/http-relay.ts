@@ -1,16 +1,19 @@
 /** A relay in front of one node's HTTP port. It passes request targets on unchanged. */
 import http from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import type { Kind, Traffic } from './traffic.js';
+import type { Call, Kind, Traffic } from './traffic.js';
 
 const ROUTES: readonly [RegExp, Kind][] = [
   [/^POST .*\/(acquire|campaign)$/, 'acquire'],
   [/^POST .*\/renew$/, 'renew'],
   [/^DELETE \/v1\/(leases|sessions)\/|^POST .*\/resign$/, 'release'],
-  [/^DELETE \/v1\/requests\//, 'cancel'],
+  [/^DELETE \/v1\/requests\/|^POST \/v1\/requests\/cancel$/, 'cancel'],
+  [/^GET \/v1\/sessions\/.*\/watch$/, 'results'],
   [/^GET .*\/(watch|observe)$/, 'watch'],
   [/^GET \/v1\/sessions\/.*\/leases$/, 'leases'],
 ];
+/** The status of the answer to an acquire that waits, and whose result comes on a stream. */
+const QUEUED = 202;
 
 function kindOf({ method, url = '' }: http.IncomingMessage): Kind {
   const line = `${method} ${url.split('?')[0]}`;
@@ -20,6 +23,49 @@ function kindOf({ method, url = '' }: http.IncomingMessage): Kind {
 function keyOf({ headers }: http.IncomingMessage, body: Buffer): string {
   const inBody = /"request_id":\s*"([^"]*)"/.exec(body.toString())?.[1];
   return String(headers['idempotency-key'] ?? inBody ?? '');
+}
+
+/** Yields the text of each server-sent event. */
+async function* eventsOf(stream: http.IncomingMessage): AsyncGenerator<string> {
+  let unread = '';
+  for await (const text of stream.setEncoding('utf8')) {
+    const events = (unread + text).split('\n\n');
+    unread = events.pop()!;
+    for (const event of events) yield `${event}\n\n`;
+  }
+}
+
+/**
+ * Passes a result on as the reply to its acquire. Faults see it come from the stream's node, which
+ * need not be the node that received the acquire.
+ */
+async function passResult(traffic: Traffic, stream: Call, event: string, to: http.ServerResponse) {
+  const key = JSON.parse(/^data:([^\n]*)/m.exec(event)![1]!).request_id;
+  const acquire = traffic.calls.findLast((call) => call.kind === 'acquire' && call.key === key);
+  if (acquire === undefined) return void to.write(event);
+  const call = { ...acquire, nodeId: stream.nodeId };
+  const action = await traffic.decide('reply', call);
+  if (action === 'drop') return void to.destroy();
+  acquire.isAnswered = call.isAnswered = true;
+  to.write(action === 'repeat' ? event + event : event);
+}
+
+/** A delayed result holds up no other message, as in the binary protocol. */
+async function passResults(
+  traffic: Traffic,
+  stream: Call,
+  from: http.IncomingMessage,
+  to: http.ServerResponse,
+) {
+  const results: Promise<void>[] = [];
+  for await (const event of eventsOf(from)) {
+    if ((await traffic.decide('interim', stream)) === 'drop') return to.destroy();
+    stream.isAnswered = true;
+    if (/^event: ?result$/m.test(event)) results.push(passResult(traffic, stream, event, to));
+    else to.write(event);
+  }
+  await Promise.all(results);
+  return to.end();
 }
 
 export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.Server {
@@ -39,13 +85,18 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
     const action = await traffic.decide('request', call);
     if (action === 'drop') return response.destroy();
     // HTTP has one reply for each request, so the client gets the reply to the second copy.
-    if (action === 'repeat' && call.kind !== 'watch') await buffer(await forward());
+    const isStream = call.kind === 'watch' || call.kind === 'results';
+    if (action === 'repeat' && !isStream) await buffer(await forward());
     const reply = await forward();
     response.writeHead(reply.statusCode ?? 502, reply.headers);
+    if (call.kind === 'results' && reply.statusCode === 200) {
+      return passResults(traffic, call, reply, response);
+    }
     if (call.kind === 'watch') response.flushHeaders();
+    const stage = call.kind === 'acquire' && reply.statusCode === QUEUED ? 'interim' : 'reply';
     for await (const part of call.kind === 'watch' ? reply : [await buffer(reply)]) {
-      if ((await traffic.decide('reply', call)) === 'drop') return response.destroy();
-      call.isAnswered = true;
+      if ((await traffic.decide(stage, call)) === 'drop') return response.destroy();
+      call.isAnswered ||= stage === 'reply';
       response.write(part);
     }
     return response.end();

@@ -1,7 +1,17 @@
 /** The requests that a scenario's relays have seen, and the faults that they apply to them. */
 
-export type Kind = 'acquire' | 'renew' | 'release' | 'cancel' | 'watch' | 'leases' | 'other';
-export type Stage = 'request' | 'reply';
+/** `results` is the HTTP stream on which the waits of a session end. */
+export type Kind =
+  | 'acquire'
+  | 'renew'
+  | 'release'
+  | 'cancel'
+  | 'watch'
+  | 'results'
+  | 'leases'
+  | 'other';
+/** `interim` is an answer that decides nothing: "queued", or any message of a `results` stream. */
+export type Stage = 'request' | 'interim' | 'reply';
 /** `drop` also closes the client's connection, because TCP loses nothing in any other way. */
 export type Action = 'pass' | 'drop' | 'repeat';
 export type Fault = (stage: Stage, call: Call) => Action | Promise<Action>;
