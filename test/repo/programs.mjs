@@ -64,6 +64,7 @@ export const PROGRAMS = {
     advice: 'Set HOLDFAST_NODE20_BIN to the directory of a Node 20.',
   },
   actionlint: conda('actionlint=1.7.12', 'actionlint'),
+  asyncpg: debianPython('python3-asyncpg', 'asyncpg'),
   cc: debian('gcc libc6-dev', 'cc'),
   ceph: debian('radosgw ceph-mon ceph-osd', 'radosgw', 'ceph-mon', 'ceph-osd'),
   chromium: debian('chromium', 'chromium'),
@@ -74,6 +75,7 @@ export const PROGRAMS = {
   go: debian('golang-go', 'go'),
   'go-etcd': goLibrary('golang-etcd-server-dev', 'go.etcd.io/etcd/clientv3'),
   'go-newest': conda('go-nocgo=1.26.3', 'go'),
+  'go-pgx': goLibrary('golang-github-jackc-pgx-v4-dev', 'github.com/jackc/pgx/v4'),
   'go-pq': goLibrary('golang-github-lib-pq-dev', 'github.com/lib/pq'),
   hosts: debian('iproute2 util-linux mount passwd', 'ip', 'nsenter', 'mount', 'useradd'),
   kubernetes: conda(
@@ -98,6 +100,7 @@ export const PROGRAMS = {
   ruff: conda('ruff=0.16.9', 'ruff'),
   shellcheck: debian('shellcheck', 'shellcheck'),
   shells: debian('zsh fish', 'zsh', 'fish'),
+  sqlalchemy: debianPython('python3-sqlalchemy python3-greenlet', 'sqlalchemy, greenlet'),
   sqlite: debian('sqlite3', 'sqlite3'),
   systemd: debian('systemd', 'systemd-analyze'),
   tini: debian('tini', 'tini'),

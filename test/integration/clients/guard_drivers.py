@@ -17,6 +17,8 @@ async def check_async(stale, lease):
     async with await psycopg.AsyncConnection.connect(DATABASE) as db:
         with raises(holdfast.BadRequest, "guard_async"):
             guard(db.cursor(), lease)
+        with psycopg.connect(DATABASE) as other, raises(holdfast.BadRequest, "not asynchronous"):
+            await guard_async(other.cursor(), lease)
         await guard_async(db.cursor(), lease)
         with raises(holdfast.StaleToken, "newer token"):
             await guard_async(db.cursor(), stale)

@@ -49,7 +49,8 @@ function go(text: string): Promise<string> {
 function examples(language: string): string[] {
   return [`docs/guide/${language}.md`, 'README.md']
     .flatMap((page) => codeBlocks(readPage(page)))
-    .flatMap((block) => (block.language === language ? block.text : []));
+    .flatMap((block) => (block.language === language ? block.text : []))
+    .filter((text) => !/sqlalchemy|asyncpg|pgx/.test(text)); // guard-libraries.test.ts runs these.
 }
 
 /** Puts each fragment in place of the first example's last statement, with the imports it needs. */

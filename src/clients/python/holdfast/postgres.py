@@ -1,8 +1,10 @@
-"""Checks a lease's fencing token in your own PostgreSQL transaction, through psycopg 2 or 3.
+"""Checks a lease's fencing token in your own PostgreSQL transaction.
 
-Install the guard once with `holdfast guard migrate --postgres URL`.
+It works with psycopg 2 and 3, asyncpg and SQLAlchemy, and needs none of them. Install the guard
+once with `holdfast guard migrate --postgres URL`.
 """
 
+import importlib
 import inspect
 from collections.abc import Awaitable, Iterator
 from contextlib import contextmanager
@@ -12,6 +14,11 @@ from ._errors import BadRequest, StaleToken
 from ._lease import BaseLease
 
 __all__ = ["guard", "guard_async"]
+
+_SQLALCHEMY = ("sqlalchemy.engine.", "sqlalchemy.orm.", "sqlalchemy.ext.asyncio.")
+_USE_ASYNC = "the cursor or connection is asynchronous; use `await guard_async(...)`"
+_USE_BLOCKING = "the cursor or connection is not asynchronous; use `guard(...)`"
+_NO_TRANSACTION = "the guard needs a transaction, but none has begun or autocommit is on"
 
 
 class Cursor(Protocol):
@@ -25,26 +32,74 @@ class AsyncCursor(Protocol):
 def guard(cursor: Cursor, lease: BaseLease, name: str | None = None) -> None:
     """Raise `StaleToken`, and abort the transaction, if a later holder has used the database.
 
-    Call it first in the transaction. Later holders then wait until that ends. For a set, it checks
-    all locks unless you give one `name`.
+    `cursor` is a cursor of psycopg, or SQLAlchemy's `Session` or `Connection`. Call this first in
+    the transaction. Later holders then wait until that ends. For a set, it checks all locks unless
+    you give one `name`.
     """
     with _translated_errors(lease):
-        for query, parameters in _statements(cursor, lease, name):
+        if _is_from(cursor, *_SQLALCHEMY):
+            return _guard_sqlalchemy(cursor, lease, name)
+        if _is_from(cursor, "asyncpg."):
+            raise BadRequest(_USE_ASYNC)
+        for query, parameters in _statements(cursor, lease, name, "%s, %s, %s"):
             if inspect.isawaitable(result := cursor.execute(query, parameters)):
                 if inspect.iscoroutine(result):
                     result.close()
-                raise BadRequest("the cursor is asynchronous; use `await guard_async(...)`")
+                raise BadRequest(_USE_ASYNC)
 
 
 async def guard_async(cursor: AsyncCursor, lease: BaseLease, name: str | None = None) -> None:
-    """Do the same as `guard`, with an asynchronous cursor."""
+    """Do the same as `guard`, with asyncio.
+
+    `cursor` is an asynchronous cursor of psycopg, a connection of asyncpg, or SQLAlchemy's
+    `AsyncSession` or `AsyncConnection`.
+    """
     with _translated_errors(lease):
-        for query, parameters in _statements(cursor, lease, name):
-            await cursor.execute(query, parameters)
+        if _is_from(cursor, "sqlalchemy.ext.asyncio."):
+            connection = _connection_of(cursor)
+            if connection is not cursor:
+                connection = await connection
+            await connection.run_sync(_guard_sqlalchemy, lease, name)
+        elif _is_from(cursor, *_SQLALCHEMY):
+            raise BadRequest(_USE_BLOCKING)
+        elif _is_from(cursor, "asyncpg."):
+            for query, parameters in _statements(cursor, lease, name, "$1, $2, $3"):
+                await cursor.execute(query, *parameters)
+        else:
+            for query, parameters in _statements(cursor, lease, name, "%s, %s, %s"):
+                if not inspect.isawaitable(result := cursor.execute(query, parameters)):
+                    raise BadRequest(_USE_BLOCKING)
+                await result
+
+
+def _is_from(value: object, *modules: str) -> bool:
+    """Recognize a library's object, or a subclass of it, without importing the library."""
+    return any(each.__module__.startswith(modules) for each in value.__class__.__mro__)
+
+
+def _connection_of(given: Any) -> Any:
+    """Return SQLAlchemy's connection. Unlike a session, it flushes no write ahead of the guard."""
+    if hasattr(given, "exec_driver_sql"):
+        return given
+    if hasattr(given, "flush"):
+        return given.connection()
+    raise BadRequest("the guard needs a transaction, so give a session or a connection")
+
+
+def _guard_sqlalchemy(given: object, lease: BaseLease, name: str | None) -> None:
+    if _is_from(given, "sqlalchemy.ext.asyncio."):
+        raise BadRequest(_USE_ASYNC)
+    connection, text = _connection_of(given), importlib.import_module("sqlalchemy").text
+    for query, parameters in _statements(connection, lease, name, ":name, :token, :mode"):
+        named = dict(zip(("name", "token", "mode"), parameters, strict=False))
+        connection.execute(text(query), named)
+        # Without `begin`, SQLAlchemy 1.4 commits after each write, which the database cannot know.
+        if not connection.in_transaction():
+            raise BadRequest(_NO_TRANSACTION)
 
 
 def _statements(
-    cursor: object, lease: BaseLease, name: str | None
+    cursor: object, lease: BaseLease, name: str | None, placeholders: str
 ) -> Iterator[tuple[str, tuple[object, ...]]]:
     if not hasattr(cursor, "execute") or not isinstance(lease, BaseLease):
         raise BadRequest("give a database cursor and a lease")
@@ -56,7 +111,7 @@ def _statements(
     yield "SAVEPOINT holdfast_guard", ()
     yield "RELEASE SAVEPOINT holdfast_guard", ()
     for each in sorted(lease.names) if name is None else [name]:
-        yield "SELECT holdfast.guard(%s, %s, %s)", (each, lease.token, lease.mode)
+        yield f"SELECT holdfast.guard({placeholders})", (each, lease.token, lease.mode)
 
 
 @contextmanager
@@ -64,7 +119,7 @@ def _translated_errors(lease: BaseLease) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        # Django wraps the driver's error.
+        # Django and SQLAlchemy wrap the driver's error.
         states = {
             getattr(each, key, None)
             for each in (error, error.__cause__)
@@ -73,7 +128,7 @@ def _translated_errors(lease: BaseLease) -> Iterator[None]:
         if "HF001" in states:
             raise StaleToken(f"the database has seen a newer token than that of {lease}") from error
         if "25P01" in states:
-            raise BadRequest("the guard needs a transaction, but autocommit is on") from error
+            raise BadRequest(_NO_TRANSACTION) from error
         if states & {"3F000", "42883"}:
             error.add_note("Install the guard with: holdfast guard migrate --postgres URL")
         raise
