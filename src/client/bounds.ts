@@ -5,6 +5,10 @@ import { CONNECTION_REQUESTS_MAX, PENDING_REQUESTS_MAX } from '../limits.js';
 export const WAIT_DEFAULT_MS = 10_000;
 /** TTL of the session that a client opens for its own acquires. */
 export const SHARED_SESSION_TTL_MS = 30_000;
+/** Sessions with a shorter TTL that a client keeps in one shard, for further waits on a lock. */
+export const SHORT_SESSIONS_MAX = 4;
+/** Such a session is closed after one to two of these periods without use. */
+export const SHORT_SESSION_IDLE_MS = 10_000;
 /** How long close() may take when the caller names no deadline. */
 export const CLOSE_DEADLINE_DEFAULT_MS = 2_000;
 

@@ -64,6 +64,7 @@ export class ClientContext {
 
   /** Calls `onTime` after `afterMs`, once, unless the client is closed before. */
   after(afterMs: number, onTime: () => void): Timer {
+    if (this.#isClosed) return { cancel: () => undefined };
     const timer: Timer = this.clock.startTimer(afterMs, () => {
       this.#timers.delete(timer);
       if (!this.#isClosed) onTime();

@@ -4,6 +4,7 @@ import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js
 import { asHoldfastError, badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
 import { acquire } from './lease/acquire.js';
 import type { AcquireResult, OwnedPlan, Refused } from './lease/acquire-plan.js';
+import { Claim, Claims } from './lease/claims.js';
 import { Handle } from './lease/handle.js';
 import {
   type Acquirer,
@@ -57,6 +58,7 @@ export class Locking {
   readonly #mapCache: ShardMapCache;
   readonly #reentrancy: Reentrancy;
   readonly #owners: Owners;
+  readonly #claims: Claims;
   /** The leases that have no session. */
   readonly #alone: Set<OwnedLease>;
 
@@ -66,6 +68,7 @@ export class Locking {
     this.#mapCache = router.mapCache;
     this.#reentrancy = whole ? whole.#reentrancy : new Reentrancy();
     this.#owners = whole ? whole.#owners : new Owners();
+    this.#claims = whole ? whole.#claims : new Claims();
     this.#alone = whole ? whole.#alone : new Set();
   }
 
@@ -271,10 +274,16 @@ export class Locking {
   #ownThrough(
     session: Session | null | undefined,
     plan: OwnedPlan,
-    result: Resolver<OwnedLease>,
+    given: Resolver<OwnedLease>,
   ): void {
     const timeLeft = this.#router.timeLeft(plan.deadlineMs);
     const shard = this.#router.ownerOf(plan.name);
+    const isClaim = session === undefined && shard.sessions.isShort(plan.ttlMs);
+    const result = isClaim ? new Claim(this.#claims, plan, given) : given;
+    if (isClaim && this.#claims.add(plan) && plan.waitMs > 0) {
+      this.#route('short', plan, timeLeft, result);
+      return;
+    }
     const parts = session && Session.partsOf(session);
     const sessionCore =
       parts === undefined

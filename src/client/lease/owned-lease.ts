@@ -349,6 +349,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     this.#dependencies.releases.removeUser(this, this);
     this.#leaseSession?.onLeaseChanged(this);
     this.#onEnd?.();
+    this.#onEnd = undefined;
   }
 }
 

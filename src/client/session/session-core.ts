@@ -66,7 +66,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   readonly sequences = new Sequences();
   readonly hold: Hold;
   readonly secret: Uint8Array;
-  /** True for the session that the client opened for itself. */
+  /** True for a session that the client opened for itself. */
   isShared = false;
   isClosedHere = false;
   isDetached = false;
@@ -110,6 +110,12 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   /** Leases that live in this session. */
   get leaseCount(): number {
     return this.#leases.size;
+  }
+
+  /** True while it has a lease or an acquire. */
+  get isInUse(): boolean {
+    const request = this.#watchers.first ?? this.#windowWaiters.first;
+    return this.#leases.size > 0 || request !== undefined;
   }
 
   get isLive(): boolean {

@@ -18,11 +18,13 @@ import type { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import type { SessionOptions } from './session.js';
 import { SessionCore, sessionInitOf } from './session-core.js';
+import { ShortSessions } from './short-sessions.js';
 
 export class Sessions {
   readonly #dependencies: ClientDependencies;
   readonly #open = new Set<SessionCore>();
   readonly #label: string | undefined;
+  readonly #short: ShortSessions;
   #shared: SessionCore | undefined;
   #opening: Promise<SessionCore> | undefined;
   #isClosed = false;
@@ -31,6 +33,14 @@ export class Sessions {
   constructor(dependencies: ClientDependencies, label?: string) {
     this.#label = label;
     this.#dependencies = dependencies;
+    this.#short = new ShortSessions(dependencies.context, (ttlMs) =>
+      this.#openOwn(ttlMs, REQUEST_DEADLINE_DEFAULT_MS),
+    );
+  }
+
+  /** True if the shared session outlives a lease with this TTL. */
+  isShort(ttlMs: number | null): boolean {
+    return ttlMs !== null && ttlMs < (this.#shared?.ttlMs ?? SHARED_SESSION_TTL_MS);
   }
 
   /** Opens a session. The id of the request is free-form, so a resent open opens one session. */
@@ -119,10 +129,26 @@ export class Sessions {
     return sessionCore;
   }
 
-  /** Closes every open session; one promise each. */
+  /** As `shared`, but prefers a session that does not outlive a lease with this TTL. */
+  async short(
+    ttlMs: number | null,
+    timeLeft: TimeLeft,
+    signal: AbortSignal | undefined,
+  ): Promise<SessionCore> {
+    // The first claim on the lock waits for the shared session, and must not be overtaken.
+    await this.shared(ttlMs, timeLeft, signal);
+    if (ttlMs === null || !this.isShort(ttlMs)) return this.shared(ttlMs, timeLeft, signal);
+    const found = await this.#within(this.#short.find(ttlMs), timeLeft, signal);
+    return found ?? this.shared(ttlMs, timeLeft, signal);
+  }
+
+  /**
+   * Closes every open session; one promise each. The newest goes first, so that the close of the
+   * shared session grants nothing to the waits in a short one.
+   */
   closeAll(deadlineMs: number): Promise<void>[] {
     this.#isClosed = true;
-    return [...this.#open].map((sessionCore) => sessionCore.close(deadlineMs));
+    return [...this.#open].reverse().map((sessionCore) => sessionCore.close(deadlineMs));
   }
 
   /**
@@ -155,13 +181,18 @@ export class Sessions {
 
   async #openShared(ttlMs: number | null, deadlineMs: number): Promise<SessionCore> {
     try {
-      const label = this.#label === undefined ? {} : { metadata: this.#label };
-      this.#shared = await this.open({ ...label, ...(ttlMs !== null && { ttlMs }), deadlineMs });
-      this.#shared.isShared = true;
+      this.#shared = await this.#openOwn(ttlMs, deadlineMs);
       return this.#shared;
     } finally {
       this.#opening = undefined;
     }
+  }
+
+  async #openOwn(ttlMs: number | null, deadlineMs: number): Promise<SessionCore> {
+    const label = this.#label === undefined ? {} : { metadata: this.#label };
+    const opened = await this.open({ ...label, ...(ttlMs !== null && { ttlMs }), deadlineMs });
+    opened.isShared = true;
+    return opened;
   }
 
   #within<Value>(

@@ -1,5 +1,6 @@
 /**
- * Takes an acquire from shard to shard when its first shard cannot decide it at once.
+ * Takes an acquire from shard to shard when its first shard cannot decide it at once, and from a
+ * short session that was lost to the next one.
  *
  * A sequence gets here only when it can have no effect any more, so each hop takes a new one. A
  * free-form id stays the same on every hop.
@@ -7,7 +8,9 @@
 import { assert } from '../../collections/assert.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
-import { ErrorCode, isRedirect } from '../errors.js';
+import { isOver } from '../connection/cleanup-queue.js';
+import { withWait } from '../connection/reply.js';
+import { ErrorCode, HoldfastError, isHoldfastError, isRedirect } from '../errors.js';
 import {
   type AcquireResult,
   cancelled,
@@ -23,8 +26,8 @@ import { needsOneShard, type Router } from './router.js';
 import type { SessionParts } from './session-parts.js';
 import type { Shard } from './shard.js';
 
-/** Undefined selects the shared session, and null selects no session. */
-export type SessionChoice = SessionParts | null | undefined;
+/** Undefined selects the shared session, 'short' one of ShortSessions, and null no session. */
+export type SessionChoice = SessionParts | 'short' | null | undefined;
 
 type Send = (
   shard: Shard,
@@ -65,10 +68,25 @@ export class RoutedAcquire {
         if (route.mayHaveEffect) void this.#refused?.cancel();
         throw route.failure(error);
       }
-      const answer = await this.#attempt(sessionCore);
-      if (!('error' in answer)) return answer;
-      refused = answer;
+      try {
+        const answer = await this.#attempt(sessionCore);
+        if (!('error' in answer)) return answer;
+        refused = answer;
+      } catch (error) {
+        this.#queueAgainOrThrow(error, sessionCore);
+        refused = undefined;
+      }
     }
+  }
+
+  /** A short session ends in a pause that the shared one outlasts, so its waits must go on. */
+  #queueAgainOrThrow(error: unknown, sessionCore: SessionCore | null): void {
+    const isLoss = isOver(error) || isHoldfastError(error, 'LEASE_EXPIRED');
+    if (this.session !== 'short' || !isLoss || sessionCore?.isLive !== false) throw error;
+    this.#route.pauses += 1;
+    if (this.#elapsedMs < this.plan.waitMs) return;
+    const timedOut = new HoldfastError(ErrorCode.WaitTimeout, { cause: error });
+    throw withWait(timedOut, this.plan, this.#elapsedMs);
   }
 
   get #elapsedMs(): number {
@@ -144,6 +162,7 @@ export class RoutedAcquire {
     // A step that was abandoned must not add a part to the session.
     if (session === null || shard !== this.#route.shard) return null;
     if (session === undefined) return shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal);
+    if (session === 'short') return shard.sessions.short(plan.ttlMs, timeLeft, plan.signal);
     return session.partAt(shard) ?? within(session.open(shard, timeLeft.ms));
   }
 

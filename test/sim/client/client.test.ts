@@ -9,7 +9,7 @@ import { patchesOf } from '../planted/plants.js';
 import { CLIENT_PLANTS } from './plants.js';
 import type { QuickResults } from './quick-worker.js';
 
-/** With faults (1, 2, 3), without (4), and with a burst beyond the session's window (300). */
+/** With faults (1, 2, 3), with only a killed crowd (4), and with a burst of 1,100 locks (300). */
 const SEEDS = [1, 2, 3, 4, 300];
 
 const PLANTS = CLIENT_PLANTS.filter(({ theme }) => theme === undefined);

@@ -39,6 +39,8 @@ export interface ClientPlan {
   readonly lostAnswerShare: number;
   /** One client takes more locks at once than its session's window holds, beside a wait. */
   readonly hasLargeBurst: boolean;
+  /** The first client has many waits for one lock, and is killed. */
+  readonly hasCrowd: boolean;
   /** Callers also use modes, sets, owners, hold limits, take-over and policies. */
   readonly hasPrimitives: boolean;
   readonly theme: Theme;
@@ -63,6 +65,8 @@ export const CLOCK_RATE_MAX = 1.01;
 const FAULTLESS_EVERY = 4;
 /** Odd, so that large bursts occur both with and without faults. */
 const LARGE_BURST_EVERY = 25;
+/** A multiple of FAULTLESS_EVERY, because a failover would lengthen the leases of the dead. */
+const CROWD_EVERY = 20;
 /** Short TTLs fit more expiries into a run, and a small table of ended leases is quick to make. */
 const SETTINGS = { leaseTtlMsLeast: 200, sessionTtlMsLeast: 200, endedLeasesMax: 4_096 };
 
@@ -101,6 +105,7 @@ function drawPlainPlan(seed: number, world: World, hasFaults: boolean): ClientPl
     faultGapMs: [50, world.between(500, 2_500)],
     lostAnswerShare: hasFaults ? pick(world, [0, 0, 0.01, 0.05]) : 0,
     hasLargeBurst: seed % LARGE_BURST_EVERY === 0,
+    hasCrowd: seed % CROWD_EVERY === FAULTLESS_EVERY,
     hasPrimitives: false,
     theme: 'mixed',
     slowLinkUs: 0,
@@ -158,6 +163,7 @@ export function drawPrimitivesPlan(seed: number, world: World): ClientPlan {
     workloadMs: world.between(2_000, 4_000) + outageMs,
     outageMs,
     hasLargeBurst: false,
+    hasCrowd: false,
     hasPrimitives: true,
     theme: themeOf(seed),
   };

@@ -13,6 +13,14 @@ export interface ClientPlant extends Plant {
 
 const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
+    name: 'all waits for one lock are in the shared session',
+    checker: 'dead process',
+    seed: 4,
+    file: 'client/locking.ts',
+    find: "this.#route('short', plan,",
+    replace: 'this.#route(undefined, plan,',
+  },
+  {
     name: 'a replayed grant is believed without a renewal',
     checker: 'one holder',
     seed: 1,
@@ -23,7 +31,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a shorter TTL is taken only when its renewal succeeds',
     checker: 'held is alive',
-    seed: 1,
+    seed: 8,
     file: 'client/lease/owned-lease.ts',
     find: 'Math.min(this.ttlMs, this.#lostTtlMs, ...this.#unconfirmedTtlsMs);',
     replace: 'this.ttlMs;',
@@ -97,7 +105,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: "an aborted acquire's grant is never released",
     checker: 'orphans',
-    seed: 5,
+    seed: 4,
     file: 'client/lease/unwanted-grant.ts',
     find: 'if (!isInUse) await releases.release(lease, deadlineMs).promise;',
     replace: '',
@@ -113,7 +121,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'each queued reply adds the wait to the deadline again',
     checker: 'call deadlines',
-    seed: 9,
+    seed: 1,
     file: 'client/connection/call.ts',
     find: 'if (!this.hasWaited) this.#deadlineAtMs +=',
     replace: 'this.#deadlineAtMs +=',
@@ -121,7 +129,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'acquireInOrder gives its locks back under a new deadline',
     checker: 'call deadlines',
-    seed: 5,
+    seed: 27,
     file: 'client/lease/in-order.ts',
     find: 'Math.min(this.timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
     replace: 'REQUEST_DEADLINE_DEFAULT_MS;',
@@ -160,7 +168,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a watch resumes one revision late',
     checker: 'streams',
-    seed: 9,
+    seed: 7,
     file: 'client/streams/watch.ts',
     find: 'this.#next = revision + 1;',
     replace: 'this.#next = revision + 2;',

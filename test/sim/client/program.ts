@@ -2,6 +2,7 @@
 import type { connectWith } from '../../../src/client/connect.js';
 import { type Action, actionsOf } from './actions.js';
 import { AMPLE_MS, Caller, CallRecorder } from './caller.js';
+import { crowd } from './crowd.js';
 import type { Probe } from './history.js';
 import { cycleFreeLock, largeBurst, repeatOwnRequest, standBy } from './lock-workload.js';
 import { ProcessNetwork } from './network.js';
@@ -132,6 +133,7 @@ export class Program {
       this.startCaller([poll], 600);
       return;
     }
+    if (plan.hasCrowd && this.process.id === 1) this.spawn(crowd);
     const standbyOptions = world.chance(0.5) ? { session: null } : {};
     if (world.chance(0.2)) this.spawn(() => standBy(caller, standbyOptions));
     if (plan.hasLargeBurst && this.process.id === 1) this.spawn(largeBurst);

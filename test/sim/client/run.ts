@@ -30,6 +30,7 @@ import { checkPromises } from './checkers/promises.js';
 import { checkStreams } from './checkers/streams.js';
 import { checkLockDelays, checkRenewals } from './checkers/tenures.js';
 import { checkGuardedUpdates } from './checkers/updates.js';
+import { CROWD_KILL_US, checkCrowd } from './crowd.js';
 import { ClientFaults, type Programs } from './faults.js';
 import type { LeaseCensus } from './history.js';
 import { drawClientPlan, drawPrimitivesPlan, ORDERED_PREFIX, pick } from './plan.js';
@@ -89,6 +90,7 @@ class ClientRun implements Programs {
   private readonly scene: Scene;
   private readonly faults: ClientFaults;
   private readonly problems: string[] = [];
+  private crowdKilledUs: number | undefined;
 
   constructor(
     private readonly seed: number,
@@ -120,6 +122,7 @@ class ClientRun implements Programs {
     for (let count = 0; count < plan.processes; count += 1) this.startProgram(false);
     if (plan.hasPoller) this.startProgram(true);
     if (plan.hasFaults) faults.start();
+    if (plan.hasCrowd) scene.world.after(CROWD_KILL_US, () => this.killCrowd());
     await (this.isUndisturbed ? this.runWithCensuses(plan.workloadMs) : scene.run(plan.workloadMs));
     scene.endWorkload();
     if (!(await scene.run(FAULTS_END_MS_MAX, () => faults.areOver && isServing()))) {
@@ -170,6 +173,13 @@ class ClientRun implements Programs {
     };
   }
 
+  private killCrowd(): void {
+    const first = this.live.find(({ process }) => process.id === 1);
+    if (first === undefined) return;
+    this.crowdKilledUs = this.scene.world.nowUs;
+    this.kill(first);
+  }
+
   /** Nothing delays what a client does in the background. */
   private get isUndisturbed(): boolean {
     const { hasFaults, hasLargeBurst, slowLinkUs } = this.scene.plan;
@@ -185,6 +195,7 @@ class ClientRun implements Programs {
       checkHeldIsAlive(history.samples, leases.byToken, forcedUsMax),
       checkSafeDeadlines(history.forecasts),
       checkOrphans(history.censuses, leases.byToken),
+      checkCrowd(this.crowdKilledUs, leases.byToken),
       checkCallDeadlines(history.calls),
       checkIndependence(history.calls, plan.hasFaults),
       checkProgress(history.probes),

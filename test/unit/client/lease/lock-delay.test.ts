@@ -80,7 +80,8 @@ t.test('an unfinished close comes after the releases that are owed no delay', as
   await clock.advance(10);
   void finished.release();
   await advanced(clock, client.close());
-  t.strictSame(ends(cluster), ['release', 'release', 'unfinished close']);
+  // The plain close is that of the short session, in which the set waits for `held`.
+  t.strictSame(ends(cluster), ['close', 'release', 'release', 'unfinished close']);
 });
 
 t.test('every wrapper of a lease can release it as unfinished', async (t) => {
