@@ -1,12 +1,23 @@
 /** The suite's end of the adapter protocol, which docs/internals/conformance.md describes. */
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
+import { isAlive } from '../cluster/harness/process-state.js';
 
 export type Protocol = 'http' | 'binary';
+/** What an adapter may offer beyond the operations that all have. */
+export type Feature = 'fork' | 'fork_from_c' | 'tasks';
 
 /** The members of all results and stream items. Each operation sets only its own. */
 export interface Result {
   readonly protocol: Protocol;
+  readonly features?: Feature[];
+  readonly pid: number;
   readonly token: number;
   readonly held: boolean;
   readonly remaining_ms: number;
@@ -48,31 +59,81 @@ interface Pending {
   reject(error: Error): void;
 }
 
+/** An adapter's process, or a child that it has forked. */
+interface Peer {
+  readonly pid: number;
+  readonly input: Writable;
+  readonly output: Readable;
+  /** Resolves with how the process ended. */
+  readonly ended: Promise<string>;
+  kill(signal: NodeJS.Signals): void;
+}
+
+function spawned([program = '', ...args]: readonly string[], environment: object): Peer {
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('HOLDFAST_'));
+  const child = spawn(program, args, { env: { ...Object.fromEntries(inherited), ...environment } });
+  let errorOutput = '';
+  child.stderr.on('data', (text) => {
+    errorOutput = (errorOutput + text).slice(-4_000);
+  });
+  const ended = new Promise<string>((resolve) => {
+    child.on('error', (error) => resolve(`did not start: ${error.message}`));
+    child.on('close', (status, signal) =>
+      resolve(`ended with ${signal ?? status}\n${errorOutput}`),
+    );
+  });
+  const kill = (signal: NodeJS.Signals) => child.kill(signal);
+  return { pid: child.pid ?? 0, input: child.stdin, output: child.stdout, ended, kill };
+}
+
+function forked(pid: number, socket: Socket): Peer {
+  const ended = new Promise<string>((resolve) => socket.on('close', () => resolve('child ended')));
+  const kill = (signal: NodeJS.Signals) =>
+    socket.closed || !isAlive(pid) || process.kill(pid, signal);
+  return { pid, input: socket, output: socket, ended, kill };
+}
+
 export class Adapter {
-  private readonly child: ChildProcessWithoutNullStreams;
+  private readonly peer: Peer;
   private readonly pending = new Map<number, Pending>();
   private lastId = 0;
-  private errorOutput = '';
   private failure: Error | undefined;
+  /** In a forked child, the ids of the parent's requests that have succeeded here too. */
+  readonly inheritedResults: number[] = [];
 
-  constructor([program = '', ...args]: readonly string[], environment = {}) {
-    const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('HOLDFAST_'));
-    this.child = spawn(program, args, {
-      env: { ...Object.fromEntries(inherited), ...environment },
-    });
-    this.child.stdin.on('error', () => undefined); // 'close' reports the cause
-    this.child.stderr.on('data', (text) => {
-      this.errorOutput = (this.errorOutput + text).slice(-4_000);
-    });
-    this.child.on('error', (error) => this.fail(`did not start: ${error.message}`));
-    this.child.on('close', (status, signal) => this.fail(`ended with ${signal ?? status}`));
-    createInterface(this.child.stdout).on('line', (line) => {
+  constructor(command: readonly string[] | Peer, environment = {}) {
+    this.peer = 'pid' in command ? command : spawned(command, environment);
+    this.peer.input.on('error', () => undefined); // `ended` reports the cause
+    void this.peer.ended.then((how) => this.fail(how));
+    const lines = createInterface(this.peer.output).on('error', () => undefined);
+    lines.on('line', (line) => {
       try {
         this.receive(line);
       } catch {
         this.fail(`wrote a line that is not a JSON object: ${line}`);
       }
     });
+  }
+
+  get pid(): number {
+    return this.peer.pid;
+  }
+
+  /** Forks the adapter's process, and returns the adapter of the child. */
+  async fork(isFromC = false): Promise<Adapter> {
+    const socket = path.join(tmpdir(), `holdfast-fork-${randomUUID()}`);
+    const server = createServer().listen(socket);
+    try {
+      const [[connection], { pid }] = await Promise.all([
+        once(server, 'connection'),
+        this.call('fork', { socket, from_c: isFromC }),
+      ]);
+      const child = new Adapter(forked(pid, connection));
+      child.lastId = this.lastId;
+      return child;
+    } finally {
+      server.close();
+    }
   }
 
   start(op: string, fields: object = {}): Operation {
@@ -85,7 +146,7 @@ export class Adapter {
     result.catch(() => undefined); // a scenario may await it later, or never
     // Some line readers, Node's among them, also end a line at U+2028.
     const line = JSON.stringify({ id, op, ...fields }).replaceAll('\u2028', '\\u2028');
-    this.child.stdin.write(`${line}\n`);
+    this.peer.input.write(`${line}\n`);
     return { id, items, result };
   }
 
@@ -94,12 +155,13 @@ export class Adapter {
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void {
-    this.child.kill(signal);
+    this.peer.kill(signal);
   }
 
   private receive(line: string): void {
     const { id, item, error, result } = JSON.parse(line);
     const pending = this.pending.get(id);
+    if (result && !pending) this.inheritedResults.push(id);
     if (item) pending?.items.push(item);
     else if (error?.code) pending?.reject(new ClientError(error.code, error.message));
     else if (error) pending?.reject(new Error(`an error without a code: ${error.message}`));
@@ -108,7 +170,7 @@ export class Adapter {
   }
 
   private fail(what: string): void {
-    this.failure ??= new Error(`the adapter ${what}\n${this.errorOutput}`);
+    this.failure ??= new Error(`the adapter ${what}`);
     for (const { reject } of this.pending.values()) reject(this.failure);
   }
 }

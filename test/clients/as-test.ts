@@ -1,21 +1,37 @@
-/** Runs the whole suite as a tap test, with one assertion for each scenario that applies. */
+/** Runs the suite as a tap test, with one assertion for each scenario that applies. */
 import type { Test } from 'tap';
+import type { ClusterOptions } from '../cluster/harness/cluster.js';
 import { TestClock } from '../cluster/harness/test-clock.js';
-import { buildAdapter, type Language } from './adapters/build.js';
+import { buildAdapter, type ClientName } from './adapters/build.js';
 import { SCENARIOS, Suite, subjectOf } from './suite.js';
 import { Teardown } from './teardown.js';
 
-export async function testConformance(t: Test, language: Language): Promise<void> {
+export interface Run {
+  readonly client: ClientName;
+  /** The ids of the scenarios. By default, all run. */
+  readonly only?: readonly string[];
+  /** The client and its adapter are those of this commit. */
+  readonly commit?: string;
+}
+
+/** The runs share their clusters. Time is skipped, unless a client or the nodes are of a release. */
+export async function testConformance(
+  t: Test,
+  runs: readonly Run[],
+  releasedNodes?: ClusterOptions,
+): Promise<void> {
   t.setTimeout(0);
   await using teardown = new Teardown();
-  const clock = new TestClock(true);
-  const subject = await subjectOf(await buildAdapter(language, teardown.directory(), { clock }));
-  await new Suite(teardown, clock).runAll(
-    subject,
-    SCENARIOS,
-    ({ id, rule }, { status, detail }) => {
-      if (status === 'not applicable') t.comment(`${id} does not apply: ${detail}`);
-      else t.equal(status, 'passed', `${id}: ${rule}`, { detail });
-    },
-  );
+  const clock = new TestClock(!releasedNodes && runs.every(({ commit }) => !commit));
+  const suite = new Suite(teardown, clock, releasedNodes);
+  for (const { client, only, commit } of runs) {
+    const options = { clock, ...(commit && { commit }) };
+    const subject = await subjectOf(await buildAdapter(client, teardown.directory(), options));
+    const scenarios = SCENARIOS.filter(({ id }) => only?.includes(id) ?? true);
+    if (only) t.equal(scenarios.length, only.length, 'the suite has all these scenarios');
+    await suite.runAll(subject, scenarios, ({ id, rule }, { status, detail }) => {
+      if (status === 'not applicable') t.comment(`${client}: ${id} does not apply: ${detail}`);
+      else t.equal(status, 'passed', `${client}: ${id}: ${rule}`, { detail });
+    });
+  }
 }

@@ -1,21 +1,21 @@
 /** `npm run conformance`: runs clients through the suite. */
 import { Command, Option } from 'commander';
 import { TestClock } from '../cluster/harness/test-clock.js';
-import { buildAdapter, LANGUAGES, type Language } from './adapters/build.js';
+import { buildAdapter, CLIENTS, type ClientName, LANGUAGES } from './adapters/build.js';
 import { runPlanted } from './planted/run.js';
 import { SCENARIOS, Suite, subjectOf } from './suite.js';
 import { Teardown } from './teardown.js';
 
 const ids = SCENARIOS.map(({ id }) => id);
 const flags = new Command('npm run conformance --')
-  .addOption(new Option('--client <name...>', 'default: all').choices(LANGUAGES))
+  .addOption(new Option('--client <name...>', `default: ${LANGUAGES}`).choices(CLIENTS))
   .addOption(new Option('--adapter <command>', 'the adapter of another client').conflicts('client'))
   .addOption(new Option('--scenario <id...>', 'default: all').choices(ids))
   .addOption(new Option('--planted', 'omit each safety rule in turn').conflicts('adapter'))
   .addOption(new Option('--real-time', 'wait for TTLs instead of skipping time'))
   .parse()
   .opts<{
-    client?: Language[];
+    client?: ClientName[];
     adapter?: string;
     scenario?: string[];
     planted?: true;
@@ -25,9 +25,12 @@ const scenarios = SCENARIOS.filter(({ id }) => flags.scenario?.includes(id) ?? t
 
 async function check(suite: Suite, name: string, command: string[]): Promise<void> {
   const counts = { passed: 0, failed: 0, 'not applicable': 0 };
-  await suite.runAll(await subjectOf(command), scenarios, ({ id, rule }, { status, detail }) => {
+  await suite.runAll(await subjectOf(command), scenarios, ({ id, rule }, outcome) => {
+    const { status, detail, seconds } = outcome;
     counts[status] += 1;
-    console.log(`${status}  ${id}: ${rule}${detail && `\n        ${detail}`}`);
+    console.log(
+      `${status}  ${id} (${seconds.toFixed(1)} s): ${rule}${detail && `\n        ${detail}`}`,
+    );
   });
   const totals = Object.entries(counts).map(([status, count]) => `${count} ${status}`);
   console.log(`${name}: ${totals.join(', ')}`);
@@ -47,6 +50,8 @@ async function main(): Promise<void> {
       await check(suite, language, await buildAdapter(language, teardown.directory(), { clock }));
     } else if (language === 'typescript') {
       console.log('typescript: its omissions are planted in the simulator, in test/sim/client');
+    } else if (language !== 'python' && language !== 'go') {
+      console.log(`${language}: omissions are planted only in python and go`);
     } else if (!(await runPlanted(suite, teardown, language, flags.scenario ?? ids))) {
       process.exitCode = 1;
     }

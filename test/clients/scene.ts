@@ -9,10 +9,11 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client, Lease, LockView } from '../../src/client/index.js';
+import { stateOf } from '../cluster/harness/process-state.js';
 import type { TestClock } from '../cluster/harness/test-clock.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { LONG, type Sharded } from '../cluster/shards/sharded.js';
-import { Adapter, type Operation, type Protocol } from './adapter.js';
+import { Adapter, type Feature, type Operation, type Protocol } from './adapter.js';
 import { endpointsOf, startRelays } from './relay/relays.js';
 import { type Gate, Traffic } from './relay/traffic.js';
 
@@ -27,7 +28,7 @@ export const BRIEF_MS = 2_000;
 const REAL_SHORT_MS = 10_000;
 /** A client renews after a third of the TTL at the latest. */
 const RENEWAL_SHARE = 0.4;
-const PATIENCE_MS = 50_000;
+export const PATIENCE_MS = 50_000;
 const POLL_MS = 20;
 
 export interface Scenario {
@@ -45,6 +46,7 @@ export interface Scenario {
 export interface Subject {
   readonly command: readonly string[];
   readonly protocol: Protocol;
+  readonly features: readonly Feature[];
 }
 
 /** A lease that the client under test has returned. */
@@ -99,6 +101,26 @@ export class Scene {
     const client = new Adapter([...prefix, ...this.subject.command], environment);
     this.cleanups.push(() => client.signal('SIGKILL'));
     return client;
+  }
+
+  async fork(parent: Adapter, isFromC: boolean): Promise<Adapter> {
+    const child = await parent.fork(isFromC);
+    this.cleanups.push(() => child.signal('SIGKILL'));
+    return child;
+  }
+
+  /** Stops or kills a client. All that it has sent is at the relays afterwards. */
+  async halt(client: Adapter, signal: 'SIGSTOP' | 'SIGKILL'): Promise<void> {
+    client.signal(signal);
+    await waitFor('the process to halt', () => ['T', 'Z', ''].includes(stateOf(client.pid)));
+    // The relays accept a connection in one turn of the event loop, and read it in the next.
+    await this.lock();
+    await this.lock();
+  }
+
+  needs(feature: Feature): void {
+    if (this.subject.features.includes(feature)) return;
+    throw new NotApplicable(`the adapter does not have the feature ${feature}`);
   }
 
   /** Starts an adapter and connects its client. `fields` override those of `connect`. */
@@ -192,8 +214,8 @@ export class Scene {
     return this.until('the lock to be free', (lock) => lock.holderCount + lock.waiters === 0, name);
   }
 
-  queued(): Promise<void> {
-    return this.until('the client to queue', (lock) => lock.waiters === 1);
+  queued(count = 1, name = this.name): Promise<void> {
+    return this.until(`a queue of ${count}`, (lock) => lock.waiters === count, name);
   }
 
   async reached(gate: Gate): Promise<void> {

@@ -1,4 +1,5 @@
 /** Runs scenarios against clusters that it starts at their first use. */
+import type { ClusterOptions } from '../cluster/harness/cluster.js';
 import type { TestClock } from '../cluster/harness/test-clock.js';
 import { Sharded } from '../cluster/shards/sharded.js';
 import { Adapter, ClientError } from './adapter.js';
@@ -36,7 +37,9 @@ async function unlessHung<T>(work: Promise<T>): Promise<T> {
 export async function subjectOf(command: readonly string[]): Promise<Subject> {
   const adapter = new Adapter(command);
   const hello = await unlessHung(adapter.call('hello')).finally(() => adapter.signal('SIGKILL'));
-  if (['http', 'binary'].includes(hello?.protocol)) return { command, protocol: hello.protocol };
+  if (['http', 'binary'].includes(hello?.protocol)) {
+    return { command, protocol: hello.protocol, features: hello.features ?? [] };
+  }
   throw new Error(`the adapter's protocol is ${hello?.protocol}; it must be "http" or "binary"`);
 }
 
@@ -54,6 +57,7 @@ export class Suite {
   constructor(
     private readonly test: Teardown,
     readonly clock: TestClock,
+    private readonly clusterOptions: ClusterOptions = {},
   ) {}
 
   /** Calls `run` for each item: in lanes, and then one at a time for the exclusive scenarios. */
@@ -76,9 +80,13 @@ export class Suite {
   async runAll(
     subject: Subject,
     scenarios: readonly Scenario[],
-    report: (scenario: Scenario, outcome: Outcome) => void,
+    report: (scenario: Scenario, outcome: Outcome & { readonly seconds: number }) => void,
   ): Promise<void> {
-    const run = async (each: Scenario) => report(each, await this.run(subject, each));
+    const run = async (each: Scenario): Promise<void> => {
+      const startMs = performance.now();
+      const outcome = await this.run(subject, each);
+      report(each, { ...outcome, seconds: (performance.now() - startMs) / 1_000 });
+    };
     await this.schedule(scenarios, (each) => each, run);
   }
 
@@ -102,12 +110,14 @@ export class Suite {
 
   private start(isSecured: boolean): Promise<Sharded> {
     // A session with the usual TTL would need renewals, which could hide a wrong deadline.
-    const settings = { sessionTtlMsDefault: LONG_MS };
+    // After a skipped deadline, a cancel must still find the result of its acquire.
+    const settings = { sessionTtlMsDefault: LONG_MS, resultRetentionMs: LONG_MS };
     const options = {
       test: this.test,
       settings,
       hasSteadyLeader: true,
       ...this.clock.clusterOptions,
+      ...this.clusterOptions,
     };
     return isSecured
       ? Sharded.start({ ...options, tls: 'required', auth: true }, 2)

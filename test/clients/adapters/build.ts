@@ -1,13 +1,20 @@
 /** Prepares the adapter of each client in this repository. */
 import { execFile } from 'node:child_process';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import type { TestClock } from '../../cluster/harness/test-clock.js';
-import { compiledFile, projectFile } from '../../repo/paths.js';
+import { toolPath } from '../../integration/cluster/programs.js';
+import { compiledFile, projectFile, projectRoot } from '../../repo/paths.js';
 
 export const LANGUAGES = ['typescript', 'python', 'go'] as const;
 export type Language = (typeof LANGUAGES)[number];
+/** `go` is built with the Go on PATH, which in CI is the oldest that the client supports. */
+export const CLIENTS = [...LANGUAGES, 'python-gevent', 'python-eventlet', 'go-newest'] as const;
+export type ClientName = (typeof CLIENTS)[number];
+
+const run = promisify(execFile);
+const filter = (file: string) => !/^(\.|__pycache__)/.test(path.basename(file));
 
 /** A file of a client, a text that occurs in it exactly once, and its replacement. */
 export type Patch = readonly [file: string, text: string, replacement: string];
@@ -18,6 +25,8 @@ interface BuildOptions {
   readonly hasPostgres?: boolean;
   /** The client is to follow this clock. By default it keeps its own. */
   readonly clock?: TestClock;
+  /** Takes the Python or Go client and its adapter from this commit. They follow no clock. */
+  readonly commit?: string;
 }
 
 /** Makes the Go client add the skipped time, with a function of adapters/go-clock. */
@@ -25,7 +34,6 @@ const GO_SKIPS: Patch = ['clock_linux.go', 'instant(ts.Nano())', 'instant(ts.Nan
 
 /** Copies the source of a client, and patches the copy. Throws if a patch does not apply. */
 export function copyClient(language: Language, to: string, patches: readonly Patch[]): void {
-  const filter = (file: string) => !/^(\.|__pycache__)/.test(path.basename(file));
   cpSync(projectFile(`src/clients/${language}`), to, { recursive: true, filter });
   for (const [file, text, replacement] of patches) {
     const parts = readFileSync(path.join(to, file), 'utf8').split(text);
@@ -36,33 +44,54 @@ export function copyClient(language: Language, to: string, patches: readonly Pat
   }
 }
 
+/** Copies a directory of the repository, or of `commit`. */
+async function copyDirectory(from: string, to: string, commit?: string): Promise<void> {
+  if (commit === undefined) return cpSync(projectFile(from), to, { recursive: true, filter });
+  const archive = `${to}.tar`;
+  mkdirSync(to, { recursive: true });
+  await run('git', ['archive', `--output=${archive}`, `${commit}:${from}`], { cwd: projectRoot });
+  await run('tar', ['-x', '-f', archive, '-C', to]);
+}
+
+/** Every scenario starts Python anew, so this avoids a version manager's shim and a compilation. */
+async function pythonCommand(name: ClientName, directory: string, options: BuildOptions) {
+  const green = name.split('-').slice(1);
+  const needsPackages = green.length > 0 || options.hasPostgres === true;
+  const found = await run('python3', ['-c', 'import sys; print(sys.executable)']);
+  const python = needsPackages ? '/usr/bin/python3' : found.stdout.trim();
+  await run(python, ['-m', 'compileall', '-q', '-x', '/tests/', directory]);
+  const program = options.commit === undefined ? 'python_main.py' : 'python.py';
+  const words = [...(needsPackages ? [] : ['-S']), path.join(directory, 'src/adapters', program)];
+  return ['env', `PYTHONPATH=${directory}/src/holdfast`, python, ...words, ...green];
+}
+
+async function goCommand(name: ClientName, directory: string, { hasPostgres }: BuildOptions) {
+  const cwd = path.join(directory, 'src/adapters/go');
+  // GOPATH mode finds Debian's lib/pq, and never uses the network.
+  const paths = { GO111MODULE: 'off', GOPATH: `${directory}:/usr/share/gocode` };
+  const tags = hasPostgres ? ['-tags=postgres'] : [];
+  const go = name === 'go-newest' ? toolPath('go') : 'go';
+  await run(go, ['build', ...tags, '-o', 'adapter'], { cwd, env: { ...process.env, ...paths } });
+  return [path.join(cwd, 'adapter')];
+}
+
 /** Returns the command of an adapter. `directory` is an empty scratch directory. */
 export async function buildAdapter(
-  language: Language,
+  name: ClientName,
   directory: string,
-  { patches = [], hasPostgres = false, clock }: BuildOptions = {},
+  options: BuildOptions = {},
 ): Promise<string[]> {
-  if (language === 'typescript') {
-    return [
-      process.execPath,
-      ...(clock?.nodeFlags ?? []),
-      compiledFile('test/clients/adapters/typescript.ts'),
-    ];
+  const { patches = [], clock, commit } = options;
+  if (name === 'typescript') {
+    const program = compiledFile('test/clients/adapters/typescript.ts');
+    return [process.execPath, ...(clock?.nodeFlags ?? []), program];
   }
+  const language = name.startsWith('go') ? 'go' : 'python';
   const client = path.join(directory, 'src/holdfast');
   const isGoSkipping = language === 'go' && clock?.isSkipping === true;
-  copyClient(language, client, isGoSkipping ? [...patches, GO_SKIPS] : patches);
-  if (isGoSkipping)
-    cpSync(projectFile('test/clients/adapters/go-clock'), client, { recursive: true });
-  if (language === 'python') {
-    const python = hasPostgres ? '/usr/bin/python3' : 'python3';
-    return ['env', `PYTHONPATH=${client}`, python, projectFile('test/clients/adapters/python.py')];
-  }
-  const cwd = path.join(directory, 'src/adapter');
-  cpSync(projectFile('test/clients/adapters/go'), cwd, { recursive: true });
-  // GOPATH mode finds Debian's lib/pq, and never uses the network.
-  const env = { ...process.env, GO111MODULE: 'off', GOPATH: `${directory}:/usr/share/gocode` };
-  const tags = hasPostgres ? ['-tags=postgres'] : [];
-  await promisify(execFile)('go', ['build', ...tags, '-o', 'adapter'], { cwd, env });
-  return [path.join(cwd, 'adapter')];
+  if (commit !== undefined) await copyDirectory(`src/clients/${language}`, client, commit);
+  else copyClient(language, client, isGoSkipping ? [...patches, GO_SKIPS] : patches);
+  if (isGoSkipping) await copyDirectory('test/clients/adapters/go-clock', client);
+  await copyDirectory('test/clients/adapters', path.join(directory, 'src/adapters'), commit);
+  return (language === 'go' ? goCommand : pythonCommand)(name, directory, options);
 }

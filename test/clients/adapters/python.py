@@ -1,18 +1,17 @@
-"""The conformance adapter of the Python client. Each request runs in a thread of its own."""
+"""The conformance adapter of the Python client.
 
-import asyncio
+Each request runs in a thread of its own, except that an abortable acquire is a task of asyncio.
+"""
+
 import json
 import os
-import sys
+import select
 import threading
 import time
-from contextlib import closing
-from pathlib import Path
+from contextlib import closing, contextmanager
 
 import holdfast
 import holdfast._clock
-import holdfast.aio
-import holdfast.postgres
 
 DURATIONS = {
     "ttl_ms": "ttl",
@@ -35,20 +34,66 @@ def options_of(request):
     return options | {"shared": request.get("mode") == "shared"}
 
 
+class Aborted(Exception):
+    pass
+
+
+@contextmanager
+def reporting_errors(request):
+    try:
+        yield
+    except holdfast.HoldfastError as error:
+        send(request, error={"code": error.code, "message": str(error)})
+    except Aborted:
+        send(request, error={"code": "CANCELLED", "message": "the call was aborted"})
+    except Exception as error:
+        send(request, error={"message": repr(error)})
+
+
+class Tasks:
+    """An event loop with a client of its own. Few scenarios need it, and its import is slow."""
+
+    def __init__(self, endpoints, options):
+        global asyncio
+        import asyncio
+
+        import holdfast.aio
+
+        self.client = holdfast.aio.Client(endpoints, **options)
+        self.loop = asyncio.new_event_loop()
+        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+
+    def start(self, coroutine):
+        return asyncio.run_coroutine_threadsafe(coroutine, self.loop)
+
+
 class Adapter:
     def __init__(self):
         self.leases = {}
         self.aborts = {}
+        self.tasks = None
+        self.unread = b""
+
+    def run(self):
+        if "TEST_SKIPPED_MS_FILE" in os.environ:
+            follow_skips(os.environ["TEST_SKIPPED_MS_FILE"])
+        # Unlike a plain read, select lets other green threads run.
+        while select.select([0], [], []) and (chunk := os.read(0, 65536)):
+            self.unread += chunk
+            while b"\n" in self.unread:
+                line, self.unread = self.unread.split(b"\n", 1)
+                self.start(json.loads(line))
+
+    def start(self, request):
+        if request.get("abortable"):
+            self.tasks = self.tasks or Tasks(*self.arguments)
+            self.aborts[request["id"]] = self.tasks.start(self.acquire_in_task(request))
+        else:
+            threading.Thread(target=self.serve, args=(request,), daemon=True).start()
 
     def serve(self, request):
-        try:
+        with reporting_errors(request):
             send(request, result=getattr(self, request["op"])(request) or {})
-        except holdfast.HoldfastError as error:
-            send(request, error={"code": error.code, "message": str(error)})
-        except asyncio.CancelledError:
-            send(request, error={"code": "CANCELLED", "message": "the task was cancelled"})
-        except Exception as error:
-            send(request, error={"message": repr(error)})
 
     def hello(self, _):
         return {"protocol": "http"}
@@ -60,24 +105,25 @@ class Adapter:
         options = {key: value for key, value in request.items() if key.endswith("_file")}
         options["timeout"] = request["deadline_ms"] / 1000
         self.client = holdfast.Client(request["endpoints"], **options)
-        self.async_client = holdfast.aio.Client(request["endpoints"], **options)
+        self.arguments = request["endpoints"], options
 
     def keep(self, request, lease):
         self.leases[request["id"]] = lease
         return {"token": lease.token}
 
     def acquire(self, request):
-        if request.get("abortable"):
-            return self.keep(request, asyncio.run(self.acquire_in_task(request)))
         return self.keep(request, self.client.acquire(request["names"], **options_of(request)))
 
     async def acquire_in_task(self, request):
-        self.aborts[request["id"]] = asyncio.current_task()
-        return await self.async_client.acquire(request["names"], **options_of(request))
+        with reporting_errors(request):
+            try:
+                lease = await self.tasks.client.acquire(request["names"], **options_of(request))
+            except asyncio.CancelledError:
+                raise Aborted from None
+            send(request, result=self.keep(request, lease))
 
     def abort(self, request):
-        task = self.aborts[request["target"]]
-        task.get_loop().call_soon_threadsafe(task.cancel)
+        self.aborts[request["target"]].cancel()
 
     def elect(self, request):
         lease = self.client.elect(request["name"], request["value"], **options_of(request))
@@ -100,7 +146,9 @@ class Adapter:
         send(request, item={})
 
     def release(self, request):
-        self.leases[request["lease"]].release()
+        released = self.leases[request["lease"]].release()
+        if request["lease"] in self.aborts:
+            self.tasks.start(released).result()
 
     def get(self, request):
         lock = self.client.get(request["name"])
@@ -116,7 +164,9 @@ class Adapter:
             send(request, item={"token": token, "value": value})
 
     def guarded(self, request):
-        import psycopg  # Only the contention run needs it.
+        import psycopg  # Only the contention run needs these.
+
+        import holdfast.postgres
 
         with closing(psycopg.connect(request["database"])) as database, database.transaction():
             cursor = database.cursor()
@@ -125,17 +175,20 @@ class Adapter:
 
     def close(self, _):
         self.client.close()
+        if self.tasks:
+            self.tasks.start(self.tasks.client.close()).result()
 
 
 def follow_skips(file):
     """Add the time that the suite has skipped to the client's clock."""
     real_now = holdfast._clock.now
-    holdfast._clock.now = lambda: real_now() + int(file.read_text()) / 1000
+
+    def now():
+        with open(file, "rb", buffering=0) as skipped:
+            return real_now() + int(skipped.read(32)) / 1000
+
+    holdfast._clock.now = now
 
 
 if __name__ == "__main__":
-    if "TEST_SKIPPED_MS_FILE" in os.environ:
-        follow_skips(Path(os.environ["TEST_SKIPPED_MS_FILE"]))
-    adapter = Adapter()
-    for line in sys.stdin.buffer:
-        threading.Thread(target=adapter.serve, args=(json.loads(line),), daemon=True).start()
+    Adapter().run()

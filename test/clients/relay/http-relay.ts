@@ -14,6 +14,15 @@ const ROUTES: readonly [RegExp, Kind][] = [
 ];
 /** The status of the answer to an acquire that waits, and whose result comes on a stream. */
 const QUEUED = 202;
+/** A node plays a released one when it gets these under names that it does not know. */
+const NEW_ROUTES = /^\/v1\/(sessions\/[^/]*\/watch|requests\/cancel)(?=\?|$)/;
+const NEW_MEMBER = 'answer_queued';
+/** It has the same length, so that Content-Length stays right. */
+const UNKNOWN_MEMBER = 'answer_QUEUED';
+
+function replaced(bytes: Buffer, text: string, replacement: string): Buffer {
+  return Buffer.from(bytes.toString('latin1').replaceAll(text, replacement), 'latin1');
+}
 
 function kindOf({ method, url = '' }: http.IncomingMessage): Kind {
   const line = `${method} ${url.split('?')[0]}`;
@@ -72,11 +81,15 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
   const agent = new http.Agent({ keepAlive: true });
 
   async function relay(request: http.IncomingMessage, response: http.ServerResponse) {
-    const body = await buffer(request);
-    const call = traffic.record(kindOf(request), keyOf(request, body), nodeId);
+    const given = await buffer(request);
+    const secret = String(request.headers['holdfast-session-secret'] ?? '');
+    const call = traffic.record(kindOf(request), keyOf(request, given), nodeId, secret);
+    const isReleased = traffic.releasedNodes.has(nodeId);
+    const path = isReleased ? request.url?.replace(NEW_ROUTES, '$&-unknown') : request.url;
+    const body = isReleased ? replaced(given, NEW_MEMBER, UNKNOWN_MEMBER) : given;
     const forward = () =>
       new Promise<http.IncomingMessage>((resolve, reject) => {
-        const { method, url: path, headers } = request;
+        const { method, headers } = request;
         const sent = http.request({ host: '127.0.0.1', port, agent, method, path, headers });
         sent.on('response', resolve).on('error', reject).end(body);
         // A delayed request still reaches the node if its client has left before this point.
@@ -97,7 +110,7 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
     for await (const part of call.kind === 'watch' ? reply : [await buffer(reply)]) {
       if ((await traffic.decide(stage, call)) === 'drop') return response.destroy();
       call.isAnswered ||= stage === 'reply';
-      response.write(part);
+      response.write(isReleased ? replaced(part, UNKNOWN_MEMBER, NEW_MEMBER) : part);
     }
     return response.end();
   }

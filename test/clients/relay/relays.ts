@@ -22,11 +22,20 @@ export async function startRelays(protocol: Protocol, cluster: Cluster, traffic:
   const ports = await reservePorts(targets.length);
   const endpoints = ports.map((port) => endpointAt(protocol, port));
   const addresses = new Map(targets.map((target, at) => [target, endpoints[at]!]));
-  const sockets: Socket[] = [];
+  const sockets = new Set<Socket>();
+  const count = (): void => {
+    const open = [...sockets].filter((socket) => socket.readable).length;
+    traffic.connectionsMax = Math.max(traffic.connectionsMax, open);
+  };
+  const onConnection = (socket: Socket): void => {
+    sockets.add(socket.on('close', () => sockets.delete(socket)));
+    // One more turn of the event loop reads the ends of the connections that this one replaces.
+    setImmediate(() => setImmediate(count));
+  };
   const servers = targets.map((target, at) => {
     const relay = protocol === 'http' ? httpRelay : binaryRelay;
     const server = relay(traffic, at + 1, Number(target.split(':').at(-1)), addresses);
-    server.on('connection', (socket: Socket) => sockets.push(socket));
+    server.on('connection', onConnection);
     return server.listen(ports[at], '127.0.0.1');
   });
   await Promise.all(servers.map((server) => once(server, 'listening')));

@@ -22,6 +22,8 @@ export interface Call {
   /** The request id, or '' for none. */
   readonly key: string;
   readonly nodeId: number;
+  /** The secret of the session that an HTTP request acts in, or ''. */
+  readonly secret: string;
   /** The client sent the request at or before this time of the scene's clock. */
   readonly receivedAtMs: number;
   /** True once a reply was passed to the client. */
@@ -38,6 +40,10 @@ export interface Gate {
 export class Traffic {
   readonly calls: Call[] = [];
   readonly faults = new Set<Fault>();
+  /** These nodes refuse what the HTTP API of the last release lacks. */
+  readonly releasedNodes = new Set<number>();
+  /** The most connections that clients have had open at one time, to all relays together. */
+  connectionsMax = 0;
 
   constructor(private readonly nowMs: () => number) {}
 
@@ -49,8 +55,8 @@ export class Traffic {
     return this.of(kind).filter((call) => call.isAnswered);
   }
 
-  record(kind: Kind, key: string, nodeId: number): Call {
-    const call = { kind, key, nodeId, receivedAtMs: this.nowMs(), isAnswered: false };
+  record(kind: Kind, key: string, nodeId: number, secret = ''): Call {
+    const call = { kind, key, nodeId, secret, receivedAtMs: this.nowMs(), isAnswered: false };
     this.calls.push(call);
     return call;
   }

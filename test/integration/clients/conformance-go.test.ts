@@ -2,4 +2,4 @@
 import t from 'tap';
 import { testConformance } from '../../clients/as-test.js';
 
-await testConformance(t, 'go');
+await testConformance(t, [{ client: 'go' }]);

@@ -2,4 +2,4 @@
 import t from 'tap';
 import { testConformance } from '../../clients/as-test.js';
 
-await testConformance(t, 'python');
+await testConformance(t, [{ client: 'python' }]);

@@ -42,6 +42,9 @@ var (
 	guarded        func(context.Context, request) (object, error) // needs the build tag postgres
 )
 
+// withAbort is replaced where Go can cancel with a cause.
+var withAbort = context.WithCancel
+
 // clientClock is the client's unexported clock.
 //
 //go:linkname clientClock holdfast.now
@@ -183,7 +186,7 @@ func codeOf(err error) string {
 }
 
 func (r request) serve() {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := withAbort(context.Background())
 	defer cancel()
 	aborts.Store(r.ID, cancel)
 	defer aborts.Delete(r.ID)
