@@ -32,6 +32,12 @@ export const HTTP_CONFIRMING_MAX = 1_024;
 export const HTTP_ATTACHED_MAX = 10_000;
 /** Streams of events that one node serves over HTTP. Full: OVERLOADED. */
 export const HTTP_STREAMS_MAX = 10_000;
+/** A session's stream shows this often that its node is in touch with the leader. */
+export const SESSION_PROGRESS_MS = 2_000;
+/** Results that a session's stream sends to a reader that has fallen behind. More: it ends. */
+export const SESSION_UNREAD_RESULTS_MAX = 4_096;
+/** Request ids in one `POST /v1/requests/cancel`. More: BAD_REQUEST. */
+export const HTTP_CANCELS_MAX = 256;
 /** How long a former leader may still answer forwarded requests. */
 export const FORWARD_LINGER_MS = 2_000;
 /** Once another node leads, requests to a silent former leader are abandoned after this long. */

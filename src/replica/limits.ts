@@ -96,6 +96,8 @@ export const WATCH_EVENTS_LEAST = 1_024;
 /** Watches of one connection and of one node. Full: LIMIT `watches`. */
 export const CONNECTION_WATCHES_MAX = 1_024;
 export const WATCHES_MAX = 50_000;
+/** Streams of one session on one node. Full: the oldest ends with LIMIT `watches`. */
+export const SESSION_WATCHERS_MAX = 4;
 /** Unread bytes at which delivery to a watcher pauses. */
 export const WATCH_OUT_BYTES_MAX = 1 << 20;
 /** Event rows in one part of a watch. */

@@ -16,6 +16,7 @@ import type { ReplicaOptions } from './base/options.js';
 import { isDiskBehind } from './batches/batching.js';
 import type { Connection } from './connections/connection.js';
 import { NOBODY } from './connections/identity.js';
+import type { WaitWatchers } from './connections/wait-watchers.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
 import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
@@ -141,6 +142,10 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     return this.state.meters;
   }
 
+  get waitWatchers(): WaitWatchers {
+    return this.state.waitWatchers;
+  }
+
   hotSpots(): HotSpots {
     return readHotSpots(this.state.events);
   }
@@ -169,6 +174,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     this.state.access.unreviewed.delete(connection);
     this.state.attachments.detach(connection);
     this.state.watches.removeAll(connection);
+    this.state.waitWatchers.remove(connection);
     bind(this.state, connection, NOBODY);
   }
 

@@ -21,6 +21,7 @@ import { Pacer } from './batches/pacer.js';
 import { type PendingBatch, PendingBatches } from './batches/pending.js';
 import { Attachments } from './connections/attachments.js';
 import type { Connection } from './connections/connection.js';
+import { WaitWatchers } from './connections/wait-watchers.js';
 import { createCounters } from './counters.js';
 import { EventRing } from './events/event-ring.js';
 import { Watches } from './events/watch-table.js';
@@ -54,6 +55,7 @@ export class ReplicaState {
   readonly counters = createCounters();
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();
+  readonly waitWatchers: WaitWatchers = new WaitWatchers(this);
   /** In the order of their numbers. */
   readonly connections = new Set<Connection>();
   lastConnectionNumber = 0;

@@ -9,6 +9,7 @@ import type { AccessTable } from './access/access-table.js';
 import type { Command } from './command.js';
 import { recallResult } from './dedup/requests.js';
 import type { LockEvent } from './event.js';
+import type { Completion } from './grants/completion.js';
 import type { MachineState, MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
 import { Claimants } from './queries/claimants.js';
@@ -147,6 +148,11 @@ export class MachineReader {
   /** A copy of the lock name an event is about. */
   eventName(event: LockEvent): Uint8Array {
     return event.name === 0 ? NO_NAME : this.state.store.copyOf(event.name);
+  }
+
+  /** A copy of the free-form request id of a wait that has just ended; null for a sequence. */
+  requestIdOf({ request }: Completion): Uint8Array | null {
+    return request === 0 ? null : this.state.store.copyOf(request);
   }
 
   /** The lock's holder and first `queueMax` waiters, or null when it has no record. */

@@ -147,6 +147,13 @@ export function answerOverloaded(call: HttpCall, node: NodeInfo): number {
   return answerError(call, node, ErrorCode.Overloaded, '', { retry_after_ms: MS_PER_S });
 }
 
+/** Refuses a request that names a session without its secret. */
+export function answerNoSecret(call: HttpCall, node: NodeInfo): void {
+  const header = 'Holdfast-Session-Secret';
+  const message = `send the secret of the session in ${header}, 32 digits`;
+  answerError(call, node, ErrorCode.Unauthenticated, message, {}, header);
+}
+
 /** Sends BAD_REQUEST with the name of the invalid parameter. */
 export function answerBad(
   call: HttpCall,

@@ -32,6 +32,11 @@ export interface EventSink {
   fail(error: unknown): void;
 }
 
+export interface StreamReader {
+  readonly credential: Credential;
+  readonly origin: Origin;
+}
+
 /** The parameters of a stream. */
 export interface StreamPlan {
   /** A lock or election, or null for `prefix`. */
@@ -59,7 +64,7 @@ export class EventStream {
 
   constructor(
     replica: LocalReplica,
-    caller: { readonly credential: Credential; readonly origin: Origin },
+    caller: StreamReader,
     private readonly plan: StreamPlan,
     private readonly sink: EventSink,
     private readonly onOver: () => void,

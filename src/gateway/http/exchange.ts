@@ -22,6 +22,7 @@ import type { HttpCall } from './http-call.js';
 
 /** The answer of a take-over asks for no further page of leases once it has this many. */
 const TAKE_OVER_LEASES_MAX = 10_000;
+const ACCEPTED = 202;
 
 /** The operation that an exchange forwards. */
 export interface ForwardedRequest {
@@ -30,6 +31,8 @@ export interface ForwardedRequest {
   readonly asked: Asked;
   readonly deadlineMs: number;
   readonly waitMs: number;
+  /** True if a wait is answered at once, because its result goes to the session's stream. */
+  readonly answersQueued: boolean;
   /** The session that the operation names, with its secret; null for none. */
   readonly session: { readonly id: Uint8Array; readonly secret: Uint8Array } | null;
 }
@@ -75,9 +78,7 @@ export class Exchange implements Caller {
 
   onReply(reply: Reply): void {
     if (reply.code === ErrorCode.Queued) {
-      if (this.ticket === 0) this.call.beginWait();
-      this.ticket = Number(reply.fields[0] ?? 0);
-      if (this.call.isGone) this.abandon();
+      this.onQueued(reply);
       return;
     }
     if (reply.code === ErrorCode.Forbidden && this.forwarded.session !== null) {
@@ -102,6 +103,19 @@ export class Exchange implements Caller {
     }
     const message = 'the leader cannot be reached';
     this.done(answerError(this.call, this.nodeInfo(), ErrorCode.NotLeader, message, named));
+  }
+
+  private onQueued({ fields: [place = 0, ahead = 0], clusterTimeMs }: Reply): void {
+    const { call, forwarded } = this;
+    if (this.ticket === 0 && !forwarded.answersQueued) call.beginWait();
+    this.ticket = Number(place);
+    if (call.isGone) this.abandon(0);
+    else if (forwarded.answersQueued) {
+      const named = { request_id: forwarded.asked.key, cluster_time: clusterTimeMs };
+      answerJson(call, this.nodeInfo(), ACCEPTED, { queued: true, place, ahead, ...named });
+      // The session keeps the wait alive.
+      this.abandon(ACCEPTED);
+    }
   }
 
   private send(): void {
@@ -226,12 +240,12 @@ export class Exchange implements Caller {
 
   /** The caller disconnected. Its wait is left to lapse (I7); nothing is logged. */
   private onGone(): void {
-    if (this.ticket > 0) this.abandon();
+    if (this.ticket > 0) this.abandon(0);
   }
 
-  private abandon(): void {
+  private abandon(status: number): void {
     this.upstream.abandon(this.correlation, this.ticket);
-    this.done(0);
+    this.done(status);
   }
 
   private done(status: number): void {

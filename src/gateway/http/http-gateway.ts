@@ -31,6 +31,7 @@ import {
 } from './api/requests.js';
 import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller } from './authentication.js';
+import { cancelMany } from './cancel-many.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
 import { isEventSource } from './event-source.js';
 import { FrameSocket } from './frame-socket.js';
@@ -48,10 +49,15 @@ import { OriginPolicy } from './origin.js';
 import { failCall } from './request-errors.js';
 import { tokenOf } from './request-head.js';
 import { matchRoute } from './route-match.js';
+import type { WaitingReplica } from './session-stream.js';
 import { isStreamed, StreamRoutes } from './stream-routes.js';
 
 /** What the gateway uses of the replica. */
-export interface GatewayReplica extends LeaderAwareReplica, InspectedReplica, GatedReplica {}
+export interface GatewayReplica
+  extends LeaderAwareReplica,
+    InspectedReplica,
+    GatedReplica,
+    WaitingReplica {}
 
 export interface GatewayMeter extends OperationMeter {
   read(gauges: GatewayGauges): Promise<MetricsText>;
@@ -98,6 +104,7 @@ export class HttpGateway {
   private readonly own: NodeRoutes;
   private readonly router: ShardRouter;
   private readonly hellos = new HelloTimeouts();
+  private readonly serve = (call: HttpCall): void => this.guard(call, () => this.onCall(call));
   private lastSocketId = 0;
 
   constructor(private readonly options: HttpGatewayOptions) {
@@ -109,7 +116,7 @@ export class HttpGateway {
     );
     this.streams = new StreamRoutes(options.replica, nodeInfo, this.authentication);
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
-    const serve = (call: HttpCall): void => this.guard(call, () => this.onCall(call));
+    const { serve } = this;
     this.router = new ShardRouter(options, nodeInfo, this.authentication, serve);
     this.server = options.engine.createServer({
       onCall: serve,
@@ -262,9 +269,11 @@ export class HttpGateway {
     const caller = body === NO_VALUES ? given : this.authentication.recheck(call, given);
     if (caller === null) return;
     if (route.kind !== 'own') this.operations.start(call, caller, route, subject, body);
+    else if (route.id === 'cancel-many') cancelMany(call, body, this.serve, () => this.nodeInfo());
     else if (route.id === 'shards') {
-      const map = this.options.shards();
-      answerMap({ call, caller, route, subject }, map, this.nodeInfo(), this.authentication);
+      const { shards, clusterId } = this.options;
+      const node = { ...this.nodeInfo(), clusterId };
+      answerMap({ call, caller, route, subject }, shards(), node, this.authentication);
     } else if (caller === given || this.isAdmitted(call, caller, route))
       this.answerOwn(call, route, body);
   }

@@ -10,7 +10,6 @@ import { MS_PER_S } from '../../collections/units.js';
 import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
 import { Commands, isAccessChange } from '../../schema/commands.js';
-import { ErrorCode } from '../../schema/errors.js';
 import type { ExplainSteps } from '../../views/explain/question.js';
 import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -18,7 +17,7 @@ import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
 import { ANONYMOUS_CALLER, type UpstreamCaller, withAddress } from '../upstream/upstream-caller.js';
 import type { LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool.js';
-import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
+import { answerBad, answerNoSecret, answerOverloaded, type NodeInfo } from './answer.js';
 import {
   askedOptions,
   BadParameter,
@@ -176,6 +175,7 @@ export class OperationRoutes {
       },
       deadlineMs,
       waitMs: Number(values.get('wait_ms') ?? 0),
+      answersQueued: values.get('answer_queued') === true,
       session: route.carriesSecret ? null : named.session,
     };
     new Exchange(call, upstream, forwarded, nodeInfo, done).start();
@@ -229,15 +229,7 @@ export class OperationRoutes {
     if (route.session === 'none' || id === null) return null;
     const secret = bytesOfHex(call.head.secret);
     if (secret !== null) return { id, secret };
-    const message = 'send the secret of the session in Holdfast-Session-Secret, 32 digits';
-    answerError(
-      call,
-      this.nodeInfo(),
-      ErrorCode.Unauthenticated,
-      message,
-      {},
-      'Holdfast-Session-Secret',
-    );
+    answerNoSecret(call, this.nodeInfo());
     return undefined;
   }
 

@@ -2,7 +2,7 @@
  * The routes that stream events, as server-sent events or as JSON messages of a WebSocket.
  *
  * It checks the request, bounds the number of streams, and ties each to its connection.
- * event-stream.ts produces the events.
+ * event-stream.ts and session-stream.ts produce the events.
  */
 
 import { NAME_BYTES_MAX } from '../../limits.js';
@@ -10,16 +10,26 @@ import { isBeyondShare } from '../../replica/quotas/share.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
 import { HTTP_STREAMS_MAX } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
-import type { LocalReplica } from '../upstream/local-upstream.js';
-import { answerBad, answerOverloaded, type NodeInfo, nodeHeaders } from './answer.js';
-import { BadParameter, readQuery } from './api/requests.js';
+import {
+  answerBad,
+  answerNoSecret,
+  answerOverloaded,
+  type NodeInfo,
+  nodeHeaders,
+} from './answer.js';
+import { BadParameter, readQuery, type Values } from './api/requests.js';
+import { bytesOfHex } from './api/responses.js';
 import type { Route } from './api/route.js';
 import type { Authentication, HttpCaller } from './authentication.js';
 import type { SocketListener } from './engines/engine.js';
 import { EVENT_STREAM } from './event-source.js';
 import { type EventSink, EventStream, type StreamPlan } from './event-stream.js';
 import type { Headers, HttpCall } from './http-call.js';
+import { type ProvenSession, SessionStream, type WaitingReplica } from './session-stream.js';
 import { SocketSink, SseSink } from './sinks.js';
+
+type Stream = EventStream | SessionStream;
+type Plan = StreamPlan | ProvenSession;
 
 const ACCEPTS_EVENTS = /^$|text\/event-stream|(text|\*)\/\*/i;
 
@@ -65,11 +75,11 @@ export function beginSse(call: HttpCall, node: NodeInfo, more: Headers = []): Ss
 export class StreamRoutes {
   /** The open WebSockets of streams. */
   socketCount = 0;
-  private readonly streams = new Set<EventStream>();
+  private readonly streams = new Set<Stream>();
   private readonly countByTenant = new Map<string, number>();
 
   constructor(
-    private readonly replica: LocalReplica,
+    private readonly replica: WaitingReplica,
     private readonly nodeInfo: () => NodeInfo,
     private readonly authentication: Authentication,
   ) {}
@@ -94,7 +104,7 @@ export class StreamRoutes {
     }
     const plan = this.planOf(call, caller, route, subject);
     if (plan === null) return;
-    const fault = faultOf(plan);
+    const fault = 'secret' in plan ? null : faultOf(plan);
     if (fault !== null) {
       answerBad(call, this.nodeInfo(), fault.field, fault.message);
       return;
@@ -114,7 +124,7 @@ export class StreamRoutes {
   ): SocketListener | null {
     const plan = this.planOf(call, caller, route, subject);
     if (plan === null) return null;
-    let stream: EventStream | null = null;
+    let stream: Stream | null = null;
     return {
       onOpen: (socket) => {
         this.socketCount += 1;
@@ -133,7 +143,7 @@ export class StreamRoutes {
     };
   }
 
-  private open(call: HttpCall, caller: HttpCaller, plan: StreamPlan, sink: EventSink): EventStream {
+  private open(call: HttpCall, caller: HttpCaller, plan: Plan, sink: EventSink): Stream {
     const tenant = tenantKeyOf(caller.identity);
     const count = (more: number): void => {
       const streams = (this.countByTenant.get(tenant) ?? 0) + more;
@@ -145,19 +155,17 @@ export class StreamRoutes {
       count(-1);
     };
     const reader = { credential: caller.credential, origin: call.head.peer };
-    const stream: EventStream = new EventStream(this.replica, reader, plan, sink, over);
+    const stream: Stream =
+      'secret' in plan
+        ? new SessionStream(this.replica, reader, plan, sink, over)
+        : new EventStream(this.replica, reader, plan, sink, over);
     count(1);
     this.streams.add(stream);
     return stream;
   }
 
   /** Returns null after it has refused the call. */
-  private planOf(
-    call: HttpCall,
-    caller: HttpCaller,
-    route: Route,
-    subject: string,
-  ): StreamPlan | null {
+  private planOf(call: HttpCall, caller: HttpCaller, route: Route, subject: string): Plan | null {
     const { size } = this.streams;
     const { identity } = caller;
     const own = identity.kind === 'open' ? 0 : (this.countByTenant.get(tenantKeyOf(identity)) ?? 0);
@@ -170,6 +178,25 @@ export class StreamRoutes {
       answerBad(call, this.nodeInfo(), values.field, values.message);
       return null;
     }
+    if (route.session === 'path') return this.sessionOf(call, subject);
+    return this.watchOf(call, caller, route, subject, values);
+  }
+
+  private sessionOf(call: HttpCall, subject: string): ProvenSession | null {
+    const [id, secret] = [bytesOfHex(subject), bytesOfHex(call.head.secret)];
+    if (id !== null && secret !== null) return { id, secret };
+    if (id === null) answerBad(call, this.nodeInfo(), 'session_id', 'give 32 hexadecimal digits');
+    else answerNoSecret(call, this.nodeInfo());
+    return null;
+  }
+
+  private watchOf(
+    call: HttpCall,
+    caller: HttpCaller,
+    route: Route,
+    subject: string,
+    values: Values,
+  ): StreamPlan | null {
     const { lastEventId } = call.head;
     if (!/^\d{0,16}$/.test(lastEventId) || !Number.isSafeInteger(Number(lastEventId) + 1)) {
       answerBad(call, this.nodeInfo(), 'last-event-id', 'give the id of a message, or none');

@@ -81,7 +81,7 @@ export function replyOf(status: number, headers: Headers, text: string): HopRepl
     node: { nodeId: idIn('holdfast-node'), leaderId: idIn('holdfast-leader') },
     headers: headers.filter(([name]) => name === 'retry-after' || name === 'www-authenticate'),
     text,
-    error: status === 200 ? null : errorIn(text),
+    error: status < 300 ? null : errorIn(text),
     rest: null,
   };
 }

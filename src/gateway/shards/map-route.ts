@@ -16,11 +16,12 @@ import type { Authentication } from '../http/authentication.js';
 import { concerns } from './placement.js';
 import type { Arrival } from './shard-router.js';
 
-function mapJson(map: ShardState, { rules }: Rights): Json {
+function mapJson(map: ShardState, clusterId: string, { rules }: Rights): Json {
   const shown = new Set(rules.flatMap(({ prefix }) => tablesUnder(map.tables, textBytes(prefix))));
   const tables = map.tables.filter((table) => table.prefix === '' || shown.has(table));
   return {
     shard: shardName(map, map.self),
+    cluster_id: clusterId,
     attached: map.isAttached,
     shards: liveShards(map).map(({ number, name, state, cluster_id, addresses, http }) => {
       return { number, name, state, cluster_id, addresses, http };
@@ -42,7 +43,7 @@ function lockJson(map: ShardState, name: string): Json {
 export function answerMap(
   { call, caller, route }: Arrival,
   map: ShardState,
-  node: NodeInfo,
+  node: NodeInfo & { readonly clusterId: string },
   authentication: Authentication,
 ): void {
   const { rights } = caller.identity;
@@ -53,14 +54,15 @@ export function answerMap(
   }
   const name = values.get('name');
   if (typeof name !== 'string') {
-    answerJson(call, node, 200, mapJson(map, rights));
+    answerJson(call, node, 200, mapJson(map, node.clusterId, rights));
   } else if (!isName(name)) {
     answerBad(call, node, 'name', `give 1 to ${NAME_BYTES_MAX} bytes without control characters`);
   } else if (!concerns(rights, name)) {
     // This refuses the call, or retries it once this node has the caller's newest rules.
     authentication.authorize(call, caller, { verb: 'read', subject: route.id, name });
   } else if (map.isAttached) {
-    answerJson(call, node, 200, { ...mapJson(map, rights), lock: lockJson(map, name) });
+    const lock = lockJson(map, name);
+    answerJson(call, node, 200, { ...mapJson(map, node.clusterId, rights), lock });
   } else {
     answerError(call, node, ErrorCode.ShardMoving, DETACHED);
   }

@@ -65,6 +65,7 @@ function advice(map: ShardState, numbers = choices(map).map(({ number }) => numb
 function whyShardIsNeeded({ route, hasNotAfter }: RoutedRequest): string {
   if (route.command && isConfigChange(route.command)) return 'this change must go to every shard';
   if (route.id === 'audit') return 'each shard has its own audit stream';
+  if (route.id === 'cancel-many') return 'each shard has its own request ids';
   return hasNotAfter ? 'not_after is in the time of one shard' : '';
 }
 

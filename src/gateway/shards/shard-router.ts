@@ -96,7 +96,8 @@ export class ShardRouter {
     const isAsked = query !== '' && (takesName(route) || /(^|&)shard=/.test(query));
     if (isAsked || this.parts.map().isSharded) return takesShard(route);
     const mayHaveId = subject.length === SHARD_ID_DIGITS || secret !== '' || route.checksLeaseName;
-    return mayHaveId === true && route.kind !== 'stream' && this.isStarting() && takesShard(route);
+    const isWatch = route.verb === 'watch';
+    return mayHaveId === true && !isWatch && this.isStarting() && takesShard(route);
   }
 
   /** Answers and returns true if the call is a hop that was placed by an old map. */
@@ -216,7 +217,9 @@ export class ShardRouter {
       return answerJsonText(call, node, status, text, headers);
     }
     try {
-      const isOpen = !call.isOver && this.openStream(arrival, { ...reply, headers }, rest);
+      const withIds = (data: string): string =>
+        route.session === 'path' ? withShardIds(data, exchange.shard) : data;
+      const isOpen = !call.isOver && this.openStream(arrival, { ...reply, headers }, rest, withIds);
       if (isOpen && !rest.closed) await new Promise((resolve) => rest.once('close', resolve));
     } finally {
       rest.destroy();
@@ -224,11 +227,16 @@ export class ShardRouter {
   }
 
   /** Returns false for HEAD, and if the handshake of the WebSocket fails. */
-  private openStream({ call, accept }: Arrival, reply: HopReply, rest: Readable): boolean {
+  private openStream(
+    { call, accept }: Arrival,
+    reply: HopReply,
+    rest: Readable,
+    rewrite: (data: string) => string,
+  ): boolean {
     if (accept === undefined) {
       call.onGone = () => rest.destroy();
       const sink = beginSse(call, reply.node, reply.headers);
-      if (sink !== null) relay(reply.text, rest, sink);
+      if (sink !== null) relay(reply.text, rest, sink, rewrite);
       return sink !== null;
     }
     let isOpen = false;
@@ -237,7 +245,7 @@ export class ShardRouter {
       onOpen: (socket) => {
         isOpen = true;
         this.socketCount += 1;
-        relay(reply.text, rest, new SocketSink(socket, call.onError));
+        relay(reply.text, rest, new SocketSink(socket, call.onError), rewrite);
       },
       onMessage: () => undefined,
       onClose: () => {

@@ -10,8 +10,16 @@ const MESSAGE = /^(?:id: (\d+)\n)?event: (\w+)\ndata: ([^\n]*)$/;
 /** A WebSocket does not report when its backlog has drained. */
 const BLOCKED_POLL_MS = 20;
 
-/** `first` is the text that was read from `rest` already. Destroy `rest` to end the relay. */
-export function relay(first: string, rest: Readable, sink: EventSink): void {
+/**
+ * `first` is the text that was read from `rest` already, and `rewrite` changes the JSON text of
+ * each message. Destroy `rest` to end the relay.
+ */
+export function relay(
+  first: string,
+  rest: Readable,
+  sink: EventSink,
+  rewrite = (data: string): string => data,
+): void {
   let unsent = '';
   const resume = (): void => {
     if (!sink.isBlocked) rest.resume();
@@ -24,7 +32,7 @@ export function relay(first: string, rest: Readable, sink: EventSink): void {
       for (const block of blocks) {
         const [, id, event, text = ''] = MESSAGE.exec(block) ?? [];
         if (event === undefined) continue;
-        const data = JSON.parse(text) as Json;
+        const data = JSON.parse(rewrite(text)) as Json;
         sink.send(event, Number(id ?? data['revision'] ?? 0), data);
       }
     } catch (error) {

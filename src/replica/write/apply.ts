@@ -304,6 +304,7 @@ function sendCompletions(state: ApplyContext): void {
   const { completions } = state.machine;
   for (let i = 0; i < completions.count; i += 1) {
     const completion = completions.at(i);
+    state.waitWatchers.onCompletion(completion);
     const listeners = state.attachments.takeListeners(completion.place);
     if (listeners === undefined) continue;
     for (let j = 0; j < listeners.length; j += 1) {

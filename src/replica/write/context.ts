@@ -7,6 +7,7 @@ import type { BaseContext } from '../base/context.js';
 import type { FreeSpace } from '../base/free-space.js';
 import type { PendingBatches } from '../batches/pending.js';
 import type { Attachments } from '../connections/attachments.js';
+import type { WaitWatchers } from '../connections/wait-watchers.js';
 import type { EventRing } from '../events/event-ring.js';
 import type { ReplicaMetrics } from '../metrics.js';
 import type { ChargeContext } from '../quotas/context.js';
@@ -20,6 +21,7 @@ export interface ApplyContext extends ChargeContext {
   readonly outcome: Outcome;
   readonly pending: PendingBatches;
   readonly attachments: Attachments;
+  readonly waitWatchers: WaitWatchers;
   readonly compaction: Compaction;
   readonly events: EventRing;
   readonly watches: { readonly count: number };

@@ -2,6 +2,7 @@
 import type { GatewayReplica } from '../../gateway/http/http-gateway.js';
 import type { AccessGate } from '../../replica/access/gate.js';
 import type { Connection } from '../../replica/connections/connection.js';
+import type { WaitWatchers } from '../../replica/connections/wait-watchers.js';
 import type { LogPort } from '../../replica/ports.js';
 import type { Health } from '../../replica/read/status.js';
 import type { Replica } from '../../replica/replica.js';
@@ -16,6 +17,10 @@ export class TracedReplica implements GatewayReplica {
 
   get access(): AccessGate {
     return this.replica.access;
+  }
+
+  get waitWatchers(): WaitWatchers {
+    return this.replica.waitWatchers;
   }
 
   get leaderId(): number {

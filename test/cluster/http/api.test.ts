@@ -9,6 +9,7 @@ import { HttpClient, SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
 import { driveAccessRoutes } from './access-routes.js';
 import { drivePrimitiveRoutes } from './primitive-routes.js';
+import { driveWaitRoutes } from './wait-routes.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 3, settings: { leaseTtlMsLeast: 100 } });
 const client = new HttpClient();
@@ -640,6 +641,13 @@ t.test('a follower gives the health and the traffic of every member', async (t) 
   t.ok(writes > 0 && Math.max(...latencies.writes) > 0, 'the leader has counted the writes');
 });
 
+t.test('waits are answered at once, and end on the stream of their session', async (t) => {
+  await Promise.all([
+    driveWaitRoutes(t, client, leader, follower),
+    driveWaitRoutes(t, client, follower, leader),
+  ]);
+});
+
 t.test('transfer through a follower; the document says nothing that was not driven', async (t) => {
   await drivePrimitiveRoutes(client, follower);
   await driveAccessRoutes(client, leader);
@@ -652,7 +660,7 @@ t.test('transfer through a follower; the document says nothing that was not driv
   matchExactly(t, (await client.get(`${leader}/v1/shards?shard=main`)).json, { shards: [] });
   t.equal(Object.keys(document.paths).length, new Set(ROUTES.map((route) => route.path)).size);
   for (const route of ROUTES) {
-    if (route.kind === 'stream') {
+    if (route.verb === 'watch') {
       const headers = { accept: 'text/event-stream' };
       await client.get(leader + route.path.replace('{name}', 'streamed'), { headers });
     }

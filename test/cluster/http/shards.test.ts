@@ -7,6 +7,7 @@ import { matchExactly } from '../../repo/match-exactly.js';
 import { HttpClient, SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
 import { LONG, Sharded, WHY } from '../shards/sharded.js';
+import { eventOf, HttpSession } from './wait-routes.js';
 
 const { ttlMs, waitMs } = LONG;
 const settings = { leaseTtlMsDefault: ttlMs, sessionTtlMsDefault: ttlMs, resultRetentionMs: ttlMs };
@@ -154,6 +155,24 @@ t.test('a wait is passed on, and abandoned if its caller hangs up', async (t) =>
     await http.delete(`${base}/v1/leases/${lease_id}`);
     t.match((await next).lease_id, IN_EU);
   }
+});
+
+t.test('the stream of a session and the cancel of several waits reach their shard', async (t) => {
+  const session = await HttpSession.open(http, main, '?shard=eu');
+  const streams = [await session.watch(main), await session.watch(eu)];
+  const held = await acquire(eu, 'eu/early');
+  for (const id of ['one', 'two']) t.equal((await session.acquire('eu/early', id)).status, 202);
+  await http.delete(`${eu}/v1/leases/${held.lease_id}`);
+  const request_ids = ['two', 'one'];
+  t.equal((await post(`${eu}/v1/requests/cancel`, { request_ids })).error.field, 'shard');
+  const { results } = await post(`${main}/v1/requests/cancel?shard=eu`, { request_ids });
+  t.equal(results[0].cancelled, true);
+  t.match(results[1].lease_id, IN_EU);
+  for (const stream of streams) {
+    t.equal((await eventOf(stream, 0)).lease_id, results[1].lease_id);
+    stream.close();
+  }
+  await http.delete(`${eu}/v1/sessions/${session.id}`, session.headers);
 });
 
 t.test('streams are passed on, and end with their reader or a move', async (t) => {

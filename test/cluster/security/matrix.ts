@@ -152,7 +152,7 @@ export class Matrix {
       // A certificate that is not accepted is refused before its route is known.
       if (caller.tls && caller.verbs === null && route.verb === null) return [];
       const fields =
-        route.kind === 'stream'
+        route.verb === 'watch'
           ? [route.id === 'watch-prefix' ? 'prefix' : 'name']
           : namingFields(route.command);
       return fields.flatMap((field) =>
@@ -201,6 +201,7 @@ function requestFor(route: Route, caller: MatrixCaller, field: string, place: Pl
     session_id: hex(isOfOwn ? caller.session : UNKNOWN_ID),
     secret: hex(UNKNOWN_ID),
     node_id: NO_NODE,
+    request_ids: ['x'],
   };
   const subject = pathParameter(route.path);
   const path = route.path.replace(/\{.*\}/, encodeURIComponent(String(known[subject] ?? 'x')));

@@ -20,8 +20,10 @@ import type { Dial } from '../../../src/wire/client/transport.js';
 import { sized } from '../../repo/size.js';
 import { Cluster } from '../harness/cluster.js';
 import { TERMS, TestIssuer } from '../harness/issuer.js';
+import { waitFor } from '../harness/wait-for.js';
+import { HttpSession } from '../http/wait-routes.js';
 import { NoisyTenant } from './noisy-tenant.js';
-import { Operator } from './operator.js';
+import { bearer, Operator } from './operator.js';
 import { replyReader, Wire } from './wire.js';
 
 const RUN_MS = sized(2_000, 120_000);
@@ -200,6 +202,27 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
   for (const { served, limited } of abusers) t.comment(`${served} served, ${limited} refused`);
   t.comment(`the leader's memory at each quarter of the run, MiB: ${memoryMib.join(' ')}`);
   if (sized(false, true)) t.ok(memoryMib[4]! < 1.1 * memoryMib[2]!, 'memory has stopped growing');
+});
+
+t.test('a tenant can neither follow nor cancel the waits of another', async (t) => {
+  const { http } = operator;
+  const base = cluster.httpUrl(await cluster.follower());
+  const token = await tenant('waiting', {});
+  const other = bearer(await tenant('prying', { results: 16 }));
+  await operator.applied();
+  const session = await HttpSession.open(http, base, '', bearer(token));
+  const stream = await session.watch();
+  await session.acquire('private', 'first');
+  await session.acquire('private', 'second');
+  const pried = await session.watch(base, other);
+  t.equal(pried.messages[0]?.data.error.code, 'SESSION_EXPIRED', 'not even with the secret');
+  const request_ids = ['second', ...Array.from({ length: 255 }, (_, at) => `${at}`)];
+  const { results } = (await http.post(`${base}/v1/requests/cancel`, { request_ids }, other)).json;
+  t.equal(results.at(-1).error?.code, 'LIMIT', 'each cancel counts against the quota');
+  t.equal((await operator.get('/v1/locks/private')).json.waiters, 1);
+  await operator.change('/v1/auth/principals/waiting/remove');
+  await waitFor('the end of the stream', () => stream.isEnded);
+  t.equal(stream.events.at(-1)?.data.error.code, 'UNAUTHENTICATED', 'it ends with its credential');
 });
 
 t.test('a watch resumes from the history on disk after take-overs of another tenant', async (t) => {

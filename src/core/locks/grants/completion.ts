@@ -7,6 +7,10 @@ import { Outcome } from '../outcome.js';
 export class Completion {
   /** The wait's number: the revision at which it was queued. */
   place = 0;
+  /** The number of its session; 0 for none. */
+  session = 0;
+  /** The byte handle of its free-form request id; 0 for a sequence. */
+  request = 0;
   /** The slots of the locks that it left without a grant. Not set for a grant. */
   locks: readonly number[] = [];
   readonly outcome = new Outcome();

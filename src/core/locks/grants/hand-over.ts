@@ -17,7 +17,7 @@ import {
   grantWithOptions,
   showGrant,
 } from './lease-rules.js';
-import { leaveOverdue, removeWait } from './queue-rules.js';
+import { addCompletion, leaveOverdue, removeWait } from './queue-rules.js';
 
 /** Hands over state.locksToGrant after the current command or step. */
 export function handOver(state: MachineState): void {
@@ -78,7 +78,7 @@ function grantWaiter(state: MachineState, wait: number): void {
     grantWithOptions(state, lease, place, locks, options);
     state.locksToGrant.push(...locks);
   }
-  const { outcome } = state.completions.add(place);
+  const { outcome } = addCompletion(state, wait);
   showGrant(state, lease, outcome);
   finishPending(state, waits.result[wait] as number, outcome);
   removeWait(state, wait);

@@ -11,6 +11,7 @@ import type { MachineState } from '../machine-state.js';
 import { ClaimFlag } from '../tables/claim-table.js';
 import { chargeClaim, refundClaim } from '../tables/state-size.js';
 import { NONE } from '../tables/table.js';
+import type { Completion } from './completion.js';
 import { deathOf, waitDeadline } from './deadlines.js';
 import { isExclusivelyTaken } from './holders.js';
 import { onReservedLeft } from './reserved-locks.js';
@@ -127,12 +128,22 @@ function waitEvent(
   event.options = options;
 }
 
+/** Records that a wait ends. The caller fills the outcome. */
+export function addCompletion(state: MachineState, wait: number): Completion {
+  const { waits, sessions, results } = state;
+  const completion = state.completions.add(waits.place[wait] as number);
+  const session = waits.session[wait] as number;
+  completion.session = session === NONE ? 0 : (sessions.number[session] as number);
+  completion.request = results.free[waits.result[wait] as number] as number;
+  return completion;
+}
+
 /** A waiter leaves without a grant, with `code` as its result. Its locks join locksToGrant. */
 export function leaveQueue(state: MachineState, wait: number, code: number): void {
   const { waits } = state;
   const locks = waits.locksOf(wait);
   const options = waits.optionsOf(wait);
-  const completion = state.completions.add(waits.place[wait] as number);
+  const completion = addCompletion(state, wait);
   completion.locks = locks;
   completion.outcome.code = code;
   completion.outcome.revision = state.revision + 1;

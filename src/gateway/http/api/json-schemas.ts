@@ -102,6 +102,7 @@ const SLOTS_BY_SHARD = { type: 'object', additionalProperties: COUNT };
 const SHARDS = object(
   {
     shard: { ...TEXT, description: 'the shard that answers' },
+    cluster_id: { ...ID, description: 'that shard’s cluster' },
     attached: { ...FLAG, description: 'false from a restore until the rejoin: it has no map' },
     shards: { ...listOf(SHARD), description: 'empty if no shard was ever added' },
     prefixes: listOf(object({ prefix: TEXT, slots: SLOTS_BY_SHARD })),
@@ -161,6 +162,19 @@ const STRUCTURED: Properties = {
     { request_id: TEXT, cancelled: FLAG, code: TEXT, ...GRANT, cluster_time: TIME },
     Object.keys(GRANT),
   ),
+  Cancellations: object({
+    results: {
+      ...listOf({ type: 'object' }),
+      description: 'for each request id, in order: a Cancellation or an Error',
+    },
+  }),
+  Queued: object({
+    queued: { ...FLAG, const: true },
+    place: PLACE,
+    ahead: COUNT,
+    request_id: TEXT,
+    cluster_time: TIME,
+  }),
   SessionLeases: object({ session_id: ID, ...SESSION_LEASES, cluster_time: TIME }),
   Election: ELECTION,
   Event: rowSchema(EVENT_ROW),

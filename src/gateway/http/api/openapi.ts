@@ -98,6 +98,9 @@ function answersOf(route: Route): Schema {
       : json(ref(route.answer));
   const answers: { [status: string]: Schema } = { 200: { description: route.meaning, ...good } };
   if (route.id === 'readyz') answers['503'] = { description: 'not ready', ...json(ref('Ready')) };
+  if (route.body.some(({ name }) => name === 'answer_queued')) {
+    answers['202'] = { description: 'queued; only with answer_queued', ...json(ref('Queued')) };
+  }
   if (route.verb === null) return answers;
   const isNodeRead = route.kind === 'own' && route.method === 'GET';
   const ofNodeRead = [401, 403, 429, 503, ...(takesShard(route) ? [400, 421] : [])];

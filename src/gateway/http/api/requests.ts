@@ -167,6 +167,9 @@ function readText(parameter: Parameter, text: string): PackValue | BadParameter 
 
 /** Checks parameters that require or exclude each other. */
 export function checkTogether(route: Route, values: Values): BadParameter | null {
+  if (values.get('answer_queued') === true && !values.has('session_id')) {
+    return new BadParameter('session_id', 'is needed with answer_queued');
+  }
   if (route.id !== 'force-release') return null;
   const isNamed = values.has('fencing_token') || values.has('lease_id');
   if (isNamed !== (values.get('any') === true)) return null;

@@ -94,6 +94,11 @@ function flatAnswer(route: Route, command: CommandRow, reply: Reply, asked: Aske
   return json;
 }
 
+/** The members of a grant that do not come from its request. */
+export function grantOf(reply: Reply): Json {
+  return { ...flatJson(Commands.Acquire.replyFields, reply), cluster_time: reply.clusterTimeMs };
+}
+
 function readPointOf(reply: Reply, at: number): Json {
   const age = reply.fields[at + 2];
   return {

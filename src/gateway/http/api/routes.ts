@@ -2,6 +2,7 @@
 import { COMMAND_ROWS, Commands } from '../../../schema/commands.js';
 import type { CommandRow, HttpBinding } from '../../../schema/define.js';
 import { ATTRIBUTION } from '../../../schema/fields.js';
+import { HTTP_CANCELS_MAX } from '../../limits.js';
 import {
   commandRoute,
   optionalParameter,
@@ -16,8 +17,15 @@ function pick(command: CommandRow, ...names: readonly string[]): Parameter[] {
   return command.fields.filter(({ name }) => names.includes(name)).map(parameterOf);
 }
 
+const ANSWER_QUEUED = optionalParameter(
+  'answer_queued',
+  'flag',
+  'true: a wait gets status 202 at once, and its result on the stream of its session',
+);
+
 /** Parameters that a command's route has in addition to the command's fields. */
 const EXTRA_PARAMETERS: Readonly<Record<string, readonly Parameter[]>> = {
+  acquire: [ANSWER_QUEUED],
   get: [optionalParameter('revision', 'count', 'with Accept: text/event-stream, as in …/watch')],
   force_release: [
     optionalParameter(
@@ -69,6 +77,30 @@ const STREAMS = [
   stream('observe', '/v1/elections/{name}/observe', 'Streams every change of the leader.'),
 ];
 
+/** With these and `answer_queued`, any number of waits share a few connections. */
+const WAITS = [
+  route(
+    'stream',
+    'session-watch',
+    '/v1/sessions/{session_id}/watch',
+    'Streams the result of each wait of a session.',
+    { verb: Commands.SessionLeases.verb, session: 'path', media: 'text/event-stream' },
+  ),
+  route('own', 'cancel-many', '/v1/requests/cancel', 'Cancels several waits at once.', {
+    verb: Commands.Cancel.verb,
+    method: 'POST',
+    body: [
+      {
+        name: 'request_ids',
+        type: 'names',
+        isNeeded: true,
+        meaning: `the request ids of 1 to ${HTTP_CANCELS_MAX} waits`,
+      },
+    ],
+    answer: 'Cancellations',
+  }),
+];
+
 /** These take several reads, because the caller does not name the lock. */
 const EXPLANATIONS = ['session', 'request', 'lease'].map((subject) =>
   route(
@@ -92,7 +124,7 @@ function election(id: string, command: CommandRow, meaning: string): Route {
     isNeeded: true,
     meaning: 'shown to observers; at most 1024 bytes',
   };
-  const parameters = parametersOf(command, path)
+  const parameters = [...parametersOf(command, path), ...(EXTRA_PARAMETERS[command.name] ?? [])]
     .filter(({ name }) => !NOT_IN_ELECTIONS.includes(name))
     .map((parameter) => (parameter.name === 'metadata' ? { ...parameter, ...value } : parameter));
   const checksLeaseName = !command.fields.some(({ name }) => name === 'name');
@@ -193,6 +225,7 @@ export const ROUTES: readonly Route[] = [
   ...COMMAND_ROUTES.filter(({ command }) => command?.isLogged),
   ...COMMAND_ROUTES.filter(({ command }) => !command?.isLogged),
   ...STREAMS,
+  ...WAITS,
   ...EXPLANATIONS,
   ...ELECTIONS,
   ...INVENTORY,
