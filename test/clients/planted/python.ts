@@ -7,19 +7,23 @@ const CLOCK = 'holdfast/_clock.py';
 const CORE = 'holdfast/_core.py';
 const LEASE = 'holdfast/_lease.py';
 const SESSION = 'holdfast/_session.py';
-const NO_CANCEL: Patch = [CORE, 'session.cleanup.cancel_later(asked)', 'del session.pending[key]'];
+const NO_CANCEL: Patch = [
+  CORE,
+  'session.cleanup.cancel_later(asked)',
+  'del session.pending[asked["request_id"]]',
+];
 const FROM_RECEIPT: Patch = [CORE, 'grant, latest, sent_at)', 'grant, latest, _clock.now())'];
 const RELEASE_LOST = 'self.release_later(hold.id, hold.asked, "unfinished")';
 
 export const PYTHON: Plants = {
-  'a new key for each acquire': [[CORE, 'key = uuid.uuid4().hex', 'key = name']],
+  'a new key for each acquire': [[CORE, 'uuid.uuid4().hex', 'name']],
   'the same key on a retry': [
     ['holdfast/_transport.py', 'attempts += 1', 'attempts += 1; request.body["request_id"] += "x"'],
   ],
   'the cancel after an unknown outcome': [NO_CANCEL],
   'the cancel after an abort': [NO_CANCEL],
   'the release of a grant that won': [
-    [CLEANUP, 'self.release(scope, lease_id, asked, "unused")', 'pass'],
+    [CLEANUP, 'block(self.release(scope, lease_id, asked, "unused"))', 'pass'],
   ],
   'the check of a replayed grant': [[CORE, 'grant["replay"] or ', '']],
   'the renewal after a wait': [[CORE, ' or is_old', '']],
@@ -33,7 +37,7 @@ export const PYTHON: Plants = {
     [
       SESSION,
       'self.cleanup.compare()',
-      '[self.verify(hold, {}) for hold in list(self.holds.values())]',
+      '[block(self.verify(self.scope, hold, {})) for hold in list(self.holds.values())]',
     ],
   ],
   'a state that reads the clock': [

@@ -5,6 +5,7 @@ with holdfast.Client(["http://10.0.0.1:7501"]) as client:
         write(lease.token)
 """
 
+from ._activity import Activity
 from ._arguments import Duration, LockOptions
 from ._client import Client
 from ._config import ClientOptions
@@ -18,6 +19,7 @@ from ._errors import (
     LeaseLost,
     LimitExceeded,
     LockBusy,
+    SelfDeadlock,
     StaleToken,
     TLSError,
     Unauthenticated,
@@ -29,6 +31,7 @@ from ._views import Event, Holder, Leader, LockState
 from ._watch import Watch
 
 __all__ = [
+    "Activity",
     "BadRequest",
     "Client",
     "ClientClosed",
@@ -48,6 +51,7 @@ __all__ = [
     "LockBusy",
     "LockOptions",
     "LockState",
+    "SelfDeadlock",
     "StaleToken",
     "TLSError",
     "Unauthenticated",

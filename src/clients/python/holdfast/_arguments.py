@@ -1,5 +1,6 @@
 """Checks the arguments of calls before anything is sent, and converts them for the HTTP API."""
 
+import inspect
 import math
 import re
 from collections.abc import Collection, Mapping
@@ -14,6 +15,13 @@ Duration = float | timedelta
 Names = str | Collection[str]
 
 DAY_S = 86_400
+
+
+class _Default(int):
+    """A default that can be told from the same number given by the caller."""
+
+
+DEFAULT_WAIT = _Default(10)
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
 
@@ -91,6 +99,26 @@ def label(what: str, value: object, bytes_max: int = 512) -> str:
     return checked
 
 
+def wait_of(given: Duration | None) -> tuple[float, bool]:
+    """Return the seconds of a wait, and whether the caller has chosen that limit."""
+    if given is None:
+        return math.inf, False
+    wait = seconds("wait", given, 0)
+    return wait, given is not DEFAULT_WAIT and wait < math.inf
+
+
+def decorator_wait(wait: Duration | None, skips: bool, options: LockOptions) -> Duration | None:
+    """Check a decorator's options early. A call that may be skipped waits only if told to."""
+    acquire_body(("",), options)
+    wait_of(wait)
+    return 0 if flag("skip_if_busy", skips) and wait is DEFAULT_WAIT else wait
+
+
+def plain_function(what: str, value: object) -> None:
+    if not callable(value) or inspect.iscoroutinefunction(value):
+        raise BadRequest(f"{what} must be a plain function, and not a coroutine function")
+
+
 def segment(name: str) -> str:
     """Encode a lock's name for a path, where the bare names `.` and `..` would be directories."""
     return quote(label("name", name), safe="").replace(".", "%2E")
@@ -105,6 +133,12 @@ def names_of(given: Names) -> tuple[str, ...]:
     if not 1 <= len(names) <= 64 or len("".join(names).encode()) > 30_000:
         raise BadRequest("a set needs 1 to 64 distinct names, of at most 30,000 bytes in all")
     return names
+
+
+def election_options(value: str, options: LockOptions) -> LockOptions:
+    if any(options.get(key) for key in ("shared", "capacity", "metadata")):
+        raise BadRequest("an election is exclusive, and its value is its metadata")
+    return {**options, "metadata": text("value", value)}
 
 
 def acquire_body(names: tuple[str, ...], options: LockOptions) -> Json:

@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from . import _clock
+from ._activity import Activity
 from ._config import log
-from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost
+from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, error_of
 from ._lease import Hold, ReleaseKind
-from ._scope import Scope, start_thread
+from ._scope import Callback, Scope, block, start_thread
 from ._transport import BACKOFF_MAX_S
 
 if TYPE_CHECKING:
@@ -24,7 +25,15 @@ if TYPE_CHECKING:
 
 ORPHAN_AGE_MS = 30_000
 """An unknown lease is released only at this age, because its grant may still be on its way."""
+UNHEARD_AGE_MS = 5_000
+"""At this age, an unknown lease suggests that the stream has lost a grant."""
 CLOSE_S = 2
+WORKERS_MAX = 4
+CANCELS_MAX = 256
+"""One request cancels at most this many acquires."""
+
+
+_FINAL = LeaseLost | BadRequest
 
 
 def _has_delay(asked: Json) -> bool:
@@ -34,19 +43,21 @@ def _has_delay(asked: Json) -> bool:
 class Cleanup:
     def __init__(self, session: Session) -> None:
         self.orphans: set[str] = set()
+        self.is_closed = False
         self._session = session
-        self._chores: deque[Callable[[], object]] = deque()
-        self._is_working = False
+        self._chores: deque[Callback] = deque()
+        self._unwanted: deque[Json] = deque()
+        self._workers = 0
         self._comparing = threading.Lock()
         self._after_token = 0
 
-    def release(self, scope: Scope, lease_id: str, asked: Json, kind: ReleaseKind) -> None:
+    async def release(self, scope: Scope, lease_id: str, asked: Json, kind: ReleaseKind) -> None:
         session = self._session
         request = session.request("DELETE", f"/v1/leases/{lease_id}", "released")
         if kind and asked.get("lock_delay_ms" if kind == "unfinished" else "hold_ms_min"):
             request.query[kind] = "true"
         try:
-            session.transport.call(scope, request)
+            await session.transport.call(scope, request)
         except LeaseLost:
             session.holds.pop(lease_id, None)
             raise
@@ -62,7 +73,7 @@ class Cleanup:
             session.holds.pop(lease_id, None)
 
     def release_later(self, lease_id: str, asked: Json, kind: ReleaseKind) -> None:
-        self._later(lambda: self.release(self._session.scope, lease_id, asked, kind))
+        self.later(lambda: block(self.release(self._session.scope, lease_id, asked, kind)))
 
     def give_up(self, hold: Hold, kind: ReleaseKind = "") -> None:
         hold.stop(kind)
@@ -70,21 +81,64 @@ class Cleanup:
         hold.caller = None
 
     def on_lost(self, hold: Hold) -> None:
+        def report() -> None:
+            log.warning("%s", error := hold.error())
+            self._session.transport.config.report(Activity("lost", hold.name, seconds, error))
+
         # A handler may block, so it must not run while the session's lock is held.
-        self._later(lambda: log.warning("%s", hold.error()))
+        seconds = _clock.now() - hold.since
+        self.later(report)
         self.release_later(hold.id, hold.asked, "unfinished")
 
-    def _cancel(self, scope: Scope, asked: Json) -> None:
-        """Make sure that an acquire is never granted, or release it if it was."""
-        session, key = self._session, asked["request_id"]
-        request = session.request("DELETE", f"/v1/requests/{key}", "cancelled", shard=session.shard)
+    def _cancel(self, scope: Scope, acquires: list[Json]) -> None:
+        """Make sure that acquires are never granted, or release them if they were."""
+        session = self._session
+        for asked, result in zip(acquires, self._ask_to_cancel(scope, acquires), strict=False):
+            if lease_id := result.get("lease_id"):
+                release = partial(self._release_unused, scope, lease_id, asked)
+                release() if self.is_closed or len(acquires) == 1 else self.later(release)
+            elif "error" in result and not isinstance(error_of(result["error"]), _FINAL):
+                self._cancel_alone(scope, asked)
+            else:
+                session.pending.pop(asked["request_id"], None)
+
+    def _release_unused(self, scope: Scope, lease_id: str, asked: Json) -> None:
         with suppress(LeaseLost, BadRequest):
-            if lease_id := session.transport.call(scope, request).body.get("lease_id"):
-                self.release(scope, lease_id, asked, "unused")
-        session.pending.pop(key, None)
+            block(self.release(scope, lease_id, asked, "unused"))
+        self._session.pending.pop(asked["request_id"], None)
+
+    def _cancel_alone(self, scope: Scope, asked: Json) -> None:
+        cancel = partial(self._cancel, scope, [asked])
+        cancel() if self.is_closed else self.later(cancel)
+
+    def _ask_to_cancel(self, scope: Scope, acquires: list[Json]) -> list[Json]:
+        session, keys = self._session, [each["request_id"] for each in acquires]
+        ask = partial(session.request, shard=session.shard)
+        if len(keys) == 1:
+            with suppress(LeaseLost, BadRequest):
+                request = ask("DELETE", f"/v1/requests/{keys[0]}", "cancelled")
+                return [block(session.transport.call(scope, request)).body]
+            return [{}]
+        try:
+            request = ask("POST", "/v1/requests/cancel", "results", {"request_ids": keys})
+            results: list[Json] = block(session.transport.call(scope, request)).body["results"]
+            return results
+        except HoldfastError:  # A released node does not have this route.
+            for asked in acquires:
+                self._cancel_alone(scope, asked)
+            return []
+
+    def _cancel_unwanted(self) -> None:
+        acquires: list[Json] = []
+        with suppress(IndexError):
+            while len(acquires) < CANCELS_MAX:
+                acquires.append(self._unwanted.popleft())
+        if acquires:
+            self._chores.appendleft(partial(self._cancel, self._session.scope, acquires))
 
     def cancel_later(self, asked: Json) -> None:
-        self._later(lambda: self._cancel(self._session.scope, asked))
+        self._unwanted.append(asked)
+        self.later(self._cancel_unwanted)
         if pending := self._session.pending.get(asked["request_id"]):
             pending.caller = None
 
@@ -103,46 +157,58 @@ class Cleanup:
         known, after = session.holds.copy(), self._after_token
         path = f"/v1/sessions/{session.id}/leases"
         request = session.request("GET", path, "leases", after_token=after)
-        page = session.transport.call(session.scope, request).body
+        page = block(session.transport.call(session.scope, request)).body
         last = self._after_token = page["next_token"] or 0
         for row in page["leases"]:
-            is_old = page["cluster_time"] - row["since"] > ORPHAN_AGE_MS
-            if known.pop(row["lease_id"], None) is None and is_old:
-                with session.lock:
-                    if row["lease_id"] not in session.holds:
-                        self.orphans.add(row["lease_id"])
-                        self.release_later(row["lease_id"], row, "unused")
+            age_ms = page["cluster_time"] - row["since"]
+            if known.pop(row["lease_id"], None) is None and age_ms > UNHEARD_AGE_MS:
+                self._on_unknown(row, age_ms)
         for hold in known.values():
             token = hold.grant["fencing_token"]
             if after < token <= (last or token) and hold.state() == "held":
                 with suppress(LeaseLost):
-                    session.verify(hold, {})
+                    block(session.verify(session.scope, hold, {}))
+
+    def _on_unknown(self, row: Json, age_ms: int) -> None:
+        session, lease_id = self._session, row["lease_id"]
+        with session.lock:
+            # A task cannot take its grant while its event loop is blocked.
+            results = (each.result or {} for each in list(session.pending.values()) if each.caller)
+            if lease_id in session.holds or any(r.get("lease_id") == lease_id for r in results):
+                return
+            if age_ms > ORPHAN_AGE_MS:
+                self.orphans.add(lease_id)
+                self.release_later(lease_id, row, "unused")
+        session.waits.resend()
 
     def close(self) -> None:
         """Free the leases and waits of a session that has ended in this process."""
         session = self._session
-        holds = list(session.holds.values())
+        holds, process, self.is_closed = list(session.holds.values()), session.scope.process, True
         # Closing the session would treat each grant as unfinished work, and apply its delays.
-        scope = Scope(deadline=_clock.now() + CLOSE_S)
-        for pending in list(session.pending.values()):
-            if _has_delay(pending.asked):
-                with suppress(HoldfastError):
-                    self._cancel(scope, pending.asked)
+        scope = Scope(process, _clock.now() + CLOSE_S)
+        acquires = [each.asked for each in list(session.pending.values()) if _has_delay(each.asked)]
+        for at in range(0, len(acquires), CANCELS_MAX):
+            with suppress(HoldfastError):
+                self._cancel(scope, acquires[at : at + CANCELS_MAX])
         for hold in holds:
             if hold.kind != "unfinished" and _has_delay(hold.asked):
                 with suppress(HoldfastError):
-                    self.release(scope, hold.id, hold.asked, hold.kind)
+                    block(self.release(scope, hold.id, hold.asked, hold.kind))
         request = session.request("DELETE", f"/v1/sessions/{session.id}", "closed")
         if any(hold.kind == "unfinished" and hold.asked.get("lock_delay_ms") for hold in holds):
             request.query["unfinished"] = "true"
+        request.lane = "none"
         try:
-            session.transport.call(Scope(deadline=_clock.now() + CLOSE_S), request)
+            block(session.transport.call(Scope(process, _clock.now() + CLOSE_S), request))
         except HoldfastError as error:
             log.info("the session was not closed, so it is left to expire: %s", error)
 
-    def _later(self, chore: Callable[[], object]) -> None:
+    def later(self, chore: Callback) -> None:
+        """Repeat a chore in the background until it succeeds or the session ends."""
         self._chores.append(chore)
-        self._session.wake.set()
+        if not self._session.scope.process.is_inherited():
+            self._session.wake.set()
 
     def resume(self) -> None:
         """Start the chores. The session's own thread calls this, and holds the session's lock."""
@@ -153,16 +219,19 @@ class Cleanup:
         for hold in list(self._session.holds.values()):
             if (caller := hold.caller) and not caller() and hold.caller is caller:
                 self.give_up(hold)
-        if self._chores and not self._is_working:
-            self._is_working = True
-            try:
+        for _ in range(min(len(self._chores), WORKERS_MAX - self._workers)):
+            with suppress(RuntimeError):  # The next tick tries again.
                 start_thread(self._work)
-            except RuntimeError:
-                self._is_working = False
+                self._workers += 1
 
     def _work(self) -> None:
-        while self._chores:
-            chore = self._chores.popleft()
+        session = self._session
+        while not session.scope.process.is_inherited():
+            with session.lock:
+                if not self._chores:
+                    self._workers -= 1
+                    return
+                chore = self._chores.popleft()
             try:
                 chore()
             except (LeaseLost, ClientClosed, BadRequest):
@@ -170,7 +239,5 @@ class Cleanup:
             except Exception as error:
                 log.debug("a cleanup failed, and will be repeated: %s", error)
                 with suppress(ClientClosed):
-                    self._session.scope.sleep_until(_clock.now() + BACKOFF_MAX_S)
+                    block(session.scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
                     self._chores.append(chore)
-        self._is_working = False
-        self._session.wake.set()

@@ -1,25 +1,51 @@
 """The blocking client."""
 
-import math
-import os
-import weakref
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from typing import NoReturn, Self, TypeVar, Unpack
+from contextlib import AbstractContextManager, contextmanager
+from types import TracebackType
+from typing import Any, NoReturn, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
-from ._arguments import Duration, LockOptions, Names, segment
+from . import _clock
+from ._arguments import DEFAULT_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Config, Endpoints
 from ._core import Core
-from ._errors import BadRequest, Json, LockBusy
-from ._http import Request
-from ._lease import Hold, Leadership, Lease
-from ._scope import Scope
-from ._views import Event, Leader, LockState, event_of, leader_of, lock_of
-from ._watch import Watch
+from ._decorate import F, Naming, Wrapping, is_async, name_maker
+from ._elections import stands_again
+from ._errors import BadRequest, HoldfastError, Json, LockBusy
+from ._lease import Leadership, Lease, reentry
+from ._scope import Scope, block
+from ._transport import BACKOFF_MAX_S
+from ._views import Event, Leader, LockState
+from ._watch import Plan, Watch, election_watch, lock_watch, prefix_watch
 
 T = TypeVar("T")
 L = TypeVar("L", bound=Lease)
+
+
+class Lock(AbstractContextManager[Lease]):
+    """What `Client.lock` returns: a context manager, which can also decorate a function."""
+
+    def __init__(self, client: "Client", name: Names, terms: dict[str, Any]) -> None:
+        self._client, self._name, self._terms = client, name, terms
+
+    def __enter__(self) -> Lease:
+        if "_block" in self.__dict__:
+            raise RuntimeError("the result of lock() serves one block; call lock() again")
+        self._block = self._client._block(self._name, **self._terms)
+        return self._block.__enter__()
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self._block.__exit__(kind, error, traceback)
+
+    def __call__(self, function: F) -> F:
+        wrapping = Wrapping(function, lambda *_, **__: self._name)
+        return cast(F, self._client._wrap(wrapping, self._terms))
 
 
 class Client:
@@ -30,21 +56,14 @@ class Client:
     """
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
-        self._start(Config(endpoints, options))
-        _clients.add(self)
+        self._first = Core(Config(endpoints, options))
 
-    def _start(self, config: Config) -> None:
-        self._core = Core(config)
-        self._scope = self._core.scope
+    @property
+    def _core(self) -> Core:
+        return self._first.current()
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("a Client cannot be pickled or copied; create one in each process")
-
-    def _cancellable(self) -> tuple[Self, Scope]:
-        """Return a view of this client, and a scope that ends only the calls of that view."""
-        view = object.__new__(type(self))
-        view._core, view._scope = self._core, Scope(self._scope)
-        return view, view._scope
 
     def close(self) -> None:
         """End all calls and watches, and give up all locks. Leases still held become lost."""
@@ -56,17 +75,67 @@ class Client:
     def __exit__(self, *exception: object) -> None:
         self.close()
 
-    @contextmanager
     def lock(
-        self, name: Names, *, wait: Duration | None = 10, **options: Unpack[LockOptions]
+        self,
+        name: Names,
+        *,
+        wait: Duration | None = DEFAULT_WAIT,
+        reentrant: bool = False,
+        **options: Unpack[LockOptions],
+    ) -> Lock:
+        """Hold a lock during a `with` block, and raise `LeaseLost` at its end if it was lost.
+
+        With `reentrant`, a block inside another of the same thread shares that one's lease.
+        """
+        return Lock(self, name, {"wait": wait, "reentrant": reentrant, "options": options})
+
+    def locked(
+        self,
+        name: Naming,
+        *,
+        wait: Duration | None = DEFAULT_WAIT,
+        skip_if_busy: bool = False,
+        reentrant: bool = False,
+        **options: Unpack[LockOptions],
+    ) -> Callable[[F], F]:
+        """Return a decorator that runs each call of a function under a lock.
+
+        `name` is a template of the function's parameters, such as "orders/{order_id}", or a
+        function of its arguments. With `skip_if_busy`, a call that finds the lock taken returns
+        None. If the function has a keyword-only parameter `lease`, that gets the lease.
+        """
+        wait = check.decorator_wait(wait, skip_if_busy, options)
+        terms = {"wait": wait, "reentrant": reentrant, "options": options}
+
+        def decorate(function: F) -> F:
+            wrapping = Wrapping(function, name_maker(name, function), skip_if_busy, True)
+            return cast(F, self._wrap(wrapping, terms))
+
+        return decorate
+
+    def _wrap(self, wrapping: Wrapping, terms: dict[str, Any]) -> object:
+        if not is_async(wrapping.function):
+            return wrapping.blocking(lambda name: self._block(name, **terms))
+        from . import aio  # Only such a function needs asyncio.
+
+        client = aio.Client._over(self)
+        return wrapping.in_task(lambda name: client._block(name, **terms))
+
+    @contextmanager
+    def _block(
+        self, name: Names, wait: Duration | None, reentrant: bool, options: LockOptions
     ) -> Iterator[Lease]:
-        """Hold a lock during a `with` block, and raise `LeaseLost` at its end if it was lost."""
-        scope = Scope(self._scope)
-        with Lease(self._hold(scope, name, wait, options)) as lease:
+        core = self._core
+        if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
+            with reentry(outer):
+                yield outer if isinstance(outer, Lease) else Lease(outer)
+            return
+        scope = Scope(core.scope)
+        with Lease(block(core.acquire(scope, name, wait, options))) as lease:
             yield lease
 
     def acquire(
-        self, name: Names, *, wait: Duration | None = 10, **options: Unpack[LockOptions]
+        self, name: Names, *, wait: Duration | None = DEFAULT_WAIT, **options: Unpack[LockOptions]
     ) -> Lease:
         """Take a lock, or a list of locks at once. With `wait=None`, wait for as long as it takes.
 
@@ -85,38 +154,58 @@ class Client:
         self, name: str, value: str, *, wait: Duration | None = None, **options: Unpack[LockOptions]
     ) -> Leadership:
         """Wait until this caller leads the election. Observers then see `value`."""
-        if any(options.get(key) for key in ("shared", "capacity", "metadata")):
-            raise BadRequest("an election is exclusive, and its value is its metadata")
-        options["metadata"] = check.text("value", value)
+        options = check.election_options(value, options)
         return self._lease(Leadership, check.label("name", name), wait, options)
 
+    def lead(
+        self, name: str, value: str, work: Callable[[Leadership], T], **options: Unpack[LockOptions]
+    ) -> T:
+        """Run `work` whenever this caller leads, and stand again after a loss or an outage.
+
+        The work must return soon after `leadership.lost` is set. If it returns while it leads, this
+        resigns and returns its result.
+        """
+        if not callable(work) or is_async(work):
+            raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")
+        while True:
+            leadership = None
+            try:
+                with self.elect(name, value, wait=None, **options) as leadership:
+                    return work(leadership)
+            except HoldfastError as error:
+                if not stands_again(name, error, leadership):
+                    raise
+            block(Scope(self._core.scope).sleep_until(_clock.now() + BACKOFF_MAX_S))
+
     def _lease(self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions) -> L:
-        scope = Scope(self._scope)
-        lease = kind(self._hold(scope, name, wait, options))
+        scope = Scope((core := self._core).scope)
+        lease = kind(block(core.acquire(scope, name, wait, options)))
         lease._hold.caller = None
         return lease
 
-    def _hold(self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions) -> Hold:
-        """Acquire a lease that is given up when nothing refers to `scope` any more."""
-        names = check.names_of(name)
-        body = check.acquire_body(names, options)
-        wait_s = math.inf if wait is None else check.seconds("wait", wait, 0)
-        return self._core.acquire(scope, names[0], body, wait_s)
+    def _lose(self, lease_id: str, details: Json) -> None:
+        """Mark a lease as lost, without asking the cluster. The test double uses this."""
+        for session in self._core.sessions.all():
+            with session.lock:
+                session.cleanup.orphans.add(lease_id)
+                if hold := session.holds.get(lease_id):
+                    hold.lose(f"the cluster has ended it as {details.get('cause')}", details)
 
     def get(self, name: str) -> LockState:
         """Read a lock's holders and the length of its queue. The read is linearizable."""
-        request = Request("GET", f"/v1/locks/{segment(name)}", "holders")
-        return lock_of(self._core.transport.call(self._scope, request).body)
+        core = self._core
+        return block(core.get(Scope(core.scope), name))
 
     def shards(self) -> list[str]:
         """Return the names of the cluster's shards."""
-        return [each["name"] for each in self._core.shard_map(self._scope)["shards"]] or ["main"]
+        core = self._core
+        return block(core.shards(Scope(core.scope)))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> Watch[Event]:
         """Follow a lock from now on, from a revision, or from a snapshot of its state."""
-        return self._watch(f"/v1/locks/{segment(name)}/watch", _start(revision, snapshot), event_of)
+        return self._watch(lock_watch(name, revision, snapshot))
 
     def watch_prefix(
         self,
@@ -127,41 +216,12 @@ class Client:
         shard: str | None = None,
     ) -> Watch[Event]:
         """Follow the locks under a prefix. If they span several shards, watch each `shard`."""
-        query = _start(revision, snapshot)
-        if prefix != "":
-            query["prefix"] = check.label("prefix", prefix)
-        if shard is not None:
-            query["shard"] = check.label("shard", shard)
-        return self._watch("/v1/watch", query, event_of)
+        return self._watch(prefix_watch(prefix, revision, snapshot, shard))
 
     def observe(self, name: str) -> Watch[Leader | None]:
         """Yield the leader of an election and then each change, with None for no leader."""
-        return self._watch(f"/v1/elections/{segment(name)}/observe", _start(None, True), leader_of)
+        return self._watch(election_watch(name))
 
-    def _watch(self, path: str, query: Json, convert: Callable[[str, Json], T]) -> Watch[T]:
-        return Watch(self._core.transport, Scope(self._scope), path, query, convert)
-
-
-def _start(revision: int | None, snapshot: bool) -> Json:
-    if check.flag("snapshot", snapshot):
-        if revision is not None:
-            raise BadRequest("give either revision or snapshot")
-        return {"snapshot": "true"}
-    return {} if revision is None else {"revision": check.count("revision", revision, 2**53 - 1)}
-
-
-_clients: weakref.WeakSet[Client] = weakref.WeakSet()
-
-
-def _after_fork() -> None:
-    """Give the child its own connections and sessions, and leave the parent's alone."""
-    for client in list(_clients):
-        inherited = client._core
-        inherited.transport.connections.close()
-        client._start(inherited.transport.config)
-        if inherited.scope.is_cancelled:
-            client.close()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+    def _watch(self, plan: Plan[T]) -> Watch[T]:
+        core = self._core
+        return core.watch(Scope(core.scope), plan)

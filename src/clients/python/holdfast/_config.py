@@ -10,8 +10,10 @@ from pathlib import Path
 from typing import Generic, NamedTuple, TypedDict, TypeVar
 from urllib.parse import urlsplit
 
-from ._arguments import DAY_S, Duration, check_keywords, flag, seconds
-from ._errors import BadRequest
+from . import _clock
+from ._activity import Activity
+from ._arguments import DAY_S, Duration, check_keywords, flag, plain_function, seconds
+from ._errors import BadRequest, Unauthenticated
 
 log = logging.getLogger("holdfast")
 T = TypeVar("T")
@@ -20,6 +22,8 @@ Endpoints = str | Iterable[str] | None
 
 HTTP_PORT_OFFSET = 100
 """By default, a node's HTTP port is this far above its client port."""
+RELOAD_S = 1
+"""Files that stay unusable are read again this often."""
 
 
 class ClientOptions(TypedDict, total=False):
@@ -27,13 +31,20 @@ class ClientOptions(TypedDict, total=False):
 
     timeout: Duration
     """How long a call tries to reach the cluster, besides its wait. The default is 10 seconds."""
-    token: str | None
+    token: str | Callable[[], str] | None
+    """A function is called for each request, from any thread, so it should cache its token."""
     token_file: FileName | None
     ca_file: FileName | None
     cert_file: FileName | None
     key_file: FileName | None
     allow_plaintext_token: bool
     """Send the token without TLS even beyond loopback."""
+    ssl_context: ssl.SSLContext | None
+    """Your own TLS settings, in place of the three files."""
+    on_activity: Callable[[Activity], object] | None
+    """Hears of acquires, releases, renewals and losses, from any thread. It must not block."""
+    ignore_environment: bool
+    """Read no HOLDFAST_ variable."""
 
 
 class Endpoint(NamedTuple):
@@ -59,6 +70,7 @@ class Reloaded(Generic[T]):
     def __init__(self, files: Iterable[FileName | None], load: Callable[[], T]) -> None:
         self._files = [file for file in files if file]
         self._load = load
+        self._failures, self._retry_at = 0, 0.0
         try:
             self._current = (self._version(), load())
         except (OSError, ValueError) as error:
@@ -69,18 +81,50 @@ class Reloaded(Generic[T]):
 
     def get(self) -> T:
         try:
-            if (version := self._version()) != self._current[0]:
+            version = self._version()
+            if version != self._current[0] or (self._failures and _clock.now() >= self._retry_at):
                 self._current = (version, self._current[1])
                 self._current = (version, self._load())
+                self._failures = 0
         except (OSError, ValueError) as error:
+            # A read can fail although the file is sound, for example when descriptors run out.
+            self._retry_at = _clock.now() + (RELOAD_S if self._failures else 0)
+            self._failures += 1
             log.info("cannot reload %s, so the former content stays: %s", self._files, error)
         return self._current[1]
+
+    def forget(self) -> None:
+        """Make the value again at its next use."""
+        self._current = (None, self._current[1])
+
+
+class TokenFunction:
+    """The caller's own source of tokens. While it fails, its last token stays in use."""
+
+    def __init__(self, function: Callable[[], object]) -> None:
+        plain_function("a token that is not text", function)
+        self._function, self._last = function, ""
+
+    def get(self) -> str:
+        try:
+            self._last = _token(self._function())
+        except Exception as error:
+            if not self._last:
+                message = f"the token function failed: {error!r}"
+                raise Unauthenticated(message, {"code": Unauthenticated.code}) from error
+            log.warning("the token function failed, so its last token stays: %r", error)
+        return self._last
 
 
 def _token(given: object) -> str:
     if isinstance(given, str) and re.fullmatch("[!-~]+", given.strip()):
         return given.strip()
     raise BadRequest("the token must be one word of printable ASCII")
+
+
+def _stored_token(given: object, file: str | None) -> Reloaded[str]:
+    fixed = "" if given is None else _token(given)
+    return Reloaded([file], lambda: _token(Path(file).read_text("utf-8-sig")) if file else fixed)
 
 
 def _file(what: str, given: object) -> str | None:
@@ -108,45 +152,60 @@ def _tls_context(ca: str | None, cert: str | None, key: str | None) -> ssl.SSLCo
     return context
 
 
-def _variable(name: str) -> str | None:
-    return os.environ.get(name) or None
-
-
 class Config:
     def __init__(self, endpoints: Endpoints, options: ClientOptions) -> None:
         check_keywords(options, ClientOptions.__annotations__)
         self.timeout = seconds("timeout", options.get("timeout", 10), 0.001, DAY_S)
-        token = options.get("token")
+        self._ignores_variables = flag("ignore_environment", options.get("ignore_environment"))
+        self._allows_plain = flag("allow_plaintext_token", options.get("allow_plaintext_token"))
+        self.on_activity = options.get("on_activity")
+        if self.on_activity is not None:
+            plain_function("on_activity", self.on_activity)
+        token, context = options.get("token"), options.get("ssl_context")
         token_file, ca, cert, key = (
             _file(name, options.get(name))
             for name in ("token_file", "ca_file", "cert_file", "key_file")
         )
-        ca = ca or _file("HOLDFAST_TLS_CA", _variable("HOLDFAST_TLS_CA"))
+        if context is None:
+            ca = ca or _file("HOLDFAST_TLS_CA", self._variable("HOLDFAST_TLS_CA"))
+        elif not hasattr(context, "wrap_socket"):
+            raise BadRequest("ssl_context must be an ssl.SSLContext")
+        elif ca or cert or key:
+            raise BadRequest("give either ssl_context or ca_file, cert_file and key_file")
         # Credentials come from one source, so that a variable cannot change the principal.
-        if token is None and not (token_file or cert or key):
-            token = _variable("HOLDFAST_AUTH_TOKEN")
-            cert, key = (_file(n, _variable(n)) for n in ("HOLDFAST_TLS_CERT", "HOLDFAST_TLS_KEY"))
+        if token is None and not (token_file or cert or key or context):
+            token = self._variable("HOLDFAST_AUTH_TOKEN")
+            names = ("HOLDFAST_TLS_CERT", "HOLDFAST_TLS_KEY")
+            cert, key = (_file(name, self._variable(name)) for name in names)
         if token is not None and token_file:
             raise BadRequest("give either token or token_file")
         if bool(cert) != bool(key):
             raise BadRequest("a client certificate needs both cert_file and key_file")
-        fixed = "" if token is None else _token(token)
-        self.token = Reloaded(
-            [token_file],
-            lambda: _token(Path(token_file).read_text("utf-8-sig")) if token_file else fixed,
-        )
-        self._needs_tls = bool(ca or cert)
-        self._allows_plain = flag("allow_plaintext_token", options.get("allow_plaintext_token"))
+        self.token = TokenFunction(token) if callable(token) else _stored_token(token, token_file)
+        self.has_token = token is not None or bool(token_file)
+        self.can_change = callable(token) or bool(token_file or cert)
+        """True if a credential that the cluster refuses may be replaced."""
+        self._needs_tls = bool(ca or cert or context)
         self.endpoints = self._endpoints(endpoints)
         has_tls = any(each.scheme == "https" for each in self.endpoints)
         self.tls = Reloaded(
-            [ca, cert, key], lambda: _tls_context(ca, cert, key) if has_tls else None
+            [ca, cert, key], lambda: context or (_tls_context(ca, cert, key) if has_tls else None)
         )
+
+    def _variable(self, name: str) -> str | None:
+        return None if self._ignores_variables else os.environ.get(name) or None
+
+    def report(self, activity: Activity) -> None:
+        try:
+            if self.on_activity:
+                self.on_activity(activity)
+        except Exception:
+            log.exception("on_activity failed")
 
     def _endpoints(self, given: Endpoints) -> list[Endpoint]:
         offset = 0
-        if given is None and (given := _variable("HOLDFAST_HTTP_ENDPOINTS")) is None:
-            given, offset = _variable("HOLDFAST_ENDPOINTS"), HTTP_PORT_OFFSET
+        if given is None and (given := self._variable("HOLDFAST_HTTP_ENDPOINTS")) is None:
+            given, offset = self._variable("HOLDFAST_ENDPOINTS"), HTTP_PORT_OFFSET
         if isinstance(given, str):
             given = given.replace(",", " ").split()
         if not isinstance(given, Iterable) or not (given := list(given)):
@@ -174,7 +233,7 @@ class Config:
         if url.scheme == "http" and self._needs_tls:
             raise BadRequest(f"a CA or certificate is configured, so {endpoint} must use https")
         is_exposed = url.scheme == "http" and not endpoint.is_loopback()
-        if is_exposed and self.token.get() and not self._allows_plain:
+        if is_exposed and self.has_token and not self._allows_plain:
             advice = "use https, or set allow_plaintext_token"
             raise BadRequest(f"the token would go to {endpoint} in plain text; {advice}")
         return endpoint

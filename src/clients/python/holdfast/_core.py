@@ -1,143 +1,186 @@
-"""Finds a lock's shard and session, and acquires the lock. Each process has its own core."""
+"""Acquires locks. Each process has its own core."""
 
 import math
-import os
-import socket
 import threading
 import uuid
 import weakref
-from contextlib import suppress
+from functools import partial
+from typing import TypeVar
 
 from . import _clock
-from ._arguments import segment
+from ._activity import Activity
+from ._arguments import Duration, LockOptions, Names, acquire_body, names_of, segment, wait_of
+from ._claims import Claim, Claims
+from ._cluster import Cluster
 from ._config import Config
-from ._errors import BadRequest, HoldfastError, Json, LockBusy, Unavailable
+from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
-from ._lease import Hold
-from ._scope import POLL_S, Scope
-from ._session import Pending, Session
-from ._transport import Transport, backoff
+from ._lease import BaseLease, Hold
+from ._process import Process
+from ._scope import Scope, block
+from ._session import WAIT_MAX_S, Session
+from ._sessions import Sessions
+from ._transport import ATTEMPT_S, Transport, backoff
+from ._views import LockState, lock_of
+from ._waits import Pending
+from ._watch import Plan, Watch
 
-WAIT_MAX_S = 3600
-"""One request waits at most this long. A longer wait queues again."""
-KNOWN_NAMES_MAX = 10_000
+T = TypeVar("T")
 
 
 class Core:
     def __init__(self, config: Config) -> None:
+        self.config = config
+        self.scope = Scope(Process())
         self.transport = Transport(config)
-        self.scope = Scope()
-        self._timeout = config.timeout
-        self._sessions: dict[str, Session] = {}
-        self._opening: dict[str, threading.RLock] = {}
+        self.cluster = Cluster(self.transport, self.scope)
+        self.sessions = Sessions(self.transport, self.scope)
+        self.claims = Claims()
         self._closing = threading.RLock()
-        self._shards: dict[str, str] = {}
-        self._may_have_shards = True
+        self._is_closed = False
+        self._successors: list[Core] = []
+        """In a child, the first of these takes this core's place. Threads may race to add one."""
+
+    def current(self) -> "Core":
+        """Return the core of the running process. A child gets its own at its first call."""
+        core = self
+        while core.scope.process.is_inherited():
+            if not core._successors:
+                # A context from before gevent's patch would block all green threads.
+                core.config.tls.forget()
+                successor = Core(core.config)
+                if core._is_closed:
+                    successor.close()
+                core._successors.append(successor)
+            core = core._successors[0]
+        return core
 
     def close(self) -> None:
         with self._closing:
+            self._is_closed = True
             self.scope.cancel()
-            sessions, self._sessions = list(self._sessions.values()), {}
+            sessions = [each for each in self.sessions.all() if not each.cleanup.is_closed]
             for session in sessions:
                 session.end("the client was closed", {"code": "SHUTTING_DOWN"})
             for session in sessions:
                 session.cleanup.close()
-            self.transport.connections.close()
+            self.transport.close()
 
-    def shard_map(self, scope: Scope, **query: str) -> Json:
-        return self.transport.call(scope, Request("GET", "/v1/shards", "shards", None, query)).body
+    async def get(self, scope: Scope, name: str) -> LockState:
+        request = Request("GET", f"/v1/locks/{segment(name)}", "holders")
+        await self.cluster.check(scope)
+        return lock_of((await self.transport.call(scope, request)).body)
 
-    def acquire(self, scope: Scope, name: str, body: Json, wait: float) -> Hold:
-        wait_until = _clock.now() + wait
+    async def shards(self, scope: Scope) -> list[str]:
+        found = await self.cluster.shard_map(scope)
+        return [each["name"] for each in found["shards"]] or ["main"]
+
+    def watch(self, scope: Scope, plan: Plan[T]) -> Watch[T]:
+        block(self.cluster.check(scope))
+        return Watch(self.transport, scope, plan)
+
+    def reentered(self, name: Names, options: LockOptions) -> BaseLease | None:
+        names = names_of(name)
+        return self.claims.reentered(names, acquire_body(names, options))
+
+    async def acquire(
+        self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions
+    ) -> Hold:
+        """Acquire a lease that is given up when nothing refers to `scope` any more."""
+        names = names_of(name)
+        body = acquire_body(names, options)
+        seconds, is_chosen = wait_of(wait)
+        claim, began = Claim(names, self.claims), _clock.now()
+        try:
+            if seconds:
+                self.claims.refuse_own_wait(names, body)
+            hold = await self._acquire(scope, claim, body, seconds, is_chosen)
+        except BaseException as error:
+            if not scope.process.is_inherited():
+                self.claims.remove(claim)
+                self.config.report(Activity("acquire_failed", names[0], _since(began), error))
+            raise
+        finally:
+            claim.place()
+            self.transport.lanes.waiting.discard(claim)
+        self.config.report(Activity("acquired", names[0], _since(began)))
+        return hold
+
+    async def _acquire(
+        self, scope: Scope, claim: Claim, body: Json, wait: float, is_chosen: bool
+    ) -> Hold:
+        name, wait_until = claim.names[0], _clock.now() + wait
         restarts = 0
         while True:
-            session = self._session(scope, self._shard_of(scope, name))
-            left = max(0.001, wait_until - _clock.now()) if wait else 0
+            is_behind = await self._line_up(scope, claim, wait > 0)
+            shard = await self.cluster.shard_of(scope, name)
             try:
-                return self._attempt(scope, session, name, body, min(left, WAIT_MAX_S))
+                session = await self.sessions.choose(scope, shard, body.get("ttl_ms"), is_behind)
+            except BadRequest:
+                self.cluster.forget()  # The shard was removed.
+                raise
+            left = max(0.001, wait_until - _clock.now()) if wait else 0
+            wait_ms = math.ceil(1000 * min(left, WAIT_MAX_S if is_chosen else session.wait_max))
+            asked = body | {"request_id": uuid.uuid4().hex, "session_id": session.id}
+            asked["wait_ms"] = wait_ms
+            try:
+                pending = Pending(asked, claim, is_behind, _clock.now(), weakref.ref(scope))
+                return await self._attempt(scope, session, pending)
             except HoldfastError as error:
                 if error.code == "SESSION_EXPIRED":
                     session.end("its session has ended", error.details)
                 elif error.code == "CROSS_SHARD" and "owner_shard" in error.details:
-                    self._may_have_shards = True
-                    self._shards[name] = error.details["owner_shard"]
-                elif error.code != "WAIT_TIMEOUT" or left <= WAIT_MAX_S:
+                    self.cluster.note(name, error.details["owner_shard"])
+                elif error.details.get("field") == "wait_ms" and not is_chosen and wait_ms > 1:
+                    # The error does not have the cluster's limit, so halving finds it.
+                    session.wait_max = min(session.wait_max, wait_ms // 2 / 1000)
+                    continue
+                elif error.code != "WAIT_TIMEOUT" or left <= wait_ms / 1000:
                     scope.check()
                     raise
-                if _clock.now() > wait_until + self._timeout:
+                if _clock.now() > wait_until + self.config.timeout:
                     raise Unavailable(f"{name!r} was not acquired in time: {error}") from error
-            scope.sleep_until(_clock.now() + backoff(restarts))
+            await scope.sleep_until(_clock.now() + backoff(restarts))
             restarts += 1
 
-    def _attempt(self, scope: Scope, session: Session, name: str, body: Json, wait: float) -> Hold:
-        key = uuid.uuid4().hex
-        asked = body | {
-            "request_id": key,
-            "session_id": session.id,
-            "wait_ms": math.ceil(wait * 1000),
-        }
-        request = session.request("POST", f"/v1/locks/{segment(name)}/acquire", "held", asked)
-        sent_at = _clock.now()
-        request.wait_until = sent_at + wait
+    async def _line_up(self, scope: Scope, claim: Claim, waits: bool) -> bool:
+        """Return whether the claim waits behind another of this process, and let that go first."""
+        earlier = self.claims.add(claim)
+        if not earlier or not waits:
+            return False
+        self.transport.lanes.waiting.add(claim)
+        until = _clock.now() + ATTEMPT_S
+        for each in earlier:
+            await scope.wait(each.signal, partial(getattr, each, "is_placed"), until)
+        return True
+
+    async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> Hold:
+        asked, sent_at = pending.asked, pending.since
+        path = f"/v1/locks/{segment(pending.claim.names[0])}/acquire"
+        request = session.request("POST", path, "held")
+        request.wait_until = sent_at + asked["wait_ms"] / 1000
         with session.lock:
-            session.pending[key] = Pending(asked, sent_at, weakref.ref(scope))
+            session.pending[asked["request_id"]] = pending
         try:
-            latest = grant = self.transport.call(scope, request).body
+            latest = grant = await session.waits.decide(scope, request, pending)
             if outlives_session := grant["ttl_ms"] > session.ttl_ms:
-                session.lengthen(scope, grant["ttl_ms"])
+                await session.lengthen(scope, grant["ttl_ms"])
             # A replayed lease may have ended, and after a wait little of a lease is provably left.
             is_old = _clock.now() - sent_at > (grant["expires_at"] - grant["cluster_time"]) / 3000
             if grant["replay"] or is_old or outlives_session:
-                renewal = session.renew_lease(scope, grant["lease_id"], {})
+                renewal = await session.renew_lease(scope, grant["lease_id"], {})
                 latest, sent_at = renewal.body, renewal.sent_at
-            hold = Hold(session, asked, grant, latest, sent_at)
+            hold = Hold(session, pending.claim, asked, grant, latest, sent_at)
             hold.caller = weakref.ref(scope)
             session.adopt(hold)
             return hold
-        except BaseException as error:
-            if request.is_in_doubt and not isinstance(error, LockBusy):
+        except BaseException:
+            if request.is_in_doubt and not pending.is_refused:
                 session.cleanup.cancel_later(asked)
             else:
-                del session.pending[key]
+                session.pending.pop(asked["request_id"], None)
             raise
 
-    def _shard_of(self, scope: Scope, name: str) -> str:
-        """Return the probable owner of a name. An acquire in another shard has no effect."""
-        shard = self._shards.get(name) if self._may_have_shards else "main"
-        if shard is None:
-            found = self.shard_map(scope, name=name)
-            self._may_have_shards = [each["name"] for each in found["shards"]] not in ([], ["main"])
-            if len(self._shards) >= KNOWN_NAMES_MAX:
-                self._shards.clear()
-            shard = self._shards[name] = found["lock"]["shard"]
-        return shard
 
-    def _session(self, scope: Scope, shard: str) -> Session:
-        """Return the shard's session. Only one thread opens it, and the others wait."""
-        deadline = _clock.now() + self._timeout
-        opening = self._opening.setdefault(shard, threading.RLock())
-        while True:
-            scope.check()
-            session = self._sessions.get(shard)
-            if session and session.use():
-                return session
-            try:
-                if opening.acquire(timeout=POLL_S):
-                    if self._sessions.get(shard) is session:
-                        self._open(scope, shard, max(POLL_S, deadline - _clock.now()))
-                elif _clock.now() > deadline + POLL_S:
-                    raise Unavailable(f"no node of the shard {shard} opened a session in time")
-            finally:
-                with suppress(RuntimeError):  # Another thread holds the lock.
-                    opening.release()
-
-    def _open(self, scope: Scope, shard: str, timeout: float) -> None:
-        body = {"request_id": uuid.uuid4().hex, "metadata": f"{socket.gethostname()} {os.getpid()}"}
-        request = Request("POST", "/v1/sessions", "secret", body, {"shard": shard}, shard)
-        sent_at = _clock.now()
-        try:
-            opened = self.transport.call(scope, request, timeout)._replace(sent_at=sent_at)
-        except BadRequest:
-            self._shards.clear()  # The shard was removed.
-            raise
-        self._sessions[shard] = Session(self.transport, self.scope, shard, opened)
+def _since(began: float) -> float:
+    return _clock.now() - began

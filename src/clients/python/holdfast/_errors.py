@@ -36,6 +36,12 @@ class Deadlock(HoldfastError):
     """Waiting would close a cycle of owners."""
 
 
+class SelfDeadlock(Deadlock, WaitTimeout):
+    """The thread or task holds the lock in a `with` block, so its wait could only time out."""
+
+    code = "WAIT_TIMEOUT"
+
+
 class LeaseLost(HoldfastError):
     """The lease has ended, or may have. Stop the work that it protects."""
 

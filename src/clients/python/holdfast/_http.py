@@ -3,22 +3,25 @@
 import json
 import socket
 import ssl
-from collections import defaultdict
-from contextlib import suppress
+import threading
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import NamedTuple
+from http.client import HTTPConnection, HTTPException, HTTPResponse
+from typing import Literal, NamedTuple
 from urllib.parse import urlencode
 
 from . import _clock
 from ._config import Config, Endpoint
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
-from ._scope import Scope
+from ._scope import Scope, listening
+from ._sockets import is_quiet, shut_down
 
-IDLE_CONNECTIONS_MAX = 128
 IDLE_MAX_S = 30
 """A connection is not reused after this idle time, because a firewall may have dropped it."""
 STREAM = "text/event-stream"
+QUEUED = 202
+RESEND_WAIT_S = 5
+"""A wait without a stream is resent this often. It keeps its place in the queue."""
 
 
 @dataclass
@@ -31,7 +34,11 @@ class Request:
     query: Json = field(default_factory=dict)
     shard: str = "main"
     secret: str = field(default="", repr=False)
+    lane: Literal["ordinary", "urgent", "none"] = "ordinary"
+    """Urgent requests go first. A renewal or a stream takes no lane, so it never waits for one."""
     wait_until: float = 0
+    blocks: bool = False
+    """True if the node answers only when the wait ends."""
     is_in_doubt: bool = False
     """True if an attempt was sent whose result is unknown."""
 
@@ -40,120 +47,145 @@ class Reply(NamedTuple):
     body: Json
     sent_at: float
     """The attempt that got this reply was sent at this local time."""
+    endpoint: Endpoint
     response: HTTPResponse
     sock: socket.socket
 
 
+class _Idle(NamedTuple):
+    endpoint: Endpoint
+    tls: ssl.SSLContext | None
+    since: float
+    connection: HTTPConnection
+
+
 class Connections:
-    def __init__(self, config: Config) -> None:
-        self._config = config
-        self._idle: dict[Endpoint, list[tuple[HTTPConnection, object, float]]] = defaultdict(list)
-        self._is_closed = False
+    def __init__(self, config: Config, size: Callable[[], int]) -> None:
+        """Idle connections are closed while the pool has more than `size` in all."""
+        self._config, self._size = config, size
+        self._busy: set[HTTPConnection] = set()
+        self._idle: list[_Idle] = []
+        self._lock = threading.RLock()
         self._answered_at = 0.0
 
     def close(self) -> None:
-        self._is_closed = True
+        self._size = lambda: 0
         self.drop_idle()
 
-    def drop_idle(self) -> None:
+    def drop_idle(self, keep: int = 0) -> None:
         """Close the idle connections. The fault of a silent connection may have hit them too."""
-        for idle in list(self._idle.values()):
-            with suppress(IndexError):
-                while True:
-                    idle.pop()[0].close()
+        with self._lock:
+            while len(self._idle) > max(0, keep):
+                self._idle.pop(0).connection.close()
 
-    def send(
-        self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float, wait: float
-    ) -> Reply:
+    def send(self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float) -> Reply:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
+        scope.check()
         tls = self._config.tls.get() if endpoint.scheme == "https" else None
-        connection = self._take(endpoint, tls, timeout)
-        is_kept, began = False, _clock.now()
+        token = self._config.token.get()
+        connection = self._take(endpoint, tls) or HTTPConnection(endpoint.host, endpoint.port)
+        is_kept, began, limit = False, _clock.now(), timeout
         try:
+            self._busy.add(connection)
             if connection.sock is None:
-                connection.connect()
-            timeout += wait
-            connection.sock.settimeout(timeout)
-            with scope.using(connection.sock):
-                reply = self._exchange(connection, endpoint, request)
-            idle, self._answered_at = self._idle[endpoint], _clock.now()
+                self._trim()
+                self._connect(scope, connection, tls, timeout)
+            sock = connection.sock
+            limit += blocking_time(request, began)
+            sock.settimeout(limit)
+            with listening(lambda: shut_down(sock), scope.signals):
+                scope.check()
+                reply = _exchange(connection, endpoint, request, token)
+            self._answered_at = _clock.now()
             if request.expects == STREAM and not reply.body:
                 is_kept = True
-            elif connection.sock and len(idle) < IDLE_CONNECTIONS_MAX and not self._is_closed:
+            elif connection.sock and not scope.is_cancelled:
                 is_kept = True
-                idle.append((connection, tls, _clock.now()))
+                self._busy.discard(connection)
+                self._idle.append(_Idle(endpoint, tls, _clock.now(), connection))
+                self._trim()
             if "error" in reply.body:
                 raise error_of(reply.body["error"])
             return reply
         except HoldfastError:
             raise
         except (OSError, HTTPException, ValueError, LookupError, TypeError) as error:
-            if is_from_signal(error, began, timeout):
+            if is_from_signal(error, began, limit):
                 raise
             scope.check()
             if self._answered_at < began:
                 self.drop_idle()
             raise _explain(error) from error
         finally:
+            if not is_kept or request.expects == STREAM:
+                self._busy.discard(connection)
             if not is_kept:
                 connection.close()
 
-    def _take(self, to: Endpoint, tls: ssl.SSLContext | None, timeout: float) -> HTTPConnection:
-        with suppress(IndexError):
-            while True:
-                connection, its_tls, since = self._idle[to].pop()
-                is_current = its_tls is tls and _clock.now() - since < IDLE_MAX_S
-                if is_current and _is_quiet(connection.sock):
-                    return connection
-                connection.close()
+    def _trim(self) -> None:
+        self.drop_idle(self._size() - len(self._busy))
+
+    def _take(self, to: Endpoint, tls: ssl.SSLContext | None) -> HTTPConnection | None:
+        with self._lock:
+            for idle in [each for each in reversed(self._idle) if each.endpoint == to]:
+                self._idle.remove(idle)
+                is_current = idle.tls is tls and _clock.now() - idle.since < IDLE_MAX_S
+                if is_current and is_quiet(idle.connection.sock):
+                    return idle.connection
+                idle.connection.close()
+        return None
+
+    def _connect(
+        self, scope: Scope, connection: HTTPConnection, tls: ssl.SSLContext | None, timeout: float
+    ) -> None:
+        connection.sock = socket.create_connection((connection.host, connection.port), timeout)
+        scope.process.note(connection.sock)
+        scope.check()
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
-            return HTTPSConnection(to.host, to.port, timeout=timeout, context=tls)
-        return HTTPConnection(to.host, to.port, timeout=timeout)
-
-    def _exchange(self, connection: HTTPConnection, endpoint: Endpoint, request: Request) -> Reply:
-        headers = {"Content-Type": "application/json"}
-        if token := self._config.token.get():
-            headers["Authorization"] = f"Bearer {token}"
-        if request.secret:
-            headers["Holdfast-Session-Secret"] = request.secret
-        query = f"?{urlencode(request.query)}" if request.query else ""
-        data = (
-            None if request.body is None else json.dumps(request.body, ensure_ascii=False).encode()
-        )
-        sock, was_in_doubt = connection.sock, request.is_in_doubt
-        request.is_in_doubt = request.method != "GET"
-        sent_at = _clock.now()
-        connection.request(request.method, endpoint.prefix + request.path + query, data, headers)
-        response = connection.getresponse()
-        kind = response.getheader("Content-Type", "").partition(";")[0]
-        if kind == request.expects:
-            return Reply({}, sent_at, response, sock)
-        with response:
-            body = json.loads(response.read()) if kind == "application/json" else {}
-        if not _answers(body, request):
-            raise ValueError(f"the response with status {response.status} is not a node's answer")
-        if "error" in body and body["error"]["outcome"] == "none":
-            request.is_in_doubt = was_in_doubt
-        return Reply(body, sent_at, response, sock)
+            connection.default_port = 443
+            connection.sock = tls.wrap_socket(connection.sock, server_hostname=connection.host)
 
 
-def _answers(body: object, request: Request) -> bool:
+def blocking_time(request: Request, now: float) -> float:
+    """Return how long an attempt may stay unanswered because it waits for a lock."""
+    return min(RESEND_WAIT_S, max(0, request.wait_until - now)) if request.blocks else 0
+
+
+def _exchange(
+    connection: HTTPConnection, endpoint: Endpoint, request: Request, token: str
+) -> Reply:
+    headers = {"Content-Type": "application/json"}
+    if token:
+        headers["Authorization"] = f"Bearer {token}"
+    if request.secret:
+        headers["Holdfast-Session-Secret"] = request.secret
+    query = f"?{urlencode(request.query)}" if request.query else ""
+    data = None if request.body is None else json.dumps(request.body, ensure_ascii=False).encode()
+    sock, was_in_doubt = connection.sock, request.is_in_doubt
+    request.is_in_doubt = request.method != "GET"
+    sent_at = _clock.now()
+    connection.request(request.method, endpoint.prefix + request.path + query, data, headers)
+    response = connection.getresponse()
+    kind = response.getheader("Content-Type", "").partition(";")[0]
+    if kind == request.expects:
+        return Reply({}, sent_at, endpoint, response, sock)
+    with response:
+        body = json.loads(response.read()) if kind == "application/json" else {}
+    if not _answers(body, request, "queued" if response.status == QUEUED else request.expects):
+        raise ValueError(f"the response with status {response.status} is not a node's answer")
+    if "error" in body and body["error"]["outcome"] == "none":
+        request.is_in_doubt = was_in_doubt
+    return Reply(body, sent_at, endpoint, response, sock)
+
+
+def _answers(body: object, request: Request, expects: str) -> bool:
     """Tell the answer from a proxy's page, and from a copy of the answer to another request."""
     if not isinstance(body, dict) or not isinstance(inner := body.get("error", body), dict):
         return False
     key = (request.body or {}).get("request_id")
     is_another = key is not None and inner.get("request_id", key) != key
-    return not is_another and (request.expects if inner is body else "outcome") in inner
-
-
-def _is_quiet(sock: socket.socket) -> bool:
-    """Return False if an idle connection is readable, which means closed or out of step."""
-    try:
-        sock.settimeout(0)
-        socket.socket.recv(sock, 1, socket.MSG_PEEK)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
-    return False
+    return not is_another and (expects if inner is body else "outcome") in inner
 
 
 def is_from_signal(error: Exception, began: float, timeout: float) -> bool:
@@ -166,7 +198,7 @@ def _explain(error: Exception) -> Unavailable:
     if isinstance(error, ssl.SSLCertVerificationError):
         advice = "check the CA and the endpoint's host name"
         return TLSError(f"its TLS certificate is not trusted ({error.verify_message}); {advice}")
-    if type(error) is ssl.SSLError and "EOF" not in str(error):
+    if type(error) is ssl.SSLError and "EOF" not in str(error) and "timed out" not in str(error):
         return TLSError(f"TLS failed ({error}); check that this port serves https")
     if isinstance(error, HTTPException | ConnectionResetError):
         return Unavailable("the connection ended without an HTTP response; is this an HTTP port?")

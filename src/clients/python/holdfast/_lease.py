@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import sys
 import threading
+import warnings
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Literal, Self
 
 from . import _clock
-from ._arguments import flag, text
+from ._activity import Activity
+from ._arguments import flag, plain_function, text
+from ._claims import Claim
 from ._config import log
 from ._errors import ClientClosed, HoldfastError, Json, LeaseLost
-from ._scope import Scope
+from ._scope import Callback, Scope, block, start_thread
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -24,10 +30,11 @@ class Hold:
     """The state of a lease, which its session maintains. The session's lock protects it."""
 
     def __init__(
-        self, session: Session, asked: Json, grant: Json, latest: Json, sent_at: float
+        self, session: Session, claim: Claim, asked: Json, grant: Json, latest: Json, sent_at: float
     ) -> None:
         """`latest` is the grant or a renewal of it, whose request was sent at `sent_at`."""
-        self.session, self.asked, self.grant = session, asked, grant
+        self.session, self.claim, self.asked, self.grant = session, claim, asked, grant
+        self.name, self.since = claim.names[0], _clock.now()
         self.id: str = grant["lease_id"]
         self.renewed_at = sent_at
         """The acquire, or the newest renewal that succeeded, was sent at this local time."""
@@ -35,7 +42,9 @@ class Hold:
         """The cluster ends the lease at this cluster time, in ms."""
         self.deadline = _clock.safe_deadline(sent_at, self.expires_at - latest["cluster_time"])
         """The lease counts as lost from this local time, which precedes its expiry."""
-        self.on_lost: list[Callable[[], object]] = []
+        self.holders: list[object] = []
+        """The threads or tasks that are in a `with` block of the lease."""
+        self._on_lost: dict[Callback, None] = {}
         self.kind: ReleaseKind = "unfinished"
         self.caller: weakref.ref[Scope] | None = None
         """The scope of a call that must pass the lease on or release it before it ends."""
@@ -45,7 +54,7 @@ class Hold:
 
     def state(self) -> State:
         """Read the clock, so that a process that was paused never sees a stale "held"."""
-        if self.session.is_inherited():
+        if self.session.scope.process.is_inherited():
             return "lost"
         with self.session.lock:
             if self._state == "held" and _clock.now() >= self.deadline:
@@ -73,13 +82,27 @@ class Hold:
         )
 
     def lose(self, reason: str, details: Json | None = None) -> None:
+        if self.session.scope.process.is_inherited():
+            return
         with self.session.lock:
             if self._state != "held":
                 return
+            self.claim.claims.remove(self.claim)
             self._state, self._reason, self._details = "lost", reason, details or {}
-            for callback in self.on_lost:
+            for callback in list(self._on_lost):
                 callback()
             self.session.cleanup.on_lost(self)
+
+    def when_lost(self, callback: Callback) -> Callback:
+        """Run the callback once, perhaps at once. It must not block. The result withdraws it."""
+        if self.session.scope.process.is_inherited():
+            callback()
+        else:
+            with self.session.lock:
+                self._on_lost[callback] = None
+                if self._state == "lost":
+                    callback()
+        return partial(self._on_lost.pop, callback, None)
 
     def stop(self, kind: ReleaseKind) -> State:
         """Stop relying on the lease, and return the state that it had."""
@@ -88,6 +111,7 @@ class Hold:
         with self.session.lock:
             if (state := self._state) == "held":
                 self._state, self._reason, self.kind = "released", "it was released", kind
+                self.claim.claims.remove(self.claim)
             return state
 
 
@@ -95,7 +119,7 @@ class _Lost(threading.Event):
     def __init__(self, hold: Hold) -> None:
         super().__init__()
         self._hold = hold
-        hold.on_lost.append(self.set)
+        hold.when_lost(self.set)
 
     def is_set(self) -> bool:
         return self._hold.state() == "lost"
@@ -107,8 +131,11 @@ class _Lost(threading.Event):
 class BaseLease:
     """The base class of the blocking and the asyncio lease."""
 
-    def __init__(self, hold: Hold) -> None:
-        self._hold = hold
+    def __init__(self, source: Hold | BaseLease) -> None:
+        """A lease that is made from another is a second view of it, for the other kind of code."""
+        self._source = source
+        self._hold: Hold = source if isinstance(source, Hold) else source._hold
+        hold = self._hold
         self.name: str = hold.grant["name"]
         self.names: tuple[str, ...] = tuple(hold.grant["names"])
         self.token: int = hold.grant["fencing_token"]
@@ -133,31 +160,33 @@ class BaseLease:
         if self.state != "held":
             raise self._hold.error()
 
+    def _enter(self) -> Self:
+        self.check()
+        self._hold.claim.claims.enter(self)
+        return self
 
-class Lease(BaseLease):
-    """A held lock, which the client renews until it is released. `with` releases it."""
+    async def _exit(self, scope: Scope, error: BaseException | None) -> None:
+        if not scope.process.is_inherited():
+            self._hold.claim.claims.leave(self._hold)
+        try:
+            await self._release(scope, False)
+        except LeaseLost as lost:
+            report_loss(lost, error)
+        except HoldfastError as failure:
+            log.warning("the release of %r is not confirmed yet: %s", self.name, failure)
 
-    def __init__(self, hold: Hold) -> None:
-        super().__init__(hold)
-        self.lost: threading.Event = _Lost(hold)
-        """This event is set when the lease is lost or the client closes, but not by a release."""
-
-    def release(self, *, unfinished: bool = False) -> None:
-        """Give the lock up, and raise `LeaseLost` if it was lost before.
-
-        With `unfinished`, the lock delay follows. If the cluster cannot be reached, this raises
-        `Unavailable` and the release goes on in the background. A second release does nothing.
-        """
-        hold = self._hold
+    async def _release(self, scope: Scope, unfinished: bool) -> None:
+        hold, cleanup = self._hold, self._hold.session.cleanup
         kind: ReleaseKind = "unfinished" if flag("unfinished", unfinished) else ""
-        scope, cleanup = Scope(hold.session.scope), hold.session.cleanup
         if hold.state() == "held":
             hold.caller = weakref.ref(scope)
         if (state := hold.stop(kind)) == "lost":
             raise hold.error()
         try:
             if state == "held":
-                cleanup.release(scope, hold.id, hold.asked, kind)
+                activity = Activity("released", hold.name, _clock.now() - hold.since)
+                hold.session.transport.config.report(activity)
+                await cleanup.release(scope, hold.id, hold.asked, kind)
                 hold.caller = None
         except LeaseLost as error:
             # The work ended before the safe deadline, so an expiry since then did not affect it.
@@ -169,20 +198,85 @@ class Lease(BaseLease):
             cleanup.give_up(hold)
             raise
 
-    def __enter__(self) -> Self:
+    async def _proclaim(self, scope: Scope, value: str) -> None:
+        body = {"metadata": text("value", value)}
         self.check()
-        return self
+        await self._hold.session.verify(scope, self._hold, body)
+
+    def __del__(self, is_finalizing: Callback = sys.is_finalizing) -> None:
+        """A finalizer can run anywhere, so this takes no lock."""
+        if is_finalizing():
+            return
+        hold = self.__dict__.get("_source")
+        if (
+            isinstance(hold, Hold)
+            and hold._state == "held"
+            and not hold.caller
+            and not hold.session.has_ended()
+        ):
+            message = f"{self!r} was dropped, and stays held until its client is closed"
+            warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
+
+
+def report_loss(lost: LeaseLost, error: BaseException | None) -> None:
+    """End a block whose lease was lost, without hiding the block's own error."""
+    if error is None:
+        raise lost
+    if not isinstance(error, LeaseLost):
+        error.add_note(str(lost))
+
+
+@contextmanager
+def reentry(outer: BaseLease) -> Iterator[None]:
+    """A block inside another of the same lease. It ends as that would, but without a release."""
+
+    def check(error: BaseException | None) -> None:
+        # A generator can outlive the block in which it began.
+        if outer.state == "lost" or not outer._hold.holders:
+            report_loss(outer._hold.error(), error)
+
+    try:
+        yield
+    except BaseException as error:
+        check(error)
+        raise
+    check(None)
+
+
+class Lease(BaseLease):
+    """A held lock, which the client renews until it is released. `with` releases it."""
+
+    def __init__(self, source: Hold | BaseLease) -> None:
+        super().__init__(source)
+        self.lost: threading.Event = _Lost(self._hold)
+        """This event is set when the lease is lost or the client closes, but not by a release."""
+
+    def release(self, *, unfinished: bool = False) -> None:
+        """Give the lock up, and raise `LeaseLost` if it was lost before.
+
+        With `unfinished`, the lock delay follows. If the cluster cannot be reached, this raises
+        `Unavailable` and the release goes on in the background. A second release does nothing.
+        """
+        block(self._release(Scope(self._hold.session.scope), unfinished))
+
+    def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
+        """Call `callback` with the reason, in a thread of its own, if the lease is or gets lost."""
+        plain_function("the callback", callback)
+        hold = self._hold
+
+        def start() -> None:
+            start_thread(lambda: callback(hold.error()))
+
+        if self.state == "lost":
+            start()
+        else:
+            hold.when_lost(lambda: hold.session.cleanup.later(start))
+
+    def __enter__(self) -> Self:
+        return self._enter()
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        try:
-            self.release()
-        except LeaseLost as lost:
-            if error is None:
-                raise
-            if not isinstance(error, LeaseLost):
-                error.add_note(str(lost))
-        except HoldfastError as failure:
-            log.warning("the release of %r is not confirmed yet: %s", self.name, failure)
+        block(self._exit(Scope(self._hold.session.scope), error))
 
 
 class Leadership(Lease):
@@ -190,6 +284,4 @@ class Leadership(Lease):
 
     def proclaim(self, value: str) -> None:
         """Change the value that readers of the election see."""
-        body = {"metadata": text("value", value)}
-        self.check()
-        self._hold.session.verify(self._hold, body)
+        block(self._proclaim(Scope(self._hold.session.scope), value))

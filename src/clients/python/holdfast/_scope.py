@@ -1,62 +1,148 @@
-"""Lets one thread interrupt the blocking calls of others."""
+"""How a call waits, and how another thread interrupts it.
+
+The client's logic is written once, as coroutines that wait only through their scope. A plain
+`Scope` blocks its thread, so such a coroutine never suspends, and `block` runs it without an event
+loop. The scope of an asyncio task is in _tasks.py.
+"""
 
 import math
-import socket
+import sys
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
+from typing import Any, TypeVar
 
 from . import _clock
 from ._errors import ClientClosed
+from ._process import Process
 
-POLL_S = 0.05
+T = TypeVar("T")
+Callback = Callable[[], object]
+
+SLICE_S = 1
+"""A wait looks at the clock this often, because timers may stand still during a suspend."""
 
 
-def start_thread(target: Callable[[], object]) -> None:
+def start_thread(target: Callback) -> None:
     threading.Thread(target=target, name="holdfast", daemon=True).start()
+
+
+def block(call: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine whose scope blocks."""
+    try:
+        call.send(None)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    raise AssertionError("a blocking call was suspended")
+
+
+def current_task() -> object:
+    """Return the running asyncio task or None, without importing asyncio."""
+    with suppress(RuntimeError, KeyError, AttributeError):
+        return sys.modules["asyncio"].current_task()
+    return None
+
+
+class Signal:
+    """Tells waiting calls to look at their condition again. It never blocks."""
+
+    def __init__(self) -> None:
+        self._callbacks: set[Callback] = set()
+
+    def notify(self) -> None:
+        for callback in self._callbacks.copy():
+            callback()
+
+
+@contextmanager
+def listening(callback: Callback, signals: list[Signal]) -> Iterator[None]:
+    try:
+        for signal in signals:
+            signal._callbacks.add(callback)
+        yield
+    finally:
+        for signal in signals:
+            signal._callbacks.discard(callback)
 
 
 class Scope:
     """Cancelling a scope ends the calls in it and in the scopes below it with `ClientClosed`."""
 
-    def __init__(self, parent: "Scope | None" = None, deadline: float = math.inf) -> None:
+    def __init__(self, parent: "Scope | Process", deadline: float = math.inf) -> None:
         self.deadline = deadline
-        self._parent = parent
+        self.process: Process = parent.process if isinstance(parent, Scope) else parent
+        self._parent = parent if isinstance(parent, Scope) else None
         self._is_cancelled = False
-        self._sockets: set[socket.socket] = set()
-
-    def _chain(self) -> "list[Scope]":
-        return [self, *self._parent._chain()] if self._parent else [self]
+        self.signals: list[Signal] = [Signal(), *(self._parent.signals if self._parent else ())]
+        """One of these is notified when the scope is cancelled."""
 
     @property
     def is_cancelled(self) -> bool:
-        return any(scope._is_cancelled for scope in self._chain())
+        parent = self._parent
+        return self._is_cancelled or (
+            parent.is_cancelled if parent else self.process.is_inherited()
+        )
 
     def check(self) -> None:
         if self.is_cancelled:
-            raise ClientClosed("the client is closed")
+            inherited = "the call belongs to the parent process"
+            raise ClientClosed(inherited if self.process.is_inherited() else "the client is closed")
 
     def cancel(self) -> None:
         self._is_cancelled = True
-        for each in self._sockets.copy():
-            # SSLSocket.shutdown would remove the TLS layer under the thread that is using it.
-            with suppress(OSError):
-                socket.socket.shutdown(each, socket.SHUT_RDWR)
+        if not self.process.is_inherited():
+            self.signals[0].notify()
 
-    def sleep_until(self, moment: float) -> None:
-        while (left := moment - _clock.now()) > 0:
+    def blocks_a_loop(self) -> bool:
+        return current_task() is not None
+
+    async def run(self, work: Callable[[], T]) -> T:
+        """Do work that blocks, and that ends soon after the scope is cancelled."""
+        return work()
+
+    async def wait(self, signal: Signal, is_done: Callable[[], object], until: float) -> bool:
+        """Wait until `is_done`, and return False if the time comes first."""
+        while not is_done():
             self.check()
-            time.sleep(min(left, POLL_S))
+            if (left := until - _clock.now()) <= 0:
+                return False
+            signals = [signal, *self.signals]
+            await self._pause(signals, lambda: is_done() or self.is_cancelled, min(left, SLICE_S))
+        return True
 
-    @contextmanager
-    def using(self, sock: socket.socket) -> Iterator[None]:
-        chain = self._chain()
+    async def sleep_until(self, moment: float) -> None:
+        await self.wait(Signal(), lambda: False, moment)
+
+    async def _pause(self, signals: list[Signal], is_over: Callback, seconds: float) -> None:
+        gate = threading.Lock()
+        gate.acquire()
+
+        def wake() -> None:
+            with suppress(RuntimeError):  # Another signal came first.
+                gate.release()
+
+        with listening(wake, signals):
+            if not is_over():
+                gate.acquire(timeout=seconds)
+
+
+class Job:
+    """Work in a thread of its own, for which any number of calls wait. None of them can stop it."""
+
+    def __init__(self, work: Callback) -> None:
+        self.is_done = False
+        self.error: BaseException | None = None
+        self._work, self._signal = work, Signal()
+
+    def __call__(self, before_notice: Callback = lambda: None) -> None:
         try:
-            for scope in chain:
-                scope._sockets.add(sock)
-            self.check()
-            yield
-        finally:
-            for scope in chain:
-                scope._sockets.discard(sock)
+            self._work()
+        except BaseException as error:
+            self.error = error
+        before_notice()
+        self.is_done = True
+        self._signal.notify()
+
+    async def join(self, scope: Scope, until: float = math.inf) -> None:
+        await scope.wait(self._signal, lambda: self.is_done, until)

@@ -3,72 +3,74 @@
 Every timestamp in this module is a reading of `_clock.now()`, in seconds.
 """
 
-import os
+import logging
 import threading
-import weakref
 from contextlib import suppress
-from dataclasses import dataclass
 
 from . import _clock
+from ._activity import Activity
 from ._cleanup import Cleanup
 from ._config import log
-from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost
-from ._http import Reply, Request
+from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, Unavailable
+from ._http import RESEND_WAIT_S, Reply, Request
 from ._lease import Hold
-from ._scope import Scope, start_thread
-from ._transport import ATTEMPT_S, RESEND_WAIT_S, Transport, backoff
+from ._scope import Scope, block, start_thread
+from ._transport import ATTEMPT_S, Transport, backoff
+from ._waits import Pending, Waits
 
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer than this."""
 IDLE_S = 30
-"""A session closes itself after this long without a lease or an acquire."""
-
-
-@dataclass
-class Pending:
-    """An acquire that may yet be granted. `caller` is None once it is being cancelled."""
-
-    asked: Json
-    since: float
-    """The acquire was first sent at this time."""
-    caller: weakref.ref[Scope] | None
+"""A session closes itself after this long without a lease or an acquire, or after three TTLs."""
+WAIT_MAX_S = 3600
+"""One request waits at most this long. A longer wait queues again."""
 
 
 class Session:
-    def __init__(self, transport: Transport, parent: Scope, shard: str, opened: Reply) -> None:
+    def __init__(
+        self, transport: Transport, parent: Scope, shard: str, opened: Json, sent_at: float
+    ) -> None:
         self.shard = shard
-        self.id: str = opened.body["session_id"]
-        self.ttl_ms: int = opened.body["ttl_ms"]
+        self.id: str = opened["session_id"]
+        self.ttl_ms: int = opened["ttl_ms"]
+        self.first_ttl_ms = self.ttl_ms
+        self.wait_max: float = WAIT_MAX_S
+        """The longest wait that the cluster is not known to refuse, in seconds."""
         self.lock = threading.RLock()
         self.scope = Scope(parent)
         self.fault = "no renewal was answered"
         self.transport = transport
-        self._secret: str = opened.body["secret"]
-        self._pid = os.getpid()
+        self._secret: str = opened["secret"]
         self.holds: dict[str, Hold] = {}
         self.pending: dict[str, Pending] = {}
         self.cleanup = Cleanup(self)
+        self.waits = Waits(self)
         self.wake = threading.Event()
-        self._renewed_at = opened.sent_at
+        self._renewed_at = sent_at
         """The newest renewal that succeeded, or else the opening, was sent at this time."""
-        self._tried_at = opened.sent_at
+        self._tried_at = sent_at
         """The newest background renewal began at this time. Its answer moves `_renewed_at`."""
         self._retry_at = 0.0
         """An unanswered or failed renewal is repeated at this time, if one is still due."""
-        self._used_at = opened.sent_at
+        self._is_awaited = False
+        """True from the start of a background renewal until one is answered or fails."""
+        self._used_at = _clock.now()
         """The session last had a lease, an acquire or a new caller at this time."""
         self._wake_at = 0.0
         """The session's thread sleeps until this time, unless `wake` is set."""
         self._failures = self._longest_ms = 0
         start_thread(self._supervise)
 
-    def is_inherited(self) -> bool:
-        return os.getpid() != self._pid
+    def has_ended(self) -> bool:
+        return self.scope.is_cancelled
 
     def request(
         self, method: str, path: str, expects: str, body: Json | None = None, **query: object
     ) -> Request:
-        return Request(method, path, expects, body, query, self.shard, self._secret)
+        request = Request(method, path, expects, body, query, self.shard, self._secret)
+        # What keeps or frees a lease goes before new acquires.
+        request.lane = "ordinary" if expects == "held" else "urgent"
+        return request
 
     def use(self) -> bool:
         """Keep the session from being closed as idle. Return whether it is still usable."""
@@ -91,19 +93,22 @@ class Session:
             if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
                 self.wake.set()
 
-    def lengthen(self, scope: Scope, ttl_ms: int) -> None:
+    async def lengthen(self, scope: Scope, ttl_ms: int) -> None:
         """Raise the TTL if the cluster allows it, because no lease outlives its session."""
         self._longest_ms = max(self._longest_ms, ttl_ms)
         try:
             request = self._renewal({"ttl_ms": self._longest_ms})
-            self._on_renewed(self.transport.call(scope, request))
+            self._on_renewed(await self.transport.call(scope, request))
         except BadRequest as error:
             self._longest_ms = 0
             log.warning("a lease is limited to the TTL of its session: %s", error)
 
     def end(self, reason: str, details: Json | None = None) -> None:
+        if self.scope.process.is_inherited():
+            return
         with self.lock:
             self.scope.cancel()
+            self.waits.resend()
             for hold in list(self.holds.values()):
                 hold.lose(reason, details)
             self.wake.set()
@@ -115,23 +120,25 @@ class Session:
                 now = _clock.now()
                 if self.holds or self.pending:
                     self._used_at = now
-                if is_idle := now - self._used_at > IDLE_S:
+                if is_idle := now - self._used_at > min(IDLE_S, 3 * self.ttl_ms / 1000):
                     self.scope.cancel()
                 else:
                     self._wake_at = self._tick(now)
                     self.cleanup.resume()
+                    self.waits.resume()
             if is_idle:
                 self.cleanup.close()
             self.wake.wait(self._wake_at - _clock.now())
-        with self.lock:
-            self.cleanup.resume()
+        if not self.scope.process.is_inherited():
+            with self.lock:
+                self.cleanup.resume()
 
     def _tick(self, now: float) -> float:
         """Start a renewal if one is due, and return when to look again."""
         held = [hold for hold in list(self.holds.values()) if hold.state() == "held"]
         terms = [(hold.renewed_at, hold.grant["ttl_ms"] / 3000) for hold in held]
         terms.append((self._renewed_at, self.ttl_ms / 3000))
-        # A wait may be granted unseen, and it relies on renewals to find a node that answers.
+        # A wait may be granted unseen. One that blocks relies on renewals to find a live node.
         for each in list(self.pending.values()):
             if each.caller and each.asked["wait_ms"]:
                 interval = min(RESEND_WAIT_S, each.asked.get("ttl_ms", self.ttl_ms) / 3000)
@@ -152,21 +159,37 @@ class Session:
         return min(due, now + TICK_S, *(hold.deadline for hold in held))
 
     def _renewal(self, body: Json) -> Request:
-        return self.request("POST", f"/v1/sessions/{self.id}/renew", "expires_at", body)
+        request = self.request("POST", f"/v1/sessions/{self.id}/renew", "expires_at", body)
+        request.lane = "urgent" if body else "none"
+        return request
 
     def _renew(self) -> None:
+        began, config = _clock.now(), self.transport.config
+        if self._is_awaited:
+            self._report_failure(Unavailable("no answer has come yet"), 0)
+        self._is_awaited = True
         try:
-            self._on_renewed(self.transport.call(self.scope, self._renewal({}), 10, once=True))
-        except LeaseLost as error:
-            self.end("its session has ended", error.details)
+            reply = block(self.transport.call(self.scope, self._renewal({}), 10, once=True))
         except HoldfastError as error:
-            log.debug("a renewal failed: %s", error)
-            self.fault = str(error)
-            self._failures += 1
-            self._retry_at = _clock.now() + backoff(self._failures)
-            self.wake.set()
+            self._is_awaited = False
+            if isinstance(error, LeaseLost):
+                self.end("its session has ended", error.details)
+            elif not self.has_ended() and began >= self._renewed_at:
+                self.fault = str(error)
+                self._report_failure(error, _clock.now() - began)
+                self._retry_at = _clock.now() + backoff(self._failures)
+                self.wake.set()
         else:
+            self._is_awaited = False
+            self._on_renewed(reply)
+            config.report(Activity("renewed", "", _clock.now() - began))
             self.cleanup.compare()
+
+    def _report_failure(self, error: HoldfastError, seconds: float) -> None:
+        self._failures += 1
+        level = logging.WARNING if self._failures == 1 and self.holds else logging.DEBUG
+        log.log(level, "a renewal in the shard %s failed, and is repeated: %s", self.shard, error)
+        self.transport.config.report(Activity("renewal_failed", "", seconds, error))
 
     def _on_renewed(self, reply: Reply) -> None:
         with self.lock:
@@ -176,14 +199,14 @@ class Session:
             for hold in list(self.holds.values()):
                 hold.extend(reply.body, reply.sent_at)
 
-    def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
+    async def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
         request = self.request("POST", f"/v1/leases/{lease_id}/renew", "fencing_token", body)
-        return self.transport.call(scope, request)
+        return await self.transport.call(scope, request)
 
-    def verify(self, hold: Hold, body: Json) -> None:
+    async def verify(self, scope: Scope, hold: Hold, body: Json) -> None:
         """Renew one lease, and mark it as lost if the cluster has ended it."""
         try:
-            self.renew_lease(self.scope, hold.id, body)
+            await self.renew_lease(scope, hold.id, body)
         except (LeaseLost, ClientClosed) as error:
             hold.lose(str(error), error.details)
             raise hold.error() from None

@@ -7,104 +7,119 @@ from collections import defaultdict
 from . import _clock
 from ._config import Config, Endpoint, log
 from ._errors import HoldfastError, TLSError, Unauthenticated, Unavailable, is_temporary
-from ._http import Connections, Reply, Request
+from ._http import Connections, Reply, Request, blocking_time
+from ._lanes import LANES_MOST, Lane, Lanes
+from ._route import Route
 from ._scope import Scope
+from ._workers import Workers
 
 ATTEMPT_S = 2
 """A node has this long to answer. The time doubles when all nodes have been tried."""
-RESEND_WAIT_S = 5
-"""A wait is resent this often, as it looks like a dead connection. It keeps its queue position."""
-AVOID_S = 30
 BACKOFF_MAX_S = 0.5
+_NO_LANE = "it timed out behind this client's other requests"
 
 
 def backoff(failures: int) -> float:
     return random.uniform(0.5, 1) * min(BACKOFF_MAX_S, 0.02 * 2.0 ** min(failures, 10))
 
 
-class Route:
-    """The endpoints for one shard. Threads share it without a lock, because it is only a hint."""
-
-    def __init__(self, endpoints: list[Endpoint]) -> None:
-        self.endpoints = endpoints
-        self.preferred = endpoints[0]
-        self._failed_at: dict[Endpoint, float] = {}
-        self._leader = ""
-        self._followers: set[Endpoint] = set()
-
-    def after(self, endpoint: Endpoint) -> Endpoint:
-        return self.endpoints[(self.endpoints.index(endpoint) + 1) % len(self.endpoints)]
-
-    def on_failure(self, endpoint: Endpoint) -> None:
-        self._failed_at[endpoint] = _clock.now()
-        if endpoint == self.preferred:
-            self.preferred = self.after(endpoint)
-
-    def on_reply(self, endpoint: Endpoint, node: str, leader: str) -> None:
-        """Look for the leader among the endpoints, which saves a hop."""
-        if leader != self._leader:
-            self._leader, self._followers = leader, set()
-        if node != leader:
-            self._followers.add(endpoint)
-            long_ago = _clock.now() - AVOID_S
-            sound = (e for e in self.endpoints if self._failed_at.get(e, -math.inf) < long_ago)
-            endpoint = next((e for e in sound if e not in self._followers), endpoint)
-        self.preferred = endpoint
+class StillWaiting(Exception):
+    """A request that blocks has had its time on one connection. Send it again."""
 
 
 class Transport:
     def __init__(self, config: Config) -> None:
         self.config = config
-        self.connections = Connections(config)
+        self.lanes = lanes = Lanes()
+        self.connections = Connections(config, lambda: lanes.limit + 1)
+        self._blocking = Connections(config, lambda: LANES_MOST)
+        """Requests that block have a pool of their own, so that they leave one for a renewal."""
         self.routes: dict[str, Route] = defaultdict(lambda: Route(config.endpoints))
+        self.workers = Workers()
+        self._was_accepted = False
+
+    def close(self) -> None:
+        self.connections.close()
+        self._blocking.close()
 
     def skip_node(self, shard: str) -> None:
         route = self.routes[shard]
         route.on_failure(route.preferred)
         self.connections.drop_idle()
 
-    def call(self, scope: Scope, request: Request, timeout: float = 0, once: bool = False) -> Reply:
+    async def call(
+        self, scope: Scope, request: Request, timeout: float = 0, once: bool = False
+    ) -> Reply:
         """Retry for `timeout` beyond the request's wait. With `once`, try no node twice."""
         timeout = min(timeout or self.config.timeout, scope.deadline - _clock.now())
         deadline = max(_clock.now(), request.wait_until) + timeout
         patience = timeout if once else min(ATTEMPT_S, timeout / 3)
         route = self.routes[request.shard]
-        endpoint = route.preferred
         faults: dict[Endpoint, HoldfastError] = {}
-        attempts = 0
-        while (left := deadline - (began := _clock.now())) > 0:
-            scope.check()
-            wait = min(RESEND_WAIT_S, max(0, request.wait_until - began))
+        following: Endpoint | None = None
+        attempts, refused_until = 0, math.inf
+        while _clock.now() < deadline:
+            lane, is_served = Lane(request.shard, deadline + ATTEMPT_S), False
             try:
-                reply = self.connections.send(scope, endpoint, request, min(patience, left), wait)
-            except HoldfastError as error:
-                if not is_temporary(error) and not isinstance(error, Unauthenticated):
-                    raise
-                fault = faults[endpoint] = error
-            else:
-                header = reply.response.getheader
-                route.on_reply(endpoint, header("Holdfast-Node", ""), header("Holdfast-Leader", ""))
-                return reply
-            if wait and _clock.now() - began >= patience + wait:
-                faults, endpoint, attempts = {endpoint: fault}, route.preferred, 0
-                patience = min(ATTEMPT_S, timeout / 3)
-                continue
+                if not await self._enter(scope, request, lane, deadline):
+                    break
+                endpoint, began = following or route.preferred, _clock.now()
+                lane.until = began + 2 * patience + ATTEMPT_S
+                try:
+                    limit = max(0.001, min(patience, deadline - began))
+                    reply = await self._send(scope, endpoint, request, limit)
+                    is_served = request.lane == "ordinary" and "queued" not in reply.body
+                    header = reply.response.getheader
+                    node, leader = header("Holdfast-Node", ""), header("Holdfast-Leader", "")
+                    route.on_reply(endpoint, node, leader)
+                    return reply
+                except HoldfastError as error:
+                    is_served = error.code == "LOCK_BUSY"
+                    if not is_temporary(error) and not isinstance(error, Unauthenticated):
+                        raise
+                    fault = faults[endpoint] = error
+            finally:
+                self.lanes.leave(lane, is_served)
+            if (wait := blocking_time(request, began)) and _clock.now() - began >= patience + wait:
+                raise StillWaiting
             log.debug("%s: %s", endpoint, fault)
             attempts += 1
             pause = fault.details.get("retry_after_ms", 0) / 1000
             if fault.code == "WRONG_SHARD":
                 route = self._redirect(request, fault, endpoint.scheme)
-                endpoint = route.preferred
+                following = route.preferred
             else:
                 route.on_failure(endpoint)
-                endpoint = route.after(endpoint)
+                following = route.after(endpoint)
             if attempts % len(route.endpoints) == 0:
-                if once or _is_hopeless(request, faults):
+                is_refused = _is_hopeless(request, faults)
+                if is_refused:
+                    refused_until = min(refused_until, _clock.now() + self._grace())
+                if once or (is_refused and _clock.now() >= refused_until):
                     break
                 patience = min(2 * patience, timeout)
                 pause += backoff(attempts // len(route.endpoints))
-            scope.sleep_until(min(deadline, _clock.now() + pause))
-        raise _failure(request, faults, bool(self.config.token.get()))
+            await scope.sleep_until(min(deadline, _clock.now() + pause))
+        scope.check()
+        raise _failure(request, faults, self.config.has_token)
+
+    async def _enter(self, scope: Scope, request: Request, lane: Lane, deadline: float) -> bool:
+        scope.check()
+        # The tasks of a loop that this call blocks could not give their lanes back.
+        if request.lane == "none" or request.blocks or scope.blocks_a_loop():
+            return True
+        self.lanes.enter(lane, request.lane == "urgent")
+        return await scope.wait(lane.signal, lambda: lane.is_open, deadline)
+
+    async def _send(self, scope: Scope, to: Endpoint, request: Request, timeout: float) -> Reply:
+        pool = self._blocking if request.blocks else self.connections
+        reply = await scope.run(lambda: pool.send(scope, to, request, timeout))
+        self._was_accepted = True
+        return reply
+
+    def _grace(self) -> float:
+        """Return how long to wait for the successor of a credential that has worked before."""
+        return self.config.timeout if self._was_accepted and self.config.can_change else 0
 
     def _redirect(self, request: Request, fault: HoldfastError, scheme: str) -> Route:
         """Follow the answer of a node that cannot pass the request on to the right shard."""
@@ -144,7 +159,7 @@ def _failure(
     reasons = "; ".join(f"{endpoint}: {fault}" for endpoint, fault in faults.items())
     if isinstance(cause, Unauthenticated):
         reasons += "; the token was refused" if has_token else "; no token is configured"
-    error = type(cause)(f"no node served the request: {reasons or 'timed out'}", cause.details)
+    error = type(cause)(f"no node served the request: {reasons or _NO_LANE}", cause.details)
     if request.is_in_doubt:
         error.outcome = "unknown"
         if isinstance(error, Unavailable):

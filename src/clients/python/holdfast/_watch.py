@@ -1,49 +1,75 @@
 """Follows a stream of server-sent events across lost connections and nodes."""
 
-import json
 import math
-import os
 from collections.abc import Callable, Generator
 from contextlib import suppress
-from http.client import HTTPException
+from dataclasses import dataclass
 from typing import Generic, Self, TypeVar
 
+from . import _arguments as check
 from . import _clock
 from ._config import log
 from ._errors import (
+    BadRequest,
     ClientClosed,
     Compacted,
     HoldfastError,
     Json,
     TLSError,
-    Unavailable,
-    error_of,
     is_temporary,
 )
-from ._http import STREAM, Request, is_from_signal
-from ._scope import Scope
+from ._http import STREAM, Request
+from ._scope import Scope, block
+from ._stream import Message, read_events
 from ._transport import Transport, backoff
+from ._views import Event, Leader, event_of, leader_of
 
 T = TypeVar("T")
-Message = tuple[str, Json]
 
 SILENCE_S = 15
 """A stream is dead after this silence, since a node reports progress about every five seconds."""
 
 
+@dataclass
+class Plan(Generic[T]):
+    path: str
+    query: Json
+    convert: Callable[[str, Json], T]
+
+
+def lock_watch(name: str, revision: int | None, snapshot: bool) -> Plan[Event]:
+    return Plan(f"/v1/locks/{check.segment(name)}/watch", _start(revision, snapshot), event_of)
+
+
+def prefix_watch(
+    prefix: str, revision: int | None, snapshot: bool, shard: str | None
+) -> Plan[Event]:
+    query = _start(revision, snapshot)
+    if prefix != "":
+        query["prefix"] = check.label("prefix", prefix)
+    if shard is not None:
+        query["shard"] = check.label("shard", shard)
+    return Plan("/v1/watch", query, event_of)
+
+
+def election_watch(name: str) -> Plan[Leader | None]:
+    return Plan(f"/v1/elections/{check.segment(name)}/observe", _start(None, True), leader_of)
+
+
+def _start(revision: int | None, snapshot: bool) -> Json:
+    if check.flag("snapshot", snapshot):
+        if revision is not None:
+            raise BadRequest("give either revision or snapshot")
+        return {"snapshot": "true"}
+    return {} if revision is None else {"revision": check.count("revision", revision, 2**53 - 1)}
+
+
 class Watch(Generic[T]):
     """An iterator that yields each change once and in order. Close it, or use it in `with`."""
 
-    def __init__(
-        self,
-        transport: Transport,
-        scope: Scope,
-        path: str,
-        query: Json,
-        convert: Callable[[str, Json], T],
-    ) -> None:
-        self._transport, self._scope, self._convert = transport, scope, convert
-        self._path, self._query, self._pid = path, query, os.getpid()
+    def __init__(self, transport: Transport, scope: Scope, plan: Plan[T]) -> None:
+        self._transport, self._scope, self._convert = transport, scope, plan.convert
+        self._path, self._query = plan.path, plan.query
         self._resume: Json = {}
         self._messages = self._connect()
         # The first message fixes the starting point, so no change after this call is missed.
@@ -53,19 +79,19 @@ class Watch(Generic[T]):
         return self
 
     def __next__(self) -> T:
-        if os.getpid() != self._pid:
-            raise ClientClosed("the watch belongs to the parent process")
         with suppress(ClientClosed):
             while not self._scope.is_cancelled:
                 kind, data = self._unread.pop() if self._unread else self._receive(math.inf)
                 if kind != "progress":
                     return self._convert(kind, data)
+        if self._scope.process.is_inherited():
+            raise ClientClosed("the watch belongs to the parent process")
         self.close()
         raise StopIteration
 
     def close(self) -> None:
         """End the iteration. Another thread may call this."""
-        if os.getpid() == self._pid:
+        if not self._scope.process.is_inherited():
             self._scope.cancel()
             with suppress(ValueError):  # A thread that is reading closes the stream itself.
                 self._messages.close()
@@ -78,8 +104,9 @@ class Watch(Generic[T]):
 
     def _connect(self) -> Generator[Message, None, None]:
         # Streams have their own route, so that a broken one does not move other requests.
-        request = Request("GET", self._path, STREAM, None, self._query | self._resume, STREAM)
-        return _read(self._transport, self._scope, request)
+        query = self._query | self._resume
+        request = Request("GET", self._path, STREAM, None, query, STREAM, lane="none")
+        return read_events(self._transport, self._scope, request, SILENCE_S)
 
     def _receive(self, give_up_at: float) -> Message:
         failures = 0
@@ -102,35 +129,6 @@ class Watch(Generic[T]):
                 if kind != "snapshot":
                     self._resume = {"revision": data["revision"] + 1, "snapshot": "false"}
                 return kind, data
-            self._transport.skip_node(STREAM)
+            self._transport.connections.drop_idle()
             failures += 1
-            self._scope.sleep_until(_clock.now() + backoff(failures))
-
-
-def _read(transport: Transport, scope: Scope, request: Request) -> Generator[Message, None, None]:
-    reply = transport.call(scope, request)
-    kind = ""
-    with reply.sock, reply.response, scope.using(reply.sock):
-        reply.sock.settimeout(SILENCE_S)
-        while True:
-            began = _clock.now()
-            try:
-                line = reply.response.readline()
-            except (OSError, HTTPException, ValueError) as error:
-                if is_from_signal(error, began, SILENCE_S):
-                    raise
-                line = b""
-            if not line.endswith(b"\n"):
-                raise Unavailable("the stream of events has ended or is silent")
-            if line.startswith(b"event:"):
-                kind = line[6:].strip().decode()
-            elif line.startswith(b"data:"):
-                data = json.loads(line[5:])
-                if kind != "error":
-                    yield kind, data
-                elif data["error"]["code"] == "UNAUTHENTICATED":
-                    raise Unavailable(
-                        "the stream's credentials have ended; there may be newer ones"
-                    )
-                else:
-                    raise error_of(data["error"])
+            block(self._scope.sleep_until(_clock.now() + backoff(failures)))

@@ -1,70 +1,43 @@
 """The client for asyncio. Its calls are those of `holdfast.Client`.
 
-Each call runs in a thread of its own, because waits would fill an executor and keep releases from
-running. Renewals run in threads too, so a blocked event loop does not cost a lease.
+A task waits for a lock in its event loop, without a thread or a connection of its own. Renewals run
+in a thread, so a blocked event loop does not cost a lease.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Generator
-from concurrent.futures import Future
-from contextlib import asynccontextmanager, suppress
+import inspect
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from itertools import islice
-from typing import Generic, Literal, Self, TypeVar, Unpack
+from types import TracebackType
+from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
 
-from . import _client, _lease, _watch
-from ._arguments import Duration, LockOptions, Names
+from . import _arguments as check
+from . import _client, _clock, _watch
+from ._arguments import DEFAULT_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Endpoints
-from ._scope import start_thread
+from ._decorate import F, Naming, Wrapping, name_maker
+from ._elections import stands_again
+from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
+from ._lease import BaseLease, Hold, reentry
+from ._scope import Scope
+from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
+from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
+from ._watch import Plan, election_watch, lock_watch, prefix_watch
 
 __all__ = ["Client", "Leadership", "Lease", "Watch"]
 
 T = TypeVar("T")
-
-
-def _submit(work: Callable[[], T]) -> Future[T]:
-    """Start work that goes on even if the task that awaits it is cancelled."""
-    future: Future[T] = Future()
-    future.set_running_or_notify_cancel()
-
-    def run() -> None:
-        try:
-            future.set_result(work())
-        except BaseException as error:
-            future.set_exception(error)
-
-    start_thread(run)
-    return future
-
-
-async def _run(work: Callable[[], T]) -> T:
-    try:
-        future = _submit(work)
-    except RuntimeError:
-        return work()  # No thread can be started, and blocking is better than keeping a lock.
-    return await asyncio.wrap_future(future)
-
-
-def _discard(future: Future[T]) -> None:
-    """Give up the result of a call that succeeded just as its task was cancelled."""
-    result = None if future.exception() else future.result()
-    if isinstance(result, _watch.Watch):
-        result.close()
-    elif isinstance(result, _lease.Lease):
-        result._hold.session.cleanup.give_up(result._hold, "unused")
+L = TypeVar("L", bound="Lease")
 
 
 class _Lost(asyncio.Event):
-    def __init__(self, hold: _lease.Hold) -> None:
+    def __init__(self, hold: Hold) -> None:
         super().__init__()
         self._hold = hold
         loop = asyncio.get_running_loop()
-
-        def notify() -> None:
-            with suppress(RuntimeError):  # The loop is closed.
-                loop.call_soon_threadsafe(self.set)
-
-        hold.on_lost.append(notify)
+        hold.when_lost(lambda: in_loop(loop, self.set))
 
     def is_set(self) -> bool:
         return self._hold.state() == "lost"
@@ -73,34 +46,40 @@ class _Lost(asyncio.Event):
         return self.is_set() or await super().wait()
 
 
-class Lease(_lease.BaseLease):
+class Lease(BaseLease):
     """A held lock. `async with` releases it, even if the task is cancelled."""
 
-    def __init__(self, lease: _lease.Lease) -> None:
-        super().__init__(lease._hold)
-        self._lease = lease
+    def __init__(self, source: Hold | BaseLease) -> None:
+        super().__init__(source)
         self.lost: asyncio.Event = _Lost(self._hold)
 
+    def _scope(self) -> Scope:
+        session = self._hold.session
+        return TaskScope(session.scope, session.transport.workers)
+
     async def release(self, *, unfinished: bool = False) -> None:
-        await _run(lambda: self._lease.release(unfinished=unfinished))
+        await self._release(self._scope(), unfinished)
+
+    def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
+        """Call `callback` with the reason, in this event loop, if the lease is or gets lost."""
+        check.plain_function("the callback", callback)
+        hold, loop = self._hold, asyncio.get_running_loop()
+        hold.when_lost(lambda: in_loop(loop, lambda: callback(hold.error())))
 
     async def __aenter__(self) -> Self:
-        self.check()
-        return self
+        return self._enter()
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        await _run(lambda: self._lease.__exit__(kind, error, traceback))
+        await self._exit(self._scope(), error)
 
 
 class Leadership(Lease):
-    _lease: _lease.Leadership
-
     async def proclaim(self, value: str) -> None:
-        await _run(lambda: self._lease.proclaim(value))
+        await self._proclaim(self._scope(), value)
 
 
 class Watch(Generic[T]):
-    """An asynchronous iterator. Cancelling a read loses no event."""
+    """An asynchronous iterator, which reads in a thread. Cancelling a read loses no event."""
 
     def __init__(self, watch: _watch.Watch[T]) -> None:
         self._watch = watch
@@ -111,7 +90,7 @@ class Watch(Generic[T]):
 
     async def __anext__(self) -> T:
         if self._reading is None:
-            self._reading = asyncio.wrap_future(_submit(lambda: list(islice(self._watch, 1))))
+            self._reading = in_thread(lambda: list(islice(self._watch, 1)))
         reading = self._reading
         await asyncio.wait([reading])
         self._reading = None
@@ -132,20 +111,49 @@ class Watch(Generic[T]):
 class _Opening(Generic[T]):
     """A watch that starts when you await it, or enter it with `async with`."""
 
-    def __init__(
-        self, client: "Client", start: Callable[[_client.Client], _watch.Watch[T]]
-    ) -> None:
-        self._client, self._start = client, start
+    def __init__(self, client: "Client", plan: Callable[[], Plan[T]]) -> None:
+        self._client, self._plan = client, plan
 
     def __await__(self) -> Generator[object, None, Watch[T]]:
         return self.__aenter__().__await__()
 
     async def __aenter__(self) -> Watch[T]:
-        self._watch = Watch(await self._client._call(self._start))
+        core, plan = self._client._client._core, self._plan()
+        scope = Scope(core.scope)
+        try:
+            self._watch = Watch(await in_thread(lambda: core.watch(scope, plan)))
+        except asyncio.CancelledError:
+            scope.cancel()
+            raise
         return self._watch
 
     async def __aexit__(self, *exception: object) -> None:
         await self._watch.close()
+
+
+class Lock(AbstractAsyncContextManager[Lease]):
+    """What `Client.lock` returns: a context manager, which can also decorate a function."""
+
+    def __init__(self, client: "Client", name: Names, terms: dict[str, Any]) -> None:
+        self._client, self._name, self._terms = client, name, terms
+
+    async def __aenter__(self) -> Lease:
+        if "_block" in self.__dict__:
+            raise RuntimeError("the result of lock() serves one block; call lock() again")
+        self._block = self._client._block(self._name, **self._terms)
+        return await self._block.__aenter__()
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        await self._block.__aexit__(kind, error, traceback)
+
+    def __call__(self, function: F) -> F:
+        wrapping = Wrapping(function, lambda *_, **__: self._name)
+        return cast(F, self._client._wrap(wrapping, self._terms))
 
 
 class Client:
@@ -154,18 +162,21 @@ class Client:
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
         self._client = _client.Client(endpoints, **options)
 
-    async def _call(self, work: Callable[[_client.Client], T]) -> T:
-        client, scope = self._client._cancellable()
-        future = _submit(lambda: work(client))
-        try:
-            return await asyncio.wrap_future(future)
-        except asyncio.CancelledError:
-            scope.cancel()
-            future.add_done_callback(_discard)
-            raise
+    @classmethod
+    def _over(cls, blocking: _client.Client) -> Self:
+        client = object.__new__(cls)
+        client._client = blocking
+        return client
+
+    def _scope(self) -> Scope:
+        core = self._client._core
+        return TaskScope(core.scope, core.transport.workers)
+
+    def _lose(self, lease_id: str, details: Json) -> None:
+        self._client._lose(lease_id, details)
 
     async def close(self) -> None:
-        await _run(self._client.close)
+        await in_thread(self._client.close)
 
     async def __aenter__(self) -> Self:
         return self
@@ -173,37 +184,121 @@ class Client:
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
 
+    def lock(
+        self,
+        name: Names,
+        *,
+        wait: Duration | None = DEFAULT_WAIT,
+        reentrant: bool = False,
+        cancel_on_loss: bool = False,
+        **options: Unpack[LockOptions],
+    ) -> Lock:
+        """With `cancel_on_loss`, a loss cancels the block, which then raises `LeaseLost`."""
+        terms = {"wait": wait, "reentrant": reentrant, "cancel_on_loss": cancel_on_loss}
+        return Lock(self, name, terms | {"options": options})
+
+    def locked(
+        self,
+        name: Naming,
+        *,
+        wait: Duration | None = DEFAULT_WAIT,
+        skip_if_busy: bool = False,
+        reentrant: bool = False,
+        cancel_on_loss: bool = False,
+        **options: Unpack[LockOptions],
+    ) -> Callable[[F], F]:
+        wait = check.decorator_wait(wait, skip_if_busy, options)
+        terms: dict[str, Any] = {"wait": wait, "reentrant": reentrant, "options": options}
+        terms["cancel_on_loss"] = cancel_on_loss
+
+        def decorate(function: F) -> F:
+            wrapping = Wrapping(function, name_maker(name, function), skip_if_busy, True)
+            return cast(F, self._wrap(wrapping, terms))
+
+        return decorate
+
+    def _wrap(self, wrapping: Wrapping, terms: dict[str, Any]) -> object:
+        if terms["cancel_on_loss"] and inspect.isasyncgenfunction(wrapping.function):
+            raise BadRequest("cancel_on_loss would cancel the reader of a generator; leave it out")
+        return wrapping.in_task(lambda name: self._block(name, **terms))
+
     @asynccontextmanager
-    async def lock(
-        self, name: Names, *, wait: Duration | None = 10, **options: Unpack[LockOptions]
+    async def _block(
+        self,
+        name: Names,
+        wait: Duration | None,
+        reentrant: bool,
+        options: LockOptions,
+        cancel_on_loss: bool = False,
     ) -> AsyncIterator[Lease]:
-        async with await self.acquire(name, wait=wait, **options) as lease:
-            yield lease
+        core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
+        if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
+            with reentry(outer), cancelling_on_loss(outer._hold) if cancels else nullcontext():
+                yield outer if isinstance(outer, Lease) else Lease(outer)
+            return
+        async with await self._lease(Lease, name, wait, options) as lease:
+            with cancelling_on_loss(lease._hold) if cancels else nullcontext():
+                yield lease
+
+    async def _lease(
+        self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
+    ) -> L:
+        scope = self._scope()
+        lease = kind(await self._client._core.acquire(scope, name, wait, options))
+        lease._hold.caller = None
+        return lease
 
     async def acquire(
-        self, name: Names, *, wait: Duration | None = 10, **options: Unpack[LockOptions]
+        self, name: Names, *, wait: Duration | None = DEFAULT_WAIT, **options: Unpack[LockOptions]
     ) -> Lease:
-        return Lease(await self._call(lambda c: c.acquire(name, wait=wait, **options)))
+        return await self._lease(Lease, name, wait, options)
 
     async def try_acquire(self, name: Names, **options: Unpack[LockOptions]) -> Lease | None:
-        lease = await self._call(lambda c: c.try_acquire(name, **options))
-        return Lease(lease) if lease else None
+        try:
+            return await self._lease(Lease, name, 0, options)
+        except LockBusy:
+            return None
 
     async def elect(
         self, name: str, value: str, *, wait: Duration | None = None, **options: Unpack[LockOptions]
     ) -> Leadership:
-        return Leadership(await self._call(lambda c: c.elect(name, value, wait=wait, **options)))
+        options = check.election_options(value, options)
+        return await self._lease(Leadership, check.label("name", name), wait, options)
+
+    async def lead(
+        self,
+        name: str,
+        value: str,
+        work: Callable[[Leadership], Awaitable[T]],
+        **options: Unpack[LockOptions],
+    ) -> T:
+        """Await `work` whenever this caller leads. A loss cancels it, and the caller stands again.
+
+        If the work returns while it leads, this resigns and returns its result.
+        """
+        if not callable(work):
+            raise BadRequest("the work must be a coroutine function")
+        while True:
+            leadership = None
+            try:
+                async with await self.elect(name, value, wait=None, **options) as leadership:
+                    with cancelling_on_loss(leadership._hold):
+                        return await work(leadership)
+            except HoldfastError as error:
+                if not stands_again(name, error, leadership):
+                    raise
+            await self._scope().sleep_until(_clock.now() + BACKOFF_MAX_S)
 
     async def get(self, name: str) -> LockState:
-        return await self._call(lambda c: c.get(name))
+        return await self._client._core.get(self._scope(), name)
 
     async def shards(self) -> list[str]:
-        return await self._call(lambda c: c.shards())
+        return await self._client._core.shards(self._scope())
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> _Opening[Event]:
-        return _Opening(self, lambda c: c.watch(name, revision=revision, snapshot=snapshot))
+        return _Opening(self, lambda: lock_watch(name, revision, snapshot))
 
     def watch_prefix(
         self,
@@ -213,10 +308,7 @@ class Client:
         snapshot: bool = False,
         shard: str | None = None,
     ) -> _Opening[Event]:
-        return _Opening(
-            self,
-            lambda c: c.watch_prefix(prefix, revision=revision, snapshot=snapshot, shard=shard),
-        )
+        return _Opening(self, lambda: prefix_watch(prefix, revision, snapshot, shard))
 
     def observe(self, name: str) -> _Opening[Leader | None]:
-        return _Opening(self, lambda c: c.observe(name))
+        return _Opening(self, lambda: election_watch(name))

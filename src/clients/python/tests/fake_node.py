@@ -2,18 +2,23 @@
 
 import itertools
 import json
+import logging
 import os
+import queue
 import threading
 import time
 import unittest
+import warnings
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest import mock
+from urllib.parse import quote, unquote
 
 import holdfast
 from holdfast import _clock
 
 TTL_MS = 3_600_000
 TIMES = {"cluster_time": 0, "expires_at": TTL_MS, "ttl_ms": TTL_MS}
+logging.getLogger("holdfast").addHandler(logging.NullHandler())
 
 
 def refusal(code, **more):
@@ -37,15 +42,32 @@ class Handler(BaseHTTPRequestHandler):
         node = self.server
         node.requests.append(line)
         node.peers.add(self.client_address)
-        node.last_body = body
+        node.last_body, node.last_token = body, self.headers["Authorization"]
+        if "wait_ms" in body:
+            node.acquires[body["request_id"]] = body | {"name": unquote(line.split("/")[3])}
+            node.last_wait_ms = body["wait_ms"]
         script = next((each for word, each in list(node.scripts.items()) if word in line), dict)
-        answer = script() or node.usual(line, body)
+        if (answer := script()) in (None, {}) and line.endswith("/watch"):
+            return self.stream()
+        answer = answer or node.usual(line, body)
         data = json.dumps(answer).encode()
-        self.send_response(409 if "error" in answer else 200)
+        self.send_response(409 if "error" in answer else 202 if "queued" in answer else 200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(data)))
         self.end_headers()
         self.wfile.write(data)
+
+    def stream(self):
+        """Send the messages that a test puts into the queue, until it puts None."""
+        self.close_connection = True
+        self.send_response(200)
+        self.send_header("Content-Type", "text/event-stream")
+        self.end_headers()
+        (messages := queue.Queue()).put(("progress", {}))
+        self.server.streams.append(messages)
+        for kind, data in iter(messages.get, None):
+            self.wfile.write(f"event: {kind}\ndata: {json.dumps(data)}\n\n".encode())
+            self.wfile.flush()
 
     do_GET = do_POST = do_DELETE = answer
 
@@ -55,11 +77,14 @@ class Handler(BaseHTTPRequestHandler):
 
 class FakeNode(ThreadingHTTPServer):
     request_queue_size = 256
+    block_on_close = False
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.requests, self.scripts, self.numbers, self.peers = [], {}, {}, set()
+        self.busy, self.acquires, self.streams = set(), {}, []
+        self.cancelled, self.session_ttls = set(), []
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
         self._counter = itertools.count(1)
 
@@ -69,17 +94,33 @@ class FakeNode(ThreadingHTTPServer):
     def saw(self, word):
         return [line for line in list(self.requests) if word in line]
 
+    def end_wait(self, name):
+        """Grant the newest acquire of that name, on the streams only."""
+        body = [each for each in list(self.acquires.values()) if each["name"] == name][-1]
+        for messages in self.streams:
+            messages.put(("result", self.grant(name, 1) | {"request_id": body["request_id"]}))
+
+    def grant(self, name, token):
+        terms = {"fencing": "required", "hold_ms_max": 0}
+        return TIMES | terms | {"lease_id": quote(name), "fencing_token": token}
+
     def usual(self, line, body):
         if "/v1/shards" in line:
             return {"shards": [], "lock": {"shard": "main"}}
         if "request_id" in body:
             number = self.numbers.setdefault(body["request_id"], next(self._counter))
             if "/acquire" not in line:
+                self.session_ttls.append(body["ttl_ms"])
                 return TIMES | {"session_id": f"s{number}", "secret": "hidden"}
-            name = line.split("/")[3]
-            lease = {"name": name, "names": [name], "lease_id": name, "fencing_token": number}
-            terms = {"mode": "exclusive", "fencing": "required", "hold_ms_max": 0}
-            return TIMES | lease | terms | {"held": True, "replay": False}
+            if (name := unquote(line.split("/")[3])) in self.busy:
+                return {"queued": True}
+            lease = {"name": name, "names": [name], "mode": body.get("mode", "exclusive")}
+            return self.grant(name, number) | lease | {"held": True, "replay": False}
+        if "request_ids" in body:
+            self.cancelled.update(body["request_ids"])
+            return {"results": [{"cancelled": True}] * len(body["request_ids"])}
+        if "/v1/requests/" in line:
+            self.cancelled.add(line.split("/")[3].split("?")[0])
         flags = dict.fromkeys(("released", "closed", "cancelled", "fencing_token"), 1)
         return TIMES | flags | {"leases": [], "next_token": None}
 
@@ -90,13 +131,22 @@ class NodeTest(unittest.TestCase):
     def setUp(self):
         real_now, self.skipped = _clock.now, 0
         self.enterContext(mock.patch.object(_clock, "now", lambda: real_now() + self.skipped))
-        self.enterContext(mock.patch("holdfast._transport.ATTEMPT_S", 120))
-        self.enterContext(mock.patch("holdfast._cleanup.CLOSE_S", 120))
+        for limit in (
+            "transport.ATTEMPT_S",
+            "cleanup.CLOSE_S",
+            "waits.SILENCE_S",
+            "cluster.PROBE_S",
+        ):
+            self.enterContext(mock.patch(f"holdfast._{limit}", 120))
+        self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
         clean = {key: value for key, value in os.environ.items() if "HOLDFAST" not in key}
         self.enterContext(mock.patch.dict(os.environ, clean, clear=True))
         self.node = self.enterContext(FakeNode())
         self.addCleanup(self.node.shutdown)
         self.client = self.enterContext(holdfast.Client(self.node.url, timeout=600))
+
+    def wait_for_threads(self):
+        wait_for(lambda: all(each.name != "holdfast" for each in threading.enumerate()))
 
     def hold_back(self, word):
         """Leave matching requests unanswered until the returned event is set."""

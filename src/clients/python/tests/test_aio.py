@@ -25,14 +25,14 @@ class Aio(NodeTest):
 
     @with_client
     async def test_waits_block_no_other_call_and_are_cancelled_with_their_tasks(self, client):
-        self.hold_back("/busy/")
+        self.node.busy.add("busy")
         tasks = [asyncio.create_task(client.acquire("busy", wait=None)) for _ in range(40)]
-        await self.requests("/busy/", 40)
+        await asyncio.to_thread(wait_for, lambda: len(self.node.acquires) == 40)
         async with client.lock("free") as lease:
             self.assertEqual(lease.state, "held")
         for task in tasks:
             await self.cancel(task)
-        await self.requests("DELETE /v1/requests/", 40)
+        await asyncio.to_thread(wait_for, lambda: len(self.node.cancelled) == 40)
 
     @with_client
     async def test_a_grant_that_its_task_never_sees_is_released_as_unused(self, client):
@@ -40,7 +40,7 @@ class Aio(NodeTest):
         gate = self.hold_back("acquire")
         await self.requests("acquire")
         gate.set()
-        wait_for(lambda: client._client._core._sessions["main"].holds)  # This blocks the loop.
+        self.node.scripts["/v1/requests"] = lambda: {"cancelled": False, "lease_id": "a"}
         await self.cancel(task)
         await self.requests("DELETE /v1/leases/a?unused=true")
 

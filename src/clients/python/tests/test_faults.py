@@ -10,6 +10,7 @@ from fake_node import TIMES, FakeNode, NodeTest, refusal, wait_for
 
 import holdfast
 import holdfast.aio
+from holdfast._scope import block
 
 
 def without_threads():
@@ -48,11 +49,14 @@ class Faults(NodeTest):
             self.client.acquire("a")
 
     def test_a_watch_resumes_after_an_interrupted_read(self):
-        def read(transport, scope, request):
+        def read(transport, scope, request, silence):
             yield "granted", {"revision": request.query["revision"]}
             raise KeyboardInterrupt
 
-        with mock.patch("holdfast._watch._read", read), self.client.watch("a", revision=7) as watch:
+        with (
+            mock.patch("holdfast._watch.read_events", read),
+            self.client.watch("a", revision=7) as watch,
+        ):
             self.assertEqual(next(watch).revision, 7)
             self.assertRaises(KeyboardInterrupt, next, watch)
             self.assertEqual(next(watch).revision, 8)
@@ -89,7 +93,11 @@ class Faults(NodeTest):
     def test_a_close_leaves_no_delay_for_unused_or_finished_leases(self):
         lease = self.client.acquire("done", lock_delay=60)
         self.node.scripts["/v1/"] = lambda: refusal("FORBIDDEN", outcome="unknown")
-        with mock.patch("holdfast._scope.Scope.sleep_until", lambda s, _: wait_for(s.check)):
+
+        async def until_closed(scope, _):
+            wait_for(scope.check)
+
+        with mock.patch("holdfast._scope.Scope.sleep_until", until_closed):
             self.assertRaises(holdfast.Forbidden, lease.release)
             self.assertRaises(holdfast.Forbidden, self.client.acquire, "cron", min_hold=60)
             wait_for(lambda: len(self.node.saw("DELETE")) > 1)
@@ -101,17 +109,19 @@ class Faults(NodeTest):
     def test_a_refused_ttl_of_the_session_is_forgotten(self):
         session = self.client.acquire("a")._hold.session
         self.node.scripts["renew"] = lambda: refusal("BAD_REQUEST")
-        session.lengthen(session.scope, 3 * TIMES["ttl_ms"])
-        session.lengthen(session.scope, 2 * TIMES["ttl_ms"])
+        for factor in (3, 2):
+            block(session.lengthen(session.scope, factor * TIMES["ttl_ms"]))
         self.assertEqual(self.node.last_body, {"ttl_ms": 2 * TIMES["ttl_ms"]})
 
-    def test_a_wait_stays_with_its_node_and_renews_the_session(self):
+    def test_a_wait_that_blocks_stays_with_its_node_and_renews_the_session(self):
         other = self.enterContext(FakeNode())
         self.addCleanup(other.shutdown)
         other.scripts["/"] = lambda: refusal("UNAUTHENTICATED")
         client = self.enterContext(holdfast.Client([self.node.url, other.url], timeout=600))
 
         def time_out_once():
+            if "answer_queued" in self.node.last_body:
+                return refusal("BAD_REQUEST", field="answer_queued")
             del self.node.scripts["acquire"]
             self.skipped += 130
             wait_for(lambda: self.node.saw("/leases?"))

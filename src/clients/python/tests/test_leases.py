@@ -1,4 +1,3 @@
-import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from fake_node import NodeTest, refusal, wait_for
@@ -51,15 +50,15 @@ class Leases(NodeTest):
     def test_an_idle_session_is_closed_with_its_threads(self):
         self.client.acquire("a").release()
         self.skipped += 60
-        wait_for(lambda: all(each.name != "holdfast" for each in threading.enumerate()))
+        self.wait_for_threads()
         self.assertEqual(len(self.node.saw("DELETE /v1/sessions")), 1)
         self.assertEqual(self.client.acquire("a").state, "held")
 
     def test_threads_share_a_session_and_a_close_ends_their_waits(self):
-        self.hold_back("acquire")
+        self.node.busy.add("a")
         with ThreadPoolExecutor(16) as pool:
             waits = [pool.submit(self.client.acquire, "a", wait=None) for _ in range(16)]
-            wait_for(lambda: len(self.node.saw("acquire")) >= 16)
+            wait_for(lambda: len(self.node.acquires) == 16)
             self.client.close()
         self.assertEqual({type(each.exception()) for each in waits}, {holdfast.ClientClosed})
         self.assertEqual(len(self.node.saw("POST /v1/sessions?")), 1)

@@ -22,6 +22,7 @@ if os.fork() == 0:
 os.wait()
 print(lease.state, client.acquire("later").state)
 """
+WITHOUT_HOOKS = "import os, threading, logging, random; os.register_at_fork = lambda **_: None"
 INTERRUPTED = """
 signal.signal(signal.SIGINT, signal.default_int_handler)
 try:
@@ -32,8 +33,8 @@ except KeyboardInterrupt:
 
 
 class Processes(NodeTest):
-    def start(self, program):
-        words = [sys.executable, "-B", "-c", PRELUDE + program, self.node.url]
+    def start(self, program, before=""):
+        words = [sys.executable, "-B", "-c", before + PRELUDE + program, self.node.url]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
         child = subprocess.Popen(words, cwd=Path(__file__).parents[1], text=True, **pipes)
         self.addCleanup(child.kill)
@@ -45,6 +46,11 @@ class Processes(NodeTest):
 
     def test_a_child_has_its_own_session_and_leaves_that_of_its_parent_alone(self):
         self.assertEqual(self.start(FORK).communicate()[0], "lost held\nheld held\n")
+        self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/sessions/s3"])
+
+    def test_the_same_holds_after_a_fork_that_runs_no_hooks(self):
+        child = self.start(FORK, before=WITHOUT_HOOKS)
+        self.assertEqual(child.communicate()[0], "lost held\nheld held\n")
         self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/sessions/s3"])
 
     def test_an_interrupted_wait_is_cancelled(self):

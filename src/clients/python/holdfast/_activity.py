@@ -1,0 +1,16 @@
+"""What a client reports to `on_activity`, for metrics."""
+
+from dataclasses import dataclass
+from typing import Literal
+
+Kind = Literal["acquired", "acquire_failed", "released", "lost", "renewed", "renewal_failed"]
+
+
+@dataclass(frozen=True)
+class Activity:
+    kind: Kind
+    name: str
+    """The lock, or the first of a set. It is empty for a renewal, which covers a whole session."""
+    seconds: float
+    """How long the acquire or the renewal took, or for how long the lease was held."""
+    error: BaseException | None = None

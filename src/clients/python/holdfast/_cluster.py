@@ -1,0 +1,82 @@
+"""What a client knows of its cluster: that all endpoints lead to it, and which shard has a name."""
+
+from contextlib import suppress
+from functools import partial
+
+from . import _clock
+from ._config import Endpoint
+from ._errors import BadRequest, HoldfastError, Json
+from ._http import Request
+from ._once import Once
+from ._scope import Job, Scope, block, start_thread
+from ._transport import Transport
+
+KNOWN_NAMES_MAX = 10_000
+PROBE_S = 1
+
+
+def _clusters_of(found: Json) -> set[str]:
+    """Return the ids of the node's cluster and of its shards. A released node may name none."""
+    return {each["cluster_id"] for each in [found, *found["shards"]] if "cluster_id" in each}
+
+
+class Cluster:
+    def __init__(self, transport: Transport, scope: Scope) -> None:
+        self._transport, self._scope = transport, scope
+        self._once = Once(transport.config.timeout)
+        self._is_checked = self._is_sharded = False
+        self._shards: dict[str, str] = {}
+
+    async def check(self, scope: Scope) -> None:
+        """Before the first call, refuse endpoints that lead to two clusters."""
+        if not self._is_checked:
+            await self._once.run(scope, "check", self._check)
+
+    def _check(self, timeout: float) -> None:
+        if self._is_checked:
+            return
+        transport = self._transport
+        first = block(transport.call(self._scope, Request("GET", "/v1/shards", "shards"), timeout))
+        known, others = _clusters_of(first.body), {}
+
+        def probe(endpoint: Endpoint) -> None:
+            with suppress(HoldfastError):
+                request = Request("GET", "/v1/shards", "shards")
+                reply = transport.connections.send(self._scope, endpoint, request, PROBE_S)
+                others[endpoint] = _clusters_of(reply.body)
+
+        unasked = [each for each in transport.routes["main"].sound() if each != first.endpoint]
+        probes = [Job(partial(probe, each)) for each in unasked if known]
+        until = _clock.now() + PROBE_S
+        for job in probes:
+            start_thread(job)
+        for job in probes:
+            block(job.join(self._scope, until))
+        for endpoint, clusters in others.copy().items():
+            if clusters and not clusters & known:
+                ids = f"{first.endpoint} is of {min(known)}, and {endpoint} of {min(clusters)}"
+                raise BadRequest(f"the endpoints lead to two clusters: {ids}")
+        self._is_sharded = [each["name"] for each in first.body["shards"]] not in ([], ["main"])
+        self._is_checked = True
+
+    async def shard_map(self, scope: Scope, **query: str) -> Json:
+        await self.check(scope)
+        request = Request("GET", "/v1/shards", "shards", None, query)
+        return (await self._transport.call(scope, request)).body
+
+    async def shard_of(self, scope: Scope, name: str) -> str:
+        """Return the probable owner of a name. An acquire in another shard has no effect."""
+        await self.check(scope)
+        shard = self._shards.get(name) if self._is_sharded else "main"
+        if shard is None:
+            shard = (await self.shard_map(scope, name=name))["lock"]["shard"]
+            self.note(name, shard)
+        return shard
+
+    def note(self, name: str, shard: str) -> None:
+        if len(self._shards) >= KNOWN_NAMES_MAX:
+            self.forget()
+        self._is_sharded, self._shards[name] = True, shard
+
+    def forget(self) -> None:
+        self._shards.clear()

@@ -1,0 +1,160 @@
+"""Runs each call of a function under a lock. The lock covers the body, whatever its kind."""
+
+import functools
+import inspect
+import re
+import string
+from collections.abc import AsyncGenerator, Callable, Generator
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    AsyncExitStack,
+    ExitStack,
+)
+from dataclasses import dataclass
+from typing import Any, TypeVar, cast
+
+from ._arguments import Names
+from ._errors import BadRequest, LockBusy
+
+F = TypeVar("F", bound=Callable[..., Any])
+Function = Callable[..., Any]
+Naming = str | Callable[..., Names]
+
+
+def name_maker(name: Naming, function: Function) -> Callable[..., Names]:
+    """Return what makes a lock's name from the arguments of a call."""
+    if callable(name):
+        return name
+    if not isinstance(name, str):
+        raise BadRequest("give a template such as 'orders/{order_id}', or a function")
+    signature = _outer_signature(function)
+    try:
+        fields = [field for _, field, _, _ in string.Formatter().parse(name) if field is not None]
+    except ValueError as error:
+        raise BadRequest(f"the name {name!r} is not a template: {error}") from None
+    for field in fields:
+        if re.split(r"[.\[]", field)[0] not in signature.parameters:
+            problem = f"{{{field}}} in {name!r} is not a parameter of the function"
+            raise BadRequest(f"{problem}; write a brace that is part of the name twice")
+
+    def make(*args: Any, **kwargs: Any) -> str:
+        bound = signature.bind(*args, **kwargs)
+        bound.apply_defaults()
+        return name.format_map(bound.arguments)
+
+    return make
+
+
+def _takes_lease(function: Function) -> bool:
+    parameter = inspect.signature(function).parameters.get("lease")
+    return parameter is not None and parameter.kind is parameter.KEYWORD_ONLY
+
+
+def _outer_signature(function: Function) -> inspect.Signature:
+    """Celery and web frameworks check a call against this, so it must lack the lease."""
+    signature = inspect.signature(function)
+    given = "lease" if _takes_lease(function) else ""
+    return signature.replace(
+        parameters=[p for p in signature.parameters.values() if p.name != given]
+    )
+
+
+def is_async(function: Function) -> bool:
+    kinds = (inspect.iscoroutinefunction, inspect.isasyncgenfunction)
+    return any(is_kind(each) for is_kind in kinds for each in (function, type(function).__call__))
+
+
+@dataclass
+class Wrapping:
+    function: Function
+    names: Callable[..., Names]
+    skips: bool = False
+    passes_lease: bool = False
+
+    def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
+        def start(stack: ExitStack, args: Any, kwargs: Any) -> Any:
+            try:
+                lease = stack.enter_context(lock(self.names(*args, **kwargs)))
+            except LockBusy:
+                if self.skips:
+                    return None
+                raise
+            return self._call(lease, args, kwargs)
+
+        def plain(*args: Any, **kwargs: Any) -> Any:
+            with ExitStack() as stack:
+                return self._finished(start(stack, args, kwargs))
+
+        def generator(*args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
+            with ExitStack() as stack:
+                items = start(stack, args, kwargs)
+                return None if items is None else (yield from items)
+
+        return self._dressed(generator if self._is(inspect.isgeneratorfunction) else plain)
+
+    def in_task(self, lock: Callable[[Names], AbstractAsyncContextManager[object]]) -> Function:
+        if self._is(inspect.isgeneratorfunction):
+            raise TypeError("a plain generator cannot await a lock; use holdfast.Client for it")
+
+        async def start(stack: AsyncExitStack, args: Any, kwargs: Any) -> Any:
+            try:
+                lease = await stack.enter_async_context(lock(self.names(*args, **kwargs)))
+            except LockBusy:
+                if self.skips:
+                    return None
+                raise
+            return self._call(lease, args, kwargs)
+
+        async def coroutine(*args: Any, **kwargs: Any) -> Any:
+            async with AsyncExitStack() as stack:
+                result = await start(stack, args, kwargs)
+                return await result if inspect.isawaitable(result) else self._finished(result)
+
+        async def generator(*args: Any, **kwargs: Any) -> AsyncGenerator[Any, Any]:
+            async with AsyncExitStack() as stack:
+                if (items := await start(stack, args, kwargs)) is None:
+                    return
+                stack.push_async_callback(items.aclose)
+                step = items.asend(None)
+                while True:
+                    try:
+                        item = await step
+                    except StopAsyncIteration:
+                        return
+                    try:
+                        step = items.asend((yield item))
+                    except GeneratorExit:
+                        raise
+                    except BaseException as error:
+                        step = items.athrow(error)
+
+        return self._dressed(generator if self._is(inspect.isasyncgenfunction) else coroutine)
+
+    def _is(self, is_kind: Callable[[object], bool]) -> bool:
+        return is_kind(self.function) or is_kind(type(self.function).__call__)
+
+    def _call(self, lease: object, args: Any, kwargs: Any) -> Any:
+        if self.passes_lease and _takes_lease(self.function):
+            kwargs = kwargs | {"lease": lease}
+        return self.function(*args, **kwargs)
+
+    def _finished(self, result: Any) -> Any:
+        """Refuse a body that has not run yet, because another decorator hides its kind."""
+        body = inspect.unwrap(self.function)
+        is_lazy = inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body)
+        is_unstarted = inspect.isgenerator(result) or inspect.isasyncgen(result)
+        is_block = isinstance(result, AbstractContextManager | AbstractAsyncContextManager)
+        if inspect.iscoroutine(result):
+            result.close()
+        elif not (is_lazy and (is_unstarted or is_block)):
+            return result
+        name = getattr(body, "__qualname__", "the function")
+        advice = "put the lock's decorator directly on the function that has the body"
+        raise TypeError(f"the body of {name} would run after its lock is released; {advice}")
+
+    def _dressed(self, wrapper: Function) -> Function:
+        functools.update_wrapper(wrapper, self.function)
+        if self.passes_lease and _takes_lease(self.function):
+            cast(Any, wrapper).__signature__ = _outer_signature(self.function)
+        return wrapper

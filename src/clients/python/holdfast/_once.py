@@ -1,0 +1,36 @@
+"""Runs a step once for all the calls that need it at the same time."""
+
+import copy
+import threading
+from collections.abc import Callable
+
+from . import _clock
+from ._errors import HoldfastError, TLSError, Unavailable
+from ._scope import Job, Scope, start_thread
+
+
+class Once:
+    def __init__(self, timeout: float) -> None:
+        self.lock = threading.RLock()
+        self._timeout = timeout
+        self._jobs: dict[object, Job] = {}
+
+    async def run(self, scope: Scope, key: object, step: Callable[[float], object]) -> None:
+        """`step` is given its time limit. A call that joins late still gets its whole timeout."""
+        deadline = _clock.now() + self._timeout
+        while True:
+            scope.check()
+            with self.lock:
+                self._jobs = {each: job for each, job in self._jobs.items() if not job.is_done}
+                if is_own := key not in self._jobs:
+                    start_thread(job := Job(lambda: step(max(0.05, deadline - _clock.now()))))
+                    self._jobs[key] = job
+                job = self._jobs[key]
+            await job.join(scope)
+            if (error := job.error) is None:
+                return
+            may_pass = isinstance(error, Unavailable) and not isinstance(error, TLSError)
+            if is_own or not isinstance(error, HoldfastError):
+                raise error
+            if not may_pass or _clock.now() >= deadline:
+                raise copy.copy(error)

@@ -1,0 +1,110 @@
+"""Chooses the session of an acquire, and opens it.
+
+A shard has one shared session. A dead process's waits live as long as their session, and each would
+be granted in turn. So a wait that stands behind another claim of this process takes a session with
+its own TTL, which ends together with the lease ahead of it.
+"""
+
+import os
+import socket
+import uuid
+
+from . import _clock
+from ._config import log
+from ._errors import BadRequest, LimitExceeded, Unavailable
+from ._http import Request
+from ._once import Once
+from ._scope import Scope, block
+from ._session import Session
+from ._transport import Transport
+
+FURTHER_MAX = 4
+"""A shard has at most this many sessions beside the shared one."""
+REFUSED_S = 30
+"""No further session is asked for during this time after the cluster has refused one."""
+
+Key = tuple[str, int]
+"""A shard and a TTL in ms, which is 0 for the shared session."""
+
+
+class Sessions:
+    def __init__(self, transport: Transport, scope: Scope) -> None:
+        self._transport, self._scope = transport, scope
+        self._once = Once(transport.config.timeout)
+        self._open: dict[Key, Session | None] = {}
+        """None stands for a session that is being opened."""
+        self._refused_until: dict[Key, float] = {}
+
+    def all(self) -> list[Session]:
+        """The shared ones come last, since their close would grant the waits of the others."""
+        return [each for _, each in sorted(self._open.copy().items(), reverse=True) if each]
+
+    async def choose(
+        self, scope: Scope, shard: str, ttl_ms: int | None, is_behind: bool
+    ) -> Session:
+        shared = await self._get(scope, (shard, 0))
+        ttl_ms = ttl_ms or shared.first_ttl_ms
+        # A longer TTL would raise that of the shared session, and prolong the waits in it.
+        is_apart = is_behind or (
+            ttl_ms > shared.ttl_ms and any(each.is_behind for each in list(shared.pending.values()))
+        )
+        if ttl_ms == shared.ttl_ms or not is_apart:
+            return shared
+        key = self._further(shard, ttl_ms)
+        try:
+            return await self._get(scope, key)
+        except (BadRequest, LimitExceeded) as error:
+            log.info("a wait uses the shared session, since another was refused: %s", error)
+            now = _clock.now()
+            recent = {each: at for each, at in list(self._refused_until.items()) if at > now}
+            self._refused_until = recent | {key: now + REFUSED_S}
+            return await self._get(scope, (shard, 0))
+
+    def _further(self, shard: str, ttl_ms: int) -> Key:
+        """Return that session if there may be one, or else the nearest that is longer."""
+        with self._once.lock:
+            for key, session in list(self._open.items()):
+                if session and session.has_ended():
+                    del self._open[key]
+            ttls = [ttl for its_shard, ttl in self._open if its_shard == shard and ttl]
+            if (
+                len(ttls) < FURTHER_MAX
+                and self._refused_until.get((shard, ttl_ms), 0) < _clock.now()
+            ):
+                self._open.setdefault((shard, ttl_ms), None)
+                return shard, ttl_ms
+            return shard, min((ttl for ttl in ttls if ttl >= ttl_ms), default=0)
+
+    async def _get(self, scope: Scope, key: Key) -> Session:
+        deadline = _clock.now() + self._transport.config.timeout
+
+        def usable() -> Session | None:
+            session = self._open.get(key)
+            return session if session and session.use() else None
+
+        def start(timeout: float) -> None:
+            if not usable():
+                self._start(key, timeout)
+
+        while not (session := usable()):
+            if _clock.now() > deadline:
+                raise Unavailable(f"no node of the shard {key[0]} opened a session in time")
+            await self._once.run(scope, key, start)
+        scope.check()
+        return session
+
+    def _start(self, key: Key, timeout: float) -> None:
+        shard, ttl_ms = key
+        metadata = f"{socket.gethostname()} {os.getpid()}"
+        body = {"request_id": uuid.uuid4().hex, "metadata": metadata, "ttl_ms": ttl_ms or None}
+        request = Request("POST", "/v1/sessions", "secret", body, {"shard": shard}, shard)
+        request.lane, sent_at = "urgent", _clock.now()
+        try:
+            opened = block(self._transport.call(self._scope, request, timeout))
+            session = Session(self._transport, self._scope, shard, opened.body, sent_at)
+        except BaseException:
+            with self._once.lock:
+                self._open.pop(key, None)
+            raise
+        with self._once.lock:
+            self._open[key] = session

@@ -1,0 +1,61 @@
+"""Reads one stream of server-sent events."""
+
+import json
+from collections.abc import Generator
+from http.client import HTTPException
+
+from . import _clock
+from ._errors import HoldfastError, Json, Unavailable, error_of
+from ._http import Reply, Request, is_from_signal
+from ._scope import Scope, block, listening
+from ._sockets import shut_down
+from ._transport import Transport
+
+Message = tuple[str, Json]
+
+
+def read_events(
+    transport: Transport, scope: Scope, request: Request, silence: float, timeout: float = 0
+) -> Generator[Message, None, None]:
+    """Yield messages until an error, or until the stream has been silent for `silence` seconds."""
+    reply = block(transport.call(scope, request, timeout))
+    with reply.sock, reply.response, listening(lambda: shut_down(reply.sock), scope.signals):
+        try:
+            reply.sock.settimeout(silence)
+            kind = ""
+            while True:
+                line = _read_line(scope, reply, silence)
+                if line.startswith(b"event:"):
+                    kind = line[6:].strip().decode(errors="replace")
+                elif line.startswith(b"data:"):
+                    yield kind, _data_of(kind, line[5:])
+        except HoldfastError:
+            transport.routes[request.shard].on_failure(reply.endpoint)
+            raise
+
+
+def _read_line(scope: Scope, reply: Reply, silence: float) -> bytes:
+    scope.check()
+    began = _clock.now()
+    try:
+        line = reply.response.readline()
+    except (OSError, HTTPException, ValueError) as error:
+        if is_from_signal(error, began, silence):
+            raise
+        line = b""
+    if not line.endswith(b"\n"):
+        scope.check()
+        raise Unavailable("the stream of events has ended or is silent")
+    return line
+
+
+def _data_of(kind: str, text: bytes) -> Json:
+    try:
+        data: Json = json.loads(text)
+    except ValueError:
+        raise Unavailable("the stream of events has a broken message") from None
+    if kind != "error":
+        return data
+    if data["error"]["code"] == "UNAUTHENTICATED":
+        raise Unavailable("the stream's credentials have ended; there may be newer ones")
+    raise error_of(data["error"])

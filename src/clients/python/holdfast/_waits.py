@@ -1,0 +1,167 @@
+"""Takes the acquires of a session to their results. All its waits share one stream.
+
+A node answers "queued" at once, and the stream later has the result. A stream has only the results
+from its first message on, so an acquire that was sent before that is sent again.
+"""
+
+from __future__ import annotations
+
+import weakref
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from . import _clock
+from ._claims import Claim
+from ._config import log
+from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy, WaitTimeout, error_of
+from ._http import RESEND_WAIT_S, STREAM, Request
+from ._scope import Scope, Signal, block, start_thread
+from ._stream import read_events
+from ._transport import StillWaiting, backoff
+
+if TYPE_CHECKING:
+    from ._session import Session
+
+SILENCE_S = 5
+"""The stream is dead after this silence, since a node reports progress every two seconds."""
+OVERDUE_S = 1
+"""A wait whose end is this late is sent again, to find out what became of it."""
+RELEASED_NODE_S = 30
+"""After meeting a node that has no streams of sessions, waits block for this long."""
+
+
+@dataclass
+class Pending:
+    """An acquire that may yet be granted. `caller` is None once it is being cancelled."""
+
+    asked: Json
+    claim: Claim
+    is_behind: bool
+    """True if this process has an earlier claim to one of its names."""
+    since: float
+    """The acquire was first sent at this time."""
+    caller: weakref.ref[Scope] | None
+    is_queued: bool = False
+    result: Json | None = None
+    """The stream's message about it."""
+    is_refused: bool = False
+    """True once the cluster has said that it will not be granted."""
+    signal: Signal = field(default_factory=Signal)
+
+
+class Waits:
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._is_following = False
+        self._resend_before = 0.0
+        """The stream may lack the result of an acquire that was last sent before this time."""
+        self._blocks_until = 0.0
+
+    async def decide(self, scope: Scope, request: Request, pending: Pending) -> Json:
+        """Return the grant, or raise the reason why there is none."""
+        transport, waits = self._session.transport, pending.asked["wait_ms"] > 0
+        while pending.result is None:
+            request.blocks = waits and _clock.now() < self._blocks_until
+            is_early = waits and not request.blocks
+            request.body = pending.asked | ({"answer_queued": True} if is_early else {})
+            if request.blocks:
+                pending.claim.place()
+            try:
+                reply = await transport.call(scope, request)
+            except StillWaiting:
+                continue
+            except LockBusy:
+                pending.is_refused = True
+                raise
+            except BadRequest as error:
+                if not is_early or error.details.get("field") != "answer_queued":
+                    raise
+                self._blocks_until = _clock.now() + RELEASED_NODE_S
+                continue
+            if "queued" not in reply.body:
+                return reply.body
+            was_queued, pending.is_queued = pending.is_queued, True
+            if was_queued and reply.sent_at > request.wait_until + OVERDUE_S:
+                # The cluster's time stands still without a leader, but the caller's does not.
+                raise WaitTimeout("WAIT_TIMEOUT: the wait timed out", {"code": "WAIT_TIMEOUT"})
+            await self._wait(scope, request, pending, reply.sent_at)
+        if "error" in pending.result:
+            pending.is_refused = True
+            raise error_of(pending.result["error"])
+        names, mode = pending.claim.names, pending.asked.get("mode", "exclusive")
+        return pending.result | {"name": names[0], "names": names, "mode": mode, "replay": False}
+
+    async def _wait(self, scope: Scope, request: Request, pending: Pending, sent_at: float) -> None:
+        session = self._session
+        pending.claim.place()
+        session.transport.lanes.waiting.add(pending.claim)
+        if not self._is_following:
+            session.wake.set()
+
+        def is_over() -> bool:
+            return bool(pending.result) or sent_at < self._resend_before or session.has_ended()
+
+        await scope.wait(pending.signal, is_over, max(request.wait_until, sent_at) + OVERDUE_S)
+        if session.has_ended() and pending.result is None:
+            scope.check()
+            raise LeaseLost("the session of the wait has ended", {"code": "SESSION_EXPIRED"})
+
+    def resend(self) -> None:
+        self._resend_before = _clock.now()
+        for pending in list(self._session.pending.values()):
+            pending.signal.notify()
+
+    def _is_needed(self) -> bool:
+        is_queued = any(each.is_queued for each in list(self._session.pending.values()))
+        return is_queued and _clock.now() >= self._blocks_until and not self._session.has_ended()
+
+    def resume(self) -> None:
+        """Open the stream if a wait needs it. The session's own thread calls this."""
+        if not self._is_following and self._is_needed():
+            self._is_following = True
+            try:
+                start_thread(self._follow)
+            except RuntimeError:
+                self._is_following = False
+
+    def _follow(self) -> None:
+        session = self._session
+        failures, down_since = 0, _clock.now()
+        try:
+            while self._is_needed():
+                began = _clock.now()
+                if self._read():
+                    down_since = _clock.now()
+                    failures = 0 if down_since - began > SILENCE_S else failures
+                elif _clock.now() - max(down_since, self._resend_before) >= RESEND_WAIT_S:
+                    self.resend()  # Without a stream, a wait still gets its result in a replay.
+                failures += 1
+                block(session.scope.sleep_until(_clock.now() + backoff(failures)))
+        except HoldfastError:
+            pass  # The session has ended.
+        finally:
+            self._is_following = False
+
+    def _read(self) -> bool:
+        """Read one stream to its end, and return whether it has worked."""
+        session, has_worked = self._session, False
+        request = session.request("GET", f"/v1/sessions/{session.id}/watch", STREAM)
+        request.lane = "none"
+        events = read_events(session.transport, session.scope, request, SILENCE_S, RESEND_WAIT_S)
+        try:
+            for kind, data in events:
+                if not has_worked:
+                    has_worked = True
+                    self.resend()
+                if kind == "result" and (pending := session.pending.get(data["request_id"])):
+                    pending.result = data
+                    pending.signal.notify()
+        except HoldfastError as error:
+            session.scope.check()
+            log.debug("the stream of a session has ended: %s", error)
+            if error.code == "SESSION_EXPIRED":
+                session.end("its session has ended", error.details)
+            elif error.code == "NOT_FOUND":
+                self._blocks_until = _clock.now() + RELEASED_NODE_S
+                self.resend()
+        return has_worked

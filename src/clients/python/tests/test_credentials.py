@@ -1,0 +1,66 @@
+"""Credentials that change, and the caller's own sources of them."""
+
+import ssl
+import tempfile
+from pathlib import Path
+from unittest import mock
+
+from fake_node import NodeTest, refusal
+
+import holdfast
+from holdfast._config import Config
+
+
+class Credentials(NodeTest):
+    def setUp(self):
+        super().setUp()
+        self.file = Path(self.enterContext(tempfile.TemporaryDirectory()), "token")
+        self.file.write_text("old")
+
+    def test_a_refused_token_has_the_timeout_to_be_replaced(self):
+        client = self.enterContext(
+            holdfast.Client(self.node.url, token_file=self.file, timeout=600)
+        )
+        client.shards()
+
+        def replace_late():
+            if self.node.last_token == "Bearer new":
+                return None
+            self.skipped += 100
+            if self.skipped == 400:
+                self.file.write_text("new")
+            return refusal("UNAUTHENTICATED")
+
+        self.node.scripts["acquire"] = replace_late
+        client.acquire("a", wait=None).release()
+        self.file.write_text("revoked")
+        self.assertRaises(holdfast.Unauthenticated, client.acquire, "a", wait=None)
+        self.assertLess(self.skipped, 1300)
+
+    def test_a_file_is_read_again_after_a_failed_read(self):
+        config = Config(self.node.url, {"token_file": self.file})
+        self.file.write_text("newer")
+        with mock.patch.object(Path, "read_text", side_effect=OSError("too many open files")):
+            self.assertEqual(config.token.get(), "old")
+        self.assertEqual(config.token.get(), "newer")
+
+    def test_a_function_gives_the_token_of_each_request(self):
+        tokens = iter(["bad token", "first", "second"])
+        client = self.enterContext(holdfast.Client(self.node.url, token=lambda: next(tokens)))
+        with self.assertRaisesRegex(holdfast.Unauthenticated, "token function failed"):
+            client.shards()
+        client.shards()
+        with self.assertLogs("holdfast", "WARNING"):
+            client.shards()
+        self.assertEqual(self.node.last_token, "Bearer second")
+
+    def test_a_context_takes_the_place_of_the_files_and_variables(self):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        with mock.patch.dict("os.environ", HOLDFAST_TLS_CA="/absent", HOLDFAST_AUTH_TOKEN="t"):
+            config = Config("a:1", {"ssl_context": context})
+            self.assertEqual((config.tls.get(), config.token.get()), (context, ""))
+            self.assertFalse(Config("a:1", {"ignore_environment": True}).has_token)
+        self.assertEqual(config.endpoints[0].scheme, "https")
+        for options in ({"ssl_context": context, "ca_file": "ca"}, {"ssl_context": True}):
+            self.assertRaises(holdfast.BadRequest, Config, "a:1", options)
+        self.assertRaises(holdfast.BadRequest, Config, "http://a", {"token": lambda: "t"})
