@@ -1,4 +1,4 @@
-// Finds a lock's shard and session, and acquires the lock.
+// Acquires a lock.
 
 package holdfast
 
@@ -8,16 +8,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/url"
-	"os"
 	"time"
 )
 
-const (
-	waitMax       = time.Hour // One request waits at most this long; a longer wait queues again.
-	knownNamesMax = 10_000
-	mainShard     = "main"
-)
+const waitMax = time.Hour // One request waits at most this long; a longer wait queues again.
 
 func newKey() string {
 	var key [16]byte
@@ -28,60 +22,115 @@ func newKey() string {
 }
 
 func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, error) {
-	waitUntil := now() + fromMs(t.WaitMs)
+	own, began := &claim{names: append([]string{name}, t.MoreNames...), placed: make(chan struct{})}, now()
+	t.MoreNames = own.names[1:]
+	lease, err := c.acquireAs(ctx, own, t)
+	own.place()
+	own.setWaiting(&c.lanes, false)
+	if err != nil {
+		c.claims.remove(own)
+		c.config.report(Activity{Kind: AcquireFailed, Name: name, Duration: now() - began, Err: err})
+		return nil, err
+	}
+	c.config.report(Activity{Kind: Acquired, Name: name, Lease: lease, Duration: now() - began})
+	return lease, nil
+}
+
+// waitEnd returns when the cluster is to end a wait. That is just before the context ends, because
+// the cluster would otherwise grant the lock to a caller that has left.
+func (c *Client) waitEnd(ctx context.Context, wait time.Duration) (_ instant, isOfContext bool) {
+	if deadline, ok := ctx.Deadline(); ok && wait > 0 && time.Until(deadline) < wait {
+		left := time.Until(deadline)
+		return now() + left - lesser(left/4, 2*time.Duration(c.roundTrip.Load())+5*time.Millisecond), true
+	}
+	return now() + wait, false
+}
+
+func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, error) {
+	waitUntil, isOfContext := c.waitEnd(ctx, fromMs(t.WaitMs))
+	isChosen := !isOfContext && t.WaitMs < toMs(forever)
 	for restarts := 0; ; restarts++ {
-		shard, err := c.shardOf(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		s, err := c.sessionOf(ctx, shard)
+		p := &pending{terms: t, claim: own, isBehind: c.lineUp(ctx, own, t.WaitMs > 0), wake: make(chan struct{}, 1)}
+		s, err := c.sessionFor(ctx, p)
 		if err != nil {
 			return nil, err
 		}
 		left := greater(time.Millisecond, waitUntil-now())
 		if t.WaitMs > 0 {
-			t.WaitMs = toMs(lesser(left, waitMax))
+			p.WaitMs = toMs(lesser(left, s.waitLimit(isChosen)))
 		}
-		if deadline, ok := ctx.Deadline(); ok {
-			// The context ends this wait. The cluster ends it soon after, in case the cancel is lost.
-			t.WaitMs = lesser(t.WaitMs, toMs(lesser(waitMax, greater(0, time.Until(deadline)))+time.Second))
-		}
-		lease, err := s.attempt(ctx, name, t)
+		lease, err := s.attempt(ctx, p)
 		switch answer := refusalOf(err); {
 		case err != nil && c.closed.Err() != nil:
 			return nil, ErrClosed
 		case answer.Code == "SESSION_EXPIRED":
 			s.end("its session has ended")
 		case answer.Code == "CROSS_SHARD" && answer.OwnerShard != nil:
-			c.noteShard(name, fmt.Sprint(answer.OwnerShard))
-		case answer.Code != "WAIT_TIMEOUT" || left <= fromMs(t.WaitMs):
+			c.noteShard(own.names[0], fmt.Sprint(answer.OwnerShard))
+		case answer.Field == "wait_ms" && !isChosen && p.WaitMs > 1:
+			// The error does not have the cluster's limit, so halving finds it.
+			s.lowerWaitLimit(fromMs(p.WaitMs / 2))
+			continue
+		case answer.Code == "WAIT_TIMEOUT" && isOfContext && now() >= waitUntil-time.Millisecond:
+			if await(ctx, c.closed, nil, forever); ctx.Err() == nil {
+				return nil, ErrClosed
+			}
+			return nil, ctx.Err()
+		case answer.Code != "WAIT_TIMEOUT" || (isChosen && left <= fromMs(p.WaitMs)):
 			return lease, err
 		}
 		if now() > waitUntil+c.config.Timeout {
-			return nil, newError("NO_QUORUM", "%q was not acquired in time: %v", name, err)
+			return nil, newError("NO_QUORUM", "%q was not acquired in time: %v", own.names[0], err)
 		}
 		sleep(ctx, backoff(restarts))
 	}
 }
 
-func (s *session) attempt(ctx context.Context, name string, t terms) (*Lease, error) {
-	t.RequestID, t.SessionID = newKey(), s.id
-	l := &Lease{session: s, terms: t, done: make(chan struct{})}
-	r := s.request("POST", "/v1/locks/"+segment(name)+"/acquire", "held", &t, &l.grant)
-	sentAt := now()
-	r.key, r.waitUntil = t.RequestID, sentAt+fromMs(t.WaitMs)
-	s.setPending(pending{t, sentAt, t.WaitMs > 0})
-	err := s.client.call(ctx, r)
+// lineUp says whether the claim waits behind another of this client, and lets that one go first.
+func (c *Client) lineUp(ctx context.Context, own *claim, waits bool) bool {
+	earlier := c.claims.add(own)
+	if len(earlier) == 0 || !waits {
+		return false
+	}
+	own.setWaiting(&c.lanes, true)
+	until := now() + attemptTime
+	for _, each := range earlier {
+		await(ctx, c.closed, each.placed, until)
+	}
+	return true
+}
+
+func (c *Client) sessionFor(ctx context.Context, p *pending) (*session, error) {
+	shard, err := c.shardOf(ctx, p.claim.names[0])
+	if err != nil {
+		return nil, err
+	}
+	s, err := c.chooseSession(ctx, shard, p.TTLMs, p.isBehind)
+	if errors.Is(err, ErrBadRequest) {
+		c.noteShard(p.claim.names[0], "") // The shard was removed.
+	}
+	return s, err
+}
+
+func (s *session) attempt(ctx context.Context, p *pending) (*Lease, error) {
+	name := p.claim.names[0]
+	p.RequestID, p.SessionID = newKey(), s.id
+	l := &Lease{session: s, claim: p.claim, terms: p.terms, done: make(chan struct{})}
+	r := s.request("POST", "/v1/locks/"+segment(name)+"/acquire", "held", nil, &l.grant)
+	p.since = now()
+	r.key, r.waitUntil, r.priority = p.RequestID, p.since+fromMs(p.WaitMs), ordinary
+	s.setPending(p)
+	err := s.decide(ctx, r, p, &l.grant)
 	if err == nil {
-		err = s.confirm(ctx, l, sentAt)
+		err = s.confirm(ctx, l, p.since)
 	}
 	if err == nil {
 		return l, nil
 	}
-	if r.isInDoubt && !errors.Is(err, ErrLockBusy) {
-		s.cancelLater(t)
+	if r.isInDoubt && !p.isRefused {
+		s.cancelLater(p)
 	} else {
-		s.settle(t)
+		s.settle(p.terms)
 	}
 	return nil, err
 }
@@ -98,108 +147,7 @@ func (s *session) confirm(ctx context.Context, l *Lease, sentAt instant) error {
 	if err != nil {
 		return err
 	}
-	l.renewedAt, l.expiresAt = sentAt, latest.ExpiresAt
+	l.renewedAt, l.expiresAt, l.since = sentAt, latest.ExpiresAt, now()
 	l.deadline = safeDeadline(sentAt, latest.ExpiresAt-latest.ClusterTime)
 	return s.adopt(l)
-}
-
-// shardOf returns the probable owner of a name. An acquire in another shard has no effect.
-func (c *Client) shardOf(ctx context.Context, name string) (string, error) {
-	c.mu.Lock()
-	shard, isSharded := c.shards[name], c.shards != nil
-	c.mu.Unlock()
-	if !isSharded {
-		return mainShard, nil
-	} else if shard != "" {
-		return shard, nil
-	}
-	var found struct{ Lock struct{ Shard string } }
-	err := c.read(ctx, "/v1/shards", url.Values{"name": {name}}, "lock", &found)
-	c.noteShard(name, found.Lock.Shard)
-	return found.Lock.Shard, err
-}
-
-func (c *Client) noteShard(name, shard string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.shards == nil || len(c.shards) >= knownNamesMax {
-		c.shards = map[string]string{}
-	}
-	c.shards[name] = shard
-}
-
-// sessionOf returns the shard's session. Callers share one opening.
-func (c *Client) sessionOf(ctx context.Context, shard string) (*session, error) {
-	for {
-		c.mu.Lock()
-		o := c.sessions[shard]
-		isFirst := o == nil
-		if isFirst {
-			o = &opening{done: make(chan struct{})}
-			c.sessions[shard] = o
-		}
-		c.mu.Unlock()
-		if isFirst {
-			o.err = c.open(ctx, shard, o)
-			o.isAbandoned = ctx.Err() != nil
-			close(o.done)
-		} else {
-			select {
-			case <-o.done:
-			case <-ctx.Done():
-				return nil, ctx.Err()
-			}
-		}
-		if c.closed.Err() != nil {
-			return nil, ErrClosed
-		} else if o.err == nil && o.session.use() {
-			return o.session, nil
-		}
-		c.mu.Lock()
-		if c.sessions[shard] == o && c.closed.Err() == nil {
-			delete(c.sessions, shard)
-		}
-		if errors.Is(o.err, ErrBadRequest) {
-			c.shards = map[string]string{} // The shard was removed.
-		}
-		c.mu.Unlock()
-		if o.err != nil && (isFirst || !o.isAbandoned) {
-			return nil, o.err
-		}
-	}
-}
-
-type opening struct {
-	done        chan struct{}
-	session     *session
-	err         error
-	isAbandoned bool // The opener's context has ended, so another caller takes over.
-}
-
-func (c *Client) open(ctx context.Context, shard string, o *opening) error {
-	var opened struct {
-		period
-		ID     string `json:"session_id"`
-		Secret string
-	}
-	t := now()
-	s := &session{
-		client: c, shard: shard, wake: make(chan struct{}, 1), fault: unanswered,
-		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]pending{}, renewedAt: t,
-	}
-	host, _ := os.Hostname()
-	r := s.request("POST", "/v1/sessions", "secret", nil, &opened)
-	r.key = newKey()
-	r.body = object{"request_id": r.key, "metadata": fmt.Sprint(host, " ", os.Getpid())}
-	r.query.Set("shard", shard)
-	if err := c.call(ctx, r); err != nil {
-		return err
-	}
-	s.id, s.secret, s.ttlMs, s.usedAt = opened.ID, opened.Secret, opened.TTLMs, now()
-	s.ctx, s.cancel = context.WithCancel(c.closed)
-	c.mu.Lock()
-	o.session = s
-	c.mu.Unlock()
-	c.spawn(s.supervise)
-	return nil
 }

@@ -7,12 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 )
 
-// An unknown lease is released only at this age, because its grant may still be on its way.
-const orphanAgeMs = 30_000
+const (
+	orphanAgeMs  = 30_000 // An unknown lease is released only at this age, as its grant may still be on its way.
+	unheardAgeMs = 5_000  // At this age, an unknown lease suggests that the stream has lost a grant.
+)
 
 var closeTime = 2 * time.Second
 
@@ -52,27 +53,6 @@ func (s *session) releaseLater(id string, t terms, kind releaseKind) {
 	s.later(func() error { return s.release(s.ctx, id, t, kind) })
 }
 
-// withdraw makes sure that an acquire is never granted, or releases it if it was.
-func (s *session) withdraw(ctx context.Context, t terms) error {
-	var result grant
-	r := s.request("DELETE", "/v1/requests/"+t.RequestID, "cancelled", nil, &result)
-	r.key = t.RequestID
-	r.query.Set("shard", s.shard)
-	err := s.client.call(ctx, r)
-	if err == nil && result.ID != "" {
-		err = s.release(ctx, result.ID, t, unused)
-	}
-	if isFinal(err) {
-		s.settle(t)
-	}
-	return err
-}
-
-func (s *session) cancelLater(t terms) {
-	s.setPending(pending{terms: t})
-	s.later(func() error { return s.withdraw(s.ctx, t) })
-}
-
 func isFinal(err error) bool {
 	return err == nil || errors.Is(err, ErrLeaseLost) || errors.Is(err, ErrBadRequest)
 }
@@ -83,7 +63,7 @@ func (s *session) close() error {
 	ctx, cancel := context.WithTimeout(closing, closeTime)
 	defer cancel()
 	r := s.request("DELETE", "/v1/sessions/"+s.id, "closed", nil, nil)
-	r.timeout = lesser(closeTime, s.client.config.Timeout)
+	r.timeout, r.priority = lesser(closeTime, s.client.config.Timeout), laneless
 	// Closing the session would treat each grant as unfinished work, and apply its delays.
 	var acquires []terms
 	var leases []*Lease
@@ -101,8 +81,8 @@ func (s *session) close() error {
 		}
 	}
 	s.mu.Unlock()
-	for _, t := range acquires {
-		_ = s.withdraw(ctx, t)
+	for ; len(acquires) > 0; acquires = acquires[lesser(len(acquires), cancelsMax):] {
+		s.withdrawAll(ctx, acquires[:lesser(len(acquires), cancelsMax)], func(chore func() error) { _ = chore() })
 	}
 	for _, l := range leases {
 		_ = s.release(ctx, l.grant.ID, l.terms, finished)
@@ -141,9 +121,12 @@ func (s *session) compare() {
 	}
 	s.mu.Lock()
 	for _, row := range page.Leases {
-		if known[row.ID] == nil && s.leases[row.ID] == nil && page.ClusterTime-row.Since > orphanAgeMs {
+		isUnknown, ageMs := known[row.ID] == nil && s.leases[row.ID] == nil, page.ClusterTime-row.Since
+		if isUnknown && ageMs > orphanAgeMs {
 			s.orphans[row.ID] = true
 			s.releaseLater(row.ID, row.terms, unused)
+		} else if isUnknown && ageMs > unheardAgeMs {
+			s.resendLocked()
 		}
 		delete(known, row.ID)
 	}
@@ -154,33 +137,4 @@ func (s *session) compare() {
 		}
 	}
 	s.afterToken = page.NextToken
-}
-
-// chores is a queue that one goroutine works through. A chore stays in it while it runs.
-type chores struct {
-	mu    sync.Mutex
-	queue []func() error
-}
-
-// later repeats a chore until it succeeds or the session ends.
-func (s *session) later(chore func() error) {
-	c := &s.chores
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.queue = append(c.queue, chore); len(c.queue) > 1 {
-		return
-	}
-	s.client.spawn(func() {
-		for next := chore; next != nil && s.ctx.Err() == nil; {
-			if !isFinal(next()) {
-				s.later(next)
-				sleep(s.ctx, backoffMax)
-			}
-			c.mu.Lock()
-			if c.queue, next = c.queue[1:], nil; len(c.queue) > 0 {
-				next = c.queue[0]
-			}
-			c.mu.Unlock()
-		}
-	})
 }

@@ -5,9 +5,10 @@
 package holdfast
 
 import (
+	"container/list"
 	"context"
-	"errors"
 	"net/url"
+	"sort"
 	"sync"
 )
 
@@ -18,9 +19,10 @@ type Client struct {
 	stop       func()
 	closeOnce  sync.Once
 	goroutines sync.WaitGroup
+	claims     claims
 
 	mu       sync.Mutex // Take mu after a session's mutex, never before it.
-	sessions map[string]*opening
+	sessions map[sessionKey]*opening
 	shards   map[string]string // shards maps lock names to shards. It is nil without shards.
 }
 
@@ -29,19 +31,14 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 	if err := config.resolve(); err != nil {
 		return nil, err
 	}
-	c := &Client{sessions: map[string]*opening{}}
-	c.config, c.attempts = config, map[*request]func(){}
-	if err := c.reload(); err != nil {
+	c := &Client{sessions: map[sessionKey]*opening{}, claims: claims{byName: map[string]*list.List{}}}
+	if err := c.transport.start(config); err != nil {
 		return nil, err
 	}
 	c.closed, c.stop = context.WithCancel(context.Background())
-	shards, err := c.Shards(ctx)
-	if err != nil {
+	if err := c.checkCluster(ctx); err != nil {
 		_ = c.Close()
 		return nil, err
-	}
-	if len(shards) > 1 || shards[0] != mainShard {
-		c.shards = map[string]string{}
 	}
 	return c, nil
 }
@@ -51,14 +48,17 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 func (c *Client) Close() (err error) {
 	c.closeOnce.Do(func() {
 		var sessions []*session
+		isFurther := map[*session]bool{}
 		c.mu.Lock()
 		c.stop()
-		for _, o := range c.sessions {
+		for key, o := range c.sessions {
 			if o.session != nil {
-				sessions = append(sessions, o.session)
+				sessions, isFurther[o.session] = append(sessions, o.session), key.ttlMs > 0
 			}
 		}
 		c.mu.Unlock()
+		// The close of a shared session would grant the waits of the others.
+		sort.Slice(sessions, func(a, b int) bool { return isFurther[sessions[a]] && !isFurther[sessions[b]] })
 		for _, s := range sessions {
 			s.end("the client was closed")
 		}
@@ -81,6 +81,10 @@ func (c *Client) String() string { return "client of " + c.config.Endpoints[0] }
 func (c *Client) spawn(work func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.spawnLocked(work)
+}
+
+func (c *Client) spawnLocked(work func()) {
 	if c.closed.Err() == nil {
 		c.goroutines.Add(1)
 		go func() {
@@ -110,21 +114,6 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, options ...Opti
 	return c.acquire(ctx, names[0], t)
 }
 
-// Elect waits until this caller leads the election. Observers then see the value.
-func (c *Client) Elect(ctx context.Context, name, value string, options ...Option) (*Leadership, error) {
-	t, err := termsOf([]string{name}, append([]Option{WithMetadata(value)}, options...))
-	if err != nil {
-		return nil, err
-	} else if t.Mode != "" || t.Metadata != value {
-		return nil, badRequest("an election is exclusive, and its value is its metadata")
-	}
-	lease, err := c.acquire(ctx, name, t)
-	if err != nil {
-		return nil, err
-	}
-	return &Leadership{lease}, nil
-}
-
 // WithLock runs work under a lock, with a context that is cancelled if the lease is lost. It releases
 // the lock afterwards, even after a panic or when ctx has ended. It returns the error of work. If
 // the lease was lost, the result also matches ErrLeaseLost.
@@ -133,7 +122,7 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(context.Co
 }
 
 // WithLocks is WithLock for a set of locks.
-func (c *Client) WithLocks(ctx context.Context, names []string, work func(context.Context, *Lease) error, options ...Option) (err error) {
+func (c *Client) WithLocks(ctx context.Context, names []string, work func(context.Context, *Lease) error, options ...Option) error {
 	if work == nil {
 		return badRequest("the work is nil")
 	}
@@ -141,19 +130,7 @@ func (c *Client) WithLocks(ctx context.Context, names []string, work func(contex
 	if err != nil {
 		return err
 	}
-	ctx, cancel := lease.Context(ctx)
-	defer func() {
-		cancel()
-		var lost *Error
-		if errors.As(lease.Release(context.Background()), &lost) && lost.Is(ErrLeaseLost) && !errors.Is(err, ErrLeaseLost) {
-			both := *lost
-			if both.wrapped = err; err != nil {
-				both.Message += "; the work failed: " + err.Error()
-			}
-			err = &both
-		}
-	}()
-	return work(ctx, lease)
+	return lease.run(ctx, work)
 }
 
 // Holder is a lease as readers of the lock see it.
@@ -177,18 +154,6 @@ func (c *Client) Get(ctx context.Context, name string) (state LockState, err err
 		err = c.read(ctx, "/v1/locks/"+segment(name), nil, "holders", &state)
 	}
 	return state, err
-}
-
-// Shards returns the names of the cluster's shards.
-func (c *Client) Shards(ctx context.Context) (names []string, err error) {
-	var found struct{ Shards []struct{ Name string } }
-	if err = c.read(ctx, "/v1/shards", nil, "shards", &found); err == nil && len(found.Shards) == 0 {
-		return []string{mainShard}, nil
-	}
-	for _, shard := range found.Shards {
-		names = append(names, shard.Name)
-	}
-	return names, err
 }
 
 func (c *Client) read(ctx context.Context, path string, query url.Values, expects string, answer any) error {

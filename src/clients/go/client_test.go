@@ -152,7 +152,7 @@ func TestOnlyAnOldLeaseThatNobodyKnowsIsAnOrphan(t *testing.T) {
 
 func TestCloseEndsEveryCallAndGoroutine(t *testing.T) {
 	node, client := start(t)
-	node.scripts.Store("/busy/", silence)
+	node.scripts.Store("/busy/", queued)
 	const waiters = 16
 	results := make(chan error)
 	for count := 0; count < waiters; count++ {

@@ -41,6 +41,40 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
+// await says whether ready came before the deadline and before the end of either context. It looks
+// at the clock every second, because timers stand still in a suspend.
+func await(ctx, other context.Context, ready <-chan struct{}, deadline instant) bool {
+	for {
+		select {
+		case <-ready:
+			return true
+		default:
+		}
+		left := deadline - now()
+		if left <= 0 || ctx.Err() != nil || other.Err() != nil {
+			return false
+		}
+		timer := time.NewTimer(lesser(left, time.Second))
+		select {
+		case <-ready:
+			timer.Stop()
+			return true
+		case <-ctx.Done():
+		case <-other.Done():
+		case <-timer.C:
+		}
+		timer.Stop()
+	}
+}
+
+// notify leaves a wake-up in a channel that has room for one.
+func notify(wake chan struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
 func lesser[T ~int | ~int64](a, b T) T {
 	if a < b {
 		return a

@@ -4,6 +4,7 @@ package holdfast
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -34,6 +35,16 @@ type Config struct {
 	CertFile, KeyFile string
 	// AllowPlaintextToken sends the token without TLS even beyond loopback.
 	AllowPlaintextToken bool
+	// TokenFunc gives the token of each request, so it should cache it. It must return when ctx ends.
+	TokenFunc func(ctx context.Context) (string, error)
+	// TLS has your own settings, in place of the three files.
+	TLS *tls.Config
+	// Logger gets failed renewals and lost leases as warnings, and failed attempts at the debug level.
+	Logger Logger
+	// OnActivity hears of acquires, releases, renewals and losses, from any goroutine. It must not block.
+	OnActivity func(Activity)
+	// IgnoreEnvironment reads no HOLDFAST_ variable.
+	IgnoreEnvironment bool
 }
 
 // String leaves out the token, so that a Config can be logged.
@@ -50,19 +61,23 @@ func (c *Config) resolve() (err error) {
 	if c.Timeout == 0 {
 		c.Timeout = 10 * time.Second
 	}
-	if c.CAFile == "" {
-		c.CAFile = os.Getenv("HOLDFAST_TLS_CA")
+	if c.CAFile == "" && c.TLS == nil {
+		c.CAFile = c.variable("HOLDFAST_TLS_CA")
 	}
 	// Credentials come from one source, so that a variable cannot change the principal.
-	if c.Token+c.TokenFile+c.CertFile+c.KeyFile == "" {
-		c.Token = os.Getenv("HOLDFAST_AUTH_TOKEN")
-		c.CertFile, c.KeyFile = os.Getenv("HOLDFAST_TLS_CERT"), os.Getenv("HOLDFAST_TLS_KEY")
+	if !c.hasToken() && c.CertFile+c.KeyFile == "" && c.TLS == nil {
+		c.Token = c.variable("HOLDFAST_AUTH_TOKEN")
+		c.CertFile, c.KeyFile = c.variable("HOLDFAST_TLS_CERT"), c.variable("HOLDFAST_TLS_KEY")
 	}
 	switch {
 	case c.Timeout < time.Millisecond || c.Timeout > day:
 		return badRequest("Timeout is %v; give 1ms to 24h, such as 10*time.Second", c.Timeout)
 	case c.Token != "" && c.TokenFile != "":
 		return badRequest("give either Token or TokenFile")
+	case c.TokenFunc != nil && c.Token+c.TokenFile != "":
+		return badRequest("give TokenFunc without Token and TokenFile")
+	case c.TLS != nil && c.CAFile+c.CertFile+c.KeyFile != "":
+		return badRequest("give either TLS or CAFile, CertFile and KeyFile")
 	case (c.CertFile == "") != (c.KeyFile == ""):
 		return badRequest("a client certificate needs both CertFile and KeyFile")
 	case strings.Contains(c.CAFile+c.CertFile+c.KeyFile, "-----BEGIN"):
@@ -76,20 +91,36 @@ func (c *Config) resolve() (err error) {
 	return c.resolveEndpoints()
 }
 
+func (c *Config) variable(name string) string {
+	if c.IgnoreEnvironment {
+		return ""
+	}
+	return os.Getenv(name)
+}
+
+func (c *Config) hasToken() bool { return c.Token+c.TokenFile != "" || c.TokenFunc != nil }
+
+func (c *Config) needsTLS() bool { return c.CAFile+c.CertFile != "" || c.TLS != nil }
+
+// canChange says whether a credential that the cluster refuses may be replaced.
+func (c *Config) canChange() bool {
+	return c.TokenFile+c.CertFile != "" || c.TokenFunc != nil || (c.TLS != nil && c.TLS.GetClientCertificate != nil)
+}
+
 func (c *Config) resolveEndpoints() error {
 	split := func(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 	given, offset := c.Endpoints, 0
 	if len(given) == 0 {
-		given = split(os.Getenv("HOLDFAST_HTTP_ENDPOINTS"))
+		given = split(c.variable("HOLDFAST_HTTP_ENDPOINTS"))
 	}
 	if len(given) == 0 {
-		given, offset = split(os.Getenv("HOLDFAST_ENDPOINTS")), httpPortOffset
+		given, offset = split(c.variable("HOLDFAST_ENDPOINTS")), httpPortOffset
 	}
 	if len(given) == 0 {
 		return badRequest("give the nodes' HTTP endpoints, or set HOLDFAST_ENDPOINTS")
 	}
 	var err error
-	c.Endpoints, err = c.urls(given, c.CAFile+c.CertFile != "", offset)
+	c.Endpoints, err = c.urls(given, c.needsTLS(), offset)
 	return err
 }
 
@@ -103,11 +134,11 @@ func (c *Config) urls(given []string, isTLS bool, portOffset int) (all []string,
 		if u == nil {
 			return nil, badRequest("the endpoint %q is not like http://10.0.0.1:7501", each)
 		}
-		if u.Scheme == "http" && c.CAFile+c.CertFile != "" {
+		if u.Scheme == "http" && c.needsTLS() {
 			return nil, badRequest("a CA or certificate is configured, so %s must use https", u)
 		}
 		isLoopback := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
-		if u.Scheme == "http" && !isLoopback && c.Token+c.TokenFile != "" && !c.AllowPlaintextToken {
+		if u.Scheme == "http" && !isLoopback && c.hasToken() && !c.AllowPlaintextToken {
 			return nil, badRequest("the token would go to %s in plain text; use https, or set AllowPlaintextToken", u)
 		}
 		if text := strings.TrimRight(u.String(), "/"); indexOf(all, text) < 0 {
@@ -137,23 +168,32 @@ func parseEndpoint(text string, isTLS bool, portOffset int) *url.URL {
 }
 
 func (c *Config) loadToken() (string, error) {
-	token := c.Token
-	if c.TokenFile != "" {
-		content, err := readText(c.TokenFile)
-		if err != nil {
-			return "", badRequest("cannot read the token: %v", err).wrapping(err)
-		}
-		token = string(content)
+	if c.Token != "" {
+		return checkToken(c.Token, "Token")
+	} else if c.TokenFile == "" {
+		return "", nil
 	}
+	content, err := readText(c.TokenFile)
+	if err != nil {
+		return "", badRequest("cannot read the token: %v", err).wrapping(err)
+	}
+	return checkToken(string(content), strconv.Quote(c.TokenFile))
+}
+
+func checkToken(token, source string) (string, error) {
 	token = strings.TrimSpace(token)
-	isBad := strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0
-	if isBad || (token == "" && c.Token+c.TokenFile != "") {
-		return "", badRequest("the token is empty, or not one word of printable ASCII (TokenFile: %q)", c.TokenFile)
+	if token == "" || strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0 {
+		return "", badRequest("the token from %s is empty, or not one word of printable ASCII", source)
 	}
 	return token, nil
 }
 
 func (c *Config) loadTLS() (*tls.Config, error) {
+	if c.TLS != nil {
+		config := c.TLS.Clone()
+		config.NextProtos = nil // A node speaks only HTTP/1.1.
+		return config, nil
+	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.CAFile != "" {
 		pem, err := readText(c.CAFile)

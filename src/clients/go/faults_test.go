@@ -28,7 +28,7 @@ func TestCloseLeavesNoDelayForUnusedOrFinishedLeases(t *testing.T) {
 	node, client := start(t)
 	ctx, cancel := context.WithCancel(background)
 	lease, _ := client.Acquire(ctx, "done", WithLockDelay(time.Hour))
-	lease.session.later(func() error { <-lease.session.ctx.Done(); return nil })
+	lease.session.chores.workers = workersMax // No chore runs.
 	node.scripts.Store("/cron/acquire", func(r *http.Request) object { cancel(); return silence(r) })
 	_, err := client.TryAcquire(ctx, "cron", WithMinHold(time.Hour))
 	wantError(t, err, context.Canceled)

@@ -5,14 +5,14 @@ package holdfast
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,63 +31,29 @@ type request struct {
 	timeout       time.Duration // A timeout of 0 selects that of the Config.
 	waitUntil     instant
 	once          bool // With once, no node is tried twice.
+	blocks        bool // The node answers only when the wait ends.
+	priority      priority
+	onFault       func(endpoint string, fault *Error)
 
 	sentAt    instant // The last attempt was sent at this time.
+	endpoint  string  // The last attempt went here.
+	isQueued  bool    // The answer is that the acquire waits.
 	isInDoubt bool    // An attempt was sent whose result is unknown.
 	header    http.Header
 	stream    io.Reader
 	endStream func()
 }
 
-// connections has the credentials, and the pool of the connections that were made with them.
 type connections struct {
-	config  Config
-	closed  context.Context
-	answers atomic.Int64
+	config      Config
+	credentials credentials
+	closed      context.Context
+	answers     atomic.Int64
+	pool        pool
+	blocking    pool // Requests that block have a pool of their own, so that they leave a connection for a renewal.
 
 	mu       sync.Mutex
-	versions [4]os.FileInfo
-	token    string
-	pool     *http.Transport
 	attempts map[*request]func() // Each function interrupts its attempt.
-}
-
-// reload reads the files if one has changed. While they are half replaced, the former ones stay.
-func (c *connections) reload() error {
-	isChanged := c.pool == nil
-	for at, file := range []string{c.config.TokenFile, c.config.CAFile, c.config.CertFile, c.config.KeyFile} {
-		if file == "" {
-			continue
-		}
-		if is, err := os.Stat(file); err == nil {
-			was := c.versions[at]
-			isChanged = isChanged || !os.SameFile(was, is) || was.Size() != is.Size() || !was.ModTime().Equal(is.ModTime())
-			c.versions[at] = is
-		}
-	}
-	if !isChanged {
-		return nil
-	}
-	token, tokenErr := c.config.loadToken()
-	if tokenErr == nil {
-		c.token = token
-	}
-	config, err := c.config.loadTLS()
-	if err != nil {
-		return err
-	}
-	if c.pool != nil {
-		c.pool.CloseIdleConnections()
-	}
-	c.pool = &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: c.config.Timeout}).DialContext,
-		TLSClientConfig:     config,
-		TLSHandshakeTimeout: c.config.Timeout,
-		MaxIdleConnsPerHost: 128,
-		IdleConnTimeout:     30 * time.Second,
-		DisableCompression:  true,
-	}
-	return tokenErr
 }
 
 // interrupt ends all attempts and streams that are under way, and closes the idle connections.
@@ -97,7 +63,8 @@ func (c *connections) interrupt() {
 	for _, cancel := range c.attempts {
 		cancel()
 	}
-	c.pool.CloseIdleConnections()
+	c.pool.dropIdle()
+	c.blocking.dropIdle()
 }
 
 // closingKey marks the context of the requests that a closed client may still send.
@@ -112,32 +79,20 @@ func (c *connections) send(ctx context.Context, endpoint string, r *request, tim
 	ctx, cancel := context.WithCancel(ctx)
 	defer time.AfterFunc(timeout, cancel).Stop()
 	c.mu.Lock()
-	_ = c.reload()
-	pool, token := c.pool, c.token
 	c.attempts[r] = cancel
 	c.mu.Unlock()
 	if c.isRefused(ctx) {
 		cancel()
 	}
-	r.endStream = func() {
+	r.endpoint, r.endStream = endpoint, func() {
 		cancel()
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if delete(c.attempts, r); pool != c.pool {
-			pool.CloseIdleConnections()
-		}
+		delete(c.attempts, r)
 	}
-	answers := c.answers.Load()
-	var isSent atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
-	fault := explain(exchange(httptrace.WithClientTrace(ctx, trace), pool, endpoint, token, r))
-	if isSent.Load() && r.method != http.MethodGet && (fault == nil || fault.refusal.Outcome != "none") {
-		r.isInDoubt = true
-	}
-	if fault == nil || fault.refusal.Code != "" {
-		c.answers.Add(1)
-	} else if c.answers.Load() == answers {
-		pool.CloseIdleConnections() // The idle connections may be dead too.
+	token, config, fault := c.credentials.current(ctx)
+	if fault == nil {
+		fault = c.sendWith(ctx, token, config, r)
 	}
 	if r.stream == nil {
 		r.endStream()
@@ -145,18 +100,45 @@ func (c *connections) send(ctx context.Context, endpoint string, r *request, tim
 	return fault
 }
 
-func exchange(ctx context.Context, pool *http.Transport, endpoint, token string, r *request) error {
+func (c *connections) sendWith(ctx context.Context, token string, config *tls.Config, r *request) *Error {
+	pool, answers := &c.pool, c.answers.Load()
+	if r.blocks {
+		pool = &c.blocking
+	}
+	conn := pool.take(r.endpoint, config)
+	var isSent atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
+	fault, err := exchange(httptrace.WithClientTrace(ctx, trace), conn, token, r)
+	if isSent.Load() && r.method != http.MethodGet && (fault == nil || fault.refusal.Outcome != "none") {
+		r.isInDoubt = true
+	}
+	pool.give(conn, err == nil && r.stream == nil && c.closed.Err() == nil)
+	if err == nil {
+		c.answers.Add(1)
+		return fault
+	} else if c.answers.Load() == answers {
+		pool.dropIdle()
+	}
+	// The error may be the context's cause, which can be any error, even another call's refusal.
+	if ctx.Err() != nil {
+		return newError("NO_QUORUM", "it did not answer in time")
+	}
+	return explain(err)
+}
+
+// exchange returns a node's refusal, or else an error if there was no answer of a node.
+func exchange(ctx context.Context, conn connection, token string, r *request) (*Error, error) {
 	var body bytes.Buffer
 	if r.body != nil {
 		encoder := json.NewEncoder(&body)
 		encoder.SetEscapeHTML(false)
 		if err := encoder.Encode(r.body); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	sent, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.path, &body)
+	sent, err := http.NewRequestWithContext(ctx, r.method, r.endpoint+r.path, &body)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sent.URL.RawQuery = r.query.Encode()
 	sent.Header.Set("Content-Type", "application/json")
@@ -167,42 +149,40 @@ func exchange(ctx context.Context, pool *http.Transport, endpoint, token string,
 		sent.Header.Set("Holdfast-Session-Secret", r.secret)
 	}
 	r.sentAt = now()
-	response, err := pool.RoundTrip(sent)
+	response, err := conn.RoundTrip(sent)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.header = response.Header
 	if r.expects == eventStream && strings.HasPrefix(r.header.Get("Content-Type"), eventStream) {
 		r.stream = response.Body
-		return nil
+		return nil, nil
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// The response may be a proxy's page, or a copy of the answer to another request.
 	has := func(word string) bool { return word == "" || bytes.Contains(text, []byte(`"`+word+`"`)) }
 	var failed struct{ Error refusal }
 	switch {
+	case response.StatusCode == http.StatusAccepted && has("queued") && has(r.key):
+		r.isQueued = true
+		return nil, nil
 	case response.StatusCode == http.StatusOK && has(r.expects) && has(r.key):
 		if r.answer == nil {
-			return nil
+			return nil, nil
 		}
-		return json.Unmarshal(text, r.answer)
+		return nil, json.Unmarshal(text, r.answer)
 	case json.Unmarshal(text, &failed) == nil && failed.Error.Outcome != "" && (failed.Error.RequestID == "" || has(r.key)):
-		return failed.Error.toError()
+		return failed.Error.toError(), nil
 	}
-	pool.CloseIdleConnections()
-	return newError("NO_QUORUM", "the response with status %d is not a node's answer", response.StatusCode)
+	return nil, fmt.Errorf("the response with status %d is not a node's answer", response.StatusCode)
 }
 
-func explain(err error) (fault *Error) {
+func explain(err error) *Error {
 	switch {
-	case err == nil || errors.As(err, &fault):
-		return fault
-	case errors.Is(err, context.Canceled):
-		return newError("NO_QUORUM", "it did not answer in time")
 	case strings.Contains(err.Error(), "x509: "):
 		return newError("NO_QUORUM", "its TLS certificate is not trusted (%v); check the CA and the endpoint's host name", err).wrapping(ErrTLS)
 	case strings.Contains(err.Error(), "tls: "):

@@ -40,6 +40,8 @@ type grant struct {
 // Lease is a held lock, which the client renews until it is released. Goroutines may share it.
 type Lease struct {
 	session *session
+	claim   *claim
+	since   instant // The acquire returned the lease at this time.
 	terms   terms
 	grant   grant
 	done    chan struct{}
@@ -84,6 +86,19 @@ func (l *Lease) Done() <-chan struct{} {
 	return l.done
 }
 
+// OnLost calls f with the reason, in a goroutine of its own, if the lease is or gets lost.
+func (l *Lease) OnLost(f func(error)) {
+	go func() {
+		if <-l.Done(); f != nil && l.Err() != ErrReleased {
+			f(l.Err())
+		}
+	}()
+}
+
+// Verify asks the cluster whether the lease is held, and renews it there. Unlike Err, it notices a
+// forced release at once, and then marks the lease as lost.
+func (l *Lease) Verify(ctx context.Context) error { return l.verify(ctx, object{}) }
+
 // Remaining returns how long the lease is safe without another renewal.
 func (l *Lease) Remaining() time.Duration {
 	l.session.mu.Lock()
@@ -92,51 +107,6 @@ func (l *Lease) Remaining() time.Duration {
 		return 0
 	}
 	return greater(0, l.deadline-now())
-}
-
-// Context returns a child of parent that is cancelled when the lease is lost or released.
-func (l *Lease) Context(parent context.Context) (context.Context, context.CancelFunc) {
-	inner, cancel := withCancelCause(parent)
-	outer, _ := parent.Value(leaseKey{}).(*leaseContext)
-	ctx := &leaseContext{inner, l, cancel, outer}
-	go func() {
-		select {
-		case <-l.done:
-			ctx.refresh()
-		case <-inner.Done():
-		}
-	}()
-	return ctx, func() { cancel(nil) }
-}
-
-type leaseKey struct{}
-
-// leaseContext reads the clock, because after a pause its user may run before any timer does.
-type leaseContext struct {
-	context.Context
-	lease  *Lease
-	cancel func(error)
-	outer  *leaseContext // This is the context of an enclosing WithLock, or nil.
-}
-
-func (c *leaseContext) refresh() context.Context {
-	for each := c; each != nil && c.Context.Err() == nil; each = each.outer {
-		if err := each.lease.Err(); err != nil {
-			each.cancel(err)
-		}
-	}
-	return c.Context
-}
-
-func (c *leaseContext) Done() <-chan struct{} { return c.refresh().Done() }
-
-func (c *leaseContext) Err() error { return c.refresh().Err() }
-
-func (c *leaseContext) Value(key any) any {
-	if key == (leaseKey{}) {
-		return c
-	}
-	return c.Context.Value(key)
 }
 
 // Release gives the lock up. It returns an error that matches ErrLeaseLost if the lease was lost
@@ -161,6 +131,7 @@ func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	} else if err != nil {
 		return err
 	}
+	s.client.config.report(Activity{Kind: Released, Name: l.Name(), Lease: l, Duration: now() - l.since})
 	err = s.release(ctx, l.grant.ID, l.terms, kind)
 	switch cause := refusalOf(err).Cause; {
 	case cause == "expired" || cause == "session_expired" || cause == "max_hold":
@@ -218,6 +189,11 @@ func (l *Lease) loseLocked(code, reason string) {
 	if l.err == nil {
 		l.endLocked(newError(code, "the %v is lost: %s", l, reason))
 		l.session.releaseLater(l.grant.ID, l.terms, unfinished)
+		config, loss := &l.session.client.config, Activity{Lost, l.Name(), l, now() - l.since, l.err}
+		go func() {
+			config.warn("a lease is lost", "lock", loss.Name, "token", l.Token(), "error", loss.Err)
+			config.report(loss)
+		}()
 	}
 }
 
@@ -225,16 +201,6 @@ func (l *Lease) endLocked(err error) {
 	if l.err == nil {
 		l.err = err
 		close(l.done)
+		l.session.client.claims.remove(l.claim)
 	}
-}
-
-// Leadership is the lease of an election's leader. Release it to resign.
-type Leadership struct{ *Lease }
-
-// Proclaim changes the value that readers of the election see.
-func (l *Leadership) Proclaim(ctx context.Context, value string) error {
-	if err := checkText("the value", value, 1024); err != nil {
-		return err
-	}
-	return l.verify(ctx, object{"metadata": value})
 }

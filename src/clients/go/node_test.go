@@ -3,16 +3,19 @@
 package holdfast
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -20,6 +23,8 @@ import (
 type fakeNode struct {
 	*httptest.Server
 	requests, scripts sync.Map
+	connections       atomic.Int32
+	results           chan object // Each goes to the stream of a session, and nil ends that stream.
 }
 
 // A script answers the requests whose line has its word. For nil, the usual answer follows.
@@ -45,6 +50,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	body, _ := io.ReadAll(r.Body)
 	_ = json.Unmarshal(body, &answer)
+	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 	n.requests.Store(fmt.Sprint(line, " ", answer["request_id"]), true)
 	n.scripts.Range(func(word, each any) bool {
 		if strings.Contains(line, word.(string)) {
@@ -56,6 +62,11 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	})
 	if answer["error"] != nil {
 		w.WriteHeader(http.StatusConflict)
+	} else if answer["queued"] != nil {
+		w.WriteHeader(http.StatusAccepted)
+	} else if strings.HasPrefix(line, "GET /v1/sessions/s/watch") {
+		n.streamResults(w, r)
+		return
 	} else if strings.Contains(line, "/watch") {
 		w.Header().Set("Content-Type", eventStream)
 		fmt.Fprintf(w, "event: granted\ndata: {\"revision\":1,\"name\":%q}\n\n", subject)
@@ -63,6 +74,26 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		silence(r)
 	}
 	_ = json.NewEncoder(w).Encode(answer)
+}
+
+func bodyOf(r *http.Request) (body object) {
+	reader, _ := r.GetBody()
+	_ = json.NewDecoder(reader).Decode(&body)
+	return body
+}
+
+func (n *fakeNode) streamResults(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", eventStream)
+	for kind, data := "progress", (object{}); data != nil; kind = "result" {
+		text, _ := json.Marshal(data)
+		fmt.Fprintf(w, "event: %s\ndata: %s\n\n", kind, text)
+		w.(http.Flusher).Flush()
+		select {
+		case data = <-n.results:
+		case <-r.Context().Done():
+			return
+		}
+	}
 }
 
 // saw counts different requests, so a retry on a slow machine does not count.
@@ -76,11 +107,18 @@ func (n *fakeNode) saw(word string) (count int) {
 	return count
 }
 
-func start(t *testing.T) (*fakeNode, *Client) {
-	node := &fakeNode{}
-	node.Server = httptest.NewServer(node)
+func start(t *testing.T) (*fakeNode, *Client) { return startWith(t, Config{}) }
+
+func startWith(t *testing.T, config Config) (*fakeNode, *Client) {
+	node := &fakeNode{results: make(chan object)}
+	node.Server = httptest.NewUnstartedServer(node)
+	node.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		node.connections.Add(map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}[state])
+	}
+	node.Start()
 	t.Cleanup(node.Close)
-	client, err := Connect(context.Background(), Config{Endpoints: []string{node.URL}, Timeout: 10 * time.Minute})
+	config.Endpoints, config.Timeout = []string{node.URL}, 10*time.Minute
+	client, err := Connect(context.Background(), config)
 	wantError(t, err, nil)
 	t.Cleanup(func() { _ = client.Close() })
 	return node, client
@@ -107,7 +145,7 @@ func waitFor(t *testing.T, what string, condition func() bool) {
 // TestMain gives the examples a node.
 func TestMain(m *testing.M) {
 	os.Clearenv()
-	closeTime = 10 * time.Minute
+	closeTime, probeTime, waitSilenceTime = 10*time.Minute, 10*time.Minute, 10*time.Minute
 	node := httptest.NewServer(&fakeNode{})
 	defer node.Close()
 	os.Setenv("HOLDFAST_ENDPOINTS", node.URL)

@@ -21,6 +21,7 @@ type terms struct {
 	RequestID      string   `json:"request_id"`
 	SessionID      string   `json:"session_id"`
 	AcceptsHoldMax bool     `json:"accepts_hold_max"`
+	AnswerQueued   bool     `json:"answer_queued,omitempty"`
 	WaitMs         int64    `json:"wait_ms,omitempty"`
 	TTLMs          int64    `json:"ttl_ms,omitempty"`
 	HoldMsMin      int64    `json:"hold_ms_min,omitempty"`

@@ -42,6 +42,24 @@ func (r *route) onFailure(at int) {
 	}
 }
 
+func (r *route) avoid(endpoint string) {
+	if at := indexOf(r.endpoints, endpoint); at >= 0 {
+		r.onFailure(at)
+	}
+}
+
+// sound returns the endpoints that have not failed lately.
+func (r *route) sound() (endpoints []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for at, endpoint := range r.endpoints {
+		if r.avoided[at] <= now() {
+			endpoints = append(endpoints, endpoint)
+		}
+	}
+	return endpoints
+}
+
 // onReply looks for the leader among the endpoints, which saves a hop.
 func (r *route) onReply(at int, node, leader string) {
 	r.mu.Lock()

@@ -12,7 +12,7 @@ import (
 
 const (
 	tickTime   = 250 * time.Millisecond // No timer is longer, as timers stand still in a suspend.
-	idleTime   = 30 * time.Second       // An unused session closes itself after this long.
+	idleTime   = 30 * time.Second       // An unused session closes itself after this long, or after three TTLs.
 	unanswered = "no renewal was answered"
 )
 
@@ -25,6 +25,7 @@ type session struct {
 	cancel            func()
 	wake              chan struct{}
 	chores            chores
+	firstTTLMs        int64
 
 	comparing  sync.Mutex
 	afterToken int64
@@ -33,9 +34,12 @@ type session struct {
 	leases           map[string]*Lease // A lease stays here until its release is confirmed.
 	orphans          map[string]bool
 	ttlMs, longestMs int64
-	pending          map[string]pending // The key is the request id.
+	pending          map[string]*pending // The key is the request id.
+	waitMax          time.Duration       // This is the longest wait that the cluster is not known to refuse.
+	isAwaited        bool                // A background renewal has begun, and none has been answered or has failed since.
 	failures         int
 	fault            string
+	waits
 
 	// renewedAt is when the newest renewal that succeeded, or else the opening, was sent.
 	renewedAt instant
@@ -49,14 +53,23 @@ type session struct {
 	wakeAt instant
 }
 
-// pending is an acquire that may yet be granted.
-type pending struct {
-	terms
-	since     instant // The acquire was first sent at this time.
-	isWaiting bool
+// waitLimit returns the longest wait of one request. A limit that the caller has chosen is not lowered.
+func (s *session) waitLimit(isChosen bool) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isChosen {
+		return waitMax
+	}
+	return s.waitMax
 }
 
-func (s *session) setPending(p pending) {
+func (s *session) lowerWaitLimit(limit time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waitMax = lesser(s.waitMax, limit)
+}
+
+func (s *session) setPending(p *pending) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pending[p.RequestID] = p
@@ -71,7 +84,7 @@ func (s *session) settle(t terms) {
 func (s *session) request(method, path, expects string, body, answer any) *request {
 	return &request{
 		method: method, path: path, query: url.Values{}, expects: expects,
-		body: body, answer: answer, shard: s.shard, secret: s.secret,
+		body: body, answer: answer, shard: s.shard, secret: s.secret, priority: urgent,
 	}
 }
 
@@ -92,7 +105,7 @@ func (s *session) adopt(l *Lease) error {
 	s.leases[l.grant.ID] = l
 	delete(s.pending, l.terms.RequestID)
 	if lesser(l.deadline, l.renewedAt+fromMs(l.grant.TTLMs)/3) < s.wakeAt {
-		s.wakeUp()
+		notify(s.wake)
 	}
 	return nil
 }
@@ -124,13 +137,6 @@ func (s *session) end(reason string) {
 	}
 }
 
-func (s *session) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 func (s *session) supervise() {
 	for s.ctx.Err() == nil {
 		s.mu.Lock()
@@ -138,7 +144,7 @@ func (s *session) supervise() {
 		if len(s.leases) > 0 || len(s.pending) > 0 {
 			s.usedAt = t
 		}
-		if t-s.usedAt > idleTime {
+		if t-s.usedAt > lesser(idleTime, 3*fromMs(s.ttlMs)) {
 			s.cancel()
 			s.mu.Unlock()
 			_ = s.close() // Otherwise it expires.
@@ -166,9 +172,9 @@ func (s *session) tickLocked(t instant) instant {
 			interval, due, next = lesser(interval, own), lesser(due, l.renewedAt+own), lesser(next, l.deadline)
 		}
 	}
-	// A wait may be granted unseen, and it relies on renewals to find a node that answers.
+	// A wait may be granted unseen. One that blocks relies on renewals to find a live node.
 	for _, p := range s.pending {
-		if own := resendWaitTime; p.isWaiting {
+		if own := resendWaitTime; p.WaitMs > 0 && !p.isAbandoned {
 			if p.TTLMs > 0 {
 				own = lesser(own, fromMs(p.TTLMs)/3)
 			}
@@ -193,25 +199,54 @@ func (s *session) tickLocked(t instant) instant {
 }
 
 func (s *session) renewInBackground() {
-	switch err := s.renew(s.ctx, object{}, true); {
+	began := now()
+	if s.setAwaited(true) {
+		s.reportFailure(newError("NO_QUORUM", "no answer has come yet"), 0)
+	}
+	err := s.renew(s.ctx, object{}, true)
+	switch s.setAwaited(false); {
 	case err == nil:
+		s.client.config.report(Activity{Kind: Renewed, Duration: now() - began})
 		s.compare()
 	case errors.Is(err, ErrLeaseLost):
 		s.end("its session has ended")
-	default:
+	case s.ctx.Err() == nil:
 		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.failures++
-		s.fault, s.retryAt = err.Error(), now()+backoff(s.failures)
-		s.wakeUp()
+		isNewest := began >= s.renewedAt
+		if isNewest {
+			s.fault, s.retryAt = err.Error(), now()+backoff(s.failures+1)
+		}
+		s.mu.Unlock()
+		if notify(s.wake); isNewest {
+			s.reportFailure(err, now()-began)
+		}
 	}
+}
+
+func (s *session) setAwaited(isAwaited bool) (was bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was, s.isAwaited = s.isAwaited, isAwaited
+	return was
+}
+
+func (s *session) reportFailure(err error, took time.Duration) {
+	config := &s.client.config
+	log := config.debug
+	s.mu.Lock()
+	if s.failures++; s.failures == 1 && len(s.leases) > 0 {
+		log = config.warn
+	}
+	s.mu.Unlock()
+	log("a renewal failed, and is repeated", "shard", s.shard, "error", err)
+	config.report(Activity{Kind: RenewalFailed, Duration: took, Err: err})
 }
 
 func (s *session) renew(ctx context.Context, body object, once bool) error {
 	var renewal period
 	r := s.request("POST", "/v1/sessions/"+s.id+"/renew", "ttl_ms", body, &renewal)
 	if r.once = once; once {
-		r.timeout = 10 * time.Second
+		r.timeout, r.priority = 10*time.Second, laneless
 	}
 	if err := s.client.call(ctx, r); err != nil {
 		return err

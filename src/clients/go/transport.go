@@ -10,19 +10,33 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
 	// A node has this long to answer. The time doubles when all nodes have been tried.
 	attemptTime = 2 * time.Second
-	// A wait is resent this often, as it looks like a dead connection. It keeps its queue position.
+	// A wait without a stream is resent this often. It keeps its place in the queue.
 	resendWaitTime = 5 * time.Second
 )
 
+// errStillWaiting means that a request that blocks has had its time on one connection. Send it again.
+var errStillWaiting = errors.New("holdfast: still waiting")
+
 type transport struct {
 	connections
-	routes sync.Map // The key is the name of the shard.
+	lanes       lanes
+	roundTrip   atomic.Int64 // This is the recent time of a request in ns, with its wait for a lane.
+	wasAccepted atomic.Bool
+	routes      sync.Map // The key is the name of the shard.
+}
+
+func (t *transport) start(config Config) error {
+	t.config, t.attempts, t.lanes.byShard = config, map[*request]func(){}, map[string]*shardLanes{}
+	t.pool.timeout, t.pool.size = config.Timeout, func() int { return t.lanes.limit() + 1 }
+	t.blocking.timeout, t.blocking.size = config.Timeout, func() int { return lanesMost }
+	return t.credentials.start(&t.config)
 }
 
 func (t *transport) route(shard string) *route {
@@ -37,10 +51,7 @@ func (t *transport) route(shard string) *route {
 func (t *transport) skipNode(shard string) {
 	route := t.route(shard)
 	route.onFailure(route.first())
-	t.mu.Lock()
-	pool := t.pool
-	t.mu.Unlock()
-	pool.CloseIdleConnections()
+	t.pool.dropIdle()
 }
 
 // call retries for the timeout beyond the request's wait.
@@ -59,10 +70,19 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		patience = r.timeout
 	}
 	route, seen := t.route(r.shard), faults{}
-	at, attempts := route.first(), 0
-	for began := now(); began < deadline && ctx.Err() == nil; began = now() {
-		endpoint, wait := route.endpoints[at], lesser(resendWaitTime, greater(0, r.waitUntil-began))
+	at, attempts, refusedUntil := -1, 0, forever
+	for entered := now(); entered < deadline && ctx.Err() == nil; entered = now() {
+		if !t.enter(ctx, r, deadline) {
+			break
+		} else if at < 0 {
+			at = route.first()
+		}
+		endpoint, began, wait := route.endpoints[at], now(), time.Duration(0)
+		if r.blocks {
+			wait = lesser(resendWaitTime, greater(0, r.waitUntil-began))
+		}
 		fault := t.send(ctx, endpoint, r, lesser(patience, deadline-began)+wait)
+		t.leave(r, fault, entered)
 		switch {
 		case fault == nil:
 			route.onReply(at, r.header.Get("Holdfast-Node"), r.header.Get("Holdfast-Leader"))
@@ -71,11 +91,13 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			return ErrClosed
 		case !fault.isTemporary() && !fault.Is(ErrUnauthenticated):
 			return fault
-		case wait > 0 && (ctx.Err() != nil || now()-began >= patience+wait):
-			if ctx.Err() == nil {
-				seen, at, attempts, patience = faults{}, route.first(), 0, lesser(attemptTime, share)
-			}
+		case ctx.Err() != nil && (wait > 0 || now()-began < attemptTime/20):
+			continue // The caller has left, which says nothing about the node.
+		case ctx.Err() != nil && r.waitUntil > entered:
+			route.onFailure(at)
 			continue
+		case wait > 0 && now()-began >= patience+wait:
+			return errStillWaiting
 		case fault.Code == "WRONG_SHARD" && len(fault.refusal.Addresses) > 0:
 			var err error
 			if route, err = t.redirect(r, fault.refusal, endpoint); err != nil {
@@ -87,12 +109,20 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			at = route.after(at)
 		}
 		seen[endpoint] = fault
+		if r.onFault != nil {
+			r.onFault(endpoint, fault)
+		}
+		t.config.debug("an attempt failed", "endpoint", endpoint, "error", fault)
 		pause := time.Duration(0)
 		if fault.refusal.RetryAfterMs != nil {
 			pause = fromMs(*fault.refusal.RetryAfterMs)
 		}
 		if attempts++; attempts%len(route.endpoints) == 0 {
-			if r.once || seen.isHopeless(r) {
+			isRefused := seen.isHopeless(r)
+			if isRefused {
+				refusedUntil = lesser(refusedUntil, now()+t.grace())
+			}
+			if r.once || (isRefused && now() >= refusedUntil) {
 				break
 			}
 			patience = lesser(2*patience, r.timeout)
@@ -100,7 +130,44 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		}
 		sleep(ctx, lesser(pause, deadline-now()))
 	}
-	return seen.failure(ctx, r, t.config.Token+t.config.TokenFile != "")
+	if t.isRefused(ctx) {
+		return ErrClosed
+	}
+	return seen.failure(ctx, r, t.config.hasToken())
+}
+
+func (r *request) takesLane() bool { return r.priority != laneless && !r.blocks }
+
+func (t *transport) enter(ctx context.Context, r *request, deadline instant) bool {
+	closed := t.closed
+	if ctx.Value(closingKey{}) != nil {
+		closed = ctx
+	}
+	return !r.takesLane() || t.lanes.enter(ctx, closed, r.shard, r.priority, deadline)
+}
+
+func (t *transport) leave(r *request, fault *Error, entered instant) {
+	if fault == nil {
+		t.wasAccepted.Store(true)
+	}
+	if !r.takesLane() {
+		return
+	}
+	isAnswered := fault == nil || fault.Code == "LOCK_BUSY"
+	t.lanes.leave(r.shard, isAnswered && r.priority == ordinary && !r.isQueued)
+	if took, mean := int64(now()-entered), t.roundTrip.Load(); isAnswered && mean == 0 {
+		t.roundTrip.Store(took)
+	} else if isAnswered {
+		t.roundTrip.Store(mean + (took-mean)/8)
+	}
+}
+
+// grace returns how long to wait for the successor of a credential that has worked before.
+func (t *transport) grace() time.Duration {
+	if t.wasAccepted.Load() && t.config.canChange() {
+		return t.config.Timeout
+	}
+	return 0
 }
 
 // redirect follows the answer of a node that cannot pass the request on to the right shard.
@@ -165,7 +232,9 @@ func (f faults) failure(ctx context.Context, r *request, hasToken bool) error {
 	if refusal := f.refusal(); refusal != nil {
 		e = *refusal
 	}
-	sort.Strings(reasons)
+	if sort.Strings(reasons); len(f) == 0 {
+		reasons = []string{"; it timed out behind this client's other requests"}
+	}
 	if e.Is(ErrUnauthenticated) {
 		reasons = append(reasons, map[bool]string{true: "; the token was refused", false: "; no token is configured"}[hasToken])
 	}

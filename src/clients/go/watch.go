@@ -3,13 +3,10 @@
 package holdfast
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
-	"strings"
 	"sync"
 	"time"
 )
@@ -53,8 +50,7 @@ type Watcher struct {
 	prefix      string
 
 	mu       sync.Mutex
-	open     *request
-	lines    *bufio.Reader
+	open     *stream
 	unread   *Event
 	revision int64 // This is the next revision to deliver, or 0 if it is unknown.
 }
@@ -123,7 +119,7 @@ func (w *Watcher) Close() {
 
 func (w *Watcher) disconnect() {
 	if w.open != nil {
-		w.open.endStream()
+		w.open.close()
 	}
 	w.open, w.unread = nil, nil
 }
@@ -137,6 +133,9 @@ func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
 			}
 			return event, nil
 		}
+		if w.open != nil && w.ctx.Err() == nil {
+			w.open.avoidNode()
+		}
 		w.disconnect()
 		var fault *Error
 		switch {
@@ -149,12 +148,12 @@ func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
 		case !errors.As(err, &fault) || !fault.isTemporary() || now() >= giveUpAt:
 			return nil, err
 		}
-		w.client.skipNode(eventStream)
+		w.client.pool.dropIdle()
 		sleep(w.ctx, backoff(failures))
 	}
 }
 
-func (w *Watcher) connect() error {
+func (w *Watcher) connect() (err error) {
 	query := url.Values{}
 	if w.revision > 0 {
 		query.Set("revision", fmt.Sprint(w.revision))
@@ -167,39 +166,17 @@ func (w *Watcher) connect() error {
 		}
 	}
 	// Streams have their own route, so that a broken one does not move other requests.
-	r := &request{method: "GET", path: w.path, query: query, expects: eventStream, shard: eventStream}
-	err := w.client.call(w.ctx, r)
-	if err == nil {
-		w.open, w.lines = r, bufio.NewReader(r.stream)
-	}
+	w.open, err = w.client.openStream(w.ctx, &request{method: "GET", path: w.path, query: query, shard: eventStream})
 	return err
 }
 
-func (w *Watcher) read() (*Event, error) {
+func (w *Watcher) read() (_ *Event, err error) {
 	if w.open == nil {
 		if err := w.connect(); err != nil {
 			return nil, err
 		}
 	}
-	defer time.AfterFunc(silenceTime, w.open.endStream).Stop()
-	var message struct {
-		Event
-		Error *refusal
-	}
-	for {
-		line, err := w.lines.ReadString('\n')
-		field, value, _ := strings.Cut(line, ":")
-		switch {
-		case err != nil || (field == "data" && json.Unmarshal([]byte(value), &message) != nil):
-			return nil, newError("NO_QUORUM", "the stream of events has ended or is silent")
-		case field == "event":
-			message.Type = strings.TrimSpace(value)
-		case message.Error != nil && message.Error.Code == "UNAUTHENTICATED":
-			return nil, newError("NO_QUORUM", "the stream's credentials have ended; there may be newer ones")
-		case message.Error != nil:
-			return nil, message.Error.toError()
-		case field == "data":
-			return &message.Event, nil
-		}
-	}
+	event := &Event{}
+	event.Type, err = w.open.next(silenceTime, event)
+	return event, err
 }

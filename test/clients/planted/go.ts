@@ -2,7 +2,7 @@
 import type { Patch } from '../adapters/build.js';
 import type { Plants } from './omissions.js';
 
-const NO_CANCEL: Patch = ['acquire.go', 's.cancelLater(t)', ''];
+const NO_CANCEL: Patch = ['acquire.go', 's.cancelLater(p)', ''];
 const FROM_RECEIPT: Patch = ['acquire.go', 'safeDeadline(sentAt,', 'safeDeadline(now(),'];
 const RELEASE_LOST = 'l.session.releaseLater(l.grant.ID, l.terms, unfinished)';
 const ON_FAULT = 'seen[endpoint] = fault';
@@ -13,9 +13,7 @@ export const GO: Plants = {
   'the same key on a retry': [['transport.go', ON_FAULT, `${ON_FAULT}; ${NEW_KEY}`]],
   'the cancel after an unknown outcome': [NO_CANCEL],
   'the cancel after an abort': [NO_CANCEL],
-  'the release of a grant that won': [
-    ['cleanup.go', 'err = s.release(ctx, result.ID, t, unused)', ''],
-  ],
+  'the release of a grant that won': [['cancels.go', 's.release(ctx, id, t, unused)', 'nil']],
   'the check of a replayed grant': [['acquire.go', 'l.grant.Replay || ', '']],
   'the renewal after a wait': [['acquire.go', '|| isOld', '|| isOld && false']],
   'counting from the send of an acquire': [FROM_RECEIPT],

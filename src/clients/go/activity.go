@@ -1,0 +1,55 @@
+// What a client reports, for logs and metrics.
+
+package holdfast
+
+import "time"
+
+// Logger takes a message, and then keys and values in turn. A *slog.Logger is one.
+type Logger interface {
+	Debug(message string, args ...any)
+	Warn(message string, args ...any)
+}
+
+// ActivityKind says what has happened. Its text suits the label of a metric.
+type ActivityKind string
+
+// The kinds of an Activity.
+const (
+	Acquired      ActivityKind = "acquired"
+	AcquireFailed ActivityKind = "acquire_failed"
+	Released      ActivityKind = "released"
+	Lost          ActivityKind = "lost"
+	Renewed       ActivityKind = "renewed"
+	RenewalFailed ActivityKind = "renewal_failed"
+)
+
+// Activity is what Config.OnActivity hears of.
+type Activity struct {
+	Kind ActivityKind
+	// Name is the lock, or the first of a set. It is empty for a renewal, which covers a whole session.
+	Name string
+	// Lease is set for Acquired, Released and Lost.
+	Lease *Lease
+	// Duration is how long the acquire or the renewal took, or for how long the lease was held.
+	Duration time.Duration
+	Err      error
+}
+
+// report must be called without any mutex of the client.
+func (c *Config) report(activity Activity) {
+	if c.OnActivity != nil {
+		c.OnActivity(activity)
+	}
+}
+
+func (c *Config) debug(message string, args ...any) {
+	if c.Logger != nil {
+		c.Logger.Debug("holdfast: "+message, args...)
+	}
+}
+
+func (c *Config) warn(message string, args ...any) {
+	if c.Logger != nil {
+		c.Logger.Warn("holdfast: "+message, args...)
+	}
+}

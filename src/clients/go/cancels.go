@@ -1,0 +1,121 @@
+// Cancels the acquires that their callers have left, in the background and many at a time.
+
+package holdfast
+
+import (
+	"context"
+	"sync"
+)
+
+const (
+	cancelsMax = 256 // One request cancels at most this many acquires.
+	workersMax = 4
+)
+
+// chores is a queue that a few goroutines work through.
+type chores struct {
+	mu       sync.Mutex
+	queue    []func() error
+	unwanted []terms // These acquires are cancelled before any chore.
+	workers  int
+}
+
+// later repeats a chore until it succeeds or the session ends.
+func (s *session) later(chore func() error) {
+	s.chores.mu.Lock()
+	defer s.chores.mu.Unlock()
+	s.chores.queue = append(s.chores.queue, chore)
+	s.addWorkerLocked()
+}
+
+func (s *session) cancelLater(p *pending) {
+	s.mu.Lock()
+	p.isAbandoned = true
+	s.mu.Unlock()
+	s.chores.mu.Lock()
+	defer s.chores.mu.Unlock()
+	s.chores.unwanted = append(s.chores.unwanted, p.terms)
+	s.addWorkerLocked()
+}
+
+func (s *session) addWorkerLocked() {
+	if s.chores.workers < workersMax {
+		s.chores.workers++
+		s.client.spawn(func() {
+			for chore := s.nextChore(); chore != nil; chore = s.nextChore() {
+				if !isFinal(chore()) {
+					sleep(s.ctx, backoffMax)
+					s.later(chore)
+				}
+			}
+		})
+	}
+}
+
+func (s *session) nextChore() (chore func() error) {
+	c := &s.chores
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch count := lesser(len(c.unwanted), cancelsMax); {
+	case s.ctx.Err() != nil || count+len(c.queue) == 0:
+		c.workers--
+	case count > 0:
+		acquires := c.unwanted[:count]
+		c.unwanted, chore = c.unwanted[count:], func() error {
+			s.withdrawAll(s.ctx, acquires, s.later)
+			return nil
+		}
+	default:
+		chore, c.queue = c.queue[0], c.queue[1:]
+	}
+	return chore
+}
+
+// withdrawAll cancels acquires with one request, and passes what is left to do for each to then.
+func (s *session) withdrawAll(ctx context.Context, acquires []terms, then func(chore func() error)) {
+	var keys []string
+	var answer struct {
+		Results []struct {
+			grant
+			Error *refusal
+		}
+	}
+	for _, t := range acquires {
+		keys = append(keys, t.RequestID)
+	}
+	r := s.request("POST", "/v1/requests/cancel", "results", object{"request_ids": keys}, &answer)
+	r.query.Set("shard", s.shard)
+	// A released node does not have this route.
+	isAnswered := len(keys) > 1 && s.client.call(ctx, r) == nil && len(answer.Results) == len(keys)
+	for at, t := range acquires {
+		if t := t; !isAnswered || answer.Results[at].Error != nil {
+			then(func() error { return s.withdraw(ctx, t) })
+		} else if id := answer.Results[at].ID; id != "" {
+			then(func() error { return s.releaseUnused(ctx, id, t) })
+		} else {
+			s.settle(t)
+		}
+	}
+}
+
+// withdraw makes sure that an acquire is never granted, or releases it if it was.
+func (s *session) withdraw(ctx context.Context, t terms) error {
+	var result grant
+	r := s.request("DELETE", "/v1/requests/"+t.RequestID, "cancelled", nil, &result)
+	r.key = t.RequestID
+	r.query.Set("shard", s.shard)
+	err := s.client.call(ctx, r)
+	if err == nil && result.ID != "" {
+		return s.releaseUnused(ctx, result.ID, t)
+	} else if isFinal(err) {
+		s.settle(t)
+	}
+	return err
+}
+
+func (s *session) releaseUnused(ctx context.Context, id string, t terms) (err error) {
+	if err = s.release(ctx, id, t, unused); isFinal(err) {
+		s.settle(t)
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+// What this client holds or is acquiring, by lock name.
+
+package holdfast
+
+import (
+	"container/list"
+	"sync"
+)
+
+// claim is one call of acquire, and then its lease.
+type claim struct {
+	names     []string
+	entries   []*list.Element // The mutex of the claims protects these.
+	placed    chan struct{}   // This is closed once the cluster has put the claim in order with others, or will not.
+	isPlaced  bool            // Only the acquire's own goroutine uses the two flags.
+	isWaiting bool
+}
+
+func (c *claim) place() {
+	if !c.isPlaced {
+		c.isPlaced = true
+		close(c.placed)
+	}
+}
+
+// setWaiting counts the claim among those that keep the lanes at their least.
+func (c *claim) setWaiting(l *lanes, isWaiting bool) {
+	if isWaiting && !c.isWaiting {
+		l.waiting.Add(1)
+	} else if !isWaiting && c.isWaiting {
+		l.waiting.Add(-1)
+	}
+	c.isWaiting = isWaiting
+}
+
+type claims struct {
+	mu     sync.Mutex
+	byName map[string]*list.List
+}
+
+// add makes the claim the newest of its names, and returns the oldest other claim of each.
+func (all *claims) add(c *claim) (oldest []*claim) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.removeLocked(c)
+	for _, name := range c.names {
+		if queue := all.byName[name]; queue != nil {
+			oldest = append(oldest, queue.Front().Value.(*claim))
+		} else {
+			all.byName[name] = list.New()
+		}
+		c.entries = append(c.entries, all.byName[name].PushBack(c))
+	}
+	return oldest
+}
+
+func (all *claims) remove(c *claim) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.removeLocked(c)
+}
+
+func (all *claims) removeLocked(c *claim) {
+	for at, entry := range c.entries {
+		queue := all.byName[c.names[at]]
+		if queue.Remove(entry); queue.Len() == 0 {
+			delete(all.byName, c.names[at])
+		}
+	}
+	c.entries = nil
+}

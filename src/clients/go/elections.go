@@ -1,0 +1,58 @@
+// Elections. An election is a lock whose metadata is the leader's value.
+
+package holdfast
+
+import (
+	"context"
+	"errors"
+)
+
+// Leadership is the lease of an election's leader. Release it to resign.
+type Leadership struct{ *Lease }
+
+// Proclaim changes the value that readers of the election see.
+func (l *Leadership) Proclaim(ctx context.Context, value string) error {
+	if err := checkText("the value", value, 1024); err != nil {
+		return err
+	}
+	return l.verify(ctx, object{"metadata": value})
+}
+
+// Elect waits until this caller leads the election. Observers then see the value.
+func (c *Client) Elect(ctx context.Context, name, value string, options ...Option) (*Leadership, error) {
+	t, err := termsOf([]string{name}, append([]Option{WithMetadata(value)}, options...))
+	if err != nil {
+		return nil, err
+	} else if t.Mode != "" || t.Metadata != value {
+		return nil, badRequest("an election is exclusive, and its value is its metadata")
+	}
+	lease, err := c.acquire(ctx, name, t)
+	if err != nil {
+		return nil, err
+	}
+	return &Leadership{lease}, nil
+}
+
+// Lead runs work whenever this caller leads the election, with a context that is cancelled if the
+// leadership is lost. After a loss, or an outage, it stands again once the work has returned. It
+// returns when ctx ends, or resigns and returns the error of work that ends while it leads.
+func (c *Client) Lead(ctx context.Context, name, value string, work func(context.Context, *Leadership) error, options ...Option) error {
+	if work == nil {
+		return badRequest("the work is nil")
+	}
+	for {
+		leadership, err := c.Elect(ctx, name, value, options...)
+		isPassing := errors.Is(err, ErrLeaseLost) || (errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS))
+		if err == nil {
+			err = leadership.run(ctx, func(ctx context.Context, _ *Lease) error { return work(ctx, leadership) })
+			isPassing = errors.Is(leadership.Err(), ErrLeaseLost)
+		}
+		if !isPassing {
+			return err
+		}
+		c.config.debug("standing again", "election", name, "error", err)
+		if sleep(ctx, backoffMax); ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+}

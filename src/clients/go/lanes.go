@@ -1,0 +1,106 @@
+// Bounds the requests in flight, and so the connections of a client. A request takes one lane.
+
+package holdfast
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	lanesLeast = 8
+	lanesMost  = 128
+	crowd      = 64 // With this many waiting acquires, the lanes stay at their least.
+)
+
+// priority says when a request gets its lane.
+type priority int
+
+const (
+	ordinary priority = iota
+	urgent            // What keeps or frees a lease goes before new acquires.
+	laneless          // A renewal or a stream takes no lane, so it never waits for one.
+)
+
+type lanes struct {
+	more    atomic.Int64 // There are this many lanes beyond the least.
+	waiting atomic.Int64 // This many acquires are in a lock's queue, or will be.
+
+	mu      sync.Mutex
+	busy    int
+	byShard map[string]*shardLanes
+}
+
+type shardLanes struct {
+	busy   int
+	queues [laneless][]*turn
+}
+
+// turn is a request's place in a queue for a lane.
+type turn struct {
+	opened         chan struct{}
+	isOpen, isLeft bool
+}
+
+func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
+
+// enter waits for a lane. If it returns true, the caller must leave the lane.
+func (l *lanes) enter(ctx, closed context.Context, shard string, p priority, deadline instant) bool {
+	own := &turn{opened: make(chan struct{})}
+	l.mu.Lock()
+	s := l.byShard[shard]
+	if s == nil {
+		s = &shardLanes{}
+		l.byShard[shard] = s
+	}
+	s.queues[p] = append(s.queues[p], own)
+	l.openLocked()
+	isOpen := own.isOpen
+	l.mu.Unlock()
+	if isOpen || await(ctx, closed, own.opened, deadline) {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	own.isLeft = true
+	return own.isOpen
+}
+
+// leave frees a lane. isServed means that new work was done at once, so more lanes would get more done.
+func (l *lanes) leave(shard string, isServed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.byShard[shard]
+	l.busy, s.busy = l.busy-1, s.busy-1
+	if l.waiting.Load() >= crowd {
+		l.more.Store(0)
+	} else if isServed && len(s.queues[ordinary]) > 0 && l.limit() < lanesMost {
+		l.more.Add(1)
+	}
+	l.openLocked()
+}
+
+// openLocked lets every shard have one lane, so that a shard that is down does not stop the others.
+func (l *lanes) openLocked() {
+	for {
+		var next *shardLanes
+		for _, s := range l.byShard {
+			if len(s.queues[urgent])+len(s.queues[ordinary]) > 0 && (next == nil || s.busy < next.busy) {
+				next = s
+			}
+		}
+		if next == nil || (l.busy >= l.limit() && next.busy > 0) {
+			return
+		}
+		queue := &next.queues[urgent]
+		if len(*queue) == 0 {
+			queue = &next.queues[ordinary]
+		}
+		if first := (*queue)[0]; !first.isLeft {
+			l.busy, next.busy, first.isOpen = l.busy+1, next.busy+1, true
+			close(first.opened)
+		}
+		*queue = (*queue)[1:]
+	}
+}

@@ -1,0 +1,167 @@
+// Chooses the session of an acquire, and opens it.
+//
+// A shard has one shared session. A dead process's waits live as long as their session, and each would
+// be granted in turn. So a wait that stands behind another claim of this client takes a session with
+// its own TTL, which ends together with the lease ahead of it.
+
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+)
+
+const (
+	furtherMax  = 4                // A shard has at most this many sessions beside the shared one.
+	refusedTime = 30 * time.Second // A further session is not asked for again this soon after a refusal.
+)
+
+type sessionKey struct {
+	shard string
+	ttlMs int64 // This is 0 for the shared session.
+}
+
+// opening is a session, or the attempt to open one. The client's mutex protects its fields.
+type opening struct {
+	done    chan struct{}
+	session *session
+	err     error
+	endedAt instant
+	seen    faults // A caller whose context ends first gets these as the reason.
+}
+
+func isRefusal(err error) bool { return errors.Is(err, ErrBadRequest) || errors.Is(err, ErrLimit) }
+
+func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, isBehind bool) (*session, error) {
+	shared, err := c.sessionOf(ctx, sessionKey{shard, 0})
+	if err != nil {
+		return nil, err
+	} else if ttlMs == 0 {
+		ttlMs = shared.firstTTLMs
+	}
+	if !shared.isUnfit(ttlMs, isBehind) {
+		return shared, nil
+	}
+	s, err := c.sessionOf(ctx, c.furtherKey(shard, ttlMs))
+	if isRefusal(err) {
+		c.config.debug("a wait uses the shared session, since another was refused", "error", err)
+		return c.sessionOf(ctx, sessionKey{shard, 0})
+	}
+	return s, err
+}
+
+func (s *session) isUnfit(ttlMs int64, isBehind bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// A longer TTL would raise that of the shared session, and prolong the waits in it.
+	if ttlMs > s.ttlMs {
+		for _, p := range s.pending {
+			isBehind = isBehind || p.isBehind
+		}
+	}
+	return isBehind && ttlMs != s.ttlMs
+}
+
+// furtherKey returns the session with that TTL if there may be one, or else the nearest that is longer.
+func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	wanted, nearest, count := sessionKey{shard, ttlMs}, sessionKey{shard, 0}, 0
+	for key, o := range c.sessions {
+		isRefused := isRefusal(o.err) && now()-o.endedAt < refusedTime
+		if key.shard != shard || key.ttlMs == 0 || c.closed.Err() != nil {
+			continue
+		} else if (o.err != nil && !isRefused) || (o.session != nil && o.session.ctx.Err() != nil) {
+			delete(c.sessions, key)
+			continue
+		}
+		if count++; !isRefused && key.ttlMs >= ttlMs && (nearest.ttlMs == 0 || key.ttlMs < nearest.ttlMs) {
+			nearest = key
+		}
+	}
+	if count >= furtherMax || c.sessions[wanted] != nil {
+		return nearest
+	}
+	c.openLocked(wanted, c.config.Timeout)
+	return wanted
+}
+
+// sessionOf returns a usable session. Callers share one opening, and none of them can stop it.
+func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error) {
+	deadline := now() + c.config.Timeout
+	for spent := (*opening)(nil); ; {
+		c.mu.Lock()
+		o := c.sessions[key]
+		isOwn := o == nil || o == spent || (o.err != nil && (key.ttlMs == 0 || !isRefusal(o.err)))
+		if isOwn && c.closed.Err() == nil {
+			o = c.openLocked(key, greater(50*time.Millisecond, deadline-now()))
+		}
+		c.mu.Unlock()
+		if c.closed.Err() == nil {
+			await(ctx, c.closed, o.done, forever)
+		}
+		switch {
+		case c.closed.Err() != nil:
+			return nil, ErrClosed
+		case ctx.Err() != nil:
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return nil, o.seen.failure(ctx, &request{}, c.config.hasToken())
+		case o.err == nil && o.session.use():
+			return o.session, nil
+		case o.err != nil && (isOwn || now() >= deadline || !errors.Is(o.err, ErrUnavailable) || errors.Is(o.err, ErrTLS)):
+			return nil, o.err
+		}
+		spent = o
+	}
+}
+
+func (c *Client) openLocked(key sessionKey, timeout time.Duration) *opening {
+	o := &opening{done: make(chan struct{}), seen: faults{}}
+	c.sessions[key] = o
+	c.spawnLocked(func() {
+		s, err := c.open(key, timeout, o.seen)
+		c.mu.Lock()
+		if o.session, o.err, o.endedAt = s, err, now(); err == nil {
+			o.seen = nil
+			c.spawnLocked(s.supervise)
+		}
+		c.mu.Unlock()
+		close(o.done)
+	})
+	return o
+}
+
+func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*session, error) {
+	var opened struct {
+		period
+		ID     string `json:"session_id"`
+		Secret string
+	}
+	s := &session{
+		client: c, shard: key.shard, wake: make(chan struct{}, 1), fault: unanswered, waitMax: waitMax,
+		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]*pending{}, renewedAt: now(),
+	}
+	host, _ := os.Hostname()
+	r := s.request("POST", "/v1/sessions", "secret", nil, &opened)
+	r.key, r.timeout = newKey(), timeout
+	body := object{"request_id": r.key, "metadata": fmt.Sprint(host, " ", os.Getpid())}
+	if r.body = body; key.ttlMs > 0 {
+		body["ttl_ms"] = key.ttlMs
+	}
+	r.query.Set("shard", key.shard)
+	r.onFault = func(endpoint string, fault *Error) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		seen[endpoint] = fault
+	}
+	if err := c.call(c.closed, r); err != nil {
+		return nil, err
+	}
+	s.id, s.secret, s.ttlMs, s.firstTTLMs, s.usedAt = opened.ID, opened.Secret, opened.TTLMs, opened.TTLMs, now()
+	s.ctx, s.cancel = context.WithCancel(c.closed)
+	return s, nil
+}

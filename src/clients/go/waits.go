@@ -1,0 +1,190 @@
+// Takes the acquires of a session to their results. All its waits share one stream.
+//
+// A node answers "queued" at once, and the stream later has the result. A stream has only the results
+// from its first message on, so an acquire that was sent before that is sent again.
+
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const (
+	overdueTime      = time.Second      // A wait whose end is this late is sent again, to find out what became of it.
+	releasedNodeTime = 30 * time.Second // After meeting a node that has no such streams, waits block for this long.
+)
+
+// The stream is dead after this silence, since a node reports progress every two seconds.
+var waitSilenceTime = 5 * time.Second
+
+// pending is an acquire that may yet be granted.
+type pending struct {
+	terms
+	claim     *claim
+	isBehind  bool    // This client has an earlier claim to one of its names.
+	since     instant // The acquire was first sent at this time.
+	wake      chan struct{}
+	isRefused bool // The cluster has said that it will not be granted.
+
+	// The session's mutex protects the following fields.
+	isQueued, isAbandoned bool
+	result                *waitResult
+}
+
+// waitResult is the stream's message about a wait.
+type waitResult struct {
+	grant
+	RequestID string `json:"request_id"`
+	Error     *refusal
+}
+
+// waits is the part of a session that follows its stream. The session's mutex protects it.
+type waits struct {
+	isFollowing  bool
+	resendBefore instant // The stream may lack the result of an acquire that was last sent before this.
+	blocksUntil  instant
+}
+
+// decide fills in the grant, or returns the reason why there is none.
+func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) error {
+	for wasQueued := false; ; wasQueued = wasQueued || r.isQueued {
+		s.mu.Lock()
+		result, body := p.result, p.terms
+		r.blocks = p.WaitMs > 0 && now() < s.blocksUntil
+		s.mu.Unlock()
+		if result != nil {
+			return p.accept(result, g)
+		} else if r.blocks {
+			p.claim.place()
+		}
+		body.AnswerQueued, r.body, r.isQueued = p.WaitMs > 0 && !r.blocks, &body, false
+		switch err := s.client.call(ctx, r); {
+		case err == errStillWaiting:
+		case body.AnswerQueued && refusalOf(err).Field == "answer_queued":
+			s.mu.Lock()
+			s.blocksUntil = now() + releasedNodeTime
+			s.mu.Unlock()
+		case err != nil || !r.isQueued:
+			p.isRefused = errors.Is(err, ErrLockBusy)
+			return err
+		case wasQueued && r.sentAt > r.waitUntil+overdueTime:
+			// The cluster's time stands still without a leader, but the caller's does not.
+			return (&refusal{Code: "WAIT_TIMEOUT", Message: "the wait timed out", Outcome: "none"}).toError()
+		default:
+			if err := s.wait(ctx, r, p); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (p *pending) accept(result *waitResult, g *grant) error {
+	if result.Error != nil {
+		p.isRefused = true
+		return result.Error.toError()
+	}
+	*g = result.grant
+	if g.Names, g.Mode = p.claim.names, p.Mode; g.Mode == "" {
+		g.Mode = Exclusive
+	}
+	return nil
+}
+
+// wait returns nil when the acquire has its result, or must be sent again.
+func (s *session) wait(ctx context.Context, r *request, p *pending) error {
+	p.claim.place()
+	p.claim.setWaiting(&s.client.lanes, true)
+	for until := greater(r.waitUntil, r.sentAt) + overdueTime; ; await(ctx, s.ctx, p.wake, until) {
+		s.mu.Lock()
+		if p.isQueued = true; !s.isFollowing && now() >= s.blocksUntil {
+			s.isFollowing = true
+			s.client.spawn(s.follow)
+		}
+		hasResult, isUnsure := p.result != nil, r.sentAt < s.resendBefore
+		s.mu.Unlock()
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !hasResult && s.ctx.Err() != nil:
+			return (&refusal{Code: "SESSION_EXPIRED", Message: "the session of the wait has ended"}).toError()
+		case hasResult || isUnsure || now() >= until:
+			return nil
+		}
+	}
+}
+
+func (s *session) resendLocked() {
+	s.resendBefore = now()
+	for _, p := range s.pending {
+		notify(p.wake)
+	}
+}
+
+// follow keeps a stream open for as long as a wait needs it.
+func (s *session) follow() {
+	for failures, downSince := 0, now(); ; failures++ {
+		began := now()
+		hasWorked, err := s.readResults()
+		code := refusalOf(err).Code
+		if s.ctx.Err() != nil {
+			return
+		} else if s.client.config.debug("the stream of a session has ended", "error", err); code == "SESSION_EXPIRED" {
+			s.end("its session has ended")
+			return
+		} else if hasWorked {
+			if downSince = now(); downSince-began > waitSilenceTime {
+				failures = 0
+			}
+		}
+		s.mu.Lock()
+		if code == "NOT_FOUND" {
+			s.blocksUntil = now() + releasedNodeTime
+		}
+		// Without a stream, a wait still gets its result in a replay.
+		if now() < s.blocksUntil || now()-greater(downSince, s.resendBefore) >= resendWaitTime {
+			s.resendLocked()
+		}
+		isNeeded := false
+		for _, p := range s.pending {
+			isNeeded = isNeeded || (p.isQueued && now() >= s.blocksUntil)
+		}
+		s.isFollowing = isNeeded
+		s.mu.Unlock()
+		if !isNeeded {
+			return
+		}
+		sleep(s.ctx, backoff(failures))
+	}
+}
+
+// readResults reads one stream to its end.
+func (s *session) readResults() (hasWorked bool, _ error) {
+	r := s.request("GET", "/v1/sessions/"+s.id+"/watch", eventStream, nil, nil)
+	r.timeout = resendWaitTime
+	results, err := s.client.openStream(s.ctx, r)
+	if err != nil {
+		return false, err
+	}
+	defer results.close()
+	for ; ; hasWorked = true {
+		result := &waitResult{}
+		kind, err := results.next(waitSilenceTime, result)
+		if err != nil {
+			if s.ctx.Err() == nil {
+				results.avoidNode()
+			}
+			return hasWorked, err
+		}
+		s.mu.Lock()
+		if !hasWorked {
+			s.resendLocked()
+		}
+		if p := s.pending[result.RequestID]; kind == "result" && p != nil {
+			p.result = result
+			notify(p.wake)
+		}
+		s.mu.Unlock()
+	}
+}

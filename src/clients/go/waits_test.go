@@ -1,0 +1,220 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func queued(r *http.Request) object {
+	return object{"queued": true, "request_id": bodyOf(r)["request_id"]}
+}
+
+// acquireAsync starts an acquire. The function returns its result.
+func acquireAsync(ctx context.Context, client *Client, name string, options ...Option) func() (*Lease, error) {
+	var lease *Lease
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		lease, err = client.Acquire(ctx, name, options...)
+		done <- err
+	}()
+	return func() (*Lease, error) { err := <-done; return lease, err }
+}
+
+func TestAGrantComesOnTheStream(t *testing.T) {
+	node, client := start(t)
+	keys := make(chan any, 100)
+	node.scripts.Store("/acquire", func(r *http.Request) object { keys <- bodyOf(r)["request_id"]; return queued(r) })
+	result := acquireAsync(background, client, "a", WithShared())
+	node.results <- object{"request_id": <-keys, "lease_id": "a", "fencing_token": 7, "ttl_ms": 3.6e6, "expires_at": 3.6e6}
+	if lease, err := result(); err != nil || lease.Token() != 7 || lease.Mode() != Shared || lease.Name() != "a" {
+		t.Fatal(lease, err)
+	}
+}
+
+func TestAGrantThatNoStreamHasIsFoundByAResend(t *testing.T) {
+	node, client := start(t)
+	var attempts atomic.Int32
+	node.scripts.Store("/acquire", func(r *http.Request) object { defer attempts.Add(1); return queued(r) })
+	result := acquireAsync(background, client, "a")
+	waitFor(t, "the resend for the first stream", func() bool { return attempts.Load() >= 2 })
+	node.scripts.Delete("/acquire")
+	select {
+	case node.results <- nil:
+	case <-time.After(time.Minute):
+	}
+	if _, err := result(); err != nil || node.saw("/acquire") != 1 {
+		t.Fatal(err, node.saw("/acquire"))
+	}
+}
+
+func TestAReleasedNodeIsAskedWithoutTheEarlyAnswer(t *testing.T) {
+	for _, refuses := range []string{"the member", "the stream"} {
+		node, client := start(t)
+		node.scripts.Store("/watch", refuse("NOT_FOUND", ""))
+		node.scripts.Store("/acquire", func(r *http.Request) object {
+			if bodyOf(r)["answer_queued"] == nil {
+				return nil
+			} else if refuses == "the stream" {
+				return queued(r)
+			}
+			return object{"error": object{"code": "BAD_REQUEST", "field": "answer_queued", "outcome": "none"}}
+		})
+		_, err := client.Acquire(background, "a")
+		wantError(t, err, nil)
+	}
+}
+
+func TestTheClusterEndsAWaitBeforeItsContextDoes(t *testing.T) {
+	node, client := start(t)
+	ctx, cancel := context.WithTimeout(background, 30*time.Minute)
+	defer cancel()
+	var waitMs atomic.Int64
+	node.scripts.Store("/acquire", func(r *http.Request) object { waitMs.Store(int64(bodyOf(r)["wait_ms"].(float64))); return nil })
+	_, err := client.Acquire(ctx, "a")
+	if wait := fromMs(waitMs.Load()); err != nil || wait >= 30*time.Minute || wait < 20*time.Minute {
+		t.Fatal(wait, err)
+	}
+	node.scripts.Store("/acquire", refuse("WAIT_TIMEOUT", ""))
+	ctx, cancel = context.WithTimeout(background, 20*time.Millisecond)
+	defer cancel()
+	_, err = client.Acquire(ctx, "b")
+	wantError(t, err, context.DeadlineExceeded)
+}
+
+func TestAWaitThatNobodyChoseFitsTheClustersLimit(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		if bodyOf(r)["wait_ms"].(float64) <= 4000 {
+			return nil
+		}
+		return object{"error": object{"code": "BAD_REQUEST", "field": "wait_ms", "outcome": "none"}}
+	})
+	_, err := client.Acquire(background, "a")
+	wantError(t, err, nil)
+	_, err = client.Acquire(background, "b", WithWait(time.Minute))
+	wantError(t, err, ErrBadRequest)
+}
+
+func TestTheCauseOfAContextIsNoAnswer(t *testing.T) {
+	node, client := start(t)
+	ctx, cancel := withCancelCause(background)
+	sibling := (&refusal{Code: "WAIT_TIMEOUT", Outcome: "none"}).toError()
+	node.scripts.Store("/acquire", func(r *http.Request) object { cancel(sibling); return silence(r) })
+	_, err := client.Acquire(ctx, "a", WithWait(time.Minute))
+	if wantError(t, err, context.Canceled); errors.Is(err, ErrLockBusy) {
+		t.Fatal(err)
+	}
+	waitFor(t, "the cancel", func() bool { return node.saw("DELETE /v1/requests/") == 1 })
+}
+
+func TestOnlyAWaitBehindAnotherClaimTakesASessionWithItsTTL(t *testing.T) {
+	_, client := start(t)
+	var ttls []int64
+	for _, seconds := range []time.Duration{600, 600, 600, 601, 602, 700, 650, 800} {
+		lease, err := client.Acquire(background, "a", WithTTL(seconds*time.Second))
+		wantError(t, err, nil)
+		ttls = append(ttls, lease.session.firstTTLMs/1000)
+	}
+	if fmt.Sprint(ttls) != "[3600 600 600 601 602 700 700 3600]" {
+		t.Fatal(ttls)
+	}
+}
+
+func TestARefusedFurtherSessionLeavesTheSharedOne(t *testing.T) {
+	node, client := start(t)
+	first, _ := client.Acquire(background, "a")
+	node.scripts.Store("POST /v1/sessions?", refuse("LIMIT", ""))
+	for count := 0; count < 2; count++ {
+		if lease, err := client.Acquire(background, "a", WithTTL(time.Minute)); err != nil || lease.session != first.session {
+			t.Fatal(err)
+		}
+	}
+	if count := node.saw("POST /v1/sessions?"); count != 2 {
+		t.Fatal(count, "sessions were asked for")
+	}
+}
+
+func TestManyWaitsShareFewConnectionsAndAreCancelledTogether(t *testing.T) {
+	node, client := start(t)
+	const waiters = 300
+	var cancelled sync.Map
+	gate := make(chan struct{})
+	node.scripts.Store("/acquire", queued)
+	node.scripts.Store("/v1/requests/", func(r *http.Request) object {
+		<-gate
+		keys, _ := bodyOf(r)["request_ids"].([]any)
+		for _, key := range keys {
+			cancelled.Store(key, true)
+		}
+		if keys == nil {
+			cancelled.Store(r.URL.Path, true)
+			return object{"cancelled": true, "path": r.URL.Path}
+		}
+		return object{"results": make([]object, len(keys))}
+	})
+	ctx, cancel := context.WithCancel(background)
+	var results []func() (*Lease, error)
+	for count := 0; count < waiters; count++ {
+		results = append(results, acquireAsync(ctx, client, fmt.Sprint(count)))
+	}
+	waitFor(t, "all waits", func() bool { return node.saw("/acquire") == waiters })
+	waitFor(t, "few connections", func() bool { return node.connections.Load() <= 16 })
+	cancel()
+	for _, result := range results {
+		_, err := result()
+		wantError(t, err, context.Canceled)
+	}
+	close(gate)
+	waitFor(t, "all cancels", func() bool {
+		count := 0
+		cancelled.Range(func(_, _ any) bool { count++; return true })
+		return count == waiters
+	})
+	if count := node.saw("DELETE /v1/requests/"); count > 2*workersMax {
+		t.Fatal(count, "waits were cancelled one by one")
+	}
+}
+
+func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
+	l := &lanes{byShard: map[string]*shardLanes{}}
+	for count := 0; count < lanesLeast; count++ {
+		l.enter(background, background, "main", ordinary, 0)
+	}
+	if l.enter(background, background, "main", urgent, 0) || !l.enter(background, background, "other", ordinary, 0) {
+		t.Fatal("the wrong shard got a lane")
+	}
+	l.leave("other", false)
+	turns := [laneless]*turn{{opened: make(chan struct{})}, {opened: make(chan struct{})}}
+	for p, each := range turns {
+		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], each)
+	}
+	if l.leave("main", false); turns[ordinary].isOpen || !turns[urgent].isOpen {
+		t.Fatal("the urgent request did not go first")
+	}
+	if l.leave("main", true); l.limit() != lanesLeast+1 {
+		t.Fatal("served work with a backlog added no lane")
+	}
+}
+
+func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
+	one, _ := start(t)
+	two, _ := start(t)
+	config := Config{Endpoints: []string{one.URL, two.URL}, Timeout: time.Hour}
+	one.scripts.Store("/v1/shards", func(*http.Request) object { return object{"shards": nil, "cluster_id": "one"} })
+	two.scripts.Store("/v1/shards", func(*http.Request) object { return object{"shards": nil, "cluster_id": "two"} })
+	_, err := Connect(background, config)
+	wantError(t, err, ErrBadRequest)
+	two.scripts.Store("/v1/shards", func(*http.Request) object {
+		return object{"shards": []object{{"name": "main", "cluster_id": "one"}}, "cluster_id": "two"}
+	})
+	client, err := Connect(background, config)
+	wantError(t, err, nil)
+	wantError(t, client.Close(), nil)
+}
