@@ -33,6 +33,7 @@ type request struct {
 	once          bool // With once, no node is tried twice.
 	blocks        bool // The node answers only when the wait ends.
 	priority      priority
+	onFirstSend   func() // This runs once, after the wait for the first lane.
 	onFault       func(endpoint string, fault *Error)
 
 	sentAt    instant // The last attempt was sent at this time.

@@ -27,7 +27,7 @@ var errStillWaiting = errors.New("holdfast: still waiting")
 type transport struct {
 	connections
 	lanes       lanes
-	roundTrip   atomic.Int64 // This is the recent time of a request in ns, with its wait for a lane.
+	roundTrip   atomic.Int64 // This is the recent time of a request in ns.
 	wasAccepted atomic.Bool
 	routes      sync.Map // The key is the name of the shard.
 }
@@ -71,18 +71,22 @@ func (t *transport) call(ctx context.Context, r *request) error {
 	}
 	route, seen := t.route(r.shard), faults{}
 	at, attempts, refusedUntil := -1, 0, forever
-	for entered := now(); entered < deadline && ctx.Err() == nil; entered = now() {
+	for now() < deadline && ctx.Err() == nil {
 		if !t.enter(ctx, r, deadline) {
 			break
 		} else if at < 0 {
 			at = route.first()
+		}
+		if r.onFirstSend != nil {
+			r.onFirstSend()
+			r.onFirstSend = nil
 		}
 		endpoint, began, wait := route.endpoints[at], now(), time.Duration(0)
 		if r.blocks {
 			wait = lesser(resendWaitTime, greater(0, r.waitUntil-began))
 		}
 		fault := t.send(ctx, endpoint, r, lesser(patience, deadline-began)+wait)
-		t.leave(r, fault, entered)
+		t.leave(r, fault, began)
 		switch {
 		case fault == nil:
 			route.onReply(at, r.header.Get("Holdfast-Node"), r.header.Get("Holdfast-Leader"))
@@ -93,7 +97,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			return fault
 		case ctx.Err() != nil && (wait > 0 || now()-began < attemptTime/20):
 			continue // The caller has left, which says nothing about the node.
-		case ctx.Err() != nil && r.waitUntil > entered:
+		case ctx.Err() != nil && r.waitUntil > began:
 			route.onFailure(at)
 			continue
 		case wait > 0 && now()-began >= patience+wait:
@@ -146,7 +150,7 @@ func (t *transport) enter(ctx context.Context, r *request, deadline instant) boo
 	return !r.takesLane() || t.lanes.enter(ctx, closed, r.shard, r.priority, deadline)
 }
 
-func (t *transport) leave(r *request, fault *Error, entered instant) {
+func (t *transport) leave(r *request, fault *Error, began instant) {
 	if fault == nil {
 		t.wasAccepted.Store(true)
 	}
@@ -155,7 +159,7 @@ func (t *transport) leave(r *request, fault *Error, entered instant) {
 	}
 	isAnswered := fault == nil || fault.Code == "LOCK_BUSY"
 	t.lanes.leave(r.shard, isAnswered && r.priority == ordinary && !r.isQueued)
-	if took, mean := int64(now()-entered), t.roundTrip.Load(); isAnswered && mean == 0 {
+	if took, mean := int64(now()-began), t.roundTrip.Load(); isAnswered && mean == 0 {
 		t.roundTrip.Store(took)
 	} else if isAnswered {
 		t.roundTrip.Store(mean + (took-mean)/8)

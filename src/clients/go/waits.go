@@ -49,9 +49,12 @@ type waits struct {
 
 // decide fills in the grant, or returns the reason why there is none.
 func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) error {
+	body := p.terms
+	// The time without a lane counts toward the wait. After this, every attempt must have the same wait.
+	r.body, r.onFirstSend = &body, func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
 	for wasQueued := false; ; wasQueued = wasQueued || r.isQueued {
 		s.mu.Lock()
-		result, body := p.result, p.terms
+		result := p.result
 		r.blocks = p.WaitMs > 0 && now() < s.blocksUntil
 		s.mu.Unlock()
 		if result != nil {
@@ -59,7 +62,7 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 		} else if r.blocks {
 			p.claim.place()
 		}
-		body.AnswerQueued, r.body, r.isQueued = p.WaitMs > 0 && !r.blocks, &body, false
+		body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
 		switch err := s.client.call(ctx, r); {
 		case err == errStillWaiting:
 		case body.AnswerQueued && refusalOf(err).Field == "answer_queued":

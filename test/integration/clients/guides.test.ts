@@ -14,6 +14,7 @@ import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.
 import { RedisServer } from '../../guards/servers/redis-server.js';
 import { projectFile } from '../../repo/paths.js';
 import { GO_ENVIRONMENT } from './go-environment.js';
+import { examples, goProgram } from './guide-examples.js';
 
 const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-guides-'));
 const directory = (name: string) => fs.mkdtempSync(path.join(scratch, name));
@@ -46,24 +47,9 @@ function go(text: string): Promise<string> {
   return run('go', ['run', file], { ...process.env, ...GO_ENVIRONMENT, ...debian });
 }
 
-function examples(language: string): string[] {
-  return [`docs/guide/${language}.md`, 'README.md']
-    .flatMap((page) => codeBlocks(readPage(page)))
-    .flatMap((block) => (block.language === language ? block.text : []))
-    .filter((text) => !/sqlalchemy|asyncpg|pgx/.test(text)); // guard-libraries.test.ts runs these.
-}
-
-/** Puts each fragment in place of the first example's last statement, with the imports it needs. */
-function goPrograms([first = '', ...fragments]: string[]): string[] {
-  const frame = first.slice(first.indexOf('func main'), first.indexOf('\treturn client.WithLock'));
-  const programs = fragments.map((fragment) => {
-    const code = `${frame}{\n${fragment}}\n}\n`;
-    const imports = ['context', 'database/sql', 'errors', 'fmt', 'log', 'time', 'holdfast']
-      .filter((name) => code.includes(`${path.basename(name)}.`))
-      .map((name) => `import "${name}"\n`);
-    return `package main\nimport _ "github.com/lib/pq"\n${imports.join('')}${code}`;
-  });
-  return [first, ...programs];
+/** guard-libraries.test.ts and guide-options.test.ts run the others. */
+function plainExamples(language: string): string[] {
+  return examples(language).filter((text) => !/sqlalchemy|asyncpg|pgx|APP_TOKEN|slog/.test(text));
 }
 
 /** Returns a function that runs a program against a new node, and a database without marks. */
@@ -82,8 +68,8 @@ async function prepare(test: Test, execute: typeof python): Promise<typeof pytho
 }
 
 for (const [language, execute, programs] of [
-  ['Python', python, examples('python')],
-  ['Go', go, goPrograms(examples('go'))],
+  ['Python', python, plainExamples('python')],
+  ['Go', go, plainExamples('go').map(goProgram)],
 ] as const) {
   t.test(`the examples in ${language} do what the guide says`, async (t) => {
     const start = await prepare(t, execute);
@@ -93,6 +79,12 @@ for (const [language, execute, programs] of [
     t.match(output, /sending the invoices/);
     t.match(output, /the leader is 10\.0\.0\.7:8080.*scheduling turn 2/s);
     t.match(output, /the watch saw granted/);
+    if (language === 'Python') {
+      t.match(output, /importing feed 7 under token \d+\na second import returns None/);
+      t.match(output, /the inner block has the same token: True/);
+      t.match(output, /20 tasks had the lock in turn/);
+      t.match(output, /leases acquired: 1/);
+    }
     const again = (word: string) => start(programs.find((each) => each.includes(word)) ?? '');
     t.equal(await again('cron/'), 'another machine has the job\n');
     await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
@@ -112,9 +104,8 @@ events, _ := client.Watch(ctx, "a b/", holdfast.WatchOptions{Prefix: true, Snaps
 event, err := events.Next()
 fmt.Println(event.Locks[0].Holder.Metadata)
 return err`;
-  const [, program = ''] = goPrograms([...examples('go').slice(0, 1), inGo]);
   t.equal(await (await prepare(t, python))(inPython), 'new\n');
-  t.equal(await (await prepare(t, go))(program), 'new\n');
+  t.equal(await (await prepare(t, go))(goProgram(inGo)), 'new\n');
 });
 
 t.test('the guard of the Python client works with each driver, or says why not', async (t) => {

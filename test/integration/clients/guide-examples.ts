@@ -1,0 +1,25 @@
+/** Finds the Python and Go examples of the manual, and makes programs of the Go fragments. */
+import path from 'node:path';
+import { codeBlocks, readPage } from '../../docs/markdown.js';
+
+const GO_PACKAGES = [
+  ...['context', 'crypto/tls', 'crypto/x509', 'database/sql', 'errors', 'expvar', 'fmt', 'log'],
+  ...['log/slog', 'os', 'time', 'holdfast'],
+];
+
+export function examples(language: string): string[] {
+  return [`docs/guide/${language}.md`, 'README.md']
+    .flatMap((page) => codeBlocks(readPage(page)))
+    .flatMap((block) => (block.language === language ? block.text : []));
+}
+
+/** Puts a fragment in place of the first example's last statement, with the imports it needs. */
+export function goProgram(fragment: string): string {
+  const [first = ''] = examples('go');
+  if (fragment === first) return first;
+  const frame = first.slice(first.indexOf('func main'), first.indexOf('\treturn client.WithLock'));
+  const code = `${frame}{\n${fragment}}\n}\n`;
+  const used = GO_PACKAGES.filter((name) => new RegExp(`\\b${path.basename(name)}\\.`).test(code));
+  const driver = used.includes('database/sql') ? 'import _ "github.com/lib/pq"\n' : '';
+  return `package main\n${driver}${used.map((name) => `import "${name}"\n`).join('')}${code}`;
+}
