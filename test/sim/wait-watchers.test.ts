@@ -18,7 +18,7 @@ const US_PER_MS = 1_000;
 const SEEDS = 3;
 const ROUNDS = 180;
 
-/** One watcher, from the entry after `from`. `upTo` is the last entry that it must have heard of. */
+/** One watcher. It must hear of the entries after `from`, and up to `upTo`. */
 class Follower {
   readonly heard: string[] = [];
   readonly from: number;
