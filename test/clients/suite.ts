@@ -3,17 +3,32 @@ import type { ClusterOptions } from '../cluster/harness/cluster.js';
 import type { TestClock } from '../cluster/harness/test-clock.js';
 import { Sharded } from '../cluster/shards/sharded.js';
 import { Adapter, ClientError } from './adapter.js';
+import { CROWDS } from './scenarios/crowds.js';
 import { DEADLINES } from './scenarios/deadlines.js';
 import { FAILURES } from './scenarios/failures.js';
 import { FEATURES } from './scenarios/features.js';
 import { LEASES } from './scenarios/leases.js';
+import { PROCESSES } from './scenarios/processes.js';
 import { REQUESTS } from './scenarios/requests.js';
 import { SECURED } from './scenarios/secured.js';
 import { STREAMS } from './scenarios/streams.js';
+import { WAITS } from './scenarios/waits.js';
 import { LONG_MS, NotApplicable, type Scenario, Scene, type Subject } from './scene.js';
 import type { Teardown } from './teardown.js';
 
-export const SCENARIOS = [FAILURES, REQUESTS, DEADLINES, LEASES, FEATURES, STREAMS, SECURED].flat();
+/** Those that wait longest come first, so that others run meanwhile. */
+export const SCENARIOS = [
+  WAITS,
+  FAILURES,
+  REQUESTS,
+  DEADLINES,
+  LEASES,
+  FEATURES,
+  STREAMS,
+  CROWDS,
+  PROCESSES,
+  SECURED,
+].flat();
 
 /** A scenario that takes longer hangs. */
 const SCENARIO_MS_MAX = 150_000;

@@ -1,0 +1,157 @@
+/** Waits at nodes that fall silent, lose a connection, or are of an earlier release. */
+import assert from 'node:assert/strict';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import type { Adapter, Operation } from '../adapter.js';
+import type { Call } from '../relay/traffic.js';
+import {
+  LONG_MS,
+  NotApplicable,
+  PATIENCE_MS,
+  PATIENT,
+  type Scenario,
+  type Scene,
+} from '../scene.js';
+import { abortAll } from './crowds.js';
+
+function needsHttp(scene: Scene): void {
+  if (scene.subject.protocol === 'http') return;
+  throw new NotApplicable('in the binary protocol only the leader serves an acquire');
+}
+
+/** Queues the client behind one rival and ahead of another. */
+async function queueBetween(scene: Scene, client: Adapter, name: string) {
+  const ahead = await scene.rival(name);
+  const request = scene.request(client, { names: [name], wait_ms: LONG_MS });
+  await scene.queued(1, name);
+  scene.rival(name).catch(() => undefined);
+  await scene.queued(2, name);
+  /** The rival behind never releases, so a client that lost its place would wait for ever. */
+  const served = async (): Promise<void> => {
+    assert.ok(await scene.claim(await scene.granted(client, request, name)));
+    assert.equal((await scene.lock(name)).waiters, 1);
+  };
+  return { ahead, served };
+}
+
+/** Waits time out, are aborted together, and are granted. `disturb` runs while they wait. */
+async function useWaits(scene: Scene, name: string, disturb = (): void => undefined) {
+  const client = await scene.connect();
+  const rival = await scene.rival(name);
+  const wait = (wait_ms: number): Operation =>
+    scene.request(client, { names: [name], wait_ms, abortable: true });
+  await assert.rejects(wait(50).result, { code: 'WAIT_TIMEOUT' });
+  const aborted = Array.from({ length: 12 }, () => wait(LONG_MS));
+  await scene.queued(aborted.length, name);
+  const kept = wait(LONG_MS);
+  await scene.queued(aborted.length + 1, name);
+  disturb();
+  await abortAll(client, aborted);
+  await scene.queued(1, name);
+  await rival.release(PATIENT);
+  await scene.release(await scene.granted(client, kept, name));
+  await scene.free(name);
+}
+
+export const WAITS: readonly Scenario[] = [
+  {
+    id: 'silent-wait',
+    rule: 'a wait at a node that falls silent keeps its place, and gets a grant that was lost',
+    async run(scene) {
+      needsHttp(scene);
+      const { traffic } = scene;
+      const client = await scene.connect();
+      const granted = await queueBetween(scene, client, `${scene.name}-granted`);
+      const waiting = await queueBetween(scene, client, scene.name);
+      // A client may wait on a stream or on the acquire itself, and may not have chosen yet.
+      const carriesWait = ({ kind }: Call) => kind === 'results' || kind === 'acquire';
+      const silent = traffic.calls.findLast(carriesWait)!.nodeId;
+      traffic.faults.add((_, { nodeId }) =>
+        nodeId === silent ? new Promise(() => undefined) : 'pass',
+      );
+      await granted.ahead.release(PATIENT);
+      await granted.served();
+      await waiting.ahead.release(PATIENT);
+      await waiting.served();
+    },
+  },
+  {
+    id: 'silent-acquire',
+    rule: 'an acquire that may wait leaves a silent node as soon as a try does',
+    async run(scene) {
+      needsHttp(scene);
+      const client = await scene.connect();
+      await scene.acquire(client, {}, `${scene.name}-first`);
+      const gate = scene.traffic.hold('request', 'acquire');
+      const request = scene.request(client, { wait_ms: LONG_MS });
+      await scene.reached(gate);
+      // The try is the clock: it starts later, and gives up on two nodes in turn.
+      scene.request(client, { names: [`${scene.name}-try`] });
+      const { key } = gate.calls[0]!;
+      const tries = () => gate.calls.filter((call) => call.key !== key).length;
+      const nodes = () =>
+        new Set(gate.calls.filter((call) => call.key === key).map(({ nodeId }) => nodeId));
+      await waitFor(
+        'another node to be asked',
+        () => tries() >= 3 || nodes().size > 1,
+        PATIENCE_MS,
+      );
+      assert.ok(nodes().size > 1, 'it is still at the first node when a try has left two');
+      gate.open();
+      assert.ok(await scene.claim(await scene.granted(client, request)));
+    },
+  },
+  {
+    id: 'broken-wait',
+    rule: 'a wait whose connection breaks at the grant gets that grant, and others keep their place',
+    async run(scene) {
+      const client = await scene.connect();
+      const granted = await queueBetween(scene, client, `${scene.name}-granted`);
+      const waiting = await queueBetween(scene, client, scene.name);
+      const replies = scene.traffic.hold('reply', 'acquire');
+      await granted.ahead.release(PATIENT);
+      await scene.reached(replies);
+      replies.open('drop');
+      await granted.served();
+      await waiting.ahead.release(PATIENT);
+      await waiting.served();
+    },
+  },
+  {
+    id: 'released-nodes',
+    rule: 'waits, cancels and grants work on nodes without the stream of results',
+    async run(scene) {
+      needsHttp(scene);
+      for (const nodeId of scene.shards.main.nodeIds) scene.traffic.releasedNodes.add(nodeId);
+      await useWaits(scene, scene.name);
+    },
+  },
+  {
+    id: 'mixed-nodes',
+    rule: 'they also work while only some nodes have that stream, and after a downgrade',
+    async run(scene) {
+      needsHttp(scene);
+      const { traffic, shards } = scene;
+      const leader = await shards.main.leader();
+      const followers = shards.main.nodeIds.filter((nodeId) => nodeId !== leader);
+      const release = (nodeIds: readonly number[]): void => {
+        traffic.releasedNodes.clear();
+        for (const nodeId of nodeIds) traffic.releasedNodes.add(nodeId);
+      };
+      // Each lost message sends the client on to a node of the other kind.
+      const moveOn = (): void => {
+        traffic.dropNext('request', 'cancel');
+        traffic.dropNext('reply', 'acquire');
+      };
+      for (const nodeIds of [[leader], followers]) {
+        release(nodeIds);
+        traffic.dropNext('request', 'results');
+        await useWaits(scene, `${scene.name}-${nodeIds}`, moveOn);
+      }
+      release([]);
+      await useWaits(scene, scene.name, () => {
+        release(shards.main.nodeIds);
+        moveOn();
+      });
+    },
+  },
+];
