@@ -1,6 +1,7 @@
 /**
  * `npm run pack:languages [DIRECTORY]`: writes the packages of the Python and Go clients. It needs
- * neither dist/ nor node_modules. The default directory is dist-release/.
+ * neither dist/ nor node_modules. The default directory is dist-release/. `--go-repository` and
+ * `--go-directory` say where the Go module will be published.
  */
 
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -8,21 +9,44 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
+import { adviceOn, goModuleOf, rewritten } from './go-module.mjs';
 import { temporaryDirectory, writeArchive } from './packages.mjs';
 import { listFiles, readJson, root } from './project.mjs';
 
 const GO = 'src/clients/go';
 
-/** @param {string} output */
-function packGo(output) {
+/** @typedef {import('./go-module.mjs').GoModule | undefined} GoModule */
+
+/** Reads the command line of this command or of the release. Exits with 2 if it is wrong. */
+export function readArguments() {
+  try {
+    const { values, positionals } = parseArgs({
+      allowPositionals: true,
+      options: { 'go-repository': { type: 'string' }, 'go-directory': { type: 'string' } },
+    });
+    const { version } = readJson('package.json');
+    const goModule = goModuleOf(values['go-repository'], values['go-directory'], version);
+    return { output: positionals[0] ?? 'dist-release', goModule };
+  } catch (error) {
+    console.error(`holdfast: ${/** @type {Error} */ (error).message}`);
+    process.exit(2);
+  }
+}
+
+/** @type {(output: string, goModule: GoModule) => string} */
+function packGo(output, goModule) {
   const directory = path.join(
     temporaryDirectory(),
     `holdfast-go-${readJson('package.json').version}`,
   );
   for (const file of listFiles([GO]).filter((name) => /\.(go|mod|md)$/.test(name))) {
-    fs.cpSync(path.join(root, file), path.join(directory, path.relative(GO, file)));
+    const name = path.relative(GO, file);
+    const copy = path.join(directory, name);
+    fs.cpSync(path.join(root, file), copy);
+    if (goModule) fs.writeFileSync(copy, rewritten(goModule, name, fs.readFileSync(copy, 'utf8')));
   }
   fs.cpSync(path.join(root, 'LICENSE'), path.join(directory, 'LICENSE'));
+  console.error(`holdfast: ${adviceOn(goModule)}`);
   return writeArchive(directory, output);
 }
 
@@ -39,14 +63,15 @@ function packPython(output) {
 
 /**
  * @param {string} output an existing directory
+ * @param {GoModule} goModule
  * @returns {string[]} the names of the files
  */
-export function packLanguages(output) {
-  return [...packPython(output), packGo(output)];
+export function packLanguages(output, goModule) {
+  return [...packPython(output), packGo(output, goModule)];
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const [output = 'dist-release'] = parseArgs({ allowPositionals: true }).positionals;
+  const { output, goModule } = readArguments();
   fs.mkdirSync(output, { recursive: true });
-  for (const file of packLanguages(output)) console.log(path.join(output, file));
+  for (const file of packLanguages(output, goModule)) console.log(path.join(output, file));
 }

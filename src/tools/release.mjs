@@ -1,19 +1,18 @@
 /**
  * `npm run release [DIRECTORY]`: writes the two npm tarballs, a server archive for this machine's
  * architecture, the packages for Python and Go, and their checksums. The default directory is
- * dist-release/.
+ * dist-release/. It also takes the flags of pack-languages.mjs.
  */
 
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { parseArgs } from 'node:util';
 import { buildIfStale } from './build.mjs';
-import { packLanguages } from './pack-languages.mjs';
+import { packLanguages, readArguments } from './pack-languages.mjs';
 import * as packages from './packages.mjs';
 import { installMissing, readJson } from './project.mjs';
 
-const [output = 'dist-release'] = parseArgs({ allowPositionals: true }).positionals;
+const { output, goModule } = readArguments();
 /** The module ABI of Node 20, the oldest supported version. */
 const ABI_MIN = 115;
 
@@ -51,6 +50,6 @@ for (const stage of [packages.stageWhole, packages.stageClient]) {
   await stage(directory);
   files.push(run('npm', 'pack', directory, '--loglevel=error').trim());
 }
-files.push(...packLanguages(output));
+files.push(...packLanguages(output, goModule));
 fs.writeFileSync(path.join(output, 'SHA256SUMS'), run('sha256sum', ...files));
 for (const file of [...files, 'SHA256SUMS']) console.log(path.join(output, file));
