@@ -18,7 +18,7 @@ const SOURCE = `holdfast-${version}.tar.gz`;
 
 const PYTHON_PROGRAM = `
 import importlib.metadata, importlib.resources, json, sys
-import holdfast, holdfast.aio, holdfast.postgres
+import holdfast, holdfast.aio, holdfast.postgres, holdfast.testing
 
 package = importlib.metadata.distribution("holdfast")
 with holdfast.Client([sys.argv[1]]) as client, client.lock("python", ttl=600, wait=60) as lease:
