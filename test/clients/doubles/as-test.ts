@@ -2,7 +2,7 @@
 import type { Test } from 'tap';
 import { TestClock } from '../../cluster/harness/test-clock.js';
 import { buildAdapter } from '../adapters/build.js';
-import type { Scenario } from '../scene.js';
+import { NotApplicable, type Scenario } from '../scene.js';
 import { SCENARIOS, Suite, subjectOf } from '../suite.js';
 import { Teardown } from '../teardown.js';
 import { Double, type DoubleLanguage } from './double.js';
@@ -25,8 +25,11 @@ export async function testDouble(t: Test, language: DoubleLanguage): Promise<voi
   const double = await Double.start(language, teardown, clock);
   const run = async (scenario: Scenario): Promise<void> => {
     const scene = double.scene(subject);
-    await t.resolves(scenario.run(scene), `${scenario.id}: ${scenario.rule}`);
+    const error = await scenario.run(scene).catch((thrown: Error) => thrown);
     scene.close();
+    if (error instanceof NotApplicable)
+      t.comment(`${scenario.id} does not apply: ${error.message}`);
+    else t.error(error, `${scenario.id}: ${scenario.rule}`);
   };
   const scenarios = SCENARIOS.filter(({ id, isSecured }) => !isSecured && !(id in LEFT_OUT));
   await new Suite(teardown, clock).schedule(scenarios, (each) => each, run);

@@ -35,11 +35,11 @@ class Handler(BaseHTTPRequestHandler):
         path, _, query = self.path.partition("?")
         data = self.rfile.read(int(self.headers["Content-Length"] or 0))
         try:
-            body = json.loads(data or "{}")
+            body = {k: v for k, v in dict(json.loads(data or "{}")).items() if v is not None}
             answer = self.server.routes.serve(self.command, path, dict(parse_qsl(query)), body)
         except Refusal as refusal:
             return self._send(STATUSES.get(refusal.error["code"], 409), {"error": refusal.error})
-        except (KeyError, ValueError) as error:
+        except (KeyError, TypeError, ValueError) as error:
             message = f"the fake node takes only requests as the clients send them: {error!r}"
             return self._send(400, {"error": Refusal("BAD_REQUEST", message).error})
         if isinstance(answer, dict):
