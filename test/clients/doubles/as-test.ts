@@ -10,6 +10,13 @@ import { Double, type DoubleLanguage } from './double.js';
 /** Why a scenario does not apply. Nor do the secured ones: a double has no TLS, users or shards. */
 const LEFT_OUT: Record<string, string> = {
   'silent-endpoint': 'a double is one node',
+  'silent-acquire': 'a double is one node',
+  'silent-wait': 'a double is one node',
+  'mixed-nodes': 'a double is one node',
+  'released-nodes': 'a double always answers as a released node does',
+  'many-aborts': 'a double has no bulk cancel',
+  'many-waiters': 'a double answers each wait on its own connection',
+  'many-tasks': 'a double answers each wait on its own connection',
   failover: 'a double is one node',
   'policy-hold': 'a double has no policies',
   'session-ended': "a double has no administrator's calls besides the forced release",

@@ -7,6 +7,7 @@ import os
 import threading
 import time
 import unittest
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from http.client import HTTPConnection
@@ -29,6 +30,9 @@ def wait_for(condition):
 class Case(unittest.TestCase):
     def setUp(self):
         self.enterContext(mock.patch.object(logging.getLogger("holdfast"), "disabled", True))
+        # The tests leave their leases for the node's `close`.
+        self.enterContext(warnings.catch_warnings())
+        warnings.filterwarnings("ignore", ".* was dropped", ResourceWarning)
         self.pool = self.enterContext(ThreadPoolExecutor())
         self.node = self.enterContext(FakeNode())
         self.client = self.node.client(timeout=HOUR)
