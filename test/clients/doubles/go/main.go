@@ -52,17 +52,25 @@ func (r request) perform() object {
 	return object{"value": node.URL}
 }
 
+func (r request) serve() {
+	message := object{"id": r.ID}
+	defer func() {
+		if failure := recover(); failure != nil {
+			message["error"] = object{"message": fmt.Sprint(failure)}
+		}
+		writing.Lock()
+		defer writing.Unlock()
+		_ = json.NewEncoder(os.Stdout).Encode(message)
+	}()
+	message["result"] = r.perform()
+}
+
 func main() {
 	for input := json.NewDecoder(os.Stdin); ; {
 		var r request
 		if input.Decode(&r) != nil {
 			return
 		}
-		go func() {
-			result := r.perform()
-			writing.Lock()
-			defer writing.Unlock()
-			_ = json.NewEncoder(os.Stdout).Encode(object{"id": r.ID, "result": result})
-		}()
+		go r.serve()
 	}
 }
