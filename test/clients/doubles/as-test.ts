@@ -2,7 +2,7 @@
 import type { Test } from 'tap';
 import { TestClock } from '../../cluster/harness/test-clock.js';
 import { buildAdapter } from '../adapters/build.js';
-import { NotApplicable, type Scenario } from '../scene.js';
+import { LONG_MS, NotApplicable, type Scenario, type Scene } from '../scene.js';
 import { SCENARIOS, Suite, subjectOf } from '../suite.js';
 import { Teardown } from '../teardown.js';
 import { Double, type DoubleLanguage } from './double.js';
@@ -24,6 +24,22 @@ const LEFT_OUT: Record<string, string> = {
   suspend: 'it uses no node',
 };
 
+/** These hold back the first reply to a wait, which must be a grant. */
+const HOLDS_FIRST_REPLY = ['abort-granted', 'late-grant'];
+
+/** Lets each new client learn that the double refuses `answer_queued`. */
+function waitOnceAtConnect(scene: Scene): void {
+  const connect = scene.connect.bind(scene);
+  scene.connect = async (fields) => {
+    const client = await connect(fields);
+    // Python's adapter has a second client for the acquires that can be aborted.
+    for (const abortable of [false, true]) {
+      await scene.acquire(client, { wait_ms: LONG_MS, abortable }, `${scene.name}-${abortable}`);
+    }
+    return client;
+  };
+}
+
 export async function testDouble(t: Test, language: DoubleLanguage): Promise<void> {
   t.setTimeout(0);
   await using teardown = new Teardown();
@@ -32,6 +48,7 @@ export async function testDouble(t: Test, language: DoubleLanguage): Promise<voi
   const double = await Double.start(language, teardown, clock);
   const run = async (scenario: Scenario): Promise<void> => {
     const scene = double.scene(subject);
+    if (HOLDS_FIRST_REPLY.includes(scenario.id)) waitOnceAtConnect(scene);
     const error = await scenario.run(scene).catch((thrown: Error) => thrown);
     scene.close();
     if (error instanceof NotApplicable)
