@@ -26,6 +26,11 @@ const program = new Command('npm run contention --')
 const flags = program.opts<{ seconds: number; unguarded?: true }>();
 if (!(flags.seconds >= 1)) program.error('--seconds must be a number of at least 1');
 
+const CLIENTS = [...LANGUAGES, 'python-gevent'] as const;
+const FORK_GAP_MS = 4_000;
+/** So many children live at a time. Each outlives the time after which an idle session closes. */
+const CHILDREN_MAX = 9;
+
 /** A trigger that keeps every mark at 1, so that the guard never refuses a token. */
 const FORGET_MARKS = `CREATE FUNCTION forget() RETURNS trigger LANGUAGE plpgsql
   AS 'BEGIN UPDATE holdfast.marks SET token = 1; RETURN NULL; END';
@@ -46,13 +51,14 @@ async function startDatabase(test: Teardown) {
   return { url, pool };
 }
 
-/** Each language has one worker with a token, and one with a client certificate. */
+/** Each language has one worker with a token, and one with a certificate; gevent has the first. */
 async function startWorkers(test: Teardown, shards: Sharded, database: string) {
   const tenant = await createTenant(shards, await shards.connect(), LOCK);
   const workers: Worker[] = [];
-  for (const language of LANGUAGES) {
+  for (const language of CLIENTS) {
     const command = await buildAdapter(language, test.directory(), { hasPostgres: true });
-    for (const login of [tenant.withToken, tenant.withCertificate]) {
+    const logins = [tenant.withToken, tenant.withCertificate];
+    for (const login of language === 'python-gevent' ? logins.slice(0, 1) : logins) {
       const client = new Adapter(command);
       test.teardown(() => client.signal('SIGKILL'));
       const endpoints = endpointsOf((await client.call('hello')).protocol, shards.main);
@@ -63,7 +69,7 @@ async function startWorkers(test: Teardown, shards: Sharded, database: string) {
   return workers;
 }
 
-async function contend(shards: Sharded, workers: readonly Worker[]): Promise<void> {
+async function contend(test: Teardown, shards: Sharded, workers: readonly Worker[]): Promise<void> {
   const endMs = performance.now() + flags.seconds * 1_000;
   const repeat = async (gapMs: number, step: (round: number) => Promise<void>) => {
     for (let round = 0; performance.now() + gapMs < endMs; round += 1) {
@@ -72,7 +78,7 @@ async function contend(shards: Sharded, workers: readonly Worker[]): Promise<voi
     }
   };
   let [owner, other] = ['main', 's1'];
-  let [kills, moves] = [0, 0];
+  let [kills, moves, forks] = [0, 0, 0];
   const disturbCluster = async (round: number): Promise<void> => {
     if (round % 3 === 1) {
       await shards.json('shard', 'move', LOCK, '--to', other, '--pause', '15s');
@@ -93,12 +99,24 @@ async function contend(shards: Sharded, workers: readonly Worker[]): Promise<voi
     if (Math.floor(round / workers.length) % 2 === 0) worker.pausesAfterRead = true;
     else await worker.pause();
   };
+  // Every other child writes once. The rest never touch the client.
+  const children: Worker[] = [];
+  test.teardown(() => children.map((child) => child.kill()));
+  const forkWorker = async (round: number): Promise<void> => {
+    const child = await workers.at(-1)!.fork();
+    forks = round + 1;
+    if (children.push(child) > CHILDREN_MAX) children.shift()?.kill();
+    if (round % 2 === 1) await child.increment();
+  };
   await Promise.all([
+    repeat(FORK_GAP_MS, forkWorker),
     repeat(7_000, disturbCluster),
     repeat(5_500, pauseWorker),
     ...workers.map((worker) => repeat(0, () => worker.increment())),
   ]);
-  console.log(`${flags.seconds} s, ${kills} leaders killed, ${moves} moves between shards`);
+  console.log(
+    `${flags.seconds} s, ${kills} leaders killed, ${moves} moves between shards, ${forks} forks`,
+  );
 }
 
 async function check(pool: pg.Pool, workers: readonly Worker[]): Promise<void> {
@@ -116,7 +134,7 @@ async function check(pool: pg.Pool, workers: readonly Worker[]): Promise<void> {
   );
   const confirmed = workers.reduce((sum, worker) => sum + worker.confirmedWrites, 0);
   assert.ok(confirmed <= value, 'a confirmed write is missing');
-  for (const language of LANGUAGES) {
+  for (const language of CLIENTS) {
     const isLate = rows.slice(rows.length * 0.75).some((row) => row.language === language);
     assert.ok(isLate, `${language} made none of the last quarter of the writes`);
   }
@@ -128,7 +146,7 @@ async function main(): Promise<void> {
   const options = { test, nodes: 3, tls: 'required', auth: true, hasSteadyLeader: false } as const;
   const shards = await Sharded.start(options, 2);
   const workers = await startWorkers(test, shards, url);
-  await contend(shards, workers);
+  await contend(test, shards, workers);
   // A worker that a fault has left stuck would otherwise hide behind the other of its language.
   for (const worker of workers) {
     const before = worker.confirmedWrites;

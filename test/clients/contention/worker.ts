@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Adapter, ClientError } from '../adapter.js';
-import type { Language } from '../adapters/build.js';
+import type { ClientName } from '../adapters/build.js';
 
 export const LOCK = 'contention/counter';
 const TTL_MS = 2_000;
@@ -19,9 +19,10 @@ export class Worker {
   pauses = 0;
   /** Set to pause the worker between its next read and write. */
   pausesAfterRead = false;
+  private lastTurn: Promise<unknown> = Promise.resolve();
 
   constructor(
-    readonly language: Language,
+    readonly language: ClientName,
     private readonly client: Adapter,
     private readonly database: string,
   ) {}
@@ -32,7 +33,7 @@ export class Worker {
     const grant = await result.catch((error) => this.count(error));
     if (!grant) return delay(50);
     const run = (sql: string) =>
-      this.client.call('guarded', { lease, sql, database: this.database });
+      this.inTurn(() => this.client.call('guarded', { lease, sql, database: this.database }));
     try {
       const next = Number((await run('SELECT value::text FROM counter')).value) + 1;
       if (this.pausesAfterRead) {
@@ -49,12 +50,28 @@ export class Worker {
     await this.client.call('release', { lease }).catch((error) => this.count(error));
   }
 
+  /** Returns a worker in a forked child. It inherits this one's wait, lease or release. */
+  async fork(): Promise<Worker> {
+    return new Worker(this.language, await this.inTurn(() => this.client.fork()), this.database);
+  }
+
+  kill(): void {
+    this.client.signal('SIGKILL');
+  }
+
   /** Stops the process for long enough that its lease expires and others write meanwhile. */
   async pause(): Promise<void> {
     this.pauses += 1;
     this.client.signal('SIGSTOP');
     await delay(TTL_MS * 1.75);
     this.client.signal('SIGCONT');
+  }
+
+  /** Keeps a fork out of a transaction, because no database driver survives that. */
+  private inTurn<T>(step: () => Promise<T>): Promise<T> {
+    const result = this.lastTurn.then(step);
+    this.lastTurn = result.catch(() => undefined);
+    return result;
   }
 
   private count(error: unknown): undefined {
