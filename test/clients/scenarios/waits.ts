@@ -122,7 +122,13 @@ export const WAITS: readonly Scenario[] = [
     async run(scene) {
       needsHttp(scene);
       for (const nodeId of scene.shards.main.nodeIds) scene.traffic.releasedNodes.add(nodeId);
+      let interims = 0;
+      scene.traffic.faults.add((stage) => {
+        if (stage === 'interim') interims += 1;
+        return 'pass';
+      });
       await useWaits(scene, scene.name);
+      assert.equal(interims, 0, 'the relays did not hide the newer API');
     },
   },
   {
