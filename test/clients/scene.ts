@@ -83,6 +83,10 @@ export class Scene {
     this.traffic = new Traffic(() => clock.nowMs());
   }
 
+  get isRealTime(): boolean {
+    return !this.clock.isSkipping;
+  }
+
   /** The time that the clients and the cluster go by. */
   nowMs(): number {
     return this.clock.nowMs();

@@ -6,6 +6,7 @@ Each request runs in a thread of its own, except that an abortable acquire is a 
 import json
 import os
 import select
+import sys
 import threading
 import time
 from contextlib import closing, contextmanager
@@ -78,7 +79,7 @@ class Adapter:
         if "TEST_SKIPPED_MS_FILE" in os.environ:
             follow_skips(os.environ["TEST_SKIPPED_MS_FILE"])
         # Unlike a plain read, select lets other green threads run.
-        while select.select([0], [], []) and (chunk := os.read(0, 65536)):
+        while select.select([sys.stdin], [], []) and (chunk := os.read(0, 65536)):
             self.unread += chunk
             while b"\n" in self.unread:
                 line, self.unread = self.unread.split(b"\n", 1)

@@ -48,7 +48,9 @@ async function crowd(scene: Scene, abortable: boolean): Promise<void> {
     const threads = abortable ? readdirSync(`/proc/${client.pid}/task`).length : 0;
     assert.ok(threads <= THREADS_MAX, `the client has ${threads} threads`);
   };
-  const own = Array.from({ length: WAITERS / 2 }, (_, at) => `${scene.name}-${at}`);
+  // A run in real time is slow anyway, so there each half has the full number.
+  const waiters = scene.isRealTime ? 2 * WAITERS : WAITERS;
+  const own = Array.from({ length: waiters / 2 }, (_, at) => `${scene.name}-${at}`);
   const [rival, [firstSet]] = await Promise.all([scene.rival(), takeAll(scene, own)]);
   await scene.acquire(client, { abortable }, `${scene.name}-long`);
   const held = await scene.acquire(
@@ -62,7 +64,7 @@ async function crowd(scene: Scene, abortable: boolean): Promise<void> {
   const onMany = own.map(wait);
   const isCrowded = () => scene.traffic.connectionsMax > CONNECTIONS_MAX;
   const sent = () => new Set(scene.traffic.of('acquire').map(({ key }) => key)).size;
-  const isQueued = async () => sent() >= WAITERS && (await waitersOf(scene)) === WAITERS;
+  const isQueued = async () => sent() >= waiters && (await waitersOf(scene)) === waiters;
   await waitFor('all to queue', () => isCrowded() || isQueued(), 2 * PATIENCE_MS);
   checkBounds();
   await scene.renewed(held);

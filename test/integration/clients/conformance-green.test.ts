@@ -7,5 +7,5 @@ const TLS = ['wrong-ca', 'token-file', 'shards-certificate'];
 
 await testConformance(t, [
   { client: 'python-gevent' },
-  { client: 'python-eventlet', only: [...WAITS, ...TLS] },
+  { client: 'python-eventlet', only: [...WAITS, ...TLS, 'fork'] },
 ]);
