@@ -14,7 +14,7 @@ export interface Run {
   readonly commit?: string;
 }
 
-/** The runs share their clusters. Time is skipped, unless a client or the nodes are of a release. */
+/** The runs share their clusters. Time is skipped, unless a client or the nodes are older. */
 export async function testConformance(
   t: Test,
   runs: readonly Run[],

@@ -102,7 +102,7 @@ export const WAITS: readonly Scenario[] = [
   },
   {
     id: 'broken-wait',
-    rule: 'a wait whose connection breaks at the grant gets that grant, and others keep their place',
+    rule: 'a wait whose connection breaks at the grant gets it, and other waits keep their place',
     async run(scene) {
       const client = await scene.connect();
       const granted = await queueBetween(scene, client, `${scene.name}-granted`);

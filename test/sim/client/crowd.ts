@@ -25,7 +25,7 @@ export function checkCrowd(killedUs: number | undefined, leases: Leases): Verdic
   if (killedUs === undefined) return verdict;
   for (const { lock, token, endedUs } of leases.values()) {
     verdict.demand(lock !== LOCK || endedUs <= killedUs + (TTL_MS + SLACK_MS) * 1_000, () => {
-      return `a client died at ${inMs(killedUs)}, but its token ${token} lasted to ${inMs(endedUs)}`;
+      return `a client died at ${inMs(killedUs)}, but token ${token} lasted to ${inMs(endedUs)}`;
     });
   }
   return verdict;
