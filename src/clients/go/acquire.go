@@ -96,6 +96,9 @@ func (c *Client) lineUp(ctx context.Context, own *claim, waits bool) bool {
 	until := now() + attemptTime
 	for _, each := range earlier {
 		await(ctx, c.closed, each.placed, until)
+		if ttlMs := each.defaultTTLMs.Load(); ttlMs > 0 {
+			own.defaultTTLMs.Store(ttlMs)
+		}
 	}
 	return true
 }
@@ -105,7 +108,11 @@ func (c *Client) sessionFor(ctx context.Context, p *pending) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := c.chooseSession(ctx, shard, p.TTLMs, p.isBehind)
+	ttlMs := p.TTLMs
+	if ttlMs == 0 && p.isBehind {
+		ttlMs = p.claim.defaultTTLMs.Load()
+	}
+	s, err := c.chooseSession(ctx, shard, ttlMs, p.isBehind)
 	if errors.Is(err, ErrBadRequest) {
 		c.noteShard(p.claim.names[0], "") // The shard was removed.
 	}
@@ -119,9 +126,17 @@ func (s *session) attempt(ctx context.Context, p *pending) (*Lease, error) {
 	r := s.request("POST", "/v1/locks/"+segment(name)+"/acquire", "held", nil, &l.grant)
 	p.since = now()
 	r.key, r.waitUntil, r.priority = p.RequestID, p.since+fromMs(p.WaitMs), ordinary
+	if p.isBehind {
+		r.priority = behind
+	} else if p.WaitMs > 0 {
+		r.priority = mayWait
+	}
 	s.setPending(p)
 	err := s.decide(ctx, r, p, &l.grant)
 	if err == nil {
+		if p.TTLMs == 0 {
+			p.claim.defaultTTLMs.Store(l.grant.TTLMs)
+		}
 		err = s.confirm(ctx, l, p.since)
 	}
 	if err == nil {

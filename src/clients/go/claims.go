@@ -5,15 +5,17 @@ package holdfast
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 )
 
 // claim is one call of acquire, and then its lease.
 type claim struct {
-	names     []string
-	entries   []*list.Element // The mutex of the claims protects these.
-	placed    chan struct{}   // This is closed once the cluster has put the claim in order with others, or will not.
-	isPlaced  bool            // Only the acquire's own goroutine uses the two flags.
-	isWaiting bool
+	names        []string
+	entries      []*list.Element // The mutex of the claims protects these.
+	placed       chan struct{}   // This is closed once the cluster has put the claim in order with others, or will not.
+	defaultTTLMs atomic.Int64    // The cluster gives these names this TTL by default. It is 0 while unknown.
+	isPlaced     bool            // Only the acquire's own goroutine uses the two flags.
+	isWaiting    bool
 }
 
 func (c *claim) place() {

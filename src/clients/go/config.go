@@ -35,7 +35,8 @@ type Config struct {
 	CertFile, KeyFile string
 	// AllowPlaintextToken sends the token without TLS even beyond loopback.
 	AllowPlaintextToken bool
-	// TokenFunc gives the token of each request, so it should cache it. It must return when ctx ends.
+	// TokenFunc gives the token of each request, so it should cache it. It must return when ctx ends,
+	// which is after half a second if there is an earlier token to use instead.
 	TokenFunc func(ctx context.Context) (string, error)
 	// TLS has your own settings, in place of the three files.
 	TLS *tls.Config

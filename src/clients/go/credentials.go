@@ -10,8 +10,10 @@ import (
 	"time"
 )
 
-// Files that stay unusable are read again this often.
-const reloadTime = time.Second
+const (
+	reloadTime    = time.Second // Files that stay unusable are read again this often.
+	tokenFuncTime = 500 * time.Millisecond
+)
 
 // reloaded is a value that is made from files.
 type reloaded[T any] struct {
@@ -76,12 +78,25 @@ func (c *credentials) start(config *Config) error {
 	return err
 }
 
+// ask calls TokenFunc. If there is a token to fall back on, a silent provider must not stop a renewal.
+func (c *credentials) ask(ctx context.Context) (string, error) {
+	limit := c.config.Timeout
+	c.mu.Lock()
+	if c.lastToken != "" {
+		limit = tokenFuncTime
+	}
+	c.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return c.config.TokenFunc(ctx)
+}
+
 // current fails only if TokenFunc has never given a token.
 func (c *credentials) current(ctx context.Context) (string, *tls.Config, *Error) {
 	config, tlsErr := c.tls.get()
 	token, err := c.token.get()
 	if c.config.TokenFunc != nil {
-		if token, err = c.config.TokenFunc(ctx); err == nil {
+		if token, err = c.ask(ctx); err == nil {
 			token, err = checkToken(token, "TokenFunc")
 		}
 		c.mu.Lock()

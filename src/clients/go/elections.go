@@ -45,7 +45,7 @@ func (c *Client) Lead(ctx context.Context, name, value string, work func(context
 		isPassing := errors.Is(err, ErrLeaseLost) || (errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS))
 		if err == nil {
 			err = leadership.run(ctx, func(ctx context.Context, _ *Lease) error { return work(ctx, leadership) })
-			isPassing = errors.Is(leadership.Err(), ErrLeaseLost)
+			isPassing = errors.Is(leadership.Err(), ErrLeaseLost) || leadership.wasTaken.Load()
 		}
 		if !isPassing {
 			return err

@@ -70,6 +70,33 @@ func TestALeaderStandsAgainAfterALossOnly(t *testing.T) {
 	}
 }
 
+func TestALeaderStandsAgainIfOnlyItsReleaseFindsTheLoss(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("DELETE /v1/leases", refuse("STALE_LEASE", "forced"))
+	terms := 0
+	err := client.Lead(background, "a", "me", func(context.Context, *Leadership) error {
+		if terms++; terms > 1 {
+			node.scripts.Delete("DELETE /v1/leases")
+		}
+		return ErrStaleToken
+	})
+	if err != ErrStaleToken || terms != 2 {
+		t.Fatal(terms, err)
+	}
+}
+
+func TestASilentTokenFunctionLeavesItsLastToken(t *testing.T) {
+	var calls atomic.Int32
+	_, client := startWith(t, Config{TokenFunc: func(ctx context.Context) (string, error) {
+		if calls.Add(1) > 1 {
+			<-ctx.Done()
+		}
+		return "made", ctx.Err()
+	}})
+	_, err := client.Shards(background)
+	wantError(t, err, nil)
+}
+
 func TestARefusedTokenHasTheTimeoutToBeReplaced(t *testing.T) {
 	file := t.TempDir() + "/token"
 	wantError(t, os.WriteFile(file, []byte("old"), 0o600), nil)

@@ -78,7 +78,6 @@ func (c *connections) isRefused(ctx context.Context) bool {
 // send makes one attempt. If it opens a stream, the caller must call r.endStream.
 func (c *connections) send(ctx context.Context, endpoint string, r *request, timeout time.Duration) *Error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer time.AfterFunc(timeout, cancel).Stop()
 	c.mu.Lock()
 	c.attempts[r] = cancel
 	c.mu.Unlock()
@@ -92,6 +91,7 @@ func (c *connections) send(ctx context.Context, endpoint string, r *request, tim
 		delete(c.attempts, r)
 	}
 	token, config, fault := c.credentials.current(ctx)
+	defer time.AfterFunc(timeout, cancel).Stop()
 	if fault == nil {
 		fault = c.sendWith(ctx, token, config, r)
 	}

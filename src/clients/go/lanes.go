@@ -14,13 +14,15 @@ const (
 	crowd      = 64 // With this many waiting acquires, the lanes stay at their least.
 )
 
-// priority says when a request gets its lane.
+// priority says when a request gets its lane. The first three take turns, so that a burst of one starves no other.
 type priority int
 
 const (
 	ordinary priority = iota
-	urgent            // What keeps or frees a lease goes before new acquires.
-	laneless          // A renewal or a stream takes no lane, so it never waits for one.
+	mayWait
+	behind   // This acquire waits behind another claim of the client.
+	urgent   // What keeps or frees a lease goes before new acquires.
+	laneless // A renewal or a stream takes no lane, so it never waits for one.
 )
 
 type lanes struct {
@@ -35,6 +37,20 @@ type lanes struct {
 type shardLanes struct {
 	busy   int
 	queues [laneless][]*turn
+	last   priority // This kind had the last turn.
+}
+
+// next returns the kind whose turn it is, or laneless if nothing is queued.
+func (s *shardLanes) next() priority {
+	if len(s.queues[urgent]) > 0 {
+		return urgent
+	}
+	for step := priority(1); step <= urgent; step++ {
+		if p := (s.last + step) % urgent; len(s.queues[p]) > 0 {
+			return p
+		}
+	}
+	return laneless
 }
 
 // turn is a request's place in a queue for a lane.
@@ -75,7 +91,7 @@ func (l *lanes) leave(shard string, isServed bool) {
 	l.busy, s.busy = l.busy-1, s.busy-1
 	if l.waiting.Load() >= crowd {
 		l.more.Store(0)
-	} else if isServed && len(s.queues[ordinary]) > 0 && l.limit() < lanesMost {
+	} else if isServed && s.next() != laneless && l.limit() < lanesMost {
 		l.more.Add(1)
 	}
 	l.openLocked()
@@ -86,16 +102,17 @@ func (l *lanes) openLocked() {
 	for {
 		var next *shardLanes
 		for _, s := range l.byShard {
-			if len(s.queues[urgent])+len(s.queues[ordinary]) > 0 && (next == nil || s.busy < next.busy) {
+			if s.next() != laneless && (next == nil || s.busy < next.busy) {
 				next = s
 			}
 		}
 		if next == nil || (l.busy >= l.limit() && next.busy > 0) {
 			return
 		}
-		queue := &next.queues[urgent]
-		if len(*queue) == 0 {
-			queue = &next.queues[ordinary]
+		p := next.next()
+		queue := &next.queues[p]
+		if p != urgent {
+			next.last = p
 		}
 		if first := (*queue)[0]; !first.isLeft {
 			l.busy, next.busy, first.isOpen = l.busy+1, next.busy+1, true

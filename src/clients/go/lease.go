@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -39,12 +40,13 @@ type grant struct {
 
 // Lease is a held lock, which the client renews until it is released. Goroutines may share it.
 type Lease struct {
-	session *session
-	claim   *claim
-	since   instant // The acquire returned the lease at this time.
-	terms   terms
-	grant   grant
-	done    chan struct{}
+	session  *session
+	claim    *claim
+	since    instant // The acquire returned the lease at this time.
+	terms    terms
+	grant    grant
+	done     chan struct{}
+	wasTaken atomic.Bool // The release has found that the cluster had ended the lease by force.
 
 	// The session's mutex protects the following fields.
 	renewedAt  instant // The acquire, or the newest renewal that succeeded, was sent at this time.
@@ -136,7 +138,9 @@ func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	switch cause := refusalOf(err).Cause; {
 	case cause == "expired" || cause == "session_expired" || cause == "max_hold":
 		return nil // The work ended before the safe deadline, so a later expiry did not affect it.
-	case err != nil && !errors.Is(err, ErrLeaseLost):
+	case errors.Is(err, ErrLeaseLost):
+		l.wasTaken.Store(true)
+	case err != nil:
 		s.releaseLater(l.grant.ID, l.terms, kind)
 	}
 	return err

@@ -37,6 +37,7 @@ type session struct {
 	pending          map[string]*pending // The key is the request id.
 	waitMax          time.Duration       // This is the longest wait that the cluster is not known to refuse.
 	isAwaited        bool                // A background renewal has begun, and none has been answered or has failed since.
+	askedTTLMs       int64               // An acquire may raise the TTL up to this.
 	failures         int
 	fault            string
 	waits

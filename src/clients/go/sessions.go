@@ -42,7 +42,7 @@ func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, i
 	} else if ttlMs == 0 {
 		ttlMs = shared.firstTTLMs
 	}
-	if !shared.isUnfit(ttlMs, isBehind) {
+	if shared.takes(ttlMs, isBehind) {
 		return shared, nil
 	}
 	s, err := c.sessionOf(ctx, c.furtherKey(shard, ttlMs))
@@ -53,16 +53,21 @@ func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, i
 	return s, err
 }
 
-func (s *session) isUnfit(ttlMs int64, isBehind bool) bool {
+// takes says whether the shared session suits an acquire, and then notes its TTL.
+func (s *session) takes(ttlMs int64, isBehind bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A longer TTL would raise that of the shared session, and prolong the waits in it.
-	if ttlMs > s.ttlMs {
+	if s.askedTTLMs = greater(s.askedTTLMs, s.firstTTLMs); ttlMs > s.askedTTLMs {
 		for _, p := range s.pending {
 			isBehind = isBehind || p.isBehind
 		}
 	}
-	return isBehind && ttlMs != s.ttlMs
+	if isBehind && ttlMs != s.askedTTLMs {
+		return false
+	}
+	s.askedTTLMs = greater(s.askedTTLMs, ttlMs)
+	return true
 }
 
 // furtherKey returns the session with that TTL if there may be one, or else the nearest that is longer.

@@ -65,14 +65,21 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		share = lesser(share, greater(time.Until(end)/3, attemptTime/4))
 	}
 	deadline := greater(now(), r.waitUntil) + r.timeout
-	patience := lesser(attemptTime, share)
+	patience := lesser(attemptTime, greater(share, 2*time.Duration(t.roundTrip.Load())))
 	if r.once {
 		patience = r.timeout
 	}
 	route, seen := t.route(r.shard), faults{}
 	at, attempts, refusedUntil := -1, 0, forever
 	for now() < deadline && ctx.Err() == nil {
-		if !t.enter(ctx, r, deadline) {
+		until := deadline
+		if r.priority == behind && r.onFirstSend != nil {
+			until = lesser(deadline, r.waitUntil+overdueTime)
+		}
+		if !t.enter(ctx, r, until) {
+			if until < deadline && ctx.Err() == nil && !t.isRefused(ctx) {
+				return waitTimeout()
+			}
 			break
 		} else if at < 0 {
 			at = route.first()
@@ -111,6 +118,9 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		default:
 			route.onFailure(at)
 			at = route.after(at)
+		}
+		if now()-began >= patience && patience < lesser(attemptTime, r.timeout/3) {
+			patience = lesser(attemptTime, 2*patience) // The context has cut it short, and the cluster may only be slow.
 		}
 		seen[endpoint] = fault
 		if r.onFault != nil {
@@ -158,7 +168,7 @@ func (t *transport) leave(r *request, fault *Error, began instant) {
 		return
 	}
 	isAnswered := fault == nil || fault.Code == "LOCK_BUSY"
-	t.lanes.leave(r.shard, isAnswered && r.priority == ordinary && !r.isQueued)
+	t.lanes.leave(r.shard, isAnswered && r.priority != urgent && !r.isQueued)
 	if took, mean := int64(now()-began), t.roundTrip.Load(); isAnswered && mean == 0 {
 		t.roundTrip.Store(took)
 	} else if isAnswered {

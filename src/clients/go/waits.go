@@ -74,13 +74,18 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 			return err
 		case wasQueued && r.sentAt > r.waitUntil+overdueTime:
 			// The cluster's time stands still without a leader, but the caller's does not.
-			return (&refusal{Code: "WAIT_TIMEOUT", Message: "the wait timed out", Outcome: "none"}).toError()
+			return waitTimeout()
 		default:
 			if err := s.wait(ctx, r, p); err != nil {
 				return err
 			}
 		}
 	}
+}
+
+// waitTimeout is the error of a wait that the client has ended by its own clock.
+func waitTimeout() *Error {
+	return (&refusal{Code: "WAIT_TIMEOUT", Message: "the wait timed out", Outcome: "none"}).toError()
 }
 
 func (p *pending) accept(result *waitResult, g *grant) error {

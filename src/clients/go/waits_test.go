@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -127,6 +128,29 @@ func TestOnlyAWaitBehindAnotherClaimTakesASessionWithItsTTL(t *testing.T) {
 	}
 }
 
+func TestAWaitTakesTheDefaultTTLOfTheLeaseAheadOfIt(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		key := bodyOf(r)["request_id"]
+		return object{"request_id": key, "lease_id": key, "held": true, "names": []string{"a"}, "ttl_ms": 9e5, "expires_at": 9e5}
+	})
+	_, _ = client.Acquire(background, "a")
+	if lease, err := client.Acquire(background, "a"); err != nil || lease.session.firstTTLMs != 9e5 {
+		t.Fatal(err)
+	}
+}
+
+func TestAWaitAvoidsASharedSessionThatALongerWaitMayRaise(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/long/", queued)
+	acquireAsync(background, client, "long", WithTTL(2*time.Hour))
+	waitFor(t, "the long wait", func() bool { return node.saw("/long/") == 1 })
+	first, _ := client.Acquire(background, "a")
+	if lease, err := client.Acquire(background, "a"); err != nil || lease.session == first.session {
+		t.Fatal(err)
+	}
+}
+
 func TestARefusedFurtherSessionLeavesTheSharedOne(t *testing.T) {
 	node, client := start(t)
 	first, _ := client.Acquire(background, "a")
@@ -155,7 +179,7 @@ func TestManyWaitsShareFewConnectionsAndAreCancelledTogether(t *testing.T) {
 		}
 		if keys == nil {
 			cancelled.Store(r.URL.Path, true)
-			return object{"cancelled": true, "path": r.URL.Path}
+			return object{"cancelled": true, "request_id": path.Base(r.URL.Path)}
 		}
 		return object{"results": make([]object, len(keys))}
 	})
@@ -191,15 +215,37 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 		t.Fatal("the wrong shard got a lane")
 	}
 	l.leave("other", false)
-	turns := [laneless]*turn{{opened: make(chan struct{})}, {opened: make(chan struct{})}}
-	for p, each := range turns {
-		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], each)
+	var turns [laneless]*turn
+	for p := range turns {
+		turns[p] = &turn{opened: make(chan struct{})}
+		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], turns[p])
 	}
 	if l.leave("main", false); turns[ordinary].isOpen || !turns[urgent].isOpen {
 		t.Fatal("the urgent request did not go first")
 	}
+	for count := 0; count < 100; count++ {
+		l.byShard["main"].queues[behind] = append(l.byShard["main"].queues[behind], &turn{opened: make(chan struct{})})
+	}
+	for count := 0; count < 3; count++ {
+		l.leave("main", false)
+	}
+	if !turns[ordinary].isOpen || !turns[mayWait].isOpen || !turns[behind].isOpen {
+		t.Fatal("the kinds did not take turns")
+	}
 	if l.leave("main", true); l.limit() != lanesLeast+1 {
 		t.Fatal("served work with a backlog added no lane")
+	}
+}
+
+func TestAWaitBehindAnotherEndsInTimeWithoutALane(t *testing.T) {
+	node, client := start(t)
+	_, _ = client.Acquire(background, "a")
+	for count := 0; count < lanesLeast; count++ {
+		client.lanes.enter(background, background, mainShard, ordinary, forever)
+	}
+	_, err := client.Acquire(background, "a", WithWait(time.Millisecond))
+	if wantError(t, err, ErrWaitTimeout); node.saw("/acquire") != 1 {
+		t.Fatal("the wait was sent")
 	}
 }
 

@@ -80,6 +80,15 @@ class Cleanup:
         self.release_later(hold.id, hold.asked, hold.kind)
         hold.caller = None
 
+    def notify(self, notice: Callback) -> None:
+        """Tell the caller of a loss in another thread, without waiting behind any chore."""
+        if self._session.scope.process.is_inherited():
+            return
+        try:
+            start_thread(notice)
+        except RuntimeError:
+            self.later(partial(start_thread, notice))
+
     def on_lost(self, hold: Hold) -> None:
         def report() -> None:
             log.warning("%s", error := hold.error())
@@ -87,7 +96,7 @@ class Cleanup:
 
         # A handler may block, so it must not run while the session's lock is held.
         seconds = _clock.now() - hold.since
-        self.later(report)
+        self.notify(report)
         self.release_later(hold.id, hold.asked, "unfinished")
 
     def _cancel(self, scope: Scope, acquires: list[Json]) -> None:
@@ -198,7 +207,7 @@ class Cleanup:
         request = session.request("DELETE", f"/v1/sessions/{session.id}", "closed")
         if any(hold.kind == "unfinished" and hold.asked.get("lock_delay_ms") for hold in holds):
             request.query["unfinished"] = "true"
-        request.lane = "none"
+        request.lane = None
         try:
             block(session.transport.call(Scope(process, _clock.now() + CLOSE_S), request))
         except HoldfastError as error:

@@ -13,7 +13,7 @@ from ._core import Core
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LockBusy
-from ._lease import Leadership, Lease, reentry
+from ._lease import Leadership, Lease
 from ._scope import Scope, block
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
@@ -127,8 +127,8 @@ class Client:
     ) -> Iterator[Lease]:
         core = self._core
         if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
-            with reentry(outer):
-                yield outer if isinstance(outer, Lease) else Lease(outer)
+            with Lease(outer) as lease:
+                yield lease
             return
         scope = Scope(core.scope)
         with Lease(block(core.acquire(scope, name, wait, options))) as lease:
@@ -167,6 +167,7 @@ class Client:
         """
         if not callable(work) or is_async(work):
             raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")
+        scope = Scope(self._core.scope)  # An inherited green thread must not stand from a child.
         while True:
             leadership = None
             try:
@@ -175,7 +176,7 @@ class Client:
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
-            block(Scope(self._core.scope).sleep_until(_clock.now() + BACKOFF_MAX_S))
+            block(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
 
     def _lease(self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions) -> L:
         scope = Scope((core := self._core).scope)

@@ -7,7 +7,7 @@ import weakref
 from functools import partial
 from typing import TypeVar
 
-from . import _clock
+from . import _blocks, _clock
 from ._activity import Activity
 from ._arguments import Duration, LockOptions, Names, acquire_body, names_of, segment, wait_of
 from ._claims import Claim, Claims
@@ -81,7 +81,7 @@ class Core:
 
     def reentered(self, name: Names, options: LockOptions) -> BaseLease | None:
         names = names_of(name)
-        return self.claims.reentered(names, acquire_body(names, options))
+        return _blocks.reentered(self.claims, names, acquire_body(names, options))
 
     async def acquire(
         self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions
@@ -93,7 +93,7 @@ class Core:
         claim, began = Claim(names, self.claims), _clock.now()
         try:
             if seconds:
-                self.claims.refuse_own_wait(names, body)
+                _blocks.refuse_own_wait(self.claims, names, body)
             hold = await self._acquire(scope, claim, body, seconds, is_chosen)
         except BaseException as error:
             if not scope.process.is_inherited():
@@ -115,7 +115,8 @@ class Core:
             is_behind = await self._line_up(scope, claim, wait > 0)
             shard = await self.cluster.shard_of(scope, name)
             try:
-                session = await self.sessions.choose(scope, shard, body.get("ttl_ms"), is_behind)
+                ttl_ms = body.get("ttl_ms", claim.default_ttl_ms if is_behind else 0)
+                session = await self.sessions.choose(scope, shard, ttl_ms, is_behind)
             except BadRequest:
                 self.cluster.forget()  # The shard was removed.
                 raise
@@ -152,6 +153,7 @@ class Core:
         until = _clock.now() + ATTEMPT_S
         for each in earlier:
             await scope.wait(each.signal, partial(getattr, each, "is_placed"), until)
+            claim.default_ttl_ms = each.default_ttl_ms or claim.default_ttl_ms
         return True
 
     async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> Hold:
@@ -163,6 +165,8 @@ class Core:
             session.pending[asked["request_id"]] = pending
         try:
             latest = grant = await session.waits.decide(scope, request, pending)
+            if "ttl_ms" not in asked:
+                pending.claim.default_ttl_ms = grant["ttl_ms"]
             if outlives_session := grant["ttl_ms"] > session.ttl_ms:
                 await session.lengthen(scope, grant["ttl_ms"])
             # A replayed lease may have ended, and after a wait little of a lease is provably left.

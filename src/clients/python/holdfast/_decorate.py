@@ -73,22 +73,22 @@ class Wrapping:
     passes_lease: bool = False
 
     def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
-        def start(stack: ExitStack, args: Any, kwargs: Any) -> Any:
+        def _enter(stack: ExitStack, args: Any, kwargs: Any) -> object:
             try:
                 lease = stack.enter_context(lock(self.names(*args, **kwargs)))
             except LockBusy:
                 if self.skips:
                     return None
                 raise
-            return self._call(lease, args, kwargs)
+            return lease
 
         def plain(*args: Any, **kwargs: Any) -> Any:
             with ExitStack() as stack:
-                return self._finished(start(stack, args, kwargs))
+                return self._finished(self._call(_enter(stack, args, kwargs), args, kwargs))
 
         def generator(*args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
             with ExitStack() as stack:
-                items = start(stack, args, kwargs)
+                items = self._call(_enter(stack, args, kwargs), args, kwargs)
                 return None if items is None else (yield from items)
 
         return self._dressed(generator if self._is(inspect.isgeneratorfunction) else plain)
@@ -97,23 +97,24 @@ class Wrapping:
         if self._is(inspect.isgeneratorfunction):
             raise TypeError("a plain generator cannot await a lock; use holdfast.Client for it")
 
-        async def start(stack: AsyncExitStack, args: Any, kwargs: Any) -> Any:
+        async def _enter(stack: AsyncExitStack, args: Any, kwargs: Any) -> object:
             try:
                 lease = await stack.enter_async_context(lock(self.names(*args, **kwargs)))
             except LockBusy:
                 if self.skips:
                     return None
                 raise
-            return self._call(lease, args, kwargs)
+            return lease
 
         async def coroutine(*args: Any, **kwargs: Any) -> Any:
             async with AsyncExitStack() as stack:
-                result = await start(stack, args, kwargs)
+                result = self._call(await _enter(stack, args, kwargs), args, kwargs)
                 return await result if inspect.isawaitable(result) else self._finished(result)
 
         async def generator(*args: Any, **kwargs: Any) -> AsyncGenerator[Any, Any]:
             async with AsyncExitStack() as stack:
-                if (items := await start(stack, args, kwargs)) is None:
+                items = self._call(await _enter(stack, args, kwargs), args, kwargs)
+                if items is None:
                     return
                 stack.push_async_callback(items.aclose)
                 step = items.asend(None)
@@ -135,6 +136,8 @@ class Wrapping:
         return is_kind(self.function) or is_kind(type(self.function).__call__)
 
     def _call(self, lease: object, args: Any, kwargs: Any) -> Any:
+        if lease is None:
+            return None  # The call is skipped.
         if self.passes_lease and _takes_lease(self.function):
             kwargs = kwargs | {"lease": lease}
         return self.function(*args, **kwargs)

@@ -10,7 +10,8 @@ def stands_again(name: str, error: HoldfastError, leadership: BaseLease | None) 
     if leadership is None:
         is_passing = isinstance(error, LeaseLost | Unavailable) and not isinstance(error, TLSError)
     else:
-        is_passing = isinstance(error, LeaseLost) and leadership.state == "lost"
+        is_lost = leadership.state == "lost" or leadership._hold.was_taken
+        is_passing = isinstance(error, LeaseLost) and is_lost
     if is_passing:
         log.info("standing again in the election %r: %s", name, error)
     return is_passing

@@ -134,6 +134,12 @@ def error_of(details: Json) -> HoldfastError:
     return _CLASSES.get(details["code"], HoldfastError)(message, details)
 
 
+def wait_timeout(**details: object) -> HoldfastError:
+    """Return the error of a wait that the client has ended by its own clock."""
+    row = {"code": "WAIT_TIMEOUT", "message": "the wait timed out", "retryable": True}
+    return error_of(row | {"outcome": "none"} | details)
+
+
 def is_temporary(error: HoldfastError) -> bool:
     """Return whether the same request may succeed in a moment, or at another node."""
     if isinstance(error, LimitExceeded):

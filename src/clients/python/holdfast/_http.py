@@ -1,18 +1,20 @@
 """Sends one request to one node, over a pool of connections."""
 
 import json
+import math
 import socket
 import ssl
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPException, HTTPResponse
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 from urllib.parse import urlencode
 
 from . import _clock
 from ._config import Config, Endpoint
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
+from ._lanes import Kind
 from ._scope import Scope, listening
 from ._sockets import is_quiet, shut_down
 
@@ -34,8 +36,12 @@ class Request:
     query: Json = field(default_factory=dict)
     shard: str = "main"
     secret: str = field(default="", repr=False)
-    lane: Literal["ordinary", "urgent", "none"] = "ordinary"
-    """Urgent requests go first. A renewal or a stream takes no lane, so it never waits for one."""
+    lane: Kind | None = "ordinary"
+    """A renewal or a stream takes no lane, so it never waits for one."""
+    before_send: Callable[[], object] | None = None
+    """This runs once, after the wait for the first lane."""
+    start_by: float = math.inf
+    """A request that has had no lane by this time fails with `WaitTimeout`."""
     wait_until: float = 0
     blocks: bool = False
     """True if the node answers only when the wait ends."""

@@ -3,21 +3,28 @@
 import threading
 from collections import Counter, deque
 from dataclasses import dataclass, field
+from typing import Literal
 
 from . import _clock
 from ._scope import Signal
+
+Kind = Literal["urgent", "ordinary", "may wait", "behind"]
+"""Urgent requests go first. The other kinds take turns, so that a burst of one starves no other."""
 
 LANES_LEAST = 8
 LANES_MOST = 128
 CROWD = 64
 """With this many waiting acquires, the lanes stay at their least."""
+UNUSED_S = 0.5
+"""A lane that is not used within this time goes to another request."""
 
 
 @dataclass(eq=False)
 class Lane:
     shard: str
-    until: float
-    """The lane is void from this time, because a signal handler can raise inside a `finally`."""
+    until: float = 0
+    """An open lane is void from this time. Its task's event loop may be blocked, or a signal
+    handler may have raised inside a `finally`."""
     is_open: bool = False
     is_left: bool = False
     signal: Signal = field(default_factory=Signal)
@@ -30,12 +37,23 @@ class Lanes:
         self.waiting: set[object] = set()
         """The acquires that are in a lock's queue, or will be."""
         self._lock = threading.RLock()
-        self._queues: dict[tuple[bool, str], deque[Lane]] = {}
+        self._queues: dict[tuple[Kind, str], deque[Lane]] = {}
 
-    def enter(self, lane: Lane, is_urgent: bool) -> None:
+    def enter(self, lane: Lane, kind: Kind) -> None:
         with self._lock:
-            self._queues.setdefault((not is_urgent, lane.shard), deque()).append(lane)
+            self._queues.setdefault((kind, lane.shard), deque()).append(lane)
             self._open()
+
+    def is_open(self, lane: Lane) -> bool:
+        with self._lock:
+            self._open()
+            return lane.is_open
+
+    def use(self, lane: Lane, seconds: float) -> bool:
+        """Return False if the lane has become void. The request must then enter again."""
+        with self._lock:
+            lane.until, lane.is_open = _clock.now() + seconds, lane in self._busy
+            return lane.is_open
 
     def leave(self, lane: Lane, is_served: bool) -> None:
         """`is_served` means that new work was done at once, so more lanes would get more done."""
@@ -55,13 +73,20 @@ class Lanes:
             self._busy = {each for each in self._busy if each.until > now}
         while self._queues:
             counts = Counter(each.shard for each in self._busy)
-            key = min(self._queues, key=lambda each: (counts[each[1]], each[0]))
-            if len(self._busy) >= self.limit and counts[key[1]]:
-                return
+            key = min(self._queues, key=lambda each: (counts[each[1]], each[0] != "urgent"))
             queue = self._queues[key]
-            if queue and not (lane := queue.popleft()).is_left:
+            if not queue:
+                del self._queues[key]
+            elif (lane := queue[0]).is_left or lane.is_open:
+                queue.popleft()
+            elif len(self._busy) >= self.limit and counts[key[1]]:
+                return
+            else:
+                lane.until = now + UNUSED_S
                 self._busy.add(lane)
                 lane.is_open = True
                 lane.signal.notify()
-            if not queue:
-                self._queues.pop(key, None)
+                queue.popleft()
+                del self._queues[key]
+                if queue:
+                    self._queues[key] = queue

@@ -6,18 +6,17 @@ import sys
 import threading
 import warnings
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Literal, Self
 
-from . import _clock
+from . import _blocks, _clock
 from ._activity import Activity
 from ._arguments import flag, plain_function, text
 from ._claims import Claim
 from ._config import log
 from ._errors import ClientClosed, HoldfastError, Json, LeaseLost
-from ._scope import Callback, Scope, block, start_thread
+from ._scope import Callback, Scope, block
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -42,10 +41,12 @@ class Hold:
         """The cluster ends the lease at this cluster time, in ms."""
         self.deadline = _clock.safe_deadline(sent_at, self.expires_at - latest["cluster_time"])
         """The lease counts as lost from this local time, which precedes its expiry."""
-        self.holders: list[object] = []
-        """The threads or tasks that are in a `with` block of the lease."""
+        self.blocks: list[_blocks.Block] = []
+        """The `with` blocks of the lease. The last to end releases it."""
         self._on_lost: dict[Callback, None] = {}
         self.kind: ReleaseKind = "unfinished"
+        self.was_taken = False
+        """True if the release has found that the cluster had ended the lease by force."""
         self.caller: weakref.ref[Scope] | None = None
         """The scope of a call that must pass the lease on or release it before it ends."""
         self._state: State = "held"
@@ -132,7 +133,7 @@ class BaseLease:
     """The base class of the blocking and the asyncio lease."""
 
     def __init__(self, source: Hold | BaseLease) -> None:
-        """A lease that is made from another is a second view of it, for the other kind of code."""
+        """A lease that is made from another is a second view of it, for a reentrant block."""
         self._source = source
         self._hold: Hold = source if isinstance(source, Hold) else source._hold
         hold = self._hold
@@ -162,16 +163,22 @@ class BaseLease:
 
     def _enter(self) -> Self:
         self.check()
-        self._hold.claim.claims.enter(self)
+        self._hold.blocks.append(_blocks.begin(self))
         return self
 
     async def _exit(self, scope: Scope, error: BaseException | None) -> None:
-        if not scope.process.is_inherited():
-            self._hold.claim.claims.leave(self._hold)
+        blocks = self._hold.blocks
+        for each in [each for each in blocks if each.lease is self]:
+            blocks.remove(each)
+            each.end()
         try:
-            await self._release(scope, False)
+            if not blocks or self.state == "lost":
+                await self._release(scope, False)
         except LeaseLost as lost:
-            report_loss(lost, error)
+            if error is None:
+                raise
+            if not isinstance(error, LeaseLost):
+                error.add_note(str(lost))
         except HoldfastError as failure:
             log.warning("the release of %r is not confirmed yet: %s", self.name, failure)
 
@@ -191,6 +198,7 @@ class BaseLease:
         except LeaseLost as error:
             # The work ended before the safe deadline, so an expiry since then did not affect it.
             if error.details.get("cause") not in ("expired", "session_expired", "max_hold"):
+                hold.was_taken = True
                 raise
         except ClientClosed:
             pass  # The lease ends with its session.
@@ -218,37 +226,12 @@ class BaseLease:
             warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
 
-def report_loss(lost: LeaseLost, error: BaseException | None) -> None:
-    """End a block whose lease was lost, without hiding the block's own error."""
-    if error is None:
-        raise lost
-    if not isinstance(error, LeaseLost):
-        error.add_note(str(lost))
-
-
-@contextmanager
-def reentry(outer: BaseLease) -> Iterator[None]:
-    """A block inside another of the same lease. It ends as that would, but without a release."""
-
-    def check(error: BaseException | None) -> None:
-        # A generator can outlive the block in which it began.
-        if outer.state == "lost" or not outer._hold.holders:
-            report_loss(outer._hold.error(), error)
-
-    try:
-        yield
-    except BaseException as error:
-        check(error)
-        raise
-    check(None)
-
-
 class Lease(BaseLease):
     """A held lock, which the client renews until it is released. `with` releases it."""
 
     def __init__(self, source: Hold | BaseLease) -> None:
         super().__init__(source)
-        self.lost: threading.Event = _Lost(self._hold)
+        self.lost: threading.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
         """This event is set when the lease is lost or the client closes, but not by a release."""
 
     def release(self, *, unfinished: bool = False) -> None:
@@ -263,14 +246,8 @@ class Lease(BaseLease):
         """Call `callback` with the reason, in a thread of its own, if the lease is or gets lost."""
         plain_function("the callback", callback)
         hold = self._hold
-
-        def start() -> None:
-            start_thread(lambda: callback(hold.error()))
-
-        if self.state == "lost":
-            start()
-        else:
-            hold.when_lost(lambda: hold.session.cleanup.later(start))
+        hold.state()
+        hold.when_lost(lambda: hold.session.cleanup.notify(lambda: callback(hold.error())))
 
     def __enter__(self) -> Self:
         return self._enter()

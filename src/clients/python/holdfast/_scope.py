@@ -6,6 +6,7 @@ loop. The scope of an asyncio task is in _tasks.py.
 """
 
 import math
+import os
 import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
@@ -22,9 +23,21 @@ Callback = Callable[[], object]
 SLICE_S = 1
 """A wait looks at the clock this often, because timers may stand still during a suspend."""
 
+_parked: list[threading.Event] = []
+
 
 def start_thread(target: Callback) -> None:
-    threading.Thread(target=target, name="holdfast", daemon=True).start()
+    def run() -> None:
+        try:
+            target()
+        finally:
+            # A green thread that a child has inherited would end with an error of `threading`.
+            if os.getpid() != pid and thread not in threading.enumerate():
+                _parked.append(never := threading.Event())
+                never.wait()
+
+    pid, thread = os.getpid(), threading.Thread(target=run, name="holdfast", daemon=True)
+    thread.start()
 
 
 def block(call: Coroutine[Any, Any, T]) -> T:

@@ -33,7 +33,8 @@ class Session:
         self.shard = shard
         self.id: str = opened["session_id"]
         self.ttl_ms: int = opened["ttl_ms"]
-        self.first_ttl_ms = self.ttl_ms
+        self.first_ttl_ms = self.asked_ttl_ms = self.ttl_ms
+        """The TTL at the opening, and the longest to which an acquire may raise it."""
         self.wait_max: float = WAIT_MAX_S
         """The longest wait that the cluster is not known to refuse, in seconds."""
         self.lock = threading.RLock()
@@ -160,7 +161,7 @@ class Session:
 
     def _renewal(self, body: Json) -> Request:
         request = self.request("POST", f"/v1/sessions/{self.id}/renew", "expires_at", body)
-        request.lane = "urgent" if body else "none"
+        request.lane = "urgent" if body else None
         return request
 
     def _renew(self) -> None:

@@ -39,16 +39,17 @@ class Sessions:
         """The shared ones come last, since their close would grant the waits of the others."""
         return [each for _, each in sorted(self._open.copy().items(), reverse=True) if each]
 
-    async def choose(
-        self, scope: Scope, shard: str, ttl_ms: int | None, is_behind: bool
-    ) -> Session:
+    async def choose(self, scope: Scope, shard: str, ttl_ms: int, is_behind: bool) -> Session:
+        """`ttl_ms` is that of the lease, or 0 if it is unknown."""
         shared = await self._get(scope, (shard, 0))
         ttl_ms = ttl_ms or shared.first_ttl_ms
         # A longer TTL would raise that of the shared session, and prolong the waits in it.
         is_apart = is_behind or (
-            ttl_ms > shared.ttl_ms and any(each.is_behind for each in list(shared.pending.values()))
+            ttl_ms > shared.asked_ttl_ms
+            and any(each.is_behind for each in list(shared.pending.values()))
         )
-        if ttl_ms == shared.ttl_ms or not is_apart:
+        if ttl_ms == shared.asked_ttl_ms or not is_apart:
+            shared.asked_ttl_ms = max(shared.asked_ttl_ms, ttl_ms)
             return shared
         key = self._further(shard, ttl_ms)
         try:

@@ -30,7 +30,8 @@ def read_events(
                 elif line.startswith(b"data:"):
                     yield kind, _data_of(kind, line[5:])
         except HoldfastError:
-            transport.routes[request.shard].on_failure(reply.endpoint)
+            if not scope.is_cancelled:
+                transport.routes[request.shard].on_failure(reply.endpoint)
             raise
 
 

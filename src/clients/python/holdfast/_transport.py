@@ -3,10 +3,19 @@
 import math
 import random
 from collections import defaultdict
+from functools import partial
 
 from . import _clock
 from ._config import Config, Endpoint, log
-from ._errors import HoldfastError, TLSError, Unauthenticated, Unavailable, is_temporary
+from ._errors import (
+    HoldfastError,
+    LockBusy,
+    TLSError,
+    Unauthenticated,
+    Unavailable,
+    is_temporary,
+    wait_timeout,
+)
 from ._http import Connections, Reply, Request, blocking_time
 from ._lanes import LANES_MOST, Lane, Lanes
 from ._route import Route
@@ -59,27 +68,26 @@ class Transport:
         following: Endpoint | None = None
         attempts, refused_until = 0, math.inf
         while _clock.now() < deadline:
-            lane, is_served = Lane(request.shard, deadline + ATTEMPT_S), False
+            lane = Lane(request.shard)
             try:
-                if not await self._enter(scope, request, lane, deadline):
+                if not await self._enter(scope, request, lane, deadline, 2 * patience + ATTEMPT_S):
                     break
+                if request.before_send:
+                    request.before_send()
+                request.before_send, request.start_by = None, math.inf
                 endpoint, began = following or route.preferred, _clock.now()
-                lane.until = began + 2 * patience + ATTEMPT_S
-                try:
-                    limit = max(0.001, min(patience, deadline - began))
-                    reply = await self._send(scope, endpoint, request, limit)
-                    is_served = request.lane == "ordinary" and "queued" not in reply.body
-                    header = reply.response.getheader
-                    node, leader = header("Holdfast-Node", ""), header("Holdfast-Leader", "")
-                    route.on_reply(endpoint, node, leader)
-                    return reply
-                except HoldfastError as error:
-                    is_served = error.code == "LOCK_BUSY"
-                    if not is_temporary(error) and not isinstance(error, Unauthenticated):
-                        raise
-                    fault = faults[endpoint] = error
+                limit = max(0.001, min(patience, deadline - began))
+                reply = await scope.run(partial(self._send, scope, endpoint, request, limit, lane))
+                header = reply.response.getheader
+                route.on_reply(endpoint, header("Holdfast-Node", ""), header("Holdfast-Leader", ""))
+                return reply
+            except HoldfastError as error:
+                if not is_temporary(error) and not isinstance(error, Unauthenticated):
+                    raise
+                fault = faults[endpoint] = error
             finally:
-                self.lanes.leave(lane, is_served)
+                if not lane.is_left and not scope.process.is_inherited():
+                    self.lanes.leave(lane, False)
             if (wait := blocking_time(request, began)) and _clock.now() - began >= patience + wait:
                 raise StillWaiting
             log.debug("%s: %s", endpoint, fault)
@@ -103,19 +111,38 @@ class Transport:
         scope.check()
         raise _failure(request, faults, self.config.has_token)
 
-    async def _enter(self, scope: Scope, request: Request, lane: Lane, deadline: float) -> bool:
+    async def _enter(
+        self, scope: Scope, request: Request, lane: Lane, deadline: float, seconds: float
+    ) -> bool:
+        """Return False if the deadline comes before a lane, which is then kept for `seconds`."""
         scope.check()
-        # The tasks of a loop that this call blocks could not give their lanes back.
-        if request.lane == "none" or request.blocks or scope.blocks_a_loop():
+        # The tasks of a loop that this call blocks could not use their lanes.
+        if request.lane is None or request.blocks or scope.blocks_a_loop():
             return True
-        self.lanes.enter(lane, request.lane == "urgent")
-        return await scope.wait(lane.signal, lambda: lane.is_open, deadline)
+        self.lanes.enter(lane, request.lane)
+        until = min(deadline, request.start_by)
+        while await scope.wait(lane.signal, partial(self.lanes.is_open, lane), until):
+            if self.lanes.use(lane, seconds):
+                return True
+            self.lanes.enter(lane, "urgent")
+        if until < deadline:
+            raise wait_timeout()
+        return False
 
-    async def _send(self, scope: Scope, to: Endpoint, request: Request, timeout: float) -> Reply:
-        pool = self._blocking if request.blocks else self.connections
-        reply = await scope.run(lambda: pool.send(scope, to, request, timeout))
-        self._was_accepted = True
-        return reply
+    def _send(
+        self, scope: Scope, to: Endpoint, request: Request, limit: float, lane: Lane
+    ) -> Reply:
+        pool, is_served = self._blocking if request.blocks else self.connections, False
+        try:
+            reply = pool.send(scope, to, request, limit)
+            self._was_accepted = True
+            is_served = request.lane != "urgent" and "queued" not in reply.body
+            return reply
+        except LockBusy:
+            is_served = True
+            raise
+        finally:
+            self.lanes.leave(lane, is_served and lane.is_open)
 
     def _grace(self) -> float:
         """Return how long to wait for the successor of a credential that has worked before."""

@@ -6,6 +6,7 @@ from its first message on, so an acquire that was sent before that is sent again
 
 from __future__ import annotations
 
+import math
 import weakref
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING
 from . import _clock
 from ._claims import Claim
 from ._config import log
-from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy, WaitTimeout, error_of
+from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy, error_of, wait_timeout
 from ._http import RESEND_WAIT_S, STREAM, Request
 from ._scope import Scope, Signal, block, start_thread
 from ._stream import read_events
@@ -49,6 +50,13 @@ class Pending:
     signal: Signal = field(default_factory=Signal)
 
 
+def _shorten_wait(request: Request, pending: Pending) -> None:
+    """Count the time without a lane. After this, every attempt must have the same wait."""
+    assert request.body is not None
+    left_ms = max(1, math.ceil(1000 * (request.wait_until - _clock.now())))
+    request.body["wait_ms"] = pending.asked["wait_ms"] = min(left_ms, pending.asked["wait_ms"])
+
+
 class Waits:
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -60,6 +68,11 @@ class Waits:
     async def decide(self, scope: Scope, request: Request, pending: Pending) -> Json:
         """Return the grant, or raise the reason why there is none."""
         transport, waits = self._session.transport, pending.asked["wait_ms"] > 0
+        named = {"request_id": pending.asked["request_id"]}
+        if waits:
+            request.lane = "behind" if pending.is_behind else "may wait"
+            request.start_by = request.wait_until + OVERDUE_S if pending.is_behind else math.inf
+            request.before_send = lambda: _shorten_wait(request, pending)
         while pending.result is None:
             request.blocks = waits and _clock.now() < self._blocks_until
             is_early = waits and not request.blocks
@@ -83,11 +96,11 @@ class Waits:
             was_queued, pending.is_queued = pending.is_queued, True
             if was_queued and reply.sent_at > request.wait_until + OVERDUE_S:
                 # The cluster's time stands still without a leader, but the caller's does not.
-                raise WaitTimeout("WAIT_TIMEOUT: the wait timed out", {"code": "WAIT_TIMEOUT"})
+                raise wait_timeout(**named)
             await self._wait(scope, request, pending, reply.sent_at)
         if "error" in pending.result:
             pending.is_refused = True
-            raise error_of(pending.result["error"])
+            raise error_of(pending.result["error"] | named)
         names, mode = pending.claim.names, pending.asked.get("mode", "exclusive")
         return pending.result | {"name": names[0], "names": names, "mode": mode, "replay": False}
 
@@ -146,7 +159,7 @@ class Waits:
         """Read one stream to its end, and return whether it has worked."""
         session, has_worked = self._session, False
         request = session.request("GET", f"/v1/sessions/{session.id}/watch", STREAM)
-        request.lane = "none"
+        request.lane = None
         events = read_events(session.transport, session.scope, request, SILENCE_S, RESEND_WAIT_S)
         try:
             for kind, data in events:

@@ -105,7 +105,7 @@ class Watch(Generic[T]):
     def _connect(self) -> Generator[Message, None, None]:
         # Streams have their own route, so that a broken one does not move other requests.
         query = self._query | self._resume
-        request = Request("GET", self._path, STREAM, None, query, STREAM, lane="none")
+        request = Request("GET", self._path, STREAM, None, query, STREAM, lane=None)
         return read_events(self._transport, self._scope, request, SILENCE_S)
 
     def _receive(self, give_up_at: float) -> Message:

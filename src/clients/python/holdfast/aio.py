@@ -19,7 +19,7 @@ from ._config import ClientOptions, Endpoints
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
-from ._lease import BaseLease, Hold, reentry
+from ._lease import BaseLease, Hold
 from ._scope import Scope
 from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
 from ._transport import BACKOFF_MAX_S
@@ -51,7 +51,7 @@ class Lease(BaseLease):
 
     def __init__(self, source: Hold | BaseLease) -> None:
         super().__init__(source)
-        self.lost: asyncio.Event = _Lost(self._hold)
+        self.lost: asyncio.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
 
     def _scope(self) -> Scope:
         session = self._hold.session
@@ -232,11 +232,10 @@ class Client:
         cancel_on_loss: bool = False,
     ) -> AsyncIterator[Lease]:
         core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
-        if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
-            with reentry(outer), cancelling_on_loss(outer._hold) if cancels else nullcontext():
-                yield outer if isinstance(outer, Lease) else Lease(outer)
-            return
-        async with await self._lease(Lease, name, wait, options) as lease:
+        outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
+        async with (
+            Lease(outer) if outer else await self._lease(Lease, name, wait, options) as lease
+        ):
             with cancelling_on_loss(lease._hold) if cancels else nullcontext():
                 yield lease
 
@@ -278,6 +277,7 @@ class Client:
         """
         if not callable(work):
             raise BadRequest("the work must be a coroutine function")
+        scope = self._scope()
         while True:
             leadership = None
             try:
@@ -287,7 +287,7 @@ class Client:
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
-            await self._scope().sleep_until(_clock.now() + BACKOFF_MAX_S)
+            await scope.sleep_until(_clock.now() + BACKOFF_MAX_S)
 
     async def get(self, name: str) -> LockState:
         return await self._client._core.get(self._scope(), name)

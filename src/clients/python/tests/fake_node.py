@@ -18,6 +18,7 @@ from holdfast import _clock
 
 TTL_MS = 3_600_000
 TIMES = {"cluster_time": 0, "expires_at": TTL_MS, "ttl_ms": TTL_MS}
+FREE = {"name": "", "mode": None, "holder": None, "holders": [], "waiters": 0}
 logging.getLogger("holdfast").addHandler(logging.NullHandler())
 
 
@@ -122,7 +123,7 @@ class FakeNode(ThreadingHTTPServer):
         if "/v1/requests/" in line:
             self.cancelled.add(line.split("/")[3].split("?")[0])
         flags = dict.fromkeys(("released", "closed", "cancelled", "fencing_token"), 1)
-        return TIMES | flags | {"leases": [], "next_token": None}
+        return TIMES | flags | {"leases": [], "next_token": None} | FREE
 
 
 class NodeTest(unittest.TestCase):
@@ -136,6 +137,7 @@ class NodeTest(unittest.TestCase):
             "cleanup.CLOSE_S",
             "waits.SILENCE_S",
             "cluster.PROBE_S",
+            "lanes.UNUSED_S",
         ):
             self.enterContext(mock.patch(f"holdfast._{limit}", 120))
         self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import gc
 import inspect
@@ -90,10 +91,10 @@ class Reentrancy(NodeTest):
                 return lease
 
         with self.client.lock("a") as outer, ThreadPoolExecutor(1) as pool:
-            self.assertIs(enter(), outer)
+            self.assertEqual(enter().token, outer.token)
             self.assertEqual(outer.state, "held")
-            self.assertIsNot(pool.submit(enter).result(), outer)
-        self.assertIsNot(enter(), outer)
+            self.assertNotEqual(pool.submit(enter).result().token, outer.token)
+        self.assertNotEqual(enter().token, outer.token)
 
     def test_a_task_does_not_share_the_lease_of_the_task_that_started_it(self):
         client = holdfast.aio.Client._over(self.client)
@@ -104,9 +105,59 @@ class Reentrancy(NodeTest):
 
         async def work():
             async with client.lock("a") as outer:
-                return await enter() is outer, await asyncio.create_task(enter()) is outer
+                inner = [await enter(), await asyncio.create_task(enter())]
+                return tuple(each.token == outer.token for each in inner)
 
         self.assertEqual(asyncio.run(work()), (True, False))
+
+    def test_wrappers_and_decorators_pass_a_block_on_to_their_callers(self):
+        @contextlib.contextmanager
+        def wrapped():
+            with self.client.lock("a", reentrant=True) as lease:
+                yield lease
+
+        @self.client.locked("a", reentrant=True)
+        def recurse(depth, *, lease):
+            with wrapped(), contextlib.ExitStack() as stack:
+                stack.enter_context(wrapped())
+                return recurse(depth - 1) if depth else lease.state
+
+        with wrapped():
+            self.assertEqual(recurse(2), "held")
+        self.assertEqual(recurse(2), "held")
+        self.assertEqual(len(self.node.saw("acquire")), 2)
+
+    def test_a_suspended_generator_or_a_pools_earlier_job_encloses_nothing(self):
+        def rows():
+            with self.client.lock("a", reentrant=True) as lease:
+                yield lease
+
+        def serve(job):
+            return contextvars.copy_context().run(job)
+
+        def token():
+            with self.client.lock("a", reentrant=True) as lease:
+                return lease.token
+
+        suspended, entered = rows(), [contextlib.contextmanager(rows)() for _ in range(2)]
+        tokens = [next(suspended).token, token(), serve(entered[0].__enter__).token, serve(token)]
+        with ThreadPoolExecutor(1) as pool:
+            tokens += [
+                pool.submit(entered[1].__enter__).result().token,
+                pool.submit(token).result(),
+            ]
+        self.assertEqual(len(set(tokens)), 6)
+
+    def test_the_last_block_to_end_releases(self):
+        def rows():
+            with self.client.lock("a", reentrant=True) as lease:
+                yield lease
+
+        with self.client.lock("a"):
+            lease = next(later := rows())
+        self.assertEqual(lease.state, "held")
+        later.close()
+        self.assertEqual(lease.state, "released")
 
     def test_a_wait_for_oneself_fails_at_once(self):
         with self.client.lock("a", shared=True):
@@ -133,6 +184,22 @@ class Losses(NodeTest):
         self.assertIsInstance(heard.get(), holdfast.LeaseLost)
         self.assertTrue(heard.empty())
 
+    def test_callbacks_do_not_wait_behind_releases(self):
+        heard, leases = queue.Queue(), [self.client.acquire(str(at)) for at in range(12)]
+        self.hold_back("DELETE /v1/leases")
+        for lease in leases:
+            lease.on_lost(heard.put)
+            lease._hold.lose("it was taken away")
+        self.assertEqual(len([heard.get(timeout=120) for _ in leases]), 12)
+
+    def test_a_leader_that_a_child_inherits_does_not_stand_again(self):
+        def work(leadership):
+            self.assertEqual(len(self.node.saw("acquire")), 1)
+            leadership._hold.session.scope.process._is_inherited = True
+
+        with self.assertRaisesRegex(holdfast.ClientClosed, "parent process"):
+            self.client.lead("a", "me", work)
+
     def test_a_leader_stands_again_after_a_loss_and_returns_the_result_of_its_work(self):
         terms = []
 
@@ -145,6 +212,17 @@ class Losses(NodeTest):
         self.assertEqual(self.client.lead("a", "me", work), 2)
         self.assertEqual([each.state for each in terms], ["lost", "released"])
         self.assertRaises(ZeroDivisionError, self.client.lead, "a", "me", lambda _: 1 / 0)
+
+    def test_a_leader_stands_again_if_only_its_release_finds_the_loss(self):
+        answers, terms = iter([refusal("STALE_LEASE", cause="forced")]), []
+        self.node.scripts["DELETE /v1/leases"] = lambda: next(answers, None)
+
+        def work(leadership):
+            terms.append(leadership)
+            raise holdfast.StaleToken("from a guard")
+
+        self.assertRaises(holdfast.StaleToken, self.client.lead, "a", "me", work)
+        self.assertEqual(len(terms), 2)
 
     def test_a_loss_cancels_the_block_of_a_task_and_nothing_after_it(self):
         client, terms = holdfast.aio.Client._over(self.client), []

@@ -50,6 +50,7 @@ class Waits(NodeTest):
         wait_for(lambda: self.node.streams)
         self.skipped += 102
         self.assertIsInstance(waiting.exception(), holdfast.WaitTimeout)
+        self.assertIn(waiting.exception().details["request_id"], self.node.acquires)
         wait_for(lambda: self.node.saw("DELETE /v1/requests/"))
 
     def test_a_released_node_is_asked_without_the_early_answer(self):
@@ -81,6 +82,21 @@ class Waits(NodeTest):
         self.assertEqual(self.node.session_ttls, [None, 600_000, 601_000, 602_000, 700_000])
         used = [body["session_id"] for body in self.node.acquires.values()]
         self.assertEqual((used[1], used[6], used[7]), (used[2], used[5], used[0]))
+
+    def test_a_wait_takes_the_default_ttl_of_the_lease_ahead_of_it(self):
+        lease = {"names": ["a"], "name": "a", "mode": "exclusive", "held": True, "replay": False}
+        self.node.scripts["acquire"] = lambda: self.node.grant("a", 1) | lease | {"ttl_ms": 900_000}
+        self.client.acquire("a")
+        self.client.acquire("a")
+        self.assertEqual(self.node.session_ttls, [None, 900_000])
+
+    def test_a_wait_avoids_a_shared_session_that_a_longer_wait_may_raise(self):
+        self.node.busy.add("long")
+        self.start("long", ttl=7200)
+        wait_for(lambda: self.node.acquires)
+        self.client.acquire("a")
+        self.client.acquire("a")
+        self.assertEqual(self.node.session_ttls, [None, 3_600_000])
 
     def test_a_refused_further_session_leaves_the_shared_one(self):
         first = self.client.acquire("a", ttl=600)
@@ -130,15 +146,52 @@ class Waits(NodeTest):
     def test_lanes_go_to_a_shard_without_any_and_then_to_urgent_requests(self):
         lanes = Lanes()
         shards = ["main"] * (LANES_LEAST + 2) + ["other"]
-        *full, ordinary, urgent, other = every = [Lane(each, float("inf")) for each in shards]
+        *full, ordinary, urgent, other = every = [Lane(each) for each in shards]
         for lane in every:
-            lanes.enter(lane, lane is urgent)
+            lanes.enter(lane, "urgent" if lane is urgent else "ordinary")
         self.assertEqual([each.is_open for each in (ordinary, urgent, other)], [False, False, True])
         for lane in (other, full[0]):
             lanes.leave(lane, False)
         self.assertEqual((ordinary.is_open, urgent.is_open), (False, True))
         lanes.leave(full[1], True)
         self.assertEqual(lanes.limit, LANES_LEAST + 1)
+
+    def test_a_burst_of_waits_starves_no_other_request_and_ends_in_time(self):
+        self.client.acquire("a")
+        gate = self.hold_back("/a/acquire")
+        waits = [self.start("a", wait=50) for _ in range(4 * LANES_LEAST)]
+        lanes = self.client._core.transport.lanes
+        wait_for(lambda: len(lanes._queues.get(("behind", "main"), ())) == 3 * LANES_LEAST)
+        self.skipped += 52
+        wait_for(lambda: sum(each.done() for each in waits) == 3 * LANES_LEAST)
+        errors = {type(each.exception()) for each in waits if each.done()}
+        self.assertEqual(
+            (errors, len(self.node.acquires)), ({holdfast.WaitTimeout}, 1 + LANES_LEAST)
+        )
+        gate.set()
+
+    def test_kinds_of_requests_take_turns(self):
+        lanes, burst, other = Lanes(), [Lane("main") for _ in range(100)], Lane("main")
+        for lane in burst:
+            lanes.enter(lane, "behind")
+        lanes.enter(other, "ordinary")
+        for lane in burst[:2]:
+            lanes.leave(lane, False)
+        self.assertTrue(other.is_open)
+
+    def test_tasks_of_a_loop_that_stands_still_keep_no_lane(self):
+        lease, loop = self.client.acquire("held"), asyncio.new_event_loop()
+        client, gate = holdfast.aio.Client._over(self.client), self.hold_back("acquire")
+        tasks = [loop.create_task(client.acquire(str(at))) for at in range(5 * LANES_LEAST)]
+        is_full = lambda: len(self.node.saw("acquire")) > LANES_LEAST  # noqa: E731
+        loop.run_until_complete(asyncio.to_thread(wait_for, is_full))
+        gate.set()
+        lanes = self.client._core.transport.lanes
+        wait_for(lambda: lanes.limit == 2 * LANES_LEAST)
+        self.skipped += 121
+        lease.release()
+        loop.run_until_complete(asyncio.gather(*tasks))
+        loop.close()
 
     def test_endpoints_of_two_clusters_are_refused(self):
         other = self.enterContext(FakeNode())
