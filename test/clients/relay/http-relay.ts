@@ -24,6 +24,12 @@ function replaced(bytes: Buffer, text: string, replacement: string): Buffer {
   return Buffer.from(bytes.toString('latin1').replaceAll(text, replacement), 'latin1');
 }
 
+/** A released node's refusal of the new member decides as little as "queued" does. */
+function isInterim({ statusCode }: http.IncomingMessage, body: Buffer): boolean {
+  const isRefused = statusCode === 400 && /"field":"answer_queued"/i.test(body.toString());
+  return statusCode === QUEUED || isRefused;
+}
+
 function kindOf({ method, url = '' }: http.IncomingMessage): Kind {
   const line = `${method} ${url.split('?')[0]}`;
   return ROUTES.find(([route]) => route.test(line))?.[1] ?? 'other';
@@ -106,8 +112,8 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
       return passResults(traffic, call, reply, response);
     }
     if (call.kind === 'watch') response.flushHeaders();
-    const stage = call.kind === 'acquire' && reply.statusCode === QUEUED ? 'interim' : 'reply';
     for await (const part of call.kind === 'watch' ? reply : [await buffer(reply)]) {
+      const stage = call.kind === 'acquire' && isInterim(reply, part) ? 'interim' : 'reply';
       if ((await traffic.decide(stage, call)) === 'drop') return response.destroy();
       call.isAnswered ||= stage === 'reply';
       response.write(isReleased ? replaced(part, UNKNOWN_MEMBER, NEW_MEMBER) : part);

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import type { Adapter, Operation } from '../adapter.js';
-import type { Call } from '../relay/traffic.js';
 import {
+  BRIEF_MS,
   LONG_MS,
   NotApplicable,
   PATIENCE_MS,
@@ -62,9 +62,9 @@ export const WAITS: readonly Scenario[] = [
       const client = await scene.connect();
       const granted = await queueBetween(scene, client, `${scene.name}-granted`);
       const waiting = await queueBetween(scene, client, scene.name);
-      // A client may wait on a stream or on the acquire itself, and may not have chosen yet.
-      const carriesWait = ({ kind }: Call) => kind === 'results' || kind === 'acquire';
-      const silent = traffic.calls.findLast(carriesWait)!.nodeId;
+      // A client that opens no stream waits on the acquire itself.
+      const streaming = waitFor('a stream', () => traffic.answered('results').at(-1), BRIEF_MS);
+      const silent = (await streaming.catch(() => traffic.of('acquire').at(-1)!)).nodeId;
       traffic.faults.add((_, { nodeId }) =>
         nodeId === silent ? new Promise(() => undefined) : 'pass',
       );
@@ -122,13 +122,9 @@ export const WAITS: readonly Scenario[] = [
     async run(scene) {
       needsHttp(scene);
       for (const nodeId of scene.shards.main.nodeIds) scene.traffic.releasedNodes.add(nodeId);
-      let interims = 0;
-      scene.traffic.faults.add((stage) => {
-        if (stage === 'interim') interims += 1;
-        return 'pass';
-      });
       await useWaits(scene, scene.name);
-      assert.equal(interims, 0, 'the relays did not hide the newer API');
+      const streams = scene.traffic.of('results').length;
+      assert.ok(streams <= scene.shards.main.nodeIds.length, `it asked for ${streams} streams`);
     },
   },
   {
