@@ -38,9 +38,9 @@ export class Sessions {
     );
   }
 
-  /** True if the shared session outlives a lease with this TTL. */
+  /** True if the shared session outlives a lease with this TTL. Null stands for the usual one. */
   isShort(ttlMs: number | null): boolean {
-    return ttlMs !== null && ttlMs < (this.#shared?.ttlMs ?? SHARED_SESSION_TTL_MS);
+    return (ttlMs ?? SHARED_SESSION_TTL_MS) < (this.#shared?.ttlMs ?? SHARED_SESSION_TTL_MS);
   }
 
   /** Opens a session. The id of the request is free-form, so a resent open opens one session. */
@@ -137,8 +137,9 @@ export class Sessions {
   ): Promise<SessionCore> {
     // The first claim on the lock waits for the shared session, and must not be overtaken.
     await this.shared(ttlMs, timeLeft, signal);
-    if (ttlMs === null || !this.isShort(ttlMs)) return this.shared(ttlMs, timeLeft, signal);
-    const found = await this.#within(this.#short.find(ttlMs), timeLeft, signal);
+    if (!this.isShort(ttlMs)) return this.shared(ttlMs, timeLeft, signal);
+    const finding = this.#short.find(ttlMs ?? SHARED_SESSION_TTL_MS);
+    const found = await this.#within(finding, timeLeft, signal);
     return found ?? this.shared(ttlMs, timeLeft, signal);
   }
 

@@ -79,6 +79,18 @@ t.test('other names, tries, long TTLs and sessions of the program are not affect
   await advanced(clock, client.close());
 });
 
+t.test('waits without a TTL leave a shared session that a long lease has raised', async (t) => {
+  const { clock, cluster, client } = await connected();
+  await advanced(clock, client.acquire('long', { ttlMs: 600_000 }));
+  void Promise.allSettled(times(3, () => client.acquire('a', { waitMs: 60_000 })));
+  await clock.advance(100);
+  t.strictSame(
+    cluster.waits.map(({ session }) => session?.ttlMs),
+    [30_000, 30_000],
+  );
+  await advanced(clock, client.close());
+});
+
 t.test('after a pause, a wait queues again for the time that it has left', async (t) => {
   const { clock, cluster, client } = await connected();
   const rival = await connectedTo(clock, cluster);
