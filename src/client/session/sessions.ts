@@ -13,6 +13,7 @@ import { isOpen } from '../connection/cleanup-queue.js';
 import { OwnRequest } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { clientClosed, ErrorCode, explainUnknown, HoldfastError, isBadRequest } from '../errors.js';
+import { ignore } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
@@ -138,9 +139,14 @@ export class Sessions {
     // The first claim on the lock waits for the shared session, and must not be overtaken.
     await this.shared(ttlMs, timeLeft, signal);
     if (!this.isShort(ttlMs)) return this.shared(ttlMs, timeLeft, signal);
-    const finding = this.#short.find(ttlMs ?? SHARED_SESSION_TTL_MS);
-    const found = await this.#within(finding, timeLeft, signal);
-    return found ?? this.shared(ttlMs, timeLeft, signal);
+    const wantedMs = ttlMs ?? SHARED_SESSION_TTL_MS;
+    const found = await this.#within(this.#short.find(wantedMs), timeLeft, signal);
+    if (found !== undefined && found.ttlMs < wantedMs) {
+      // If this fails, the session is too short for the lease, and the shared one serves.
+      await this.#within(found.renewWith(wantedMs, timeLeft.ms).catch(ignore), timeLeft, signal);
+    }
+    const isFit = found?.isLive === true && found.ttlMs >= wantedMs;
+    return isFit ? found : this.shared(ttlMs, timeLeft, signal);
   }
 
   /**

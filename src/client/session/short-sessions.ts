@@ -32,13 +32,15 @@ export class ShortSessions {
     this.#open = open;
   }
 
-  /** The session with this TTL, or else the nearest longer one. Undefined if there is none. */
+  /** The session with this TTL, the nearest longer one, or else the longest, if there is one. */
   async find(ttlMs: number): Promise<SessionCore | undefined> {
     this.#entries = this.#entries.filter(({ sessionCore }) => sessionCore?.isLive !== false);
     const isMissing = !this.#entries.some((entry) => ttlOf(entry) === ttlMs);
     if (isMissing && this.#entries.length < SHORT_SESSIONS_MAX) this.#add(ttlMs);
-    const fitting = this.#entries.filter((entry) => ttlOf(entry) >= ttlMs && !entry.isRefused);
-    for (const entry of fitting.sort((one, other) => ttlOf(one) - ttlOf(other))) {
+    const all = this.#entries.filter((entry) => !entry.isRefused);
+    all.sort((one, other) => ttlOf(one) - ttlOf(other));
+    const fitting = all.filter((entry) => ttlOf(entry) >= ttlMs);
+    for (const entry of fitting.length > 0 ? fitting : all.slice(-1)) {
       entry.wasUsed = true;
       await entry.opened;
       if (entry.sessionCore?.isLive === true) return entry.sessionCore;

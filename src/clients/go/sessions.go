@@ -70,7 +70,8 @@ func (s *session) takes(ttlMs int64, isBehind bool) bool {
 	return true
 }
 
-// furtherKey returns the session with that TTL if there may be one, or else the nearest that is longer.
+// furtherKey returns the session with that TTL if there may be one, or else the nearest longer one, or the
+// longest. A grant raises the TTL of a session that is too short for it.
 func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +84,8 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 			delete(c.sessions, key)
 			continue
 		}
-		if count++; !isRefused && key.ttlMs >= ttlMs && (nearest.ttlMs == 0 || key.ttlMs < nearest.ttlMs) {
+		isNearer := key.ttlMs >= ttlMs && key.ttlMs < nearest.ttlMs
+		if count++; !isRefused && (isNearer || (nearest.ttlMs < ttlMs && key.ttlMs > nearest.ttlMs)) {
 			nearest = key
 		}
 	}

@@ -123,7 +123,7 @@ func TestOnlyAWaitBehindAnotherClaimTakesASessionWithItsTTL(t *testing.T) {
 		wantError(t, err, nil)
 		ttls = append(ttls, lease.session.firstTTLMs/1000)
 	}
-	if fmt.Sprint(ttls) != "[3600 600 600 601 602 700 700 3600]" {
+	if fmt.Sprint(ttls) != "[3600 600 600 601 602 700 700 700]" {
 		t.Fatal(ttls)
 	}
 }

@@ -54,6 +54,11 @@ _DURATIONS = {
     "max_hold": ("hold_ms_max", 0.001, 4_294_967),
     "lock_delay": ("lock_delay_ms", 0, DAY_S),
 }
+_ELSEWHERE = {
+    "reentrant": "lock and locked",
+    "cancel_on_loss": "lock and locked of holdfast.aio.Client",
+    "skip_if_busy": "locked",
+}
 
 
 def check_keywords(given: Mapping[str, object], known: Collection[str]) -> None:
@@ -116,7 +121,7 @@ def decorator_wait(wait: Duration | None, skips: bool, options: LockOptions) -> 
 
 def plain_function(what: str, value: object) -> None:
     if not callable(value) or inspect.iscoroutinefunction(value):
-        raise BadRequest(f"{what} must be a plain function, and not a coroutine function")
+        raise BadRequest(f"{what} must be a function that is called without await")
 
 
 def segment(name: str) -> str:
@@ -144,6 +149,8 @@ def election_options(value: str, options: LockOptions) -> LockOptions:
 def acquire_body(names: tuple[str, ...], options: LockOptions) -> Json:
     if "wait" in options:
         raise TypeError("try_acquire never waits; use acquire")
+    for key in options.keys() & _ELSEWHERE.keys():
+        raise TypeError(f"{key} is an option only of {_ELSEWHERE[key]}")
     check_keywords(options, ["wait", *LockOptions.__annotations__])
     given = {key: value for key, value in options.items() if value is not None}
     body: Json = {"accepts_hold_max": True, "more_names": names[1:]}

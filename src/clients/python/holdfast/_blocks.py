@@ -93,5 +93,8 @@ def refuse_own_wait(claims: Claims, names: tuple[str, ...], body: Json) -> None:
         is_in_the_way = "exclusive" in modes and "semaphore" not in modes
         if is_in_the_way and lease.state == "held" and not lease._hold.grant["hold_ms_max"]:
             name = min(set(names) & set(lease.names))
-            advice = "to share a lease that covers the request, use lock(..., reentrant=True)"
+            advice = (
+                "lock(..., reentrant=True) shares the outer lease, but only if that has all the "
+                "names, and is exclusive or the request is shared"
+            )
             raise SelfDeadlock(f"this thread or task would wait for its own {name!r}; {advice}")

@@ -1,5 +1,6 @@
 """The blocking client."""
 
+import inspect
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from types import TracebackType
@@ -165,7 +166,7 @@ class Client:
         The work must return soon after `leadership.lost` is set. If it returns while it leads, this
         resigns and returns its result.
         """
-        if not callable(work) or is_async(work):
+        if not callable(work) or is_async(work) or inspect.isgeneratorfunction(work):
             raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")
         scope = Scope(self._core.scope)  # An inherited green thread must not stand from a child.
         while True:

@@ -22,8 +22,32 @@ Function = Callable[..., Any]
 Naming = str | Callable[..., Names]
 
 
+class _Template(string.Formatter):
+    """Refuses a value that would give the same call another name in another process."""
+
+    def convert_field(self, value: Any, conversion: str | None) -> Any:
+        converted = super().convert_field(value, conversion)
+        has_address = not isinstance(value, str) and re.search(
+            " at 0x[0-9a-fA-F]+>", str(converted)
+        )
+        if has_address or isinstance(value, set | frozenset):
+            problem = f"a {type(value).__name__} does not print alike in every process"
+            raise BadRequest(
+                f"{problem}; name one of its attributes, or give a function as the name"
+            )
+        return converted
+
+
+def check_function(function: object) -> None:
+    if isinstance(function, staticmethod | classmethod | property):
+        raise BadRequest(f"put the lock's decorator below @{type(function).__name__}")
+    if not callable(function):
+        raise BadRequest("the decorator needs a name, as in @client.locked('orders/{order_id}')")
+
+
 def name_maker(name: Naming, function: Function) -> Callable[..., Names]:
     """Return what makes a lock's name from the arguments of a call."""
+    check_function(function)
     if callable(name):
         return name
     if not isinstance(name, str):
@@ -41,7 +65,7 @@ def name_maker(name: Naming, function: Function) -> Callable[..., Names]:
     def make(*args: Any, **kwargs: Any) -> str:
         bound = signature.bind(*args, **kwargs)
         bound.apply_defaults()
-        return name.format_map(bound.arguments)
+        return _Template().vformat(name, (), bound.arguments)
 
     return make
 
@@ -71,6 +95,9 @@ class Wrapping:
     names: Callable[..., Names]
     skips: bool = False
     passes_lease: bool = False
+
+    def __post_init__(self) -> None:
+        check_function(self.function)
 
     def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
         def _enter(stack: ExitStack, args: Any, kwargs: Any) -> object:

@@ -62,7 +62,10 @@ class Sessions:
             return await self._get(scope, (shard, 0))
 
     def _further(self, shard: str, ttl_ms: int) -> Key:
-        """Return that session if there may be one, or else the nearest that is longer."""
+        """Return that session if there may be one, or else the nearest longer one, or the longest.
+
+        A grant raises the TTL of a session that is too short for it.
+        """
         with self._once.lock:
             for key, session in list(self._open.items()):
                 if session and session.has_ended():
@@ -74,7 +77,7 @@ class Sessions:
             ):
                 self._open.setdefault((shard, ttl_ms), None)
                 return shard, ttl_ms
-            return shard, min((ttl for ttl in ttls if ttl >= ttl_ms), default=0)
+            return shard, min((ttl for ttl in ttls if ttl >= ttl_ms), default=max(ttls, default=0))
 
     async def _get(self, scope: Scope, key: Key) -> Session:
         deadline = _clock.now() + self._transport.config.timeout

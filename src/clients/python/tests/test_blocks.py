@@ -73,6 +73,15 @@ class Decorators(NodeTest):
             self.assertRaises(holdfast.BadRequest, self.client.locked(template), work)
         self.assertRaises(holdfast.BadRequest, self.client.locked, "a", ttl="1")
 
+    def test_a_value_that_prints_otherwise_in_another_process_is_refused(self):
+        for template in ("{value}", "{value!r}"):
+            work = self.client.locked(template)(lambda value: None)
+            for value in (object(), [object()], {"a", "b"}):
+                self.assertRaisesRegex(holdfast.BadRequest, "every process", work, value)
+        for misplaced in (3, staticmethod(print)):
+            self.assertRaises(holdfast.BadRequest, self.client.locked("a"), misplaced)
+        self.assertEqual(self.node.requests, [])
+
     def test_a_busy_lock_skips_the_call_but_the_error_of_a_body_is_raised(self):
         @self.client.locked("{name}", skip_if_busy=True)
         def work(name):

@@ -81,7 +81,7 @@ class Waits(NodeTest):
                 pool.submit(self.client.acquire, "a", ttl=ttl).result().release()
         self.assertEqual(self.node.session_ttls, [None, 600_000, 601_000, 602_000, 700_000])
         used = [body["session_id"] for body in self.node.acquires.values()]
-        self.assertEqual((used[1], used[6], used[7]), (used[2], used[5], used[0]))
+        self.assertEqual((used[1], used[6], used[7]), (used[2], used[5], used[5]))
 
     def test_a_wait_takes_the_default_ttl_of_the_lease_ahead_of_it(self):
         lease = {"names": ["a"], "name": "a", "mode": "exclusive", "held": True, "replay": False}

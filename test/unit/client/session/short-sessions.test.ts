@@ -110,17 +110,27 @@ t.test('after a pause, a wait queues again for the time that it has left', async
   await advanced(clock, Promise.all([client.close(), rival.close()]));
 });
 
-t.test('beyond the limit of sessions, a wait takes the nearest longer one', async (t) => {
-  const { clock, cluster, client } = await contended();
-  const own = times(SHORT_SESSIONS_MAX, (at) => 2_000 * (at + 1));
-  for (const ttlMs of [...own, 3_000, 20_000]) void client.acquire('a', { ...SHORT, ttlMs });
-  await clock.advance(100);
-  t.strictSame(
-    new Map(cluster.waits.map(({ ttlMs, session }) => [ttlMs, session?.ttlMs])),
-    new Map([...own.map((ttlMs) => [ttlMs, ttlMs] as const), [3_000, 4_000], [20_000, 30_000]]),
-  );
-  await advanced(clock, client.close());
-});
+t.test(
+  'beyond the limit of sessions, a wait takes a longer one or raises the longest',
+  async (t) => {
+    const { clock, cluster, client } = await contended();
+    const own = times(SHORT_SESSIONS_MAX, (at) => 2_000 * (at + 1));
+    for (const ttlMs of [...own, 3_000, 20_000]) void client.acquire('a', { ...SHORT, ttlMs });
+    await clock.advance(100);
+    t.strictSame(
+      new Map(cluster.waits.map(({ ttlMs, session }) => [ttlMs, session?.ttlMs])),
+      new Map([
+        [2_000, 2_000],
+        [3_000, 4_000],
+        [4_000, 4_000],
+        [6_000, 6_000],
+        [8_000, 20_000],
+        [20_000, 20_000],
+      ]),
+    );
+    await advanced(clock, client.close());
+  },
+);
 
 t.test('if the cluster refuses the session, the waits use the shared one', async (t) => {
   const { clock, cluster, client } = await contended();
