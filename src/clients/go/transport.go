@@ -92,8 +92,9 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		if r.blocks {
 			wait = lesser(resendWaitTime, greater(0, r.waitUntil-began))
 		}
+		isNew := (r.expects == "held" || r.expects == "holders") && !r.isInDoubt
 		fault := t.send(ctx, endpoint, r, lesser(patience, deadline-began)+wait)
-		t.leave(r, fault, began)
+		t.leave(r, fault, began, isNew)
 		switch {
 		case fault == nil:
 			route.onReply(at, r.header.Get("Holdfast-Node"), r.header.Get("Holdfast-Leader"))
@@ -160,7 +161,7 @@ func (t *transport) enter(ctx context.Context, r *request, deadline instant) boo
 	return !r.takesLane() || t.lanes.enter(ctx, closed, r.shard, r.priority, deadline)
 }
 
-func (t *transport) leave(r *request, fault *Error, began instant) {
+func (t *transport) leave(r *request, fault *Error, began instant, isNew bool) {
 	if fault == nil {
 		t.wasAccepted.Store(true)
 	}
@@ -168,7 +169,7 @@ func (t *transport) leave(r *request, fault *Error, began instant) {
 		return
 	}
 	isAnswered := fault == nil || fault.Code == "LOCK_BUSY"
-	t.lanes.leave(r.shard, isAnswered && r.priority != urgent && !r.isQueued)
+	t.lanes.leave(r.shard, isAnswered && isNew && !r.isQueued)
 	if took, mean := int64(now()-began), t.roundTrip.Load(); isAnswered && mean == 0 {
 		t.roundTrip.Store(took)
 	} else if isAnswered {

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from dataclasses import dataclass, field
 
-from ._scope import Signal
+from ._threads import Signal
 
 
 @dataclass(eq=False)

@@ -17,7 +17,8 @@ from ._activity import Activity
 from ._config import log
 from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, error_of
 from ._lease import Hold, ReleaseKind
-from ._scope import Callback, Scope, block, start_thread
+from ._scope import Scope, block
+from ._threads import Callback, start_thread
 from ._transport import BACKOFF_MAX_S
 
 if TYPE_CHECKING:
@@ -219,15 +220,17 @@ class Cleanup:
         if not self._session.scope.process.is_inherited():
             self._session.wake.set()
 
-    def resume(self) -> None:
-        """Start the chores. The session's own thread calls this, and holds the session's lock."""
-        # A signal handler can raise at any point of a call, even inside its `finally`.
+    def find_abandoned(self) -> None:
+        """A signal handler can raise at any point of a call, even inside its `finally`."""
         for pending in list(self._session.pending.values()):
             if (caller := pending.caller) and not caller():
                 self.cancel_later(pending.asked)
         for hold in list(self._session.holds.values()):
             if (caller := hold.caller) and not caller() and hold.caller is caller:
                 self.give_up(hold)
+
+    def resume(self) -> None:
+        """Start the chores. The session's own thread calls this, and holds the session's lock."""
         for _ in range(min(len(self._chores), WORKERS_MAX - self._workers)):
             with suppress(RuntimeError):  # The next tick tries again.
                 start_thread(self._work)

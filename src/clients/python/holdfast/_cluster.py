@@ -8,7 +8,8 @@ from ._config import Endpoint
 from ._errors import BadRequest, HoldfastError, Json
 from ._http import Request
 from ._once import Once
-from ._scope import Job, Scope, block, start_thread
+from ._scope import Job, Scope, block
+from ._threads import start_thread
 from ._transport import Transport
 
 KNOWN_NAMES_MAX = 10_000

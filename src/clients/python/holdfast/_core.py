@@ -31,8 +31,8 @@ T = TypeVar("T")
 class Core:
     def __init__(self, config: Config) -> None:
         self.config = config
-        self.scope = Scope(Process())
         self.transport = Transport(config)
+        self.scope = Scope(Process(self.transport.lanes.review))
         self.cluster = Cluster(self.transport, self.scope)
         self.sessions = Sessions(self.transport, self.scope)
         self.claims = Claims()

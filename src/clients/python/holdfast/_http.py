@@ -15,8 +15,9 @@ from . import _clock
 from ._config import Config, Endpoint
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
-from ._scope import Scope, listening
+from ._scope import Scope
 from ._sockets import is_quiet, shut_down
+from ._threads import listening
 
 IDLE_MAX_S = 30
 """A connection is not reused after this idle time, because a firewall may have dropped it."""

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from . import _clock
-from ._scope import Signal
+from ._threads import Signal
 
 Kind = Literal["urgent", "ordinary", "may wait", "behind"]
 """Urgent requests go first. The other kinds take turns, so that a burst of one starves no other."""
@@ -44,10 +44,10 @@ class Lanes:
             self._queues.setdefault((kind, lane.shard), deque()).append(lane)
             self._open()
 
-    def is_open(self, lane: Lane) -> bool:
+    def review(self) -> None:
+        """Pass void lanes on."""
         with self._lock:
             self._open()
-            return lane.is_open
 
     def use(self, lane: Lane, seconds: float) -> bool:
         """Return False if the lane has become void. The request must then enter again."""

@@ -16,7 +16,8 @@ from ._arguments import flag, plain_function, text
 from ._claims import Claim
 from ._config import log
 from ._errors import ClientClosed, HoldfastError, Json, LeaseLost
-from ._scope import Callback, Scope, block
+from ._scope import Scope, block
+from ._threads import Callback
 
 if TYPE_CHECKING:
     from ._session import Session

@@ -6,7 +6,8 @@ from collections.abc import Callable
 
 from . import _clock
 from ._errors import HoldfastError, TLSError, Unavailable
-from ._scope import Job, Scope, start_thread
+from ._scope import Job, Scope
+from ._threads import start_thread
 
 
 class Once:

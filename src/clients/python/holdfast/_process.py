@@ -1,19 +1,40 @@
 """Keeps a forked child away from what its parent does in the cluster.
 
 Green threads survive a fork, and a fork from C runs none of Python's hooks. So the code that sends
-or waits asks at each step whether it is still in the process in which it began.
+or waits asks at each step whether it is still in the process in which it began. Waiting calls do
+not poll: one thread looks for a fork or a suspend, and wakes them.
 """
 
 import os
 import socket
+import threading
+import time
 import weakref
 from contextlib import suppress
+
+from . import _clock
+from ._threads import Callback, Signal, start_thread
+
+LOOK_S = 0.25
+
+
+def _suspended_s() -> float:
+    """Return how far the clock is ahead of the timers. A pause in between would distort it."""
+    while True:
+        before, now, after = time.monotonic(), _clock.now(), time.monotonic()
+        if after - before < LOOK_S / 10:
+            return now - before
 
 
 class Process:
     """The process in which this object was created, and the sockets that it has opened."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_look: Callback) -> None:
+        """`on_look` runs a few times a second while any call waits."""
+        self.surprise = Signal()
+        """This is notified after a fork, and after a suspend, in which timers stand still."""
+        self._on_look, self._watching = on_look, threading.Lock()
+        self._suspended_s = _suspended_s()
         self._pid = os.getpid()
         self._is_inherited = False
         self._inodes: dict[int, int] = {}
@@ -23,6 +44,32 @@ class Process:
         if not self._is_inherited and os.getpid() != self._pid:
             self.disown()
         return self._is_inherited
+
+    def watch(self) -> bool:
+        """Look out for as long as a call listens to `surprise`. Return False without a thread."""
+        if self._watching.acquire(blocking=False):
+            try:
+                start_thread(self._look)
+            except BaseException as error:
+                self._watching.release()
+                if not isinstance(error, RuntimeError):
+                    raise
+                return False
+        return True
+
+    def _look(self) -> None:
+        while not self.is_inherited():
+            time.sleep(LOOK_S)
+            if abs((suspended_s := _suspended_s()) - self._suspended_s) > LOOK_S / 5:
+                self._suspended_s = suspended_s
+                self.surprise.notify()
+            if not self.is_inherited():
+                self._on_look()
+            if not self.surprise.has_listeners():
+                self._watching.release()
+                if not self.surprise.has_listeners() or not self._watching.acquire(blocking=False):
+                    return
+        self.surprise.notify()
 
     def note(self, sock: socket.socket) -> None:
         if hasattr(os, "fork"):

@@ -6,38 +6,21 @@ loop. The scope of an asyncio task is in _tasks.py.
 """
 
 import math
-import os
 import sys
 import threading
-from collections.abc import Callable, Coroutine, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from typing import Any, TypeVar
 
 from . import _clock
 from ._errors import ClientClosed
 from ._process import Process
+from ._threads import Callback, Signal, listening
 
 T = TypeVar("T")
-Callback = Callable[[], object]
 
-SLICE_S = 1
-"""A wait looks at the clock this often, because timers may stand still during a suspend."""
-
-_parked: list[threading.Event] = []
-
-
-def start_thread(target: Callback) -> None:
-    def run() -> None:
-        try:
-            target()
-        finally:
-            # A green thread that a child has inherited would end with an error of `threading`.
-            if os.getpid() != pid and thread not in threading.enumerate():
-                _parked.append(never := threading.Event())
-                never.wait()
-
-    pid, thread = os.getpid(), threading.Thread(target=run, name="holdfast", daemon=True)
-    thread.start()
+PAUSE_MAX_S = 60
+UNWATCHED_PAUSE_S = 1
 
 
 def block(call: Coroutine[Any, Any, T]) -> T:
@@ -55,28 +38,6 @@ def current_task() -> object:
     with suppress(RuntimeError, KeyError, AttributeError):
         return sys.modules["asyncio"].current_task()
     return None
-
-
-class Signal:
-    """Tells waiting calls to look at their condition again. It never blocks."""
-
-    def __init__(self) -> None:
-        self._callbacks: set[Callback] = set()
-
-    def notify(self) -> None:
-        for callback in self._callbacks.copy():
-            callback()
-
-
-@contextmanager
-def listening(callback: Callback, signals: list[Signal]) -> Iterator[None]:
-    try:
-        for signal in signals:
-            signal._callbacks.add(callback)
-        yield
-    finally:
-        for signal in signals:
-            signal._callbacks.discard(callback)
 
 
 class Scope:
@@ -116,18 +77,23 @@ class Scope:
 
     async def wait(self, signal: Signal, is_done: Callable[[], object], until: float) -> bool:
         """Wait until `is_done`, and return False if the time comes first."""
+
+        def seconds() -> float:
+            most = PAUSE_MAX_S if self.process.watch() else UNWATCHED_PAUSE_S
+            return 0 if is_done() or self.is_cancelled else min(most, until - _clock.now())
+
         while not is_done():
             self.check()
-            if (left := until - _clock.now()) <= 0:
+            if _clock.now() >= until:
                 return False
-            signals = [signal, *self.signals]
-            await self._pause(signals, lambda: is_done() or self.is_cancelled, min(left, SLICE_S))
+            await self._pause([signal, self.process.surprise, *self.signals], seconds)
         return True
 
     async def sleep_until(self, moment: float) -> None:
         await self.wait(Signal(), lambda: False, moment)
 
-    async def _pause(self, signals: list[Signal], is_over: Callback, seconds: float) -> None:
+    async def _pause(self, signals: list[Signal], seconds: Callable[[], float]) -> None:
+        """Ask for the time only while listening, so that no signal is missed."""
         gate = threading.Lock()
         gate.acquire()
 
@@ -136,8 +102,8 @@ class Scope:
                 gate.release()
 
         with listening(wake, signals):
-            if not is_over():
-                gate.acquire(timeout=seconds)
+            if (left := seconds()) > 0:
+                gate.acquire(timeout=left)
 
 
 class Job:

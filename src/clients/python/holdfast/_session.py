@@ -14,7 +14,8 @@ from ._config import log
 from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, Unavailable
 from ._http import RESEND_WAIT_S, Reply, Request
 from ._lease import Hold
-from ._scope import Scope, block, start_thread
+from ._scope import Scope, block
+from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._waits import Pending, Waits
 
@@ -58,7 +59,7 @@ class Session:
         self._used_at = _clock.now()
         """The session last had a lease, an acquire or a new caller at this time."""
         self._wake_at = 0.0
-        """The session's thread sleeps until this time, unless `wake` is set."""
+        """The session's thread next looks at all leases and acquires at this time."""
         self._failures = self._longest_ms = 0
         start_thread(self._supervise)
 
@@ -92,7 +93,7 @@ class Session:
             self.holds[hold.id] = hold
             del self.pending[hold.asked["request_id"]]
             if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
-                self.wake.set()
+                self._tick_soon()
 
     async def lengthen(self, scope: Scope, ttl_ms: int) -> None:
         """Raise the TTL if the cluster allows it, because no lease outlives its session."""
@@ -124,7 +125,9 @@ class Session:
                 if is_idle := now - self._used_at > min(IDLE_S, 3 * self.ttl_ms / 1000):
                     self.scope.cancel()
                 else:
-                    self._wake_at = self._tick(now)
+                    if now >= self._wake_at:
+                        self._wake_at = self._tick(now)
+                        self.cleanup.find_abandoned()
                     self.cleanup.resume()
                     self.waits.resume()
             if is_idle:
@@ -134,16 +137,20 @@ class Session:
             with self.lock:
                 self.cleanup.resume()
 
+    def _tick_soon(self) -> None:
+        with self.lock:
+            self._wake_at = 0
+            self.wake.set()
+
     def _tick(self, now: float) -> float:
         """Start a renewal if one is due, and return when to look again."""
         held = [hold for hold in list(self.holds.values()) if hold.state() == "held"]
         terms = [(hold.renewed_at, hold.grant["ttl_ms"] / 3000) for hold in held]
         terms.append((self._renewed_at, self.ttl_ms / 3000))
         # A wait may be granted unseen. One that blocks relies on renewals to find a live node.
-        for each in list(self.pending.values()):
-            if each.caller and each.asked["wait_ms"]:
-                interval = min(RESEND_WAIT_S, each.asked.get("ttl_ms", self.ttl_ms) / 3000)
-                terms.append((max(each.since, self._renewed_at), interval))
+        if waits := [p for p in list(self.pending.values()) if p.caller and p.asked["wait_ms"]]:
+            ttl_ms = min({each.asked.get("ttl_ms", self.ttl_ms) for each in waits})
+            terms.append((max(waits[0].since, self._renewed_at), min(RESEND_WAIT_S, ttl_ms / 3000)))
         due: float = min(renewed_at + interval for renewed_at, interval in terms)
         patience = min(ATTEMPT_S, min(interval for _, interval in terms) / 2)
         is_unanswered = self._tried_at > self._renewed_at
@@ -179,7 +186,7 @@ class Session:
                 self.fault = str(error)
                 self._report_failure(error, _clock.now() - began)
                 self._retry_at = _clock.now() + backoff(self._failures)
-                self.wake.set()
+                self._tick_soon()
         else:
             self._is_awaited = False
             self._on_renewed(reply)

@@ -7,8 +7,9 @@ from http.client import HTTPException
 from . import _clock
 from ._errors import HoldfastError, Json, Unavailable, error_of
 from ._http import Reply, Request, is_from_signal
-from ._scope import Scope, block, listening
+from ._scope import Scope, block
 from ._sockets import shut_down
+from ._threads import listening
 from ._transport import Transport
 
 Message = tuple[str, Json]

@@ -4,21 +4,49 @@ Only a request that is on a connection takes a thread, and the lanes bound the n
 """
 
 import asyncio
+from collections import deque
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import TypeVar
+from weakref import WeakKeyDictionary
 
 from ._lease import Hold
-from ._scope import Callback, Job, Scope, Signal, listening, start_thread
+from ._scope import Job, Scope
+from ._threads import Callback, Signal, listening, start_thread
 from ._workers import Workers
 
 T = TypeVar("T")
 
 
+class _Inbox:
+    """Callbacks for one event loop. Waking a loop gives the GIL away, so a batch wakes it once."""
+
+    def __init__(self) -> None:
+        self.callbacks: deque[Callback] = deque()
+        self.is_announced = False
+
+    def drain(self) -> None:
+        self.is_announced = False
+        while self.callbacks:
+            asyncio.get_running_loop().call_soon(self.callbacks.popleft())
+
+
+_inboxes: WeakKeyDictionary[asyncio.AbstractEventLoop, _Inbox] = WeakKeyDictionary()
+
+
 def in_loop(loop: asyncio.AbstractEventLoop, callback: Callback) -> None:
-    with suppress(RuntimeError):  # The loop is closed.
-        loop.call_soon_threadsafe(callback)
+    inbox = _inboxes.get(loop) or _inboxes.setdefault(loop, _Inbox())
+    inbox.callbacks.append(callback)
+    if not inbox.is_announced or loop.is_closed():
+        try:
+            inbox.is_announced = True
+            loop.call_soon_threadsafe(inbox.drain)
+        except RuntimeError:  # The loop is closed.
+            inbox.callbacks.clear()
+        except BaseException:
+            inbox.is_announced = False
+            raise
 
 
 class TaskScope(Scope):
@@ -47,7 +75,7 @@ class TaskScope(Scope):
             raise job.error
         return results[0]
 
-    async def _pause(self, signals: list[Signal], is_over: Callback, seconds: float) -> None:
+    async def _pause(self, signals: list[Signal], seconds: Callable[[], float]) -> None:
         loop = asyncio.get_running_loop()
         woken = loop.create_future()
 
@@ -55,13 +83,13 @@ class TaskScope(Scope):
             if not woken.done():
                 woken.set_result(None)
 
-        timer = loop.call_later(seconds, wake)
-        try:
-            with listening(lambda: in_loop(loop, wake), signals):
-                if not is_over():
+        with listening(lambda: in_loop(loop, wake), signals):
+            if (left := seconds()) > 0:
+                timer = loop.call_later(left, wake)
+                try:
                     await woken
-        finally:
-            timer.cancel()
+                finally:
+                    timer.cancel()
 
 
 def in_thread(work: Callable[[], T]) -> asyncio.Future[T]:

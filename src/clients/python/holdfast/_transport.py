@@ -121,7 +121,7 @@ class Transport:
             return True
         self.lanes.enter(lane, request.lane)
         until = min(deadline, request.start_by)
-        while await scope.wait(lane.signal, partial(self.lanes.is_open, lane), until):
+        while await scope.wait(lane.signal, lambda: lane.is_open, until):
             if self.lanes.use(lane, seconds):
                 return True
             self.lanes.enter(lane, "urgent")
@@ -133,16 +133,17 @@ class Transport:
         self, scope: Scope, to: Endpoint, request: Request, limit: float, lane: Lane
     ) -> Reply:
         pool, is_served = self._blocking if request.blocks else self.connections, False
+        is_new = request.expects in ("held", "holders") and not request.is_in_doubt
         try:
             reply = pool.send(scope, to, request, limit)
             self._was_accepted = True
-            is_served = request.lane != "urgent" and "queued" not in reply.body
+            is_served = "queued" not in reply.body
             return reply
         except LockBusy:
             is_served = True
             raise
         finally:
-            self.lanes.leave(lane, is_served and lane.is_open)
+            self.lanes.leave(lane, is_new and is_served and lane.is_open)
 
     def _grace(self) -> float:
         """Return how long to wait for the successor of a credential that has worked before."""

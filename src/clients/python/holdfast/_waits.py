@@ -16,8 +16,9 @@ from ._claims import Claim
 from ._config import log
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy, error_of, wait_timeout
 from ._http import RESEND_WAIT_S, STREAM, Request
-from ._scope import Scope, Signal, block, start_thread
+from ._scope import Scope, block
 from ._stream import read_events
+from ._threads import Signal, start_thread
 from ._transport import StillWaiting, backoff
 
 if TYPE_CHECKING:

@@ -3,7 +3,8 @@
 import queue
 import threading
 
-from ._scope import Job, start_thread
+from ._scope import Job
+from ._threads import start_thread
 
 IDLE_S = 1
 

@@ -1,9 +1,12 @@
 import asyncio
 import queue
+from functools import partial
+from unittest import mock
 
 from fake_node import NodeTest, wait_for
 
 import holdfast.aio
+from holdfast._tasks import in_loop
 
 
 def with_client(test):
@@ -43,6 +46,17 @@ class Aio(NodeTest):
         self.node.scripts["/v1/requests"] = lambda: {"cancelled": False, "lease_id": "a"}
         await self.cancel(task)
         await self.requests("DELETE /v1/leases/a?unused=true")
+
+    @with_client
+    async def test_many_wake_ups_wake_the_loop_once(self, client):
+        loop, woken = asyncio.get_running_loop(), asyncio.Queue()
+        with mock.patch.object(
+            loop, "call_soon_threadsafe", wraps=loop.call_soon_threadsafe
+        ) as wake:
+            for at in range(100):
+                in_loop(loop, partial(woken.put_nowait, at))
+        self.assertEqual([await woken.get() for _ in range(100)], list(range(100)))
+        self.assertEqual(wake.call_count, 1)
 
     @with_client
     async def test_a_loss_wakes_the_task_that_waits_for_it(self, client):

@@ -9,6 +9,8 @@ from fake_node import FakeNode, NodeTest, refusal, wait_for
 import holdfast
 import holdfast.aio
 from holdfast._lanes import LANES_LEAST, Lane, Lanes
+from holdfast._scope import PAUSE_MAX_S, Scope, block
+from holdfast._threads import Signal
 
 
 class Waits(NodeTest):
@@ -132,6 +134,16 @@ class Waits(NodeTest):
                 self.assertLess(len(self.node.saw("/v1/requests/")), 10)
 
         asyncio.run(work())
+
+    def test_a_waiting_call_does_not_poll(self):
+        scope, pauses = Scope(self.client._core.scope), []
+
+        async def pause(signals, seconds):
+            pauses.append(seconds())
+
+        scope._pause = pause
+        block(scope.wait(Signal(), lambda: pauses, float("inf")))
+        self.assertEqual(pauses, [PAUSE_MAX_S])
 
     def test_a_renewal_passes_requests_that_take_all_lanes(self):
         lease = self.client.acquire("held")
