@@ -147,10 +147,18 @@ class Cleanup:
             self._chores.appendleft(partial(self._cancel, self._session.scope, acquires))
 
     def cancel_later(self, asked: Json) -> None:
-        self._unwanted.append(asked)
-        self.later(self._cancel_unwanted)
-        if pending := self._session.pending.get(asked["request_id"]):
+        pending = self._session.pending.get(asked["request_id"])
+        if not self.release_if_granted(asked, pending.result if pending else None):
+            self._unwanted.append(asked)
+            self.later(self._cancel_unwanted)
+        if pending:
             pending.caller = None
+
+    def release_if_granted(self, asked: Json, result: Json | None) -> bool:
+        """The lock is wasted until this release, which therefore waits for no cancel."""
+        if lease_id := (result or {}).get("lease_id"):
+            self.later(partial(self._release_unused, self._session.scope, lease_id, asked))
+        return bool(lease_id)
 
     def compare(self) -> None:
         """Read a page of the leases. A renewal reports neither forced releases nor orphans."""

@@ -82,7 +82,7 @@ class Connections:
     def drop_idle(self, keep: int = 0) -> None:
         """Close the idle connections. The fault of a silent connection may have hit them too."""
         with self._lock:
-            while len(self._idle) > max(0, keep):
+            while self._idle and len(self._idle) > keep:
                 self._idle.pop(0).connection.close()
 
     def send(self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float) -> Reply:
@@ -133,13 +133,18 @@ class Connections:
         self.drop_idle(self._size() - len(self._busy))
 
     def _take(self, to: Endpoint, tls: ssl.SSLContext | None) -> HTTPConnection | None:
+        while idle := self._newest(to):
+            is_current = idle.tls is tls and _clock.now() - idle.since < IDLE_MAX_S
+            if is_current and is_quiet(idle.connection.sock):
+                return idle.connection
+            idle.connection.close()
+        return None
+
+    def _newest(self, to: Endpoint) -> _Idle | None:
         with self._lock:
-            for idle in [each for each in reversed(self._idle) if each.endpoint == to]:
-                self._idle.remove(idle)
-                is_current = idle.tls is tls and _clock.now() - idle.since < IDLE_MAX_S
-                if is_current and is_quiet(idle.connection.sock):
-                    return idle.connection
-                idle.connection.close()
+            for at in reversed(range(len(self._idle))):
+                if self._idle[at].endpoint == to:
+                    return self._idle.pop(at)
         return None
 
     def _connect(

@@ -1,7 +1,7 @@
 """Bounds the requests in flight, and so the connections of a client. A request takes one lane."""
 
 import threading
-from collections import Counter, deque
+from collections import defaultdict, deque
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -33,7 +33,7 @@ class Lane:
 class Lanes:
     def __init__(self) -> None:
         self.limit = LANES_LEAST
-        self._busy: set[Lane] = set()
+        self._busy: dict[str, set[Lane]] = defaultdict(set)
         self.waiting: set[object] = set()
         """The acquires that are in a lock's queue, or will be."""
         self._lock = threading.RLock()
@@ -41,52 +41,58 @@ class Lanes:
 
     def enter(self, lane: Lane, kind: Kind) -> None:
         with self._lock:
-            self._queues.setdefault((kind, lane.shard), deque()).append(lane)
-            self._open()
+            if not self._queues and self._has_room(lane.shard):
+                self._give(lane)
+            else:
+                self._queues.setdefault((kind, lane.shard), deque()).append(lane)
+                self._open()
 
     def review(self) -> None:
         """Pass void lanes on."""
         with self._lock:
+            now = _clock.now()
+            for lanes in list(self._busy.values()):
+                lanes -= {each for each in lanes if each.until <= now}
             self._open()
 
     def use(self, lane: Lane, seconds: float) -> bool:
         """Return False if the lane has become void. The request must then enter again."""
         with self._lock:
-            lane.until, lane.is_open = _clock.now() + seconds, lane in self._busy
+            lane.until, lane.is_open = _clock.now() + seconds, lane in self._busy[lane.shard]
             return lane.is_open
 
     def leave(self, lane: Lane, is_served: bool) -> None:
         """`is_served` means that new work was done at once, so more lanes would get more done."""
         with self._lock:
             lane.is_left = True
-            self._busy.discard(lane)
+            self._busy[lane.shard].discard(lane)
             if len(self.waiting) >= CROWD:
                 self.limit = LANES_LEAST
             elif is_served and self._queues:
                 self.limit = min(self.limit + 1, LANES_MOST)
             self._open()
 
-    def _open(self) -> None:
+    def _has_room(self, shard: str) -> bool:
         """Every shard may have one lane, so that a shard that is down does not stop the others."""
-        now = _clock.now()
-        if self._queues and len(self._busy) >= self.limit:
-            self._busy = {each for each in self._busy if each.until > now}
+        return not self._busy[shard] or sum(map(len, self._busy.values())) < self.limit
+
+    def _give(self, lane: Lane) -> None:
+        lane.until = _clock.now() + UNUSED_S
+        self._busy[lane.shard].add(lane)
+        lane.is_open = True
+        lane.signal.notify()
+
+    def _open(self) -> None:
         while self._queues:
-            counts = Counter(each.shard for each in self._busy)
-            key = min(self._queues, key=lambda each: (counts[each[1]], each[0] != "urgent"))
+            key = min(self._queues, key=lambda k: (len(self._busy[k[1]]), k[0] != "urgent"))
             queue = self._queues[key]
-            if not queue:
-                del self._queues[key]
-            elif (lane := queue[0]).is_left or lane.is_open:
+            if queue and not queue[0].is_left and not queue[0].is_open:
+                if not self._has_room(key[1]):
+                    return
+                self._give(queue[0])
+            if queue:
                 queue.popleft()
-            elif len(self._busy) >= self.limit and counts[key[1]]:
-                return
-            else:
-                lane.until = now + UNUSED_S
-                self._busy.add(lane)
-                lane.is_open = True
-                lane.signal.notify()
-                queue.popleft()
-                del self._queues[key]
-                if queue:
-                    self._queues[key] = queue
+            # The kind that has had its turn goes to the end.
+            del self._queues[key]
+            if queue:
+                self._queues[key] = queue

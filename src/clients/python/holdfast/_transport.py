@@ -121,7 +121,7 @@ class Transport:
             return True
         self.lanes.enter(lane, request.lane)
         until = min(deadline, request.start_by)
-        while await scope.wait(lane.signal, lambda: lane.is_open, until):
+        while lane.is_open or await scope.wait(lane.signal, lambda: lane.is_open, until):
             if self.lanes.use(lane, seconds):
                 return True
             self.lanes.enter(lane, "urgent")

@@ -170,6 +170,8 @@ class Waits:
                 if kind == "result" and (pending := session.pending.get(data["request_id"])):
                     pending.result = data
                     pending.signal.notify()
+                    if pending.caller is None:
+                        session.cleanup.release_if_granted(pending.asked, data)
         except HoldfastError as error:
             session.scope.check()
             log.debug("the stream of a session has ended: %s", error)

@@ -135,6 +135,16 @@ class Waits(NodeTest):
 
         asyncio.run(work())
 
+    def test_the_grant_of_an_abandoned_wait_is_released_before_its_cancel_is_answered(self):
+        self.node.busy.add("a")
+        self.hold_back("/v1/requests/")
+        waiting = self.start("a", wait=100)
+        wait_for(lambda: self.node.streams)
+        self.skipped += 102
+        self.assertIsInstance(waiting.exception(), holdfast.WaitTimeout)
+        self.node.end_wait("a")
+        wait_for(lambda: self.node.saw("DELETE /v1/leases/a"))
+
     def test_a_waiting_call_does_not_poll(self):
         scope, pauses = Scope(self.client._core.scope), []
 
