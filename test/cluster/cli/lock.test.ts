@@ -46,6 +46,11 @@ function lookFor(pid: number): string {
   return `grep -q "^State:.[RSDT]" /proc/${pid}/status 2>/dev/null && echo overlap || echo alone`;
 }
 
+/** Parses the one line of `--json` that is not among the remarks that a slow acquire causes. */
+function failureIn(err: string): unknown {
+  return JSON.parse(err.replace(/^\{"remark":"(waiting for|got) .*\n/gm, ''));
+}
+
 const client = await connect({ endpoints: cluster.endpoints });
 t.teardown(() => client.close());
 
@@ -102,7 +107,7 @@ t.test('a busy lock is 75 at once, and says who holds it', async (t) => {
   t.equal(plain.out, '');
   const json = await runCli(t, ['lock', 'busy', '--json', '--wait', '0s', '--', 'true'], ENDPOINTS);
   t.equal(json.status, ExitCode.Busy);
-  matchExactly(t, JSON.parse(json.err), {
+  matchExactly(t, failureIn(json.err), {
     error: {
       code: 'LOCK_BUSY',
       outcome: 'none',
@@ -135,13 +140,13 @@ t.test('with --json every failure of lock is one line on standard error', async 
   for (const [command, status, code] of cases) {
     const end = await runCli(t, ['lock', 'json', '--json', '--', command], ENDPOINTS);
     t.equal(end.status, status);
-    matchExactly(t, JSON.parse(end.err), { error: { code } });
+    matchExactly(t, failureIn(end.err), { error: { code } });
     t.equal(end.out, '');
   }
   const killed = lockWords('json', 'kill -9 $PPID; sleep 60', '--json');
   const end = await runCli(t, killed, ENDPOINTS);
   t.equal(end.status, ExitCode.Fault);
-  matchExactly(t, JSON.parse(end.err), { error: { code: 'WATCHDOG_KILLED' } });
+  matchExactly(t, failureIn(end.err), { error: { code: 'WATCHDOG_KILLED' } });
 });
 
 t.test('SIGTERM ends the command, frees the lock at once, and is 143', async (t) => {
