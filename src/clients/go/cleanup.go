@@ -93,6 +93,17 @@ func (s *session) close() error {
 	return nil
 }
 
+// mayBeAwaited tells whether a grant of that time may belong to an acquire that has not heard of it,
+// as after a pause of this process. The caller holds the session's mutex.
+func (s *session) mayBeAwaited(grantedAt instant) bool {
+	for _, p := range s.pending {
+		if !p.isAbandoned && greater(p.since, p.waitingAt) < grantedAt {
+			return true
+		}
+	}
+	return false
+}
+
 // compare reads a page of the leases. A renewal reports neither forced releases nor orphans.
 func (s *session) compare() {
 	if !s.comparing.TryLock() {
@@ -122,7 +133,7 @@ func (s *session) compare() {
 	s.mu.Lock()
 	for _, row := range page.Leases {
 		isUnknown, ageMs := known[row.ID] == nil && s.leases[row.ID] == nil, page.ClusterTime-row.Since
-		if isUnknown && ageMs > orphanAgeMs {
+		if isUnknown && ageMs > orphanAgeMs && !s.mayBeAwaited(now()-time.Duration(ageMs)*time.Millisecond) {
 			s.orphans[row.ID] = true
 			s.releaseLater(row.ID, row.terms, unused)
 		} else if isUnknown && ageMs > unheardAgeMs {

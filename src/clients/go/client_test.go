@@ -150,6 +150,23 @@ func TestOnlyAnOldLeaseThatNobodyKnowsIsAnOrphan(t *testing.T) {
 	wantError(t, err, ErrLeaseLost)
 }
 
+func TestAGrantThatAWaitHasNotHeardOfIsNoOrphan(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/busy/", queued)
+	lease, _ := client.Acquire(background, "known")
+	s := lease.session
+	go func() { _, _ = client.Acquire(background, "busy", WithWait(time.Hour)) }()
+	waitFor(t, "the wait", func() bool { return node.saw("/busy/") > 0 })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.mayBeAwaited(now()) {
+		t.Fatal("a lease that began after the wait is taken for an orphan")
+	}
+	if s.mayBeAwaited(now() - time.Hour) {
+		t.Fatal("a lease that began before the wait is kept for it")
+	}
+}
+
 func TestCloseEndsEveryCallAndGoroutine(t *testing.T) {
 	node, client := start(t)
 	node.scripts.Store("/busy/", queued)

@@ -31,6 +31,7 @@ type pending struct {
 	// The session's mutex protects the following fields.
 	isQueued, isAbandoned bool
 	result                *waitResult
+	waitingAt             instant // A request that was sent at this time found it still waiting.
 }
 
 // waitResult is the stream's message about a wait.
@@ -63,7 +64,14 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 			p.claim.place()
 		}
 		body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
-		switch err := s.client.call(ctx, r); {
+		began := now()
+		err := s.client.call(ctx, r)
+		if err == errStillWaiting || (err == nil && r.isQueued) {
+			s.mu.Lock()
+			p.waitingAt = began
+			s.mu.Unlock()
+		}
+		switch {
 		case err == errStillWaiting:
 		case body.AnswerQueued && refusalOf(err).Field == "answer_queued":
 			s.mu.Lock()

@@ -189,12 +189,16 @@ class Cleanup:
 
     def _on_unknown(self, row: Json, age_ms: int) -> None:
         session, lease_id = self._session, row["lease_id"]
+        granted_at = _clock.now() - age_ms / 1000
         with session.lock:
+            wanted = [each for each in list(session.pending.values()) if each.caller]
             # A task cannot take its grant while its event loop is blocked.
-            results = (each.result or {} for each in list(session.pending.values()) if each.caller)
+            results = (each.result or {} for each in wanted)
             if lease_id in session.holds or any(r.get("lease_id") == lease_id for r in results):
                 return
-            if age_ms > ORPHAN_AGE_MS:
+            # After a pause of this process, an acquire may not have heard of an old grant yet.
+            may_be_awaited = any(max(each.since, each.waiting_at) < granted_at for each in wanted)
+            if age_ms > ORPHAN_AGE_MS and not may_be_awaited:
                 self.orphans.add(lease_id)
                 self.release_later(lease_id, row, "unused")
         session.waits.resend()

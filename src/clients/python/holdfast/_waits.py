@@ -44,6 +44,8 @@ class Pending:
     """The acquire was first sent at this time."""
     caller: weakref.ref[Scope] | None
     is_queued: bool = False
+    waiting_at: float = -math.inf
+    """A request that was sent at this time found it still waiting."""
     result: Json | None = None
     """The stream's message about it."""
     is_refused: bool = False
@@ -80,9 +82,11 @@ class Waits:
             request.body = pending.asked | ({"answer_queued": True} if is_early else {})
             if request.blocks:
                 pending.claim.place()
+            began = _clock.now()
             try:
                 reply = await transport.call(scope, request)
             except StillWaiting:
+                pending.waiting_at = began
                 continue
             except LockBusy:
                 pending.is_refused = True
@@ -94,6 +98,7 @@ class Waits:
                 continue
             if "queued" not in reply.body:
                 return reply.body
+            pending.waiting_at = began
             was_queued, pending.is_queued = pending.is_queued, True
             if was_queued and reply.sent_at > request.wait_until + OVERDUE_S:
                 # The cluster's time stands still without a leader, but the caller's does not.

@@ -47,6 +47,23 @@ class Leases(NodeTest):
         with self.assertRaisesRegex(holdfast.LeaseLost, "before it could be used"):
             self.client.acquire("orphan")
 
+    def test_a_grant_during_a_long_pause_is_no_orphan(self):
+        self.node.busy.add("a")
+        with ThreadPoolExecutor(1) as pool, self.client:
+            wait = pool.submit(self.client.acquire, "a", wait=3000)
+            wait_for(lambda: len(self.node.saw("/acquire")) >= 2)
+            rows = [{"lease_id": "a", "since": 0}, {"lease_id": "orphan", "since": -(10**9)}]
+            page = {"leases": rows, "next_token": None, "cluster_time": 100_000}
+            self.node.scripts["/leases?"] = lambda: page
+            gate = self.hold_back("/acquire")
+            self.skipped += 1300
+            wait_for(lambda: self.node.saw("DELETE /v1/leases/orphan"))
+            self.node.busy.clear()
+            gate.set()
+            self.node.end_wait("a")
+            self.assertEqual(wait.result().state, "held")
+            self.assertEqual(self.node.saw("DELETE /v1/leases/a"), [])
+
     def test_an_idle_session_is_closed_with_its_threads(self):
         self.client.acquire("a").release()
         self.skipped += 60
