@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	lanesLeast = 8
-	lanesMost  = 128
-	crowd      = 64 // With this many waiting acquires, the lanes stay at their least.
+	lanesLeast  = 8
+	lanesMost   = 128
+	manyWaiters = 64 // With this many waiting acquires, the number of lanes stays at its minimum.
 )
 
 // priority says when a request gets its lane. The first three take turns, so that a burst of one starves no other.
@@ -89,7 +89,7 @@ func (l *lanes) leave(shard string, isServed bool) {
 	defer l.mu.Unlock()
 	s := l.byShard[shard]
 	l.busy, s.busy = l.busy-1, s.busy-1
-	if l.waiting.Load() >= crowd {
+	if l.waiting.Load() >= manyWaiters {
 		l.more.Store(0)
 	} else if isServed && s.next() != laneless && l.limit() < lanesMost {
 		l.more.Add(1)

@@ -13,8 +13,8 @@ Kind = Literal["urgent", "ordinary", "may wait", "behind"]
 
 LANES_LEAST = 8
 LANES_MOST = 128
-CROWD = 64
-"""With this many waiting acquires, the lanes stay at their least."""
+MANY_WAITERS = 64
+"""With this many waiting acquires, the number of lanes stays at its minimum."""
 UNUSED_S = 0.5
 """A lane that is not used within this time goes to another request."""
 
@@ -66,7 +66,7 @@ class Lanes:
         with self._lock:
             lane.is_left = True
             self._busy[lane.shard].discard(lane)
-            if len(self.waiting) >= CROWD:
+            if len(self.waiting) >= MANY_WAITERS:
                 self.limit = LANES_LEAST
             elif is_served and self._queues:
                 self.limit = min(self.limit + 1, LANES_MOST)
