@@ -91,6 +91,7 @@ const OPTIONS = [
 export const bindingCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'bind'],
+    scope: 'all',
     summary: 'let tokens with a claim, or certificates with a URI name, log in as a principal',
     details: 'If several bindings match, an exact one wins, and then the longest.',
     arguments: [PRINCIPAL],
@@ -106,6 +107,7 @@ export const bindingCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'unbind'],
+    scope: 'all',
     summary: 'remove a binding, and end the connections that depend on it',
     arguments: [PRINCIPAL],
     options: OPTIONS,
@@ -116,6 +118,7 @@ export const bindingCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'bindings'],
+    scope: 'copy',
     summary: 'list the bindings',
     arguments: [],
     options: CLUSTER_OPTIONS,

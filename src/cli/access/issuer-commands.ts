@@ -95,6 +95,7 @@ const OPTIONS = [
 export const issuerCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'issuer', 'add'],
+    scope: 'all',
     summary: 'accept the JSON Web Tokens of an issuer',
     details:
       'A token logs in once `auth bind` has mapped one of its claims to a principal. Exits ' +
@@ -113,6 +114,7 @@ export const issuerCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'issuer', 'set'],
+    scope: 'all',
     summary: 'replace an issuer’s keys or claims, and add it if it does not exist',
     details:
       'Its bindings stay, as do --issuer and --audience if they are not given. Connections ' +
@@ -124,6 +126,7 @@ export const issuerCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'issuer', 'remove'],
+    scope: 'all',
     summary: 'remove an issuer with its bindings, and end the connections of its tokens',
     arguments: [NAME],
     options: CHANGE_OPTIONS,
@@ -132,6 +135,7 @@ export const issuerCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'issuer', 'list'],
+    scope: 'copy',
     summary: 'list the issuers, with the number of keys that the answering node has',
     arguments: [],
     options: CLUSTER_OPTIONS,

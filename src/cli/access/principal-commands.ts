@@ -91,6 +91,7 @@ const OPTIONS: readonly OptionSpec[] = [
 export const principalCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'principal', 'add'],
+    scope: 'all',
     summary: 'create a principal',
     details:
       'It logs in with a token from `auth token create`, or with a client certificate whose ' +
@@ -106,6 +107,7 @@ export const principalCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'principal', 'set'],
+    scope: 'all',
     summary: 'change a principal’s roles, tenant or login, and create it if it does not exist',
     details: '--role replaces all its roles. What is not named stays as it is.',
     arguments: [NAME],
@@ -115,6 +117,7 @@ export const principalCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'principal', 'remove'],
+    scope: 'all',
     summary: 'remove a principal with its tokens, and end its connections',
     details: 'Its leases last until they expire. The last administrator cannot be removed.',
     arguments: [NAME],
@@ -124,6 +127,7 @@ export const principalCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'principal', 'list'],
+    scope: 'all',
     summary: 'list the principals with their roles and what they use',
     details: 'Holders, waiters and events name a principal by its number.',
     arguments: [],

@@ -101,6 +101,7 @@ const PREFIX: OptionSpec = optional(
 export const roleCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'role', 'grant'],
+    scope: 'all',
     summary: 'add verbs under a prefix to a role, which is created if it does not exist',
     details: 'A verb that concerns the whole cluster, such as status, takes no prefix.',
     arguments: [ROLE, { ...VERBS, isRequired: true }],
@@ -113,6 +114,7 @@ export const roleCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'role', 'revoke'],
+    scope: 'all',
     summary: 'take back verbs that a role was granted under exactly this prefix',
     details: 'Without VERB it takes back all of them. Watches that are no longer allowed end.',
     arguments: [ROLE, { ...VERBS, isRequired: false }],
@@ -122,6 +124,7 @@ export const roleCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'role', 'remove'],
+    scope: 'all',
     summary: 'remove a role that nobody has',
     arguments: [ROLE],
     options: CHANGE_OPTIONS,
@@ -130,6 +133,7 @@ export const roleCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'role', 'list'],
+    scope: 'copy',
     summary: 'list the roles with their rules',
     arguments: [],
     options: CLUSTER_OPTIONS,
@@ -138,6 +142,7 @@ export const roleCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'verbs'],
+    scope: 'local',
     summary: 'list the verbs that a role can grant',
     arguments: [],
     options: [],

@@ -97,6 +97,7 @@ async function list(input: CommandInput): Promise<number> {
 export const tokenCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'token', 'create'],
+    scope: 'all',
     summary: 'give a principal a new bearer token, and print it',
     details:
       'Standard output has the token and nothing else. The cluster gets only its hash, so it ' +
@@ -120,6 +121,7 @@ export const tokenCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'token', 'revoke'],
+    scope: 'all',
     summary: 'revoke a token, and end the connections that presented it',
     details:
       'A leaked token may be given in place of its id; it is neither sent nor printed. Leases ' +
@@ -131,6 +133,7 @@ export const tokenCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'token', 'list'],
+    scope: 'all',
     summary: 'list the ids of tokens, with their expiry and their last use',
     details: 'The last use is recorded about once an hour. An open connection counts as a use.',
     arguments: [{ name: 'PRINCIPAL', summary: 'only its tokens', isRequired: false }],

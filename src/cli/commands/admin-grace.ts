@@ -32,6 +32,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const shortenGraceCommand: CommandSpec = {
   path: ['admin', 'shorten-grace'],
+  scope: 'one',
   summary: 'shorten or end the grace period after a restore',
   details:
     'A restored cluster grants nothing until the leases of the old cluster have run out. ' +

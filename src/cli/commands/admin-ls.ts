@@ -181,6 +181,7 @@ async function list(input: CommandInput): Promise<number> {
 
 export const adminListCommand: CommandSpec = {
   path: ['admin', 'ls'],
+  scope: 'all',
   summary: `list ${KIND_LIST}, whoever owns them`,
   details:
     'Sessions and waits are cluster-wide. Connections and watches are local to a node, so ' +

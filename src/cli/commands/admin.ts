@@ -230,6 +230,7 @@ const NAME = { name: 'NAME', summary: 'the lock', isRequired: false };
 export const adminCommands: readonly CommandSpec[] = [
   {
     path: ['admin', 'force-release'],
+    scope: 'owner',
     summary: 'end the lease that holds a lock, whoever owns it',
     details:
       'The first waiter is granted the lock in the same log entry. The command prints the ' +
@@ -260,6 +261,7 @@ export const adminCommands: readonly CommandSpec[] = [
   },
   {
     path: ['admin', 'disable'],
+    scope: 'all',
     summary: 'refuse new acquires of a lock, or of every lock under a prefix',
     details:
       'New acquires fail with DISABLED (exit code 75) until the lock is enabled again. The ' +
@@ -282,6 +284,7 @@ export const adminCommands: readonly CommandSpec[] = [
   },
   {
     path: ['admin', 'enable'],
+    scope: 'all',
     summary: 'undo `admin disable` for exactly this name or prefix',
     details: 'If the name or prefix was not disabled, the command succeeds with revision 0.',
     arguments: [NAME],
@@ -296,6 +299,7 @@ export const adminCommands: readonly CommandSpec[] = [
   },
   {
     path: ['admin', 'expire-session'],
+    scope: 'owner',
     summary: 'end a session, whoever owns it, with its waits and leases',
     details: 'Exits with 70 (SESSION_EXPIRED) if the session has already ended or never existed.',
     arguments: [{ name: 'SESSION', summary: 'the session’s id', isRequired: true }],

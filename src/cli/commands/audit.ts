@@ -252,6 +252,7 @@ async function retry(input: CommandInput): Promise<number> {
 
 const showCommand: CommandSpec = {
   path: ['audit'],
+  scope: 'named',
   summary: 'show past and new committed events, with their causes',
   details:
     'Each line shows the revision, time, lock, event and cause: the command with its request ' +
@@ -279,6 +280,7 @@ const showCommand: CommandSpec = {
 
 const sendCommand: CommandSpec = {
   path: ['audit', 'send'],
+  scope: 'all',
   summary: 'deliver committed events to a file or an HTTP address, each at least once, in order',
   details:
     'The checkpoint is written after the sink has the events, so a crash may repeat events ' +
@@ -325,6 +327,7 @@ const sendCommand: CommandSpec = {
 
 const retryCommand: CommandSpec = {
   path: ['audit', 'retry'],
+  scope: 'local',
   summary: 'send the events of a dead-letter file to a sink again',
   arguments: [],
   options: [TO, HEADERS, optional('dead-letters', FILE, 'the dead-letter file')],

@@ -131,6 +131,7 @@ async function recover(input: CommandInput): Promise<number> {
 export const authCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'status'],
+    scope: 'copy',
     summary: 'show whether authentication is on, and who the administrators are',
     arguments: [],
     options: CLUSTER_OPTIONS,
@@ -139,6 +140,7 @@ export const authCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'whoami'],
+    scope: 'copy',
     summary: 'show the principal of these credentials, and what it may do',
     arguments: [],
     options: CLUSTER_OPTIONS,
@@ -147,6 +149,7 @@ export const authCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'enable'],
+    scope: 'all',
     summary: 'turn authentication on, or change the role of anonymous callers',
     details:
       'It lists the administrators with their tokens, and other principals with privileged ' +
@@ -175,6 +178,7 @@ export const authCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'disable'],
+    scope: 'all',
     summary: 'turn authentication off, so that every caller may do everything',
     details: 'Principals, tokens and roles are kept.',
     arguments: [],
@@ -189,6 +193,7 @@ export const authCommands: readonly CommandSpec[] = [
   ...bindingCommands,
   {
     path: ['auth', 'recover'],
+    scope: 'local',
     summary: 'get an administrator’s token when all are lost',
     details:
       'Run it on a member’s machine, as the node’s user or as root; it contacts no node. It ' +

@@ -45,6 +45,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const backupCommand: CommandSpec = {
   path: ['backup'],
+  scope: 'one',
   summary: 'save the state of a running cluster to a directory',
   details:
     'One node takes a snapshot that includes everything acknowledged before the command started, ' +

@@ -106,6 +106,7 @@ const FORCE: OptionSpec = toggle('force', 'replace the certificate and its key, 
 export const certsCommands: readonly CommandSpec[] = [
   {
     path: ['certs', 'init'],
+    scope: 'local',
     summary: 'create a CA, and certificates for the nodes and clients of a cluster',
     details:
       'Writes ca, node-ID and client-NAME, each as a .crt and a .key file. Only the owner can ' +
@@ -130,6 +131,7 @@ export const certsCommands: readonly CommandSpec[] = [
   },
   {
     path: ['certs', 'node'],
+    scope: 'local',
     summary: 'create or renew the certificate of a node',
     details: 'Without --host, a renewal keeps the hosts of the present certificate.',
     arguments: [{ name: 'ID', summary: 'the node’s id', isRequired: true }],
@@ -150,6 +152,7 @@ export const certsCommands: readonly CommandSpec[] = [
   },
   {
     path: ['certs', 'client'],
+    scope: 'local',
     summary: 'create or renew the certificate of a principal',
     arguments: [{ name: 'NAME', summary: 'the principal’s name', isRequired: true }],
     options: [FORCE, ...COMMON],

@@ -18,6 +18,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const completionCommand: CommandSpec = {
   path: ['completion'],
+  scope: 'local',
   summary: 'print a script for shell completion',
   details:
     'The script completes commands, flags, their values and paths. It asks the `holdfast` on the ' +

@@ -212,6 +212,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const devCommand: CommandSpec = {
   path: ['dev'],
+  scope: 'local',
   summary: 'run a durable cluster on this machine until Ctrl-C',
   details:
     'Node i serves clients on the base port + i, HTTP on the base port + 100 + i and other nodes ' +

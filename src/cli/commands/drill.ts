@@ -147,6 +147,7 @@ const OPTIONS: readonly OptionSpec[] = [
 
 export const drillCommand: CommandSpec = {
   path: ['drill'],
+  scope: 'owner',
   summary: 'inject a failure into real processes and check the recovery',
   details:
     'Each drill starts its own five nodes in a temporary directory, injects a fault (kill ' +

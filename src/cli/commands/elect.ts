@@ -80,6 +80,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const electCommand: CommandSpec = {
   path: ['elect'],
+  scope: 'owner',
   summary: 'campaign and lead until interrupted, or observe who leads',
   details:
     'An election is a lock with the same name, and its holder is the leader. The command prints ' +

@@ -137,6 +137,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const explainCommand: CommandSpec = {
   path: ['explain'],
+  scope: 'owner',
   summary: 'explain why a lock is held or free, or what happened to a request or lease',
   details:
     'Prints a one-word cause for programs, then the holders and their leases, any delay, what ' +

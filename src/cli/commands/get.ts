@@ -190,6 +190,7 @@ async function list(input: CommandInput): Promise<number> {
 
 export const getCommand: CommandSpec = {
   path: ['get'],
+  scope: 'owner',
   summary: 'show who holds a lock and who waits for it',
   details:
     'A lock without a holder is shown as free, and the command succeeds. The revision is that of ' +
@@ -205,6 +206,7 @@ export const getCommand: CommandSpec = {
 
 export const listCommand: CommandSpec = {
   path: ['ls'],
+  scope: 'all',
   summary: 'list locks that are held, delayed or waited for, in byte order of their names',
   arguments: [{ name: 'PREFIX', summary: 'only names that start with it', isRequired: false }],
   options: [STALE_OPTION, ...CLUSTER_OPTIONS],

@@ -188,6 +188,7 @@ async function lift(input: CommandInput, deadline: Deadline): Promise<number> {
 export const guardProxyCommands: readonly CommandSpec[] = [
   {
     path: ['guard', 'proxy'],
+    scope: 'owner',
     summary: 'run a fencing proxy in front of an HTTP service, one write per lock at a time',
     details:
       'This is the weakest guard, because it checks only the requests that pass through it. A ' +
@@ -223,6 +224,7 @@ export const guardProxyCommands: readonly CommandSpec[] = [
   },
   {
     path: ['guard', 'lift'],
+    scope: 'local',
     summary: 'end a lock’s quarantine at a write proxy, once the unanswered write cannot arrive',
     arguments: [{ name: 'NAME', summary: 'the lock', isRequired: true }],
     options: [

@@ -131,6 +131,7 @@ async function migrate(input: CommandInput): Promise<number> {
 export const guardCommands: readonly CommandSpec[] = [
   {
     path: ['guard', 'show'],
+    scope: 'local',
     summary: 'show a lock’s fencing mark at a resource, and any risks of losing the mark',
     details:
       'It also shows the shared mark, the highest token of a reader. When you restore a cluster, ' +
@@ -148,6 +149,7 @@ export const guardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['guard', 'raise'],
+    scope: 'owner',
     summary: 'raise the mark of a lock, so that every older token is refused from now on',
     details:
       'Raises a barrier. Use it after a forced release, or after restoring the resource from a ' +
@@ -179,6 +181,7 @@ export const guardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['guard', 'migrate'],
+    scope: 'local',
     summary: 'create what a store needs to check fencing tokens, and check that it can',
     details:
       'Repeating it changes nothing. Redis and S3 need nothing created. It fails for a Redis ' +

@@ -142,6 +142,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const initCommand: CommandSpec = {
   path: ['init'],
+  scope: 'local',
   summary: 'create a new cluster from nodes that are waiting for it',
   details:
     'Run it once, beside any one node, after starting all of them. It needs no credentials, only ' +

@@ -33,6 +33,7 @@ async function fingerprint(input: CommandInput): Promise<number> {
 export const keyCommands: readonly CommandSpec[] = [
   {
     path: ['key', 'generate'],
+    scope: 'local',
     summary: 'write a new master key to a file',
     details:
       'The key is 32 random bytes in hexadecimal. Only the owner can read the file, and an ' +
@@ -44,6 +45,7 @@ export const keyCommands: readonly CommandSpec[] = [
   },
   {
     path: ['key', 'fingerprint'],
+    scope: 'local',
     summary: 'check a master key and print its fingerprint',
     details: 'Logs, metrics, backups and error messages name a key by this fingerprint.',
     arguments: [],

@@ -45,6 +45,7 @@ async function convert(input: CommandInput, mode: 'exclusive' | 'shared'): Promi
 export const leaseCommands: readonly CommandSpec[] = [
   {
     path: ['lease', 'upgrade'],
+    scope: 'owner',
     summary: 'make the only reader of a lock exclusive, and print its new fencing token',
     details: 'It never waits: beside another reader it exits with 75 (LOCK_BUSY).',
     arguments: [LEASE],
@@ -56,6 +57,7 @@ export const leaseCommands: readonly CommandSpec[] = [
   },
   {
     path: ['lease', 'downgrade'],
+    scope: 'owner',
     summary: 'make an exclusive lease shared, and print its fencing token',
     details: 'No writer gets in between. Stop writing before the call, whatever its outcome.',
     arguments: [LEASE],

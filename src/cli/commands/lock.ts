@@ -149,6 +149,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const lockCommand: CommandSpec = {
   path: ['lock'],
+  scope: 'owner',
   summary: 'run a command while holding a lock',
   details: [
     'The command starts when the lock is granted and gets HOLDFAST_LOCK, HOLDFAST_TOKEN (the',

@@ -230,6 +230,7 @@ const THREE = `--disk ${ID} --peer 10.0.0.3:7603 --client 10.0.0.3:7403`;
 export const memberCommands: readonly CommandSpec[] = [
   {
     path: ['member', 'list'],
+    scope: 'one',
     summary: 'list the members of the cluster',
     details:
       'Zones are read over HTTP, and omitted if no --http address answers. An extra line warns ' +
@@ -244,6 +245,7 @@ export const memberCommands: readonly CommandSpec[] = [
   },
   {
     path: ['member', 'add'],
+    scope: 'one',
     summary: 'add a node as a non-voting learner',
     details:
       'Start the node with `serve --join` first; it logs its disk id and waits. Once added, it ' +
@@ -262,6 +264,7 @@ export const memberCommands: readonly CommandSpec[] = [
   },
   {
     path: ['member', 'promote'],
+    scope: 'one',
     summary: 'make a learner a voter',
     details: 'Exits with 1 (CONFLICT) while the node is more than 1,000 entries behind.',
     arguments: [NODE],
@@ -276,6 +279,7 @@ export const memberCommands: readonly CommandSpec[] = [
   },
   {
     path: ['member', 'remove'],
+    scope: 'one',
     summary: 'remove a node from the cluster',
     details:
       'The node exits with 78 when it learns of its removal. A leader transfers leadership ' +
@@ -292,6 +296,7 @@ export const memberCommands: readonly CommandSpec[] = [
   },
   {
     path: ['member', 'replace'],
+    scope: 'one',
     summary: 'replace a lost or retiring node with a new one',
     details:
       'Adds the new node, waits until it has caught up, promotes it, and removes the old one. ' +

@@ -119,6 +119,7 @@ const PREFIX = { name: 'PREFIX', summary: 'of lock names; empty for all locks', 
 export const policyCommands: readonly CommandSpec[] = [
   {
     path: ['policy', 'set'],
+    scope: 'all',
     summary: 'limit the TTLs, holds, waits and queues of the locks under a prefix',
     details:
       'Limits that are not named are kept, and `none` removes one. A lock has the policy of its ' +
@@ -140,6 +141,7 @@ export const policyCommands: readonly CommandSpec[] = [
   },
   {
     path: ['policy', 'remove'],
+    scope: 'all',
     summary: 'remove the policy of exactly this prefix',
     details: 'If there was none, the command succeeds with revision 0.',
     arguments: [PREFIX],
@@ -149,6 +151,7 @@ export const policyCommands: readonly CommandSpec[] = [
   },
   {
     path: ['policy', 'list'],
+    scope: 'copy',
     summary: 'list the policies',
     arguments: [],
     options: CLUSTER_OPTIONS,

@@ -91,6 +91,7 @@ async function remove({ args: [name = ''], output }: CommandInput): Promise<numb
 export const profileCommands: readonly CommandSpec[] = [
   {
     path: ['profile', 'set'],
+    scope: 'local',
     summary: 'create or change a profile',
     details:
       'A profile keeps the flags that are not given, and an empty value removes one. It stores ' +
@@ -110,6 +111,7 @@ export const profileCommands: readonly CommandSpec[] = [
   },
   {
     path: ['profile', 'use'],
+    scope: 'local',
     summary: 'make a profile the default',
     arguments: [{ ...NAME, summary: `a profile, or ${NO_PROFILE}` }],
     options: [],
@@ -118,6 +120,7 @@ export const profileCommands: readonly CommandSpec[] = [
   },
   {
     path: ['profile', 'list'],
+    scope: 'local',
     summary: 'list the profiles with their flags',
     arguments: [],
     options: [],
@@ -126,6 +129,7 @@ export const profileCommands: readonly CommandSpec[] = [
   },
   {
     path: ['profile', 'remove'],
+    scope: 'local',
     summary: 'remove a profile',
     arguments: [NAME],
     options: [],

@@ -109,6 +109,7 @@ const LIMIT_OPTIONS = QUOTA_FIELDS.map(({ limit, meaning }): OptionSpec => {
 export const quotaCommands: readonly CommandSpec[] = [
   {
     path: ['quota', 'set'],
+    scope: 'all',
     summary: 'limit a principal, a tenant, a source address or the locks under a prefix',
     details:
       'Limits that are not named are kept, and `none` removes one. An address can have --rate, ' +
@@ -125,6 +126,7 @@ export const quotaCommands: readonly CommandSpec[] = [
   },
   {
     path: ['quota', 'remove'],
+    scope: 'all',
     summary: 'remove a quota with all its limits',
     details: 'If there was none, the command succeeds with revision 0.',
     arguments: TARGET,
@@ -134,6 +136,7 @@ export const quotaCommands: readonly CommandSpec[] = [
   },
   {
     path: ['quota', 'list'],
+    scope: 'copy',
     summary: 'list the quotas',
     details: '`auth principal list` shows what each principal uses.',
     arguments: [],

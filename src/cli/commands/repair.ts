@@ -197,6 +197,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const repairCommand: CommandSpec = {
   path: ['repair'],
+  scope: 'one',
   summary: 'repair a stopped node’s data directory from another node',
   details:
     'Checks the data directory as `verify --folder` does. If the log or a snapshot is ' +

@@ -57,6 +57,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const restoreCommand: CommandSpec = {
   path: ['restore'],
+  scope: 'local',
   summary: 'create the data directories of a new cluster from a backup',
   details:
     'Checks the backup, writes a data directory for each member, reads them back, and publishes ' +

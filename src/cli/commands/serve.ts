@@ -30,6 +30,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const serveCommand: CommandSpec = {
   path: ['serve'],
+  scope: 'local',
   summary: 'run one node of a cluster',
   details:
     'A flag overrides its environment variable, and that overrides the file of --config ' +

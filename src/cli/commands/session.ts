@@ -206,6 +206,7 @@ async function close(input: CommandInput): Promise<number> {
 export const sessionCommands: readonly CommandSpec[] = [
   {
     path: ['session', 'open'],
+    scope: 'named',
     summary: 'open a session and print its id and secret',
     details: 'With shards, a session serves one of them: that of --shard, or else main.',
     arguments: [],
@@ -217,6 +218,7 @@ export const sessionCommands: readonly CommandSpec[] = [
   },
   {
     path: ['session', 'renew'],
+    scope: 'owner',
     summary: 'renew a session and all its leases',
     arguments: [SESSION_ARGUMENT],
     options: [SECRET_OPTION, NEW_TTL_OPTION, ...CLUSTER_OPTIONS],
@@ -230,6 +232,7 @@ export const sessionCommands: readonly CommandSpec[] = [
   },
   {
     path: ['session', 'take-over'],
+    scope: 'owner',
     summary: 'move a session’s leases to a new session, and print its id, secret and leases',
     details:
       'Each lease gets a new id and a new fencing token. The old session ends with its waits, ' +
@@ -246,6 +249,7 @@ export const sessionCommands: readonly CommandSpec[] = [
   },
   {
     path: ['session', 'close'],
+    scope: 'owner',
     summary: 'close a session: its leases end, its waits are cancelled',
     arguments: [SESSION_ARGUMENT],
     options: [SECRET_OPTION, UNFINISHED_OPTION, ...CLUSTER_OPTIONS],

@@ -60,6 +60,7 @@ async function set(input: CommandInput): Promise<number> {
 export const settingsCommands: readonly CommandSpec[] = [
   {
     path: ['settings', 'get'],
+    scope: 'copy',
     summary: 'show the replicated settings',
     details: 'With one NAME it prints only the value. See docs/reference/constants.md.',
     arguments: [
@@ -80,6 +81,7 @@ export const settingsCommands: readonly CommandSpec[] = [
   },
   {
     path: ['settings', 'set'],
+    scope: 'all',
     summary: 'change replicated settings, all or none',
     details:
       'One setting may also be given as NAME VALUE. A setting with Ms in its name takes ' +

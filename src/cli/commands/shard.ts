@@ -27,6 +27,7 @@ const JOIN_TOKEN = optional(
 export const shardCommands: readonly CommandSpec[] = [
   {
     path: ['shard', 'add'],
+    scope: 'all',
     summary: 'add a running cluster that has never granted a lock as a new shard',
     details:
       'Every shard must answer. The configuration of main replaces that of the new cluster. The ' +
@@ -45,6 +46,7 @@ export const shardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['shard', 'move'],
+    scope: 'all',
     summary: 'move the names under a prefix to one shard, or spread them over several',
     details:
       'Only slots without a holder, waiter or delay move, so no lease ends. The command repeats ' +
@@ -61,6 +63,7 @@ export const shardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['shard', 'list'],
+    scope: 'all',
     summary: 'show each shard with its load, and who owns each prefix',
     details: 'The rate is sampled for half a second. Exits with 69 if a shard does not serve.',
     arguments: [],
@@ -70,6 +73,7 @@ export const shardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['shard', 'which'],
+    scope: 'all',
     summary: 'print the shard that owns a lock',
     details: 'With --json it adds the prefix, the slot and the epoch.',
     arguments: [{ name: 'NAME', summary: 'the lock', isRequired: true }],
@@ -79,6 +83,7 @@ export const shardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['shard', 'set'],
+    scope: 'all',
     summary: 'change the addresses that the layout has for a shard',
     details: 'Run it after the shard’s members or addresses have changed.',
     arguments: [NAME],
@@ -94,6 +99,7 @@ export const shardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['shard', 'sync'],
+    scope: 'all',
     summary: 'bring the map of every shard up to date',
     details:
       'This completes the step of an interrupted move, and updates a shard that was down. It is ' +
@@ -113,6 +119,7 @@ export const shardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['shard', 'remove'],
+    scope: 'all',
     summary: 'remove a shard that owns no slots',
     details: 'Every shard must answer. The shard’s number is never used again.',
     arguments: [NAME],
@@ -122,6 +129,7 @@ export const shardCommands: readonly CommandSpec[] = [
   },
   {
     path: ['shard', 'rejoin'],
+    scope: 'all',
     summary: 'let restored shards serve again',
     details:
       'Every shard must answer, and the old nodes of the restored ones must never run again. A ' +

@@ -38,6 +38,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const snapshotCommand: CommandSpec = {
   path: ['snapshot'],
+  scope: 'one',
   summary: 'make nodes take a snapshot now',
   details:
     'Each node in turn takes a snapshot that includes everything acknowledged before the command ' +

@@ -184,6 +184,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const statusCommand: CommandSpec = {
   path: ['status'],
+  scope: 'all',
   summary: 'show whether the cluster is healthy, and the state of every node',
   details:
     'Queries the endpoints and every member that they report. The first line says how many ' +

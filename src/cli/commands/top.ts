@@ -48,6 +48,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const topCommand: CommandSpec = {
   path: ['top'],
+  scope: 'all',
   summary: 'show the busiest locks, prefixes and principals',
   details:
     'Counts the newest events, such as grants, releases and waits. Renewals, reads and acquires ' +

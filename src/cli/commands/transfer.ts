@@ -101,6 +101,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const transferCommand: CommandSpec = {
   path: ['transfer'],
+  scope: 'one',
   summary: 'make another node the leader',
   arguments: [{ name: 'NODE', summary: 'id of the new leader', isRequired: true }],
   options: [...CLUSTER_OPTIONS],

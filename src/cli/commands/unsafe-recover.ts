@@ -77,6 +77,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const unsafeRecoverCommand: CommandSpec = {
   path: ['unsafe-recover'],
+  scope: 'local',
   summary: 'create a new cluster after the permanent loss of a majority',
   details:
     'UNSAFE: operations that the lost nodes acknowledged and the survivors lack are gone, and ' +

@@ -117,6 +117,7 @@ function run(input: CommandInput): Promise<number> {
 
 export const verifyCommand: CommandSpec = {
   path: ['verify'],
+  scope: 'all',
   summary: 'check a running cluster, a stopped node’s data directory, or a backup',
   details:
     'For a cluster, it compares the nodes’ states at the same log index, collects their disk ' +

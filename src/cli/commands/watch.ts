@@ -101,6 +101,7 @@ async function run(input: CommandInput): Promise<number> {
 
 export const watchCommand: CommandSpec = {
   path: ['watch'],
+  scope: 'all',
   summary: 'follow what happens to a lock, or to every lock under a prefix',
   details:
     'Prints each event once and in order until interrupted, across node failures and leader ' +

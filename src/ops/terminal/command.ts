@@ -53,9 +53,24 @@ export interface CommandInput {
   readonly inheritedFds?: readonly number[];
 }
 
+/** What a command covers in a cluster with shards. It covers them all, or it says which one. */
+export const COMMAND_SCOPES = {
+  all: 'Covers all shards.',
+  owner: 'Goes to the shard that has the lock, lease or session.',
+  one:
+    'Acts on one shard, and prints its name. That is the shard of --shard, or else that of the ' +
+    'endpoints. Endpoints of several shards are refused, whether they answer or not.',
+  copy: 'Reads one shard’s copy of what all shards share, and names that shard.',
+  named: 'Applies to the shard that --shard names.',
+  local: 'Works on the files, processes or stores that it is given, whatever their shard is.',
+} as const;
+export type CommandScope = keyof typeof COMMAND_SCOPES;
+
 export interface CommandSpec {
   /** For example ['session', 'open']. */
   readonly path: readonly string[];
+  /** The program enforces `one` and `copy`. A command of another scope does its own routing. */
+  readonly scope: CommandScope;
   readonly summary: string;
   /** Paragraphs of the help after the summary. */
   readonly details?: string;

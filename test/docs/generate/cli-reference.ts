@@ -4,6 +4,7 @@ import { COMMANDS } from '../../../src/cli/commands/table.js';
 import { usageOf } from '../../../src/cli/program.js';
 import {
   CLUSTER_OPTIONS,
+  COMMAND_SCOPES,
   type CommandSpec,
   CREDENTIAL_OPTIONS,
   JSON_OPTION,
@@ -55,6 +56,7 @@ function commandSection(spec: CommandSpec): string[] {
     `\`holdfast ${usageOf(spec)}\``,
     `${spec.summary.charAt(0).toUpperCase()}${spec.summary.slice(1)}.`,
     ...(spec.details === undefined ? [] : [spec.details]),
+    `[Scope](#shards): \`${spec.scope}\`.`,
     ...flagsOf(spec),
     ['```', ...examples, '```'].join('\n'),
   ];
@@ -76,6 +78,13 @@ export function cliPage(): string[] {
     '## CLI error codes',
     'All other codes are in [Errors](errors.md).',
     table(['code', 'exit code', 'meaning'], codes),
+    '## Shards',
+    'Each command has a scope, which says what it covers if the cluster has ' +
+      '[shards](../operations/sharding.md).',
+    table(
+      ['scope', 'meaning'],
+      Object.entries(COMMAND_SCOPES).map(([scope, meaning]) => [`\`${scope}\``, meaning]),
+    ),
     '## Shared flags',
     `Every command takes \`--${JSON_OPTION.name}\`, to ${JSON_OPTION.summary}.`,
     ...Object.entries(SHARED_FLAGS).flatMap(([title, group]) => [

@@ -18,6 +18,7 @@ type Work = (input: CommandInput) => Promise<number>;
 function spec(path: readonly string[], run: Work): CommandSpec {
   return {
     path,
+    scope: 'local',
     summary: 'do a thing',
     arguments: [
       { name: 'NAME', summary: 'a name', isRequired: true },
