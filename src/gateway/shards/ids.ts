@@ -1,4 +1,7 @@
-/** Over HTTP, the id of a lease or session outside main ends in the number of its shard. */
+/**
+ * Marks an answer with its shard. Over HTTP, the id of a lease or session outside main ends in the
+ * number of its shard.
+ */
 import { assert } from '../../collections/assert.js';
 
 export const SHARD_ID_DIGITS = 34;
@@ -19,4 +22,9 @@ export function withShardIds(json: string, shard: number): string {
   assert(shard > 0 && shard <= 0xff, 'a shard number fits in two hexadecimal digits');
   const digits = shard.toString(16).padStart(2, '0');
   return json.replace(ID_MEMBER, (member) => member + digits);
+}
+
+/** Adds the member `shard` to the text of a JSON object. A shard's name needs no escapes. */
+export function withShardName(json: string, name: string): string {
+  return json.endsWith('}') && json !== '{}' ? `${json.slice(0, -1)},"shard":"${name}"}` : json;
 }

@@ -161,15 +161,16 @@ export function recheckHop(
   map: ShardState,
   rights: Rights,
 ): RoutingError | null {
+  if (routing === null || !map.isSharded) return null;
+  const query = new URLSearchParams(route.id === 'search' ? head.query : '');
+  const name = query.get('name');
+  if (name !== null) return redirectOf(name, map, rights);
   // A hop is partial if its caller chose the shard.
-  if (routing === null || routing.partial || !map.isSharded) return null;
+  if (routing.partial) return null;
   if (routing.lockName !== null) {
     return route.id === 'session-open' ? redirectOf(routing.lockName, map, rights) : null;
   }
   if (route.id !== 'search') return missingName(route, map);
-  const query = new URLSearchParams(head.query);
-  const name = query.get('name');
-  if (name !== null) return redirectOf(name, map, rights);
   if (query.has('held_by')) return null;
   const placed = placePrefixes(rights.within('list', Buffer.from(query.get('prefix') ?? '')), map);
   if (placed instanceof RoutingError) return placed;

@@ -11,7 +11,7 @@ import { NO_CREDENTIALS } from '../../net/peers/node-socket.js';
 import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import { ErrorCode } from '../../schema/errors.js';
-import { shardName } from '../../schema/shards/layout.js';
+import { liveShards, shardName } from '../../schema/shards/layout.js';
 import {
   answerError,
   answerJson,
@@ -22,6 +22,7 @@ import {
 } from '../http/answer.js';
 import { BadParameter } from '../http/api/requests.js';
 import { HttpHeader, type Route } from '../http/api/route.js';
+import { namesShard, scopeOf } from '../http/api/route-scopes.js';
 import { takesName, takesShard } from '../http/api/shard-parameters.js';
 import type { Authentication, HttpCaller } from '../http/authentication.js';
 import type { SocketListener } from '../http/engines/engine.js';
@@ -35,12 +36,13 @@ import { beginSse } from '../http/stream-routes.js';
 import { HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import type { HopReply } from './hop.js';
-import { SHARD_ID_DIGITS, withShardIds } from './ids.js';
+import { SHARD_ID_DIGITS, withShardIds, withShardName } from './ids.js';
 import { badParameter, concerns, place, RoutingError, recheckHop } from './placement.js';
 import { HopFailure, RemoteHops } from './remote-hops.js';
 import { type ExchangeParts, RoutedExchange } from './routed-exchange.js';
 import { type RoutedRequest, readRequest } from './routed-request.js';
 import { relay } from './stream-relay.js';
+import { type OtherShard, summed } from './summed-read.js';
 
 export interface ShardRouterOptions extends OperationRoutesOptions {
   readonly replica: OperationRoutesOptions['replica'] & InspectedReplica;
@@ -169,7 +171,7 @@ export class ShardRouter {
     if (release === null) return;
     const deadlineMs = deadlineOf(call.head);
     const exchange = new RoutedExchange(this.parts, call, caller, request, destination, deadlineMs);
-    this.finish(arrival, exchange, request.key).finally(release).catch(call.onError);
+    this.finish(arrival, exchange, request).finally(release).catch(call.onError);
   }
 
   /** Counts the call as proxied. Returns a function that undoes this, or null after a refusal. */
@@ -198,8 +200,13 @@ export class ShardRouter {
   }
 
   /** Resolves when the response, or its stream, has ended. */
-  private async finish(arrival: Arrival, exchange: RoutedExchange, key: string): Promise<void> {
+  private async finish(
+    arrival: Arrival,
+    exchange: RoutedExchange,
+    request: RoutedRequest,
+  ): Promise<void> {
     const { call, route } = arrival;
+    const { key } = request;
     const giveUp = (): void => {
       const failure = new HopFailure(route.method !== 'GET', 'this node is stopping');
       this.refuse(call, exchange.lost(failure), key);
@@ -211,19 +218,43 @@ export class ShardRouter {
     const name = shardName(this.parts.map(), exchange.shard);
     const headers = [...reply.headers, ['holdfast-shard', name] as const];
     if (error !== null) return answerJson(call, node, status, { error }, headers);
+    const isNamed = this.parts.map().isSharded && namesShard(route);
+    const named = (json: string): string => (isNamed ? withShardName(json, name) : json);
     if (rest === null) {
       // The claims of a binding may have any name.
-      const text = route.verb === 'auth' ? reply.text : withShardIds(reply.text, exchange.shard);
-      return answerJsonText(call, node, status, text, headers);
+      let text = route.verb === 'auth' ? reply.text : withShardIds(reply.text, exchange.shard);
+      if (isNamed && scopeOf(route) === 'sum') {
+        const others = request.shard === null ? this.otherShards(arrival, request) : [];
+        text = JSON.stringify(await summed(JSON.parse(text), name, others));
+      }
+      return answerJsonText(call, node, status, named(text), headers);
     }
     try {
       const withIds = (data: string): string =>
-        route.session === 'path' ? withShardIds(data, exchange.shard) : data;
+        named(route.session === 'path' ? withShardIds(data, exchange.shard) : data);
       const isOpen = !call.isOver && this.openStream(arrival, { ...reply, headers }, rest, withIds);
       if (isOpen && !rest.closed) await new Promise((resolve) => rest.once('close', resolve));
     } finally {
       rest.destroy();
     }
+  }
+
+  /** They get half of the deadline, so that the caller still hears which of them are silent. */
+  private otherShards({ call, caller }: Arrival, request: RoutedRequest): OtherShard[] {
+    const map = this.parts.map();
+    const others = liveShards(map).filter(({ number }) => number !== map.self);
+    const untilMs = performance.now() + deadlineOf(call.head) / 2;
+    return others.map(({ name, number }) => ({
+      name,
+      read: async (cursor) => {
+        const query = cursor === null ? request.hop.query : `cursor=${encodeURIComponent(cursor)}`;
+        const part = { ...request, hop: { ...request.hop, query } };
+        const [at, leftMs] = [{ shard: number, isFixed: true }, untilMs - performance.now()];
+        const reply = await new RoutedExchange(this.parts, call, caller, part, at, leftMs).run();
+        const isPage = !(reply instanceof RoutingError) && reply.status === 200;
+        return isPage ? JSON.parse(reply.text) : null;
+      },
+    }));
   }
 
   /** Returns false for HEAD, and if the handshake of the WebSocket fails. */

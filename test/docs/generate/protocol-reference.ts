@@ -2,6 +2,7 @@
 
 import { HTTP_SCHEMAS } from '../../../src/gateway/http/api/json-schemas.js';
 import type { Parameter, Route } from '../../../src/gateway/http/api/route.js';
+import { SCOPE_MEANINGS, scopeOf } from '../../../src/gateway/http/api/route-scopes.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
 import { shardParametersOf } from '../../../src/gateway/http/api/shard-parameters.js';
 import { COMMAND_ROWS } from '../../../src/schema/commands.js';
@@ -142,7 +143,8 @@ function routeSection(route: Route): string {
     parts.push('Takes `Idempotency-Key` or `request_id`; without them the node generates a key.');
   if (route.session === 'path') parts.push('Needs `Holdfast-Session-Secret`.');
   const names = shardParametersOf(route).map(({ name }) => `\`?${name}=\``);
-  if (names.length > 0) parts.push(`With [shards](../guide/http.md#shards): ${names.join(', ')}.`);
+  const takes = names.length > 0 ? ` It takes ${names.join(', ')}.` : '';
+  parts.push(`With [shards](http.md#shards): ${SCOPE_MEANINGS[scopeOf(route)]}${takes}`);
   parts.push(answerLine(route));
   return parts.join('\n\n');
 }

@@ -25,8 +25,9 @@ function each(names: readonly string[], schema: Schema): Properties {
   return Object.fromEntries(names.map((name) => [name, schema]));
 }
 
-function page(name: string, row: Properties): Schema {
-  return object({ [name]: list(object(row)), next_cursor: nullable(TEXT) });
+function page(name: string, row: Properties, optional: Properties = {}): Schema {
+  const item = object({ ...row, ...optional }, Object.keys(optional));
+  return object({ [name]: list(item), next_cursor: nullable(TEXT) });
 }
 
 const TLS = openEnum(['optional', 'required']);
@@ -35,6 +36,11 @@ const EXPIRY = { ...nullable(COUNT), description: 'wall clock, ms since 1970' };
 const TOKENS = list(object({ token_id: TEXT, expires_at: EXPIRY, last_used_at: EXPIRY }));
 const USAGE = object(each(['leases', 'waits', 'sessions', 'results'], COUNT));
 const PRINCIPAL = { principal: TEXT, number: COUNT, tenant: nullable(TEXT), roles: list(TEXT) };
+const NUMBERS = {
+  type: 'object',
+  additionalProperties: COUNT,
+  description: 'with shards: its number in each of them, by the name of the shard',
+};
 
 const POLICY_LIMITS = Commands.PolicySet.fields.flatMap(({ name, type }) => {
   return type === 'uint' ? name : [];
@@ -59,12 +65,16 @@ export const ACCESS_SCHEMAS: Properties = {
     tls: TLS,
     administrators: list(object({ principal: TEXT, tokens: TOKENS })),
   }),
-  PrincipalPage: page('principals', {
-    ...PRINCIPAL,
-    tokens: TOKENS,
-    login: openEnum(['any', 'token', 'certificate']),
-    usage: USAGE,
-  }),
+  PrincipalPage: page(
+    'principals',
+    {
+      ...PRINCIPAL,
+      tokens: TOKENS,
+      login: openEnum(['any', 'token', 'certificate']),
+      usage: USAGE,
+    },
+    { numbers: NUMBERS },
+  ),
   Issuers: object({
     issuers: list(
       object({

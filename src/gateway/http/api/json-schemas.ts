@@ -23,6 +23,7 @@ import {
   listOf,
   MODE,
   nullable,
+  type ObjectSchema,
   object,
   openEnum,
   PLACE,
@@ -40,6 +41,7 @@ import {
   LAST_REVISION,
   SESSION_LEASES,
 } from './lock-schemas.js';
+import { namesShard, scopeOf } from './route-scopes.js';
 import { ROUTES } from './routes.js';
 import { rowSchema } from './row-schema.js';
 
@@ -244,5 +246,31 @@ function flatSchemas(): Properties {
   return schemas;
 }
 
+const ANSWERING_SHARD = {
+  shard: {
+    ...TEXT,
+    description:
+      'with shards: the one whose times, revisions, nodes and principal numbers these are',
+  },
+};
+const SUMMED_SHARDS = {
+  shards: { ...listOf(TEXT), description: 'with shards: those that the use covers' },
+  missing_shards: { ...listOf(TEXT), description: 'with shards: those that could not be asked' },
+};
+
+/** Adds the optional members by which an answer says what it covers. */
+function withScopes(given: Properties): Properties {
+  const schemas = { ...given };
+  const add = (name: string, more: Properties): void => {
+    const schema = schemas[name] as ObjectSchema;
+    schemas[name] = { ...schema, properties: { ...schema.properties, ...more } };
+  };
+  for (const name of ['Event', 'Queued']) add(name, ANSWERING_SHARD);
+  for (const route of ROUTES.filter((each) => each.answer !== '' && namesShard(each))) {
+    add(route.answer, { ...ANSWERING_SHARD, ...(scopeOf(route) === 'sum' && SUMMED_SHARDS) });
+  }
+  return schemas;
+}
+
 /** The components of the OpenAPI document, by name. */
-export const HTTP_SCHEMAS: Properties = { ...flatSchemas(), ...STRUCTURED };
+export const HTTP_SCHEMAS: Properties = withScopes({ ...flatSchemas(), ...STRUCTURED });

@@ -4,6 +4,7 @@ import { ERROR_ROWS } from '../../../schema/errors.js';
 import { COUNT, ID, nullable, ref, type Schema } from './json-schema.js';
 import { HTTP_SCHEMAS } from './json-schemas.js';
 import { HttpHeader, type Parameter, pathParameter, type Route } from './route.js';
+import { SCOPE_MEANINGS, scopeOf } from './route-scopes.js';
 import { ROUTES } from './routes.js';
 import { shardParametersOf, takesShard } from './shard-parameters.js';
 
@@ -119,6 +120,8 @@ export function openApiOf(version: string): Schema {
     methods[route.method.toLowerCase()] = {
       operationId: route.id,
       summary: route.meaning,
+      description: `With shards: ${SCOPE_MEANINGS[scopeOf(route)]}`,
+      'x-holdfast-scope': scopeOf(route),
       ...(route.verb === null ? { security: [] } : { 'x-holdfast-verb': route.verb }),
       parameters: parametersOf(route),
       ...(route.method === 'POST' ? { requestBody: { required: true, ...bodyOf(route) } } : {}),
