@@ -4,7 +4,7 @@
  */
 import { useEffect, useState } from 'preact/hooks';
 import { browser } from './browser.js';
-import { type Parameters, shardQueryOf } from './node.js';
+import { type Parameters, queryOf } from './node.js';
 
 export interface Address {
   /** '' for the overview. */
@@ -17,8 +17,10 @@ function currentAddress(): Address {
   return { view, parameters: Object.fromEntries(new URLSearchParams(query)) };
 }
 
+/** A link keeps the shard that the address names, unless `parameters` have another, or null. */
 export function linkTo(view: string, parameters: Parameters = {}): string {
-  return `#/${view}${shardQueryOf(parameters)}`;
+  const { shard = null } = currentAddress().parameters;
+  return `#/${view}${queryOf({ shard, ...parameters })}`;
 }
 
 /** A link to `address` with some parameters changed. */

@@ -16,13 +16,14 @@ import { Limits } from './limits/limits.js';
 import { Locks } from './locks/locks.js';
 import { Gate, type Login } from './login.js';
 import { html } from './markup.js';
-import { showShard } from './node.js';
 import { useSamples } from './overview/charts.js';
 import { Overview } from './overview/overview.js';
 import { allowsSome } from './rights.js';
 import { ClientNames } from './sessions/client-names.js';
 import { Sessions } from './sessions/sessions.js';
-import { chosenShard, type ShardMap, useShardMap } from './shards/shard-map.js';
+import type { Scope } from './shards/scope.js';
+import { type ShardMap, useShardMap } from './shards/shard-map.js';
+import { useShardStates } from './shards/shard-states.js';
 import { Shards } from './shards/shards.js';
 import type { ViewProps } from './view.js';
 import { Waits } from './waits/waits.js';
@@ -46,43 +47,58 @@ const TITLES = {
   access: 'Access',
   audit: 'Audit',
 };
+/** Their cursors, revisions and counts belong to one shard. */
+const VIEWS_OF_ONE_SHARD = ['sessions', 'limits', 'audit'];
 
 const container = browser.document.getElementById('app');
 
-function ShardPage(given: { login: Login; address: Address; map: ShardMap | null; shard: string }) {
-  const { login, address, map, shard } = given;
+interface Given {
+  readonly login: Login;
+  readonly address: Address;
+  readonly map: ShardMap | null;
+  readonly scope: Scope;
+}
+
+function ScopedPage({ login, address, map, scope }: Given) {
   const { caller } = login;
   const may = (verb: string): boolean => allowsSome(caller, verb);
-  const titles = shard === '' ? TITLES : { ...TITLES, shards: 'Shards' };
+  const titles = scope.shard === '' ? TITLES : { ...TITLES, shards: 'Shards' };
   const view = Object.hasOwn(titles, address.view) ? (address.view as keyof typeof VIEWS) : '';
-  const health = useHealth(may('status'));
+  const health = useHealth(may('status'), scope.shard);
   const shown: ViewProps = {
     caller,
     address,
+    scope,
     health: health.value,
     clockOffsetMs: useClockOffset(health),
-    samples: useSamples(may('metrics')),
-    recent: useRecentEvents(may('watch')),
+    samples: useSamples(may('metrics'), scope),
+    recent: useRecentEvents(may('watch'), scope),
     clients: useMemo(() => new ClientNames(), []),
     map,
     isAdmin: container?.getAttribute('data-admin') === 'yes',
   };
   useEffect(() => browser.scrollTo(0, 0), [view]);
-  const isSilent = health.problem !== '' || login.isSilent;
-  const isStale = view === 'shards' ? login.isSilent : isSilent;
+  // The silence of another shard is in the state of that shard.
+  const problem = scope.shard === scope.own ? health.problem : '';
+  const isSilent = problem !== '' || login.isSilent;
+  const isStale = login.isSilent || (view !== 'shards' && health.problem !== '');
   return html`<${Header} login=${login} titles=${titles} view=${view} health=${health.value}
-      silentSinceMs=${isSilent ? health.atMs || login.heardAtMs : null} map=${map} shard=${shard}
-      problem=${health.problem} isStreaming=${shown.recent.isOpen || !may('watch')} />
+      silentSinceMs=${isSilent ? health.atMs || login.heardAtMs : null} problem=${problem}
+      scope=${scope} offersAll=${!VIEWS_OF_ONE_SHARD.includes(view)} recent=${shown.recent} />
     <main class=${isStale ? 'stale' : ''}><${VIEWS[view]} ...${shown} /></main>`;
 }
 
 function Page({ login }: { login: Login }) {
   const address = useAddress();
   const { value: map, isLoading } = useShardMap();
-  const shard = chosenShard(map, address.parameters['shard']);
-  showShard(shard);
-  // The key discards all that was read from another shard.
-  return !isLoading && html`<${ShardPage} key=${shard} ...${{ login, address, map, shard }} />`;
+  const shards = map !== null && map.shards.length > 1 ? map.shards : [];
+  const states = useShardStates(shards, allowsSome(login.caller, 'status'));
+  const chosen = shards.find(({ name }) => name === address.parameters['shard'])?.name;
+  const own = (shards.length > 0 && map?.shard) || '';
+  const scope = { states, own, shard: chosen ?? own, isAll: own !== '' && chosen === undefined };
+  // The key discards all that was read from other shards.
+  const key = `${scope.shard} ${scope.isAll}`;
+  return !isLoading && html`<${ScopedPage} key=${key} ...${{ login, address, map, scope }} />`;
 }
 
 if (container !== null) {

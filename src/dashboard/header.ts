@@ -1,15 +1,18 @@
 /** What every view begins with: navigation, the state of the cluster, and its warnings. */
 
 import { useEffect } from 'preact/hooks';
-import { printable } from '../views/shell-quote.js';
 import { linkTo } from './address.js';
 import { browser } from './browser.js';
-import { formatDuration, formatTime } from './format.js';
-import { type Health, toneOf, upOf } from './health.js';
+import type { Recent } from './events/recent-events.js';
+import { formatTime } from './format.js';
+import { type Health, WarningNotice } from './health.js';
 import { Brand, type Login, Who } from './login.js';
 import { html } from './markup.js';
 import { NO_ANSWER } from './node.js';
-import { type ShardMap, ShardSelector } from './shards/shard-map.js';
+import type { Scope } from './shards/scope.js';
+import { ShardSelector } from './shards/shard-map.js';
+import { ShardNotices } from './shards/shard-notices.js';
+import { summaryOf, toneOf, upOf, worstOf } from './verdict.js';
 
 interface Shown {
   readonly login: Login;
@@ -21,10 +24,10 @@ interface Shown {
   readonly silentSinceMs: number | null;
   /** Why the health could not be read; '' if it could. */
   readonly problem: string;
-  readonly isStreaming: boolean;
-  readonly map: ShardMap | null;
-  /** The shard that is shown; '' without shards. */
-  readonly shard: string;
+  readonly recent: Recent;
+  readonly scope: Scope;
+  /** True if the view can show all shards at once. */
+  readonly offersAll: boolean;
 }
 
 function ClusterState({ health, isStale }: { health: Health; isStale: boolean }) {
@@ -37,40 +40,62 @@ function ClusterState({ health, isStale }: { health: Health; isStale: boolean })
     </span>`;
 }
 
-function Notices({ health, silentSinceMs, problem, login, map, shard }: Shown) {
-  if (problem !== '' && !login.isSilent && shard !== '' && shard !== map?.shard) {
-    return html`<p class="notice critical" id="stale">
-      <b>The shard ${shard} cannot be read from here.</b> ${problem !== NO_ANSWER && problem}
-    </p>`;
-  }
+function WorstShard({
+  summary,
+  tone,
+  isStale,
+}: {
+  summary: string;
+  tone: string;
+  isStale: boolean;
+}) {
+  const href = linkTo('shards');
+  if (isStale) return html`<a class="pill" id="up" href=${href}>shards unknown</a>`;
+  return html`<a class="pill dot ${tone}" id="up" href=${href}>${summary}</a>`;
+}
+
+function Notices({ health, silentSinceMs, problem, scope }: Shown) {
   if (silentSinceMs !== null) {
-    const node = health === null ? 'The node that serves this page' : `Node ${health.node}`;
+    const isKnown = health !== null && scope.shard === '';
+    const node = isKnown ? `Node ${health.node}` : 'The node that serves this page';
     const age = `What is shown is from ${formatTime(silentSinceMs)}.`;
     return html`<p class="notice critical" id="stale">
       <b>${node} does not answer.</b> ${problem !== NO_ANSWER && problem} ${age}
       ${health?.members.length !== 1 && ' Try the dashboard of another member.'}
     </p>`;
   }
-  const left = ` Time left: ${formatDuration(health?.grace_ms_left ?? 0)}.`;
+  if (scope.shard !== '') return html`<${ShardNotices} scope=${scope} />`;
   return health?.warnings.map(
-    ({ code, severity, message }) => html`<p class="notice ${severity}" data-code=${code}>
-      ${printable(message)}${code === 'grace' ? html`<b aria-live="off">${left}</b>` : ''}
-      ${code === 'grace' && html` To shorten it, see <code>holdfast admin shorten-grace</code>.`}
-    </p>`,
+    (warning) => html`<${WarningNotice} warning=${warning} health=${health} />`,
   );
 }
 
+/** The tone and the label of the state of the live events. */
+function connectionOf({ health, silentSinceMs, recent, scope }: Shown): readonly [string, string] {
+  if (silentSinceMs !== null) return ['critical', 'no answer'];
+  const healths = scope.isAll ? scope.states.map((state) => state.health) : [health];
+  const isOutdated = healths.map((each) => each?.leader_id === null);
+  if (isOutdated.every(Boolean)) return ['warning', 'outdated'];
+  if (recent.closed.length >= healths.length) return ['warning', 'connecting'];
+  const isPartial = recent.closed.length > 0 || isOutdated.includes(true);
+  return isPartial ? ['warning', 'partly live'] : ['good', 'live'];
+}
+
 export function Header(shown: Shown) {
-  const { login, titles, view, health, silentSinceMs, isStreaming, map, shard } = shown;
+  const { login, titles, view, health, silentSinceMs, scope, offersAll } = shown;
   const isStale = silentSinceMs !== null;
-  const state = isStale ? 'No answer' : health && upOf(health);
-  const title = [state, titles[view], shard, 'Holdfast'].filter(Boolean).join(' · ');
+  const worst = worstOf(scope.states);
+  const summary = worst ? summaryOf(worst, scope.states.length) : health && upOf(health);
+  const shard = scope.isAll && offersAll ? '' : scope.shard;
+  const parts = [isStale ? 'No answer' : summary, titles[view], shard, 'Holdfast'];
+  const title = parts.filter(Boolean).join(' · ');
   useEffect(() => {
     browser.document.title = title;
   }, [title]);
-  const stream = isStreaming ? ['good', 'live'] : ['warning', 'connecting'];
-  const connection = health?.leader_id === null ? ['warning', 'outdated'] : stream;
-  const [tone, label] = isStale ? ['critical', 'no answer'] : connection;
+  const [tone, label] = connectionOf(shown);
+  const state = worst
+    ? html`<${WorstShard} summary=${summary} tone=${worst.tone} isStale=${isStale} />`
+    : health && html`<${ClusterState} health=${health} isStale=${isStale} />`;
   return html`<header>
       <${Brand} />
       <nav aria-label="Views">
@@ -79,9 +104,9 @@ export function Header(shown: Shown) {
             html`<a href=${linkTo(name)} aria-current=${name === view && 'page'}>${text}</a>`,
         )}
       </nav>
-      ${shard !== '' && html`<${ShardSelector} map=${map} shard=${shard} view=${view} />`}
+      ${worst && html`<${ShardSelector} scope=${scope} view=${view} offersAll=${offersAll} />`}
       <div class="state" role="status">
-        ${health && html`<${ClusterState} health=${health} isStale=${isStale} />`}
+        ${state}
         <span class="live dot ${tone}" id="live">${label}</span>
       </div>
       <${Who} login=${login} />

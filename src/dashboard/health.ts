@@ -1,5 +1,8 @@
 /** Follows the health of the cluster, and relates cluster time to the time of day. */
 import { useRef } from 'preact/hooks';
+import { printable } from '../views/shell-quote.js';
+import { formatDuration } from './format.js';
+import { html } from './markup.js';
 import { read } from './node.js';
 import { type Polled, usePolled } from './poll.js';
 
@@ -52,8 +55,8 @@ export interface Health {
 /** Smaller changes are the network's jitter, and would make the times on the page flicker. */
 const CLOCK_SHIFT_MS_MIN = 1_000;
 
-export function useHealth(isAllowed: boolean): Polled<Health> {
-  return usePolled(isAllowed ? 'health' : null, () => read<Health>('v1/cluster/health'));
+export function useHealth(isAllowed: boolean, shard: string): Polled<Health> {
+  return usePolled(isAllowed ? 'health' : null, () => read<Health>('v1/cluster/health', { shard }));
 }
 
 /** Unix time minus cluster time, in ms. Null until a leader has reported its clock. */
@@ -67,12 +70,12 @@ export function useClockOffset({ value, atMs }: Polled<Health>): number | null {
   return offset.current;
 }
 
-/** The class that colours the cluster's state. */
-export function toneOf({ warnings }: Health): 'good' | 'warning' | 'critical' {
-  if (warnings.some(({ severity }) => severity === 'critical')) return 'critical';
-  return warnings.length > 0 ? 'warning' : 'good';
-}
-
-export function upOf({ members_up: up, members }: Health): string {
-  return `${up} of ${members.length} up`;
+export function WarningNotice(shown: { warning: Warning; health: Health; shard?: string }) {
+  const { code, severity, message } = shown.warning;
+  const left = ` Time left: ${formatDuration(shown.health.grace_ms_left)}.`;
+  return html`<p class="notice ${severity}" data-code=${code}>
+    ${shown.shard && html`<b>Shard ${shown.shard}: </b>`}
+    ${printable(message)}${code === 'grace' ? html`<b aria-live="off">${left}</b>` : ''}
+    ${code === 'grace' && html` To shorten it, see <code>holdfast admin shorten-grace</code>.`}
+  </p>`;
 }

@@ -6,6 +6,7 @@ import { type Caller, read } from './node.js';
 import { Pager, Problem } from './parts.js';
 import { type Polled, usePolled } from './poll.js';
 import { allowsSome, Needs } from './rights.js';
+import { Covers, oneShard, type Scope } from './shards/scope.js';
 
 /** From this share of a limit on, a meter warns. */
 const NEARLY_FULL = 0.8;
@@ -33,14 +34,15 @@ export interface Page {
   readonly next_cursor?: string | null;
 }
 
-/** Polls the page that the address names, if the caller has the verb. */
+/** Polls the page that the address names, if the caller has the verb. A null `shard` names none. */
 export function usePage<Value extends Page>(
-  { caller, address }: { caller: Caller; address: Address },
+  { caller, address, scope }: { caller: Caller; address: Address; scope: Scope },
   { id, verb }: Pick<Listed<unknown>, 'id' | 'verb'>,
   path: string,
+  shard: string | null = scope.shard,
 ): Polled<Value> {
   const cursor = address.parameters[id] ?? '';
-  const load = (): Promise<Value> => read(path, { cursor });
+  const load = (): Promise<Value> => read(path, { cursor, shard });
   return usePolled(allowsSome(caller, verb) ? cursor : null, load, 'costly');
 }
 
@@ -62,6 +64,9 @@ function Table<Row>({ listed, rows }: { listed: Listed<Row>; rows: readonly Row[
 interface Shown<Row> {
   readonly caller: Caller;
   readonly address: Address;
+  readonly scope: Scope;
+  /** The shards that the rows cover, if that is not just `scope.shard`. */
+  readonly covers?: string;
   readonly listed: Listed<Row>;
   /** Undefined until the first answer. */
   readonly rows: readonly Row[] | undefined;
@@ -70,7 +75,8 @@ interface Shown<Row> {
   readonly children?: ComponentChildren;
 }
 
-export function Listing<Row>({ caller, address, listed, rows, polled, children }: Shown<Row>) {
+export function Listing<Row>(shown: Shown<Row>) {
+  const { caller, address, listed, rows, polled, children } = shown;
   const { id, title, verb, empty, footnote } = listed;
   if (!allowsSome(caller, verb)) {
     return html`<section class="card" aria-label=${title}>
@@ -85,7 +91,7 @@ export function Listing<Row>({ caller, address, listed, rows, polled, children }
   const hasRows = rows !== undefined && rows.length > 0;
   return html`<section class="card" aria-label=${title}>
     <div class="toolbar">
-      <h2>${title}</h2>
+      <h2>${title}</h2><${Covers} text=${shown.covers ?? oneShard(shown.scope.shard)} />
       ${(links.First || links.Next) && html`<${Pager} range="" links=${links} />`}
     </div>
     ${children}

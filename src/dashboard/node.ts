@@ -23,22 +23,14 @@ const SLACK_MS = 1_000;
 export const NO_ANSWER = 'The node does not answer.';
 
 /** `?a=1`, or '' without parameters. */
-function queryOf(parameters: Parameters): string {
+export function queryOf(parameters: Parameters): string {
   const given = Object.entries(parameters).filter(([, value]) => value !== null && value !== '');
   const query = new URLSearchParams(given.map(([name, value]) => [name, String(value)]));
   return given.length === 0 ? '' : `?${query}`;
 }
 
-let shownShard = '';
-
-/** Sends all further requests to this shard, through the same node. '' is for no shards. */
-export function showShard(name: string): void {
-  shownShard = name;
-}
-
-/** As queryOf, with the shard that is shown unless `parameters` have one, or null. */
-export function shardQueryOf(parameters: Parameters = {}): string {
-  return queryOf({ shard: shownShard, ...parameters });
+export function problemOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }
 
 async function send(path: string, init: RequestInit): Promise<Response> {
@@ -55,7 +47,7 @@ async function bodyOf<Value>(response: Response): Promise<Value> {
   throw new Error(error ? `${error.code}: ${error.message}` : `HTTP status ${response.status}.`);
 }
 
-/** Rejects with a message for the user. */
+/** Rejects with a message for the user. The parameter `shard` chooses the shard that answers. */
 export async function read<Value>(
   path: string,
   parameters: Parameters = {},
@@ -63,14 +55,14 @@ export async function read<Value>(
 ): Promise<Value> {
   const headers = { ...tokenHeaders(), 'holdfast-deadline-ms': String(deadlineMs) };
   const signal = AbortSignal.timeout(deadlineMs + SLACK_MS);
-  return bodyOf(await send(path + shardQueryOf(parameters), { headers, signal }));
+  return bodyOf(await send(path + queryOf(parameters), { headers, signal }));
 }
 
 /** A request with the same `key` has no second effect. */
 export async function post<Value>(path: string, body: object, key: string): Promise<Value> {
   const headers = { ...tokenHeaders(), 'content-type': 'application/json', 'idempotency-key': key };
   const init = { method: 'POST', headers, body: JSON.stringify(body) };
-  return bodyOf(await send(path + shardQueryOf(), init));
+  return bodyOf(await send(path, init));
 }
 
 /** Who the caller is with `token`, or with '' without one. Null if the node refuses it. */

@@ -8,6 +8,7 @@ import { formatTime } from './format.js';
 import { html } from './markup.js';
 import type { Parameters } from './node.js';
 import type { Polled } from './poll.js';
+import { Covers } from './shards/scope.js';
 
 const TYPING_PAUSE_MS = 250;
 
@@ -31,9 +32,18 @@ export function LockLink({ name, href }: { name: string; href?: string }) {
     title=${printable(name)}><${UserText} text=${name} /></a>`;
 }
 
-export function Card(shown: { title: string; note?: unknown; children?: ComponentChildren }) {
+/** `covers` names the shards that it shows. */
+export function Card(shown: {
+  title: string;
+  covers?: string;
+  note?: unknown;
+  children?: ComponentChildren;
+}) {
   return html`<section class="card" aria-label=${shown.title}>
-    <div class="card-head"><h2>${shown.title}</h2><span class="quiet">${shown.note}</span></div>
+    <div class="card-head">
+      <h2>${shown.title}</h2><${Covers} text=${shown.covers} />
+      <span class="quiet">${shown.note}</span>
+    </div>
     ${shown.children}
   </section>`;
 }

@@ -1,6 +1,7 @@
 /** Repeats a request for as long as a part of the page is shown. */
 import { useEffect, useState } from 'preact/hooks';
 import { browser } from './browser.js';
+import { problemOf } from './node.js';
 
 const REFRESH_MS = 2_000;
 /** A costly request pauses for this multiple of the time that it took, up to a bound. */
@@ -61,7 +62,7 @@ export function usePolled<Value>(
         hasAnswer = true;
         if (isWanted()) setAnswered({ key, value, atMs: Date.now(), problem: '' });
       } catch (error) {
-        const problem = error instanceof Error ? error.message : String(error);
+        const problem = problemOf(error);
         // An answer to another query must not pass for an old answer to this one.
         if (isWanted())
           setAnswered((old) => ({ ...(old.key === key ? old : nothing), key, problem }));

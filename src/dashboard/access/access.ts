@@ -4,6 +4,7 @@ import { type Column, type Listed, Listing, type Page, usePage } from '../listin
 import { html } from '../markup.js';
 import type { Caller } from '../node.js';
 import { PrefixText, UserText } from '../parts.js';
+import { coverageOf } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { Certificates } from './certificates.js';
 import { Expiry } from './expiry.js';
@@ -21,6 +22,11 @@ interface Principal {
   readonly login: 'any' | 'token' | 'certificate';
   readonly tokens: readonly Token[];
   readonly usage: Readonly<Record<'leases' | 'waits' | 'sessions', number>>;
+}
+
+interface Principals extends Page {
+  readonly principals: readonly Principal[];
+  readonly missing_shards?: readonly string[];
 }
 
 interface Role {
@@ -76,18 +82,17 @@ const ROLES: Listed<Role> = {
 };
 
 export function Access(shown: ViewProps) {
-  const principals = usePage<Page & { principals: Principal[] }>(
-    shown,
-    PRINCIPALS,
-    'v1/auth/principals',
-  );
+  const { scope } = shown;
+  const shard = scope.isAll ? null : scope.shard;
+  const principals = usePage<Principals>(shown, PRINCIPALS, 'v1/auth/principals', shard);
+  const covers = coverageOf(scope, principals.value?.missing_shards);
   const roles = usePage<Page & { roles: Role[] }>(shown, ROLES, 'v1/auth/roles');
   const off = html`<p class="notice info" id="auth-off">
     Authentication is off. Every caller is the principal <code>anonymous</code>, and has every verb.
   </p>`;
   return html`${!shown.caller.auth_enabled && off}
     <${Certificates} ...${shown} />
-    <${Listing} ...${shown} listed=${PRINCIPALS} polled=${principals}
+    <${Listing} ...${shown} listed=${PRINCIPALS} polled=${principals} covers=${covers}
       rows=${principals.value?.principals} />
     <${Listing} ...${shown} listed=${ROLES} polled=${roles} rows=${roles.value?.roles} />`;
 }

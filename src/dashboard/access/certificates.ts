@@ -2,6 +2,7 @@
 import type { Member } from '../health.js';
 import { type Listed, Listing } from '../listing.js';
 import { html } from '../markup.js';
+import { coverageOf, withoutHealth } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { Expiry } from './expiry.js';
 
@@ -15,12 +16,13 @@ function validityOf({ certificate_expires: expires, certificate_expired: isExpir
   return html`<${Expiry} unixMs=${unixMs} />`;
 }
 
-const CERTIFICATES: Listed<Member> = {
+/** `shard` is set if the list has the members of several. */
+const CERTIFICATES: Listed<Member & { readonly shard?: string }> = {
   id: 'certificates',
   title: 'Node certificates',
   verb: 'status',
   columns: [
-    { label: 'Node', cell: ({ node_id: id }) => `Node ${id}` },
+    { label: 'Node', cell: ({ node_id: id, shard }) => `Node ${id}${shard ? ` of ${shard}` : ''}` },
     { label: 'TLS', cell: ({ tls, state }) => tls ?? (state === 'down' ? 'no answer' : 'unknown') },
     { label: 'Validity', class: 'double', cell: validityOf },
     {
@@ -34,7 +36,12 @@ const CERTIFICATES: Listed<Member> = {
 };
 
 export function Certificates(shown: ViewProps) {
-  const members = shown.health?.members;
+  const { scope, health } = shown;
+  const ofAll = scope.states.flatMap(
+    ({ name, health: its }) => its?.members.map((each) => ({ ...each, shard: name })) ?? [],
+  );
+  const members = health ? (scope.isAll ? ofAll : health.members) : undefined;
+  const covers = coverageOf(scope, withoutHealth(scope));
   const rows = members && (members.some((each) => each.certificate_expires) ? members : []);
-  return html`<${Listing} ...${shown} listed=${CERTIFICATES} rows=${rows} />`;
+  return html`<${Listing} ...${shown} listed=${CERTIFICATES} rows=${rows} covers=${covers} />`;
 }

@@ -27,12 +27,12 @@ const SEARCHED_EVENTS_MAX = 5_000;
 /** Old events are read from disk. */
 const DEADLINE_MS = 20_000;
 
-async function readRange(from: number, to: number): Promise<AuditJson[]> {
+async function readRange(shard: string, from: number, to: number): Promise<AuditJson[]> {
   const events: AuditJson[] = [];
   for (let revision = from; revision <= to; ) {
     const answer = await read<Answer>(
       'v1/audit',
-      { revision, limit: to - revision + 1 },
+      { shard, revision, limit: to - revision + 1 },
       DEADLINE_MS,
     );
     events.push(...answer.events.filter((event) => event.revision <= to));
@@ -50,10 +50,11 @@ function startOf({ type, place, revision }: AuditJson): number {
 
 /** @param last the newest revision wanted; Infinity for the present */
 export async function readAuditPage(
+  shard: string,
   last: number,
   isWanted: (event: AuditJson) => boolean,
 ): Promise<AuditPage> {
-  const head = await read<Answer>('v1/audit', { limit: 1 });
+  const head = await read<Answer>('v1/audit', { shard, limit: 1 });
   const clockOffsetMs = Date.now() - head.cluster_time;
   const oldest = Math.max(1, head.oldest_revision);
   const to = Math.min(last, head.revision);
@@ -66,7 +67,7 @@ export async function readAuditPage(
     size = RANGE_EVENTS_MAX
   ) {
     const start = Math.max(floor, from - size);
-    const range = await readRange(start, from - 1);
+    const range = await readRange(shard, start, from - 1);
     found.push(...range.filter(isWanted).reverse());
     from = Math.min(start, ...range.map(startOf));
     floor = Math.max(oldest, floor - (start - from));

@@ -8,6 +8,7 @@ import { Pager, Problem, SearchBox, Time, UserText } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allowsSome, Narrowed, Needs } from '../rights.js';
 import { type ClientNames, useClients } from '../sessions/client-names.js';
+import { Covers, oneShard } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { type AuditPage, readAuditPage } from './audit-pages.js';
 import { EventBadge, EventSubject, labelOf } from './event-text.js';
@@ -53,13 +54,13 @@ function rangeOf({ from, to }: AuditPage, isSearch: boolean): string {
   return `${isSearch ? 'Searched revisions' : 'Revisions'} ${from}–${to}`;
 }
 
-export function Audit({ caller, address, clockOffsetMs, clients }: ViewProps) {
+export function Audit({ caller, address, clockOffsetMs, clients, scope: { shard } }: ViewProps) {
   const { q = '', to = '' } = address.parameters;
   const last = /^\d{1,16}$/.test(to) ? Number(to) : Number.POSITIVE_INFINITY;
   const mayRead = allowsSome(caller, 'audit');
   const polled = usePolled(
     mayRead ? JSON.stringify([q, to]) : null,
-    () => readAuditPage(last, (event) => isMatch(event, q)),
+    () => readAuditPage(shard, last, (event) => isMatch(event, q)),
     q === '' && to === '' ? 'costly' : 'once',
   );
   const page = polled.value;
@@ -74,7 +75,7 @@ export function Audit({ caller, address, clockOffsetMs, clients }: ViewProps) {
   const offsetMs = clockOffsetMs ?? page?.clockOffsetMs;
   return html`<section class="card" aria-label="Audit log">
     <div class="toolbar">
-      <h2>Audit log</h2>
+      <h2>Audit log</h2><${Covers} text=${oneShard(shard)} />
       <${SearchBox} label="Lock, event, actor, reason" value=${q} resets=${{ to: null }} />
       <${Pager} range=${range} links=${links} />
     </div>

@@ -1,5 +1,5 @@
 /**
- * Follows every event of the cluster, from now on, and resumes after a lost connection.
+ * Follows every event of one shard, from now on, and resumes after a lost connection.
  *
  * It prefers a WebSocket, which does not count against the browser's six connections to a host.
  * When none opens, as behind nginx with its default settings, it tries server-sent events.
@@ -7,7 +7,7 @@
 
 import type { EventJson } from '../../views/json-types.js';
 import { browser } from '../browser.js';
-import { shardQueryOf } from '../node.js';
+import { queryOf } from '../node.js';
 import { tokenHeaders, tokenProtocols } from '../token.js';
 
 const RETRY_MS = 1_000;
@@ -17,7 +17,10 @@ export class LiveEvents {
   private readonly closing = new AbortController();
   private revision = 0;
 
+  /** `shard` is '' without shards. With `mayFallBack` false, only a WebSocket is tried. */
   constructor(
+    private readonly shard: string,
+    private readonly mayFallBack: boolean,
     private readonly onEvent: (event: EventJson) => void,
     private readonly onLive: (isLive: boolean) => void,
   ) {
@@ -31,11 +34,13 @@ export class LiveEvents {
   private async follow(): Promise<void> {
     const { signal } = this.closing;
     while (!signal.aborted) {
-      const from = shardQueryOf({ revision: this.revision > 0 ? this.revision + 1 : null });
+      const revision = this.revision > 0 ? this.revision + 1 : null;
+      const from = queryOf({ shard: this.shard, revision });
       const url = new URL(`v1/watch${from}`, browser.location.href).href;
       const hasOpened = await this.readSocket(url.replace(/^http/, 'ws'));
       // A failure shows as "not live", and the loop tries again.
-      if (!hasOpened && !signal.aborted) await this.readStream(url).catch(() => undefined);
+      const fallsBack = this.mayFallBack && !hasOpened && !signal.aborted;
+      if (fallsBack) await this.readStream(url).catch(() => undefined);
       if (!signal.aborted) this.onLive(false);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }

@@ -4,15 +4,17 @@
  */
 import { useEffect, useState } from 'preact/hooks';
 import type { EventJson } from '../../views/json-types.js';
+import type { Scope } from '../shards/scope.js';
 import { LiveEvents } from './live-events.js';
 
 /** `unixMs`: when the page received it. */
-type Received = EventJson & { readonly unixMs: number };
+type Received = EventJson & { readonly shard: string; readonly unixMs: number };
 
 export interface Recent {
   /** The newest first. */
   readonly events: readonly Received[];
-  readonly isOpen: boolean;
+  /** The shards whose events do not arrive now. A cluster without shards is ''. */
+  readonly closed: readonly string[];
   /** True while events are being left out. */
   readonly isSampled: boolean;
 }
@@ -23,33 +25,47 @@ const SHOW_MS = 1_000;
 const BURST_EVENTS_MAX = 1_000;
 const REST_MS = 3_000;
 
-export function useRecentEvents(isAllowed: boolean): Recent {
+export function useRecentEvents(isAllowed: boolean, scope: Scope): Recent {
   const [events, setEvents] = useState<readonly Received[]>([]);
-  const [isOpen, setIsOpen] = useState(false);
+  const [open, setOpen] = useState<readonly string[]>([]);
   const [isSampled, setIsSampled] = useState(false);
+  const shards = scope.isAll ? scope.states.map(({ name }) => name) : [scope.shard];
   useEffect(() => {
     if (!isAllowed) return undefined;
     let arrived: Received[] = [];
     let restUntilMs = 0;
-    const onEvent = (event: EventJson): void => {
-      if (live === null) return;
-      if (arrived.push({ ...event, unixMs: Date.now() }) < BURST_EVENTS_MAX) return;
-      live.close();
-      live = null;
-      restUntilMs = Date.now() + REST_MS;
+    const rest = (): void => {
+      for (const stream of streams ?? []) stream.close();
+      streams = null;
     };
-    let live: LiveEvents | null = new LiveEvents(onEvent, setIsOpen);
+    const follow = (shard: string): LiveEvents => {
+      const onEvent = (event: EventJson): void => {
+        if (streams === null) return;
+        if (arrived.push({ ...event, shard, unixMs: Date.now() }) < BURST_EVENTS_MAX) return;
+        rest();
+        restUntilMs = Date.now() + REST_MS;
+      };
+      const onLive = (isLive: boolean): void =>
+        setOpen((known) => [...known.filter((each) => each !== shard), ...(isLive ? [shard] : [])]);
+      // Server-sent events for every shard would take all of the browser's connections.
+      return new LiveEvents(shard, shard === scope.shard, onEvent, onLive);
+    };
+    let streams: LiveEvents[] | null = shards.map(follow);
     const timer = setInterval(() => {
       const fresh = arrived.reverse();
       arrived = [];
       if (fresh.length > 0) setEvents((known) => [...fresh, ...known].slice(0, EVENTS_KEPT));
       setIsSampled(Date.now() < restUntilMs + REST_MS);
-      if (Date.now() >= restUntilMs) live ??= new LiveEvents(onEvent, setIsOpen);
+      if (Date.now() >= restUntilMs) streams ??= shards.map(follow);
     }, SHOW_MS);
     return () => {
       clearInterval(timer);
-      live?.close();
+      rest();
+      setOpen([]);
     };
-  }, [isAllowed]);
-  return { events, isOpen, isSampled };
+  }, [isAllowed, shards.join()]);
+  // The stream of a shard that has gone silent stays open for a while.
+  const isLive = (shard: string): boolean =>
+    open.includes(shard) && !scope.states.some(({ name, problem }) => name === shard && problem);
+  return { events, closed: isAllowed ? shards.filter((shard) => !isLive(shard)) : [], isSampled };
 }

@@ -8,6 +8,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { holdfastCommand, PLACEHOLDER, printable } from '../../views/shell-quote.js';
 import type { Element, Submitted, Typed } from '../browser.js';
 import { html } from '../markup.js';
+import { problemOf } from '../node.js';
 import { Needs } from '../rights.js';
 import { type Forced, forceRelease, hasPath, type Lock } from './requests.js';
 
@@ -95,7 +96,7 @@ function Form({ lock }: { lock: Lock }) {
     try {
       setForced(await forceRelease(lock.name, { token, actor, reason, key }));
     } catch (error) {
-      setProblem(error instanceof Error ? error.message : String(error));
+      setProblem(problemOf(error));
     }
   };
   const close = (): void => {

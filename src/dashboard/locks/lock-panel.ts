@@ -10,6 +10,7 @@ import { Problem, Time, UserText, useKey } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allows, Needs } from '../rights.js';
 import { type ClientNames, useClients } from '../sessions/client-names.js';
+import { Covers, oneShard } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { sentencesOf, whatFrees } from './explanation-text.js';
 import { ForceRelease } from './force.js';
@@ -139,7 +140,10 @@ function Explain({ lock, clockOffsetMs }: { lock: LockDetails; clockOffsetMs: nu
 }
 
 function Details({ lock, ...shown }: ViewProps & { lock: LockDetails }) {
-  const { caller, clients, isAdmin, clockOffsetMs } = shown;
+  const { caller, clients, isAdmin, scope } = shown;
+  // Each shard has its own clock.
+  const clockOffsetMs =
+    scope.shard === '' || scope.shard === lock.shard ? shown.clockOffsetMs : null;
   const { name, holders, queue, disabled } = lock;
   useClients(
     clients,
@@ -158,7 +162,7 @@ function Details({ lock, ...shown }: ViewProps & { lock: LockDetails }) {
 }
 
 export function LockPanel({ name, ...shown }: ViewProps & { name: string }) {
-  const { caller, address } = shown;
+  const { caller, address, scope } = shown;
   const mayRead = allows(caller, 'read', name);
   const polled = usePolled(mayRead ? name : null, () =>
     readLock(name, allows(caller, 'list', name)),
@@ -173,6 +177,7 @@ export function LockPanel({ name, ...shown }: ViewProps & { name: string }) {
     <div class="panel-head">
       <h2 id="lock-name" tabindex="-1" ref=${heading}><${UserText} text=${name} /></h2>
       ${lock && html`<span class="badge ${state[0]}">${state[1]}</span>`}
+      <${Covers} text=${oneShard(scope.own && (lock?.shard ?? ''))} />
       <a class="button" href=${linkWith(address, { lock: null })}
         aria-keyshortcuts="Escape">Close</a>
     </div>

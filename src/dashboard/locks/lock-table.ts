@@ -23,6 +23,8 @@ export const FIRST_PAGE = { after: null, before: null };
 interface Shown {
   readonly address: Address;
   readonly clients: ClientNames;
+  /** True if the locks may be of several shards. */
+  readonly hasShards: boolean;
 }
 
 export function orderOf({ parameters }: Address): { sort: Sort; isDescending: boolean } {
@@ -58,8 +60,8 @@ function Use({ lock, clients }: { lock: Lock; clients: ClientNames }) {
   </div>`;
 }
 
-function Row({ lock, nowMs, address, clients }: Shown & { lock: Lock; nowMs: number }) {
-  const { name, holder, waiters } = lock;
+function Row({ lock, address, clients, hasShards }: Shown & { lock: Lock }) {
+  const { name, holder, waiters, cluster_time: nowMs } = lock;
   const onClick = ({ target }: { target: Element }): void => {
     const isSelecting = browser.getSelection()?.isCollapsed === false;
     if (target.closest('a') === null && !isSelecting) goWith({ lock: name });
@@ -67,6 +69,7 @@ function Row({ lock, nowMs, address, clients }: Shown & { lock: Lock; nowMs: num
   const delayLeft = lock.unavailable_until && formatDuration(lock.unavailable_until - nowMs);
   return html`<tr class=${name === address.parameters['lock'] ? 'open' : ''} onClick=${onClick}>
     <td class="lead"><${LockLink} name=${name} href=${linkWith(address, { lock: name })} /></td>
+    ${hasShards && html`<td data-label="shard">${lock.shard}</td>`}
     <td class="holder"><${Use} lock=${lock} clients=${clients} /></td>
     <td class="number token">${holder?.fencing_token ?? NO_VALUE}</td>
     <td class="number" data-label="held">
@@ -82,16 +85,17 @@ function Row({ lock, nowMs, address, clients }: Shown & { lock: Lock; nowMs: num
 }
 
 export function LockTable(shown: Shown & { page: LockPage | null; isLoading: boolean }) {
-  const { page, address, clients } = shown;
+  const { page, address, clients, hasShards } = shown;
   const heading = (sort: Sort) => html`<${Heading} sort=${sort} address=${address} />`;
   return html`<table id="locks" aria-busy=${shown.isLoading}>
     <thead><tr>
-      ${heading('name')}<th class="holder">Holder</th><th class="number token">Token</th>
+      ${heading('name')}${hasShards && html`<th>Shard</th>`}
+      <th class="holder">Holder</th><th class="number token">Token</th>
       ${heading('age')}${heading('expiry')}${heading('waiters')}
     </tr></thead>
     <tbody>
       ${page?.locks.map(
-        (lock) => html`<${Row} key=${lock.name} lock=${lock} nowMs=${page.cluster_time}
+        (lock) => html`<${Row} key=${lock.name} lock=${lock} hasShards=${hasShards}
           address=${address} clients=${clients} />`,
       )}
     </tbody>

@@ -8,35 +8,44 @@ import { Pager, Problem, SearchBox, UserText } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allowsSome, Narrowed, Needs } from '../rights.js';
 import { useClients } from '../sessions/client-names.js';
+import { Covers, coverageOf, keyOf, MissingShards, oneShard } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { LockPanel } from './lock-panel.js';
 import { FIRST_PAGE, LockTable, orderOf } from './lock-table.js';
-import { ageText, isStale, type LockPage, searchLocks } from './requests.js';
+import { ageText, isStale, type LockPage, searchShards } from './requests.js';
 
 /** As in styles/locks.css: the panel takes the place of the list. */
 const NARROW = '(max-width: 1100px)';
+const PAGE_ROWS = 50;
 
 function rangeOf({ offset, locks, total }: LockPage): string {
   const shown = `${formatCount(offset + 1)}–${formatCount(offset + locks.length)}`;
   return `${locks.length === 0 ? 0 : shown} of ${formatCount(total)}`;
 }
 
-function Empty({ page, address }: Pick<ViewProps, 'address'> & { page: LockPage }) {
+/** `covers` names the shards that were searched. */
+function Empty(shown: Pick<ViewProps, 'address'> & { page: LockPage; covers: string }) {
+  const { page, address, covers } = shown;
+  const where = covers && ` Searched: ${covers}.`;
   const { q = '', session = '' } = address.parameters;
   if (page.total > 0) return html`<p class="empty">The locks of this page have been released.</p>`;
-  if (q === '' && session === '') return html`<p class="empty">No lock is held or waited for.</p>`;
+  if (q === '' && session === '') {
+    return html`<p class="empty">No lock is held or waited for.${where}</p>`;
+  }
   const open = html` <a href=${linkWith(address, { lock: q })}>
     Explain <${UserText} text=${q} /></a>`;
-  return html`<p class="empty">No lock that is held or waited for matches.${q && open}</p>`;
+  return html`<p class="empty">No lock that is held or waited for matches.${where}${q && open}</p>`;
 }
 
-function LockList({ caller, address, clients }: ViewProps) {
+function LockList({ caller, address, clients, scope }: ViewProps) {
   const { q = '', session = '', after = '', before = '' } = address.parameters;
-  const { sort, isDescending } = orderOf(address);
-  const descending = isDescending ? 'true' : null;
-  const criteria = { contains: q, held_by: session, sort, descending, after, before };
-  const polled = usePolled(JSON.stringify(criteria), () => searchLocks(criteria), 'costly');
+  const from = { cursor: before || after, isBackward: before !== '', limit: PAGE_ROWS };
+  const search = { contains: q, session, ...orderOf(address), ...from };
+  const key = JSON.stringify([search, keyOf(scope)]);
+  const polled = usePolled(key, () => searchShards(scope, search), 'costly');
   const page = polled.value;
+  const missing = page?.missing?.map(({ shard }) => shard);
+  const covers = session ? oneShard(scope.own && (page?.shard ?? '')) : coverageOf(scope, missing);
   useClients(clients, page?.locks.map(({ holder }) => holder?.session_id) ?? []);
   const pageAt = (name: string, cursor?: string | null): string | null =>
     cursor ? linkWith(address, { ...FIRST_PAGE, [name]: cursor }) : null;
@@ -55,16 +64,17 @@ function LockList({ caller, address, clients }: ViewProps) {
   </p>`;
   return html`<section class="card lock-list" aria-label="Locks">
     <div class="toolbar">
-      <h2>Locks</h2>
+      <h2>Locks</h2><${Covers} text=${covers} />
       <${SearchBox} label="Search names" value=${q} resets=${FIRST_PAGE} />
       ${session && filter}${pager}
     </div>
     <${Narrowed} caller=${caller} verb="list" />
     <${Problem} polled=${polled} />
+    <${MissingShards} missing=${page?.missing} />
     ${page !== null && isStale(page) && stale}
     <${LockTable} page=${page} isLoading=${polled.isLoading} address=${address}
-      clients=${clients} />
-    ${page?.locks.length === 0 && html`<${Empty} page=${page} address=${address} />`}
+      clients=${clients} hasShards=${scope.isAll} />
+    ${page?.locks.length === 0 && html`<${Empty} page=${page} address=${address} covers=${covers} />`}
     ${page !== null && page.total > page.locks.length && html`<div class="toolbar">${pager}</div>`}
     ${!allowsSome(caller, 'inventory') && html`<${Needs} what="Naming clients" verb="inventory" />`}
   </section>`;

@@ -9,6 +9,8 @@ import type {
 } from '../../views/json-types.js';
 import { formatDuration } from '../format.js';
 import { type Parameters, post, read } from '../node.js';
+import { type Missing, readEach, type Scope } from '../shards/scope.js';
+import { cursorAt, mergePages, type Order } from './merged-pages.js';
 
 /** What a search adds to a holder or a waiter, if the caller has the verbs for it. */
 interface Found {
@@ -24,6 +26,10 @@ export interface Lock extends Omit<LockJson, 'last_revision' | 'fencing'> {
   readonly holder: Holder | null;
   readonly holders: readonly Holder[];
   readonly queue: readonly Waiter[];
+  /** The time of its shard when it was read. */
+  readonly cluster_time: number;
+  /** Undefined without shards. */
+  readonly shard: string | undefined;
 }
 
 const FREE = { mode: null, holder: null, holders: [], holder_count: 0, waiters: 0, queue: [] };
@@ -41,6 +47,9 @@ export interface LockPage extends ReadPoint {
   readonly offset: number;
   readonly previous_cursor: string | null;
   readonly next_cursor: string | null;
+  readonly shard: string | undefined;
+  /** The shards whose locks are left out. */
+  readonly missing?: readonly Missing[];
 }
 
 export type LockDetails = Lock & ReadPoint;
@@ -80,11 +89,34 @@ export function hasPath(name: string): boolean {
   return name !== '.' && name !== '..';
 }
 
-export function searchLocks(parameters: Parameters): Promise<LockPage> {
-  return read('v1/search/locks', parameters, SEARCH_DEADLINE_MS);
+/** Searches one shard. A search by `name` or `held_by` finds that shard by itself. */
+export async function searchLocks(parameters: Parameters): Promise<LockPage> {
+  const page = await read<LockPage>('v1/search/locks', parameters, SEARCH_DEADLINE_MS);
+  const { cluster_time, shard } = page;
+  return { ...page, locks: page.locks.map((lock) => ({ ...lock, cluster_time, shard })) };
 }
 
-/** A search also names the sessions, but it needs the verb `list`. */
+export interface Search extends Order {
+  readonly contains: string;
+  /** The session that must hold the locks; '' for any. */
+  readonly session: string;
+  readonly cursor: string;
+}
+
+export async function searchShards(scope: Scope, search: Search): Promise<LockPage> {
+  const { contains, session, sort, isDescending, isBackward, cursor, limit } = search;
+  const criteria = { contains, held_by: session, sort, descending: isDescending ? 'true' : null };
+  const ask = (shard: string): Promise<LockPage> => {
+    const from = { [isBackward ? 'before' : 'after']: cursorAt(cursor, shard) };
+    return searchLocks({ ...criteria, ...from, limit, shard });
+  };
+  return session === '' ? mergePages(await readEach(scope, ask), search) : ask('');
+}
+
+/**
+ * Reads the lock in the shard that owns it. A search also names the sessions, but it needs the
+ * verb `list`.
+ */
 export async function readLock(name: string, mayList: boolean): Promise<LockDetails> {
   if (!mayList) {
     const lock = await read<LockDetails>(`v1/locks/${encodeURIComponent(name)}`);

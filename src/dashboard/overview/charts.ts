@@ -6,8 +6,9 @@ import { html } from '../markup.js';
 import { read } from '../node.js';
 import { Card } from '../parts.js';
 import { pollRepeatedly } from '../poll.js';
+import { coverageOf, keyOf, readEach, type Scope } from '../shards/scope.js';
 import { Plot } from './plot.js';
-import { type Sample, sampleBetween, type Traffic } from './samples.js';
+import { type Sample, sampleOfShards, type Traffic } from './samples.js';
 
 interface ChartSpec {
   readonly id: string;
@@ -52,29 +53,45 @@ const CHARTS: readonly ChartSpec[] = [
   },
 ];
 
-/** The samples since the page was opened. A failed request leaves a gap. */
-export function useSamples(isAllowed: boolean): readonly Sample[] {
-  const [samples, setSamples] = useState<readonly Sample[]>([]);
-  useEffect(() => {
-    if (!isAllowed) return undefined;
-    let before: Traffic | null = null;
-    let beforeMs = 0;
-    return pollRepeatedly(async () => {
-      const after = await read<Traffic>('v1/cluster/traffic').catch(() => null);
-      const nowMs = Date.now();
-      const atS = nowMs / 1_000;
-      const sample =
-        before && after ? sampleBetween(before, after, nowMs - beforeMs, atS) : { atS };
-      const isKept = (each: Sample): boolean => each.atS > atS - KEPT_S && each.atS < atS;
-      setSamples((known) => [...known.filter(isKept), sample]);
-      before = after;
-      beforeMs = nowMs;
-    });
-  }, [isAllowed]);
-  return samples;
+export interface Samples {
+  readonly samples: readonly Sample[];
+  /** The shards that the last sample lacks. */
+  readonly missing: readonly string[];
 }
 
-function Chart({ spec, samples }: { spec: ChartSpec; samples: readonly Sample[] }) {
+/** The samples since the page was opened. A failed request leaves a gap. */
+export function useSamples(isAllowed: boolean, scope: Scope): Samples {
+  const [known, setKnown] = useState<Samples>({ samples: [], missing: [] });
+  useEffect(() => {
+    if (!isAllowed) return undefined;
+    let before = new Map<string, Traffic>();
+    let beforeMs = 0;
+    return pollRepeatedly(async (isWanted) => {
+      const ask = (shard: string) => read<Traffic>('v1/cluster/traffic', { shard });
+      const { parts = [], missing = [] } = (await readEach(scope, ask).catch(() => null)) ?? {};
+      if (!isWanted()) return;
+      const nowMs = Date.now();
+      const atS = nowMs / 1_000;
+      const spans = parts.flatMap(({ shard, value: after }) => {
+        const first = before.get(shard);
+        return first === undefined ? [] : [[first, after] as const];
+      });
+      const isWhole = spans.length > 0 && spans.length === parts.length;
+      const sample = isWhole ? sampleOfShards(spans, nowMs - beforeMs, atS) : { atS };
+      const isKept = (each: Sample): boolean => each.atS > atS - KEPT_S && each.atS < atS;
+      setKnown(({ samples }) => ({
+        samples: [...samples.filter(isKept), sample],
+        missing: missing.map(({ shard }) => shard),
+      }));
+      before = new Map(parts.map(({ shard, value }) => [shard, value]));
+      beforeMs = nowMs;
+    });
+  }, [isAllowed, keyOf(scope)]);
+  return known;
+}
+
+function Chart(given: { spec: ChartSpec; samples: readonly Sample[]; covers: string }) {
+  const { spec, samples, covers } = given;
   const { id, title, note, format } = spec;
   const lines = Object.entries(spec.lines);
   const container = useRef<Element>(null);
@@ -96,7 +113,7 @@ function Chart({ spec, samples }: { spec: ChartSpec; samples: readonly Sample[] 
     return html`<li class="series-${at + 1}">${label} <b>${text}</b></li>`;
   });
   const when = hovered !== null && shown ? formatTime(shown.atS * 1_000) : note;
-  return html`<${Card} title=${title} note=${when}>
+  return html`<${Card} title=${title} covers=${covers} note=${when}>
     <div class="chart" id=${id}>
       <ul class="legend">${legend}</ul>
       <div ref=${container} role="img" aria-label="${title} over time"></div>
@@ -104,8 +121,9 @@ function Chart({ spec, samples }: { spec: ChartSpec; samples: readonly Sample[] 
   <//>`;
 }
 
-export function Charts({ samples }: { samples: readonly Sample[] }) {
+export function Charts({ samples, missing, scope }: Samples & { scope: Scope }) {
+  const covers = coverageOf(scope, missing);
   return html`<div class="charts">
-    ${CHARTS.map((spec) => html`<${Chart} spec=${spec} samples=${samples} />`)}
+    ${CHARTS.map((spec) => html`<${Chart} spec=${spec} samples=${samples} covers=${covers} />`)}
   </div>`;
 }

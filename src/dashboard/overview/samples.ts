@@ -88,6 +88,15 @@ function latencyOf(pairs: readonly Pair[], kind: 'writes' | 'disk', share: numbe
   return quantileOf(bounds, counts, share);
 }
 
+function latenciesOf(pairs: readonly Pair[]): Omit<Sample, 'atS'> {
+  return {
+    writeP50Ms: latencyOf(pairs, 'writes', 0.5),
+    writeP99Ms: latencyOf(pairs, 'writes', 0.99),
+    diskP50Ms: latencyOf(pairs, 'disk', 0.5),
+    diskP99Ms: latencyOf(pairs, 'disk', 0.99),
+  };
+}
+
 /** `elapsedMs` is by the browser's clock. It is used if a proxy has chosen another node. */
 export function sampleBetween(
   before: Traffic,
@@ -105,11 +114,22 @@ export function sampleBetween(
     writes: rateOf('writes'),
     reads: rateOf('reads'),
     refusals: rateOf('refusals'),
-    writeP50Ms: latencyOf(pairs, 'writes', 0.5),
-    writeP99Ms: latencyOf(pairs, 'writes', 0.99),
-    diskP50Ms: latencyOf(pairs, 'disk', 0.5),
-    diskP99Ms: latencyOf(pairs, 'disk', 0.99),
+    ...latenciesOf(pairs),
     leases: after.leases,
     waits: after.waits,
   };
+}
+
+/** Adds up the shards. `spans` has two answers of each. */
+export function sampleOfShards(
+  spans: readonly (readonly [before: Traffic, after: Traffic])[],
+  elapsedMs: number,
+  atS: number,
+): Sample {
+  const samples = spans.map(([before, after]) => sampleBetween(before, after, elapsedMs, atS));
+  const sums = (['writes', 'reads', 'refusals', 'leases', 'waits'] as const).map((name) => {
+    return [name, samples.reduce((sum, sample) => sum + (sample[name] ?? 0), 0)];
+  });
+  const pairs = spans.flatMap(([before, after]) => pairsOf(before, after));
+  return { atS, ...Object.fromEntries(sums), ...latenciesOf(pairs) };
 }

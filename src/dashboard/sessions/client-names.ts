@@ -31,6 +31,12 @@ export class ClientNames {
       this.clients.clear();
     }
     const due = sessions.filter((id) => Date.now() - (this.askedAtMs.get(id) ?? 0) > ASK_AGAIN_MS);
+    // The digits after the first 32 name the shard, and one request goes to one shard.
+    const shards = [...new Set(due.map((id) => id.slice(32)))];
+    await Promise.all(shards.map((shard) => this.ask(due.filter((id) => id.slice(32) === shard))));
+  }
+
+  private async ask(due: readonly string[]): Promise<void> {
     for (let at = 0; at < due.length; at += REQUEST_IDS_MAX) {
       const ids = due.slice(at, at + REQUEST_IDS_MAX);
       const asked = read<{ clients: Client[] }>('v1/admin/clients', { session_ids: ids.join() });

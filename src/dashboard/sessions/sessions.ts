@@ -8,6 +8,7 @@ import { read } from '../node.js';
 import { Pager, Problem, UserText } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allowsSome, Needs } from '../rights.js';
+import { Covers, oneShard } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { type Client, useClients } from './client-names.js';
 
@@ -39,10 +40,10 @@ function Row(shown: { session: SessionJson; client: Client | undefined; nowMs: n
   </tr>`;
 }
 
-export function Sessions({ caller, address, clients }: ViewProps) {
+export function Sessions({ caller, address, clients, scope: { shard } }: ViewProps) {
   const { cursor = '' } = address.parameters;
   const mayRead = allowsSome(caller, 'inventory');
-  const load = () => read<SessionPage>('v1/admin/sessions', { cursor, limit: PAGE_ROWS });
+  const load = () => read<SessionPage>('v1/admin/sessions', { cursor, shard, limit: PAGE_ROWS });
   const polled = usePolled(mayRead ? cursor : null, load, 'costly');
   const page = polled.value;
   useClients(clients, page?.sessions.map(({ session_id: id }) => id) ?? []);
@@ -55,7 +56,10 @@ export function Sessions({ caller, address, clients }: ViewProps) {
   };
   const range = page === null ? '' : `${page.sessions.length} on this page`;
   return html`<section class="card" aria-label="Sessions">
-    <div class="toolbar"><h2>Sessions</h2><${Pager} range=${range} links=${links} /></div>
+    <div class="toolbar">
+      <h2>Sessions</h2><${Covers} text=${oneShard(shard)} />
+      <${Pager} range=${range} links=${links} />
+    </div>
     <${Problem} polled=${polled} />
     <table id="sessions" class="stacked" aria-busy=${polled.isLoading}>
       <thead><tr>

@@ -4,6 +4,7 @@ import { browser, type Typed } from '../browser.js';
 import { html } from '../markup.js';
 import { read } from '../node.js';
 import { type Polled, usePolled } from '../poll.js';
+import type { Scope } from './scope.js';
 
 export interface Shard {
   readonly name: string;
@@ -25,23 +26,22 @@ export interface ShardMap {
 
 /** It is the serving node's copy, so that it is there while the chosen shard is down. */
 export function useShardMap(): Polled<ShardMap> {
-  return usePolled('shards', () => read<ShardMap>('v1/shards', { shard: null }), 'costly');
+  return usePolled('shards', () => read<ShardMap>('v1/shards'), 'costly');
 }
 
-/** The shard that the address names, or else the node's own; '' if there is no choice. */
-export function chosenShard(map: ShardMap | null, named = ''): string {
-  if (map === null || map.shards.length < 2) return '';
-  return map.shards.some(({ name }) => name === named) ? named : map.shard;
-}
-
-/** Cursors and revisions belong to one shard, so a change keeps only the view. */
-export function ShardSelector(shown: { map: ShardMap; shard: string; view: string }) {
+/**
+ * Cursors and revisions belong to one shard, so a change keeps only the view. `offersAll` is false
+ * for a view that can show only one shard.
+ */
+export function ShardSelector(shown: { scope: Scope; view: string; offersAll: boolean }) {
+  const { scope, view, offersAll } = shown;
   const choose = (event: Typed): void => {
-    browser.location.hash = linkTo(shown.view, { shard: event.currentTarget.value });
+    browser.location.hash = linkTo(view, { shard: event.currentTarget.value });
   };
   return html`<label class="shard">Shard
-    <select id="shard" value=${shown.shard} onChange=${choose}>
-      ${shown.map.shards.map(({ name }) => html`<option value=${name}>${name}</option>`)}
+    <select id="shard" value=${scope.isAll && offersAll ? '' : scope.shard} onChange=${choose}>
+      ${offersAll && html`<option value="">all shards</option>`}
+      ${scope.states.map(({ name }) => html`<option key=${name} value=${name}>${name}</option>`)}
     </select>
   </label>`;
 }

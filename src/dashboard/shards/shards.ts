@@ -2,54 +2,44 @@
 import { useRef } from 'preact/hooks';
 import { linkTo } from '../address.js';
 import { formatCount, NO_VALUE } from '../format.js';
-import { type Health, toneOf, upOf } from '../health.js';
 import { html } from '../markup.js';
 import { type Caller, read } from '../node.js';
 import { sampleBetween, type Traffic } from '../overview/samples.js';
 import { Card, UserText } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allowsSome, Needs } from '../rights.js';
+import { type ShardState, upOf, verdictOn } from '../verdict.js';
 import type { ViewProps } from '../view.js';
-import type { Shard, ShardMap } from './shard-map.js';
-
-interface Reading {
-  readonly attached: boolean;
-  readonly health: Health | null;
-  /** Writes and reads a second; null until the second answer. */
-  readonly rate: number | null;
-}
+import type { ShardMap } from './shard-map.js';
 
 const SHARES = new Intl.NumberFormat('en-US', { style: 'percent', maximumFractionDigits: 1 });
 
-/** Asks one thing after the other, so that a silent shard takes one of the page's connections. */
-function useReading(shard: string, caller: Caller) {
+/** Writes and reads a second; null until the second answer, and while the shard is silent. */
+function useRate({ name: shard, contact }: ShardState, caller: Caller): number | null {
   const last = useRef<{ traffic: Traffic; atMs: number } | null>(null);
-  return usePolled(shard, async (): Promise<Reading> => {
-    const ask = <Value>(verb: string, path: string) =>
-      allowsSome(caller, verb) ? read<Value>(path, { shard }) : null;
-    const { attached } = await read<ShardMap>('v1/shards', { shard });
-    const health = await ask<Health>('status', 'v1/cluster/health');
-    const traffic = await ask<Traffic>('metrics', 'v1/cluster/traffic');
+  const isAsked = contact === 'reached' && allowsSome(caller, 'metrics');
+  const { value, problem } = usePolled(isAsked ? shard : null, async () => {
+    const traffic = await read<Traffic>('v1/cluster/traffic', { shard });
     const [before, atMs] = [last.current, Date.now()];
-    last.current = traffic && { traffic, atMs };
-    const sample =
-      before && traffic && sampleBetween(before.traffic, traffic, atMs - before.atMs, 0);
-    return { attached, health, rate: sample && (sample.writes ?? 0) + (sample.reads ?? 0) };
+    last.current = { traffic, atMs };
+    const sample = before && sampleBetween(before.traffic, traffic, atMs - before.atMs, 0);
+    return sample && (sample.writes ?? 0) + (sample.reads ?? 0);
   });
+  return isAsked && problem === '' ? value : null;
 }
 
-function stateOf({ state }: Shard, { attached, health }: Reading): readonly [string, string] {
-  if (!attached) return ['critical', 'detached'];
-  if (health?.leader_id === null) return ['critical', 'no leader'];
-  return [state === 'closed' ? 'warning' : health === null ? '' : toneOf(health), state];
+/** The tone and the label. The members have a column of their own. */
+function stateOf(shard: ShardState): readonly [string, string] {
+  const { tone, text } = verdictOn(shard);
+  if (shard.contact !== 'reached' || shard.isDetached) return [tone, text];
+  if (shard.health?.leader_id === null) return [tone, 'no leader'];
+  return [shard.state === 'closed' ? 'warning' : tone, shard.state];
 }
 
-function ShardRow({ shard, caller }: { shard: Shard; caller: Caller }) {
-  const { value, problem } = useReading(shard.name, caller);
-  // What a silent shard last said must not look like good news.
-  const now = problem === '' ? value : null;
-  const unknown = problem === '' ? ['', 'asking'] : ['critical', 'not reached'];
-  const [tone, state] = now === null ? unknown : stateOf(shard, now);
+function ShardRow({ shard, caller }: { shard: ShardState; caller: Caller }) {
+  const { problem, health } = shard;
+  const rate = useRate(shard, caller);
+  const [tone, state] = stateOf(shard);
   const count = (number?: number | null): string =>
     typeof number === 'number' ? formatCount(Math.round(number)) : NO_VALUE;
   return html`<tr data-shard=${shard.name}>
@@ -58,10 +48,10 @@ function ShardRow({ shard, caller }: { shard: Shard; caller: Caller }) {
       ${problem !== '' && html`<div class="quiet"><${UserText} text=${problem} /></div>`}
     </td>
     <td data-label="State"><span class="badge ${tone}">${state}</span></td>
-    <td data-label="Members">${now?.health ? upOf(now.health) : NO_VALUE}</td>
-    <td data-label="Operations/s" class="number">${count(now?.rate)}</td>
-    <td data-label="Leases" class="number">${count(now?.health?.leases)}</td>
-    <td data-label="Waiters" class="number">${count(now?.health?.waits)}</td>
+    <td data-label="Members">${health ? upOf(health) : NO_VALUE}</td>
+    <td data-label="Operations/s" class="number">${count(rate)}</td>
+    <td data-label="Leases" class="number">${count(health?.leases)}</td>
+    <td data-label="Waiters" class="number">${count(health?.waits)}</td>
     <td data-label="Addresses" class="mono whole">${shard.addresses.join(', ')}</td>
   </tr>`;
 }
@@ -81,7 +71,7 @@ function PrefixRows({ prefix, slots }: ShardMap['prefixes'][number]) {
   );
 }
 
-export function Shards({ caller, map }: ViewProps) {
+export function Shards({ caller, map, scope }: ViewProps) {
   if (map === null) return null;
   const detached = html`<p class="empty">
     This shard was restored, and has no map until <code>holdfast shard rejoin</code>.
@@ -93,7 +83,7 @@ export function Shards({ caller, map }: ViewProps) {
           <th class="number">Leases</th><th class="number">Waiters</th><th>Addresses</th>
         </tr></thead>
         <tbody>
-          ${map.shards.map(
+          ${scope.states.map(
             (shard) => html`<${ShardRow} key=${shard.name} shard=${shard} caller=${caller} />`,
           )}
         </tbody>

@@ -8,6 +8,9 @@ import type { Holder, Lock, Waiter } from '../locks/requests.js';
 /** Of a lock's holders, and of its waiters, so many are drawn. One more node counts the rest. */
 export const PARTIES_DRAWN_MAX = 4;
 
+/** It has no name, and this number in every shard. */
+const ANONYMOUS_PRINCIPAL = 1;
+
 export type GraphNode =
   | { readonly kind: 'lock'; readonly lock: Lock }
   | { readonly kind: 'party'; readonly party: Holder | Waiter }
@@ -43,9 +46,13 @@ interface Link extends Omit<Edge, 'from' | 'to'> {
   readonly to: GraphNode;
 }
 
-function keyOf(party: Holder | Waiter): string {
-  if (party.owner !== undefined) return `owner ${party.principal} ${party.owner}`;
-  return party.session_id ?? String('place' in party ? party.place : party.fencing_token);
+/** Each shard counts its own tokens and places, and has its own numbers for the principals. */
+function keyOf(party: Holder | Waiter, { shard }: Lock): string {
+  const { owner, principal, principal_name: name } = party;
+  const isLocal = shard !== undefined && principal !== ANONYMOUS_PRINCIPAL;
+  const who = isLocal ? (name ?? `${shard}/${principal}`) : principal;
+  if (owner !== undefined) return `owner ${isLocal} ${who} ${owner}`;
+  return party.session_id ?? `${shard} ${'place' in party ? party.place : party.fencing_token}`;
 }
 
 /** The first waiter, if the lock is free and stays so until the rest of that waiter's set is. */
@@ -55,17 +62,18 @@ export function keptFor({ holder, delay, queue: [first] }: Lock): Waiter | undef
 
 function partiesOf(locks: readonly Lock[]): Party[] {
   const parties = new Map<string, Party>();
-  const of = (party: Holder | Waiter): Party => {
+  const of = (party: Holder | Waiter, lock: Lock): Party => {
     const sets = () => ({ holds: new Set<Lock>(), awaits: new Set<Lock>() });
     const node = { kind: 'party', party } as const;
-    const known = parties.get(keyOf(party)) ?? { node, ...sets(), cyclic: sets() };
-    parties.set(keyOf(party), known);
+    const key = keyOf(party, lock);
+    const known = parties.get(key) ?? { node, ...sets(), cyclic: sets() };
+    parties.set(key, known);
     return known;
   };
   for (const lock of locks) {
-    for (const holder of lock.holders) of(holder).holds.add(lock);
+    for (const holder of lock.holders) of(holder, lock).holds.add(lock);
     for (const waiter of lock.queue)
-      of(waiter)[waiter === keptFor(lock) ? 'holds' : 'awaits'].add(lock);
+      of(waiter, lock)[waiter === keptFor(lock) ? 'holds' : 'awaits'].add(lock);
   }
   return [...parties.values()];
 }

@@ -1,18 +1,32 @@
 /** The waits view: who waits for whom, among the locks with the longest queues. */
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { browser, type Element } from '../browser.js';
-import { ageText, isStale, type Lock, type LockPage, searchLocks } from '../locks/requests.js';
+import {
+  ageText,
+  isStale,
+  type Lock,
+  type LockPage,
+  searchLocks,
+  searchShards,
+} from '../locks/requests.js';
 import { html } from '../markup.js';
 import { Problem, SearchBox } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allowsSome, Narrowed, Needs } from '../rights.js';
 import { type ClientNames, useClients } from '../sessions/client-names.js';
+import { Covers, coverageOf, keyOf, MissingShards, type Scope } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { Drawing } from './drawing.js';
 import { type Group, groupsOf } from './graph.js';
 
 /** Each takes a request of its own. */
 const LOCKS_READ_MAX = 50;
+const LONGEST_QUEUES = {
+  sort: 'waiters',
+  isDescending: true,
+  isBackward: false,
+  limit: LOCKS_READ_MAX + 1,
+} as const;
 /** As in styles/waits.css: the padding and border on both sides of a figure, in pixels. */
 const FIGURE_FRAME = 18;
 
@@ -36,9 +50,8 @@ function lasting(lock: Lock, later: Lock | undefined): Lock {
   return { ...lock, holders, queue: lock.queue.filter(({ place }) => places.has(place)) };
 }
 
-async function readContention(contains: string): Promise<Contention> {
-  const limit = LOCKS_READ_MAX + 1;
-  const page = await searchLocks({ contains, sort: 'waiters', descending: 'true', limit });
+async function readContention(scope: Scope, contains: string): Promise<Contention> {
+  const page = await searchShards(scope, { ...LONGEST_QUEUES, contains, session: '', cursor: '' });
   const awaited = page.locks.filter(({ waiters }) => waiters > 0);
   let locks = await readLocks(awaited.slice(0, LOCKS_READ_MAX));
   // The locks are read at different times. What two rounds both show was true all at once.
@@ -56,7 +69,7 @@ function Notices({ contention: { page, isCut } }: { contention: Contention }) {
     Only the ${LOCKS_READ_MAX} locks with the longest queues are drawn, so a chain or cycle may be
     incomplete. Search to see others.
   </p>`;
-  return html`${isStale(page) && stale}${isCut && cut}`;
+  return html`<${MissingShards} missing=${page.missing} />${isStale(page) && stale}${isCut && cut}`;
 }
 
 /** Draws the groups for the width that the page has. */
@@ -76,10 +89,11 @@ function Figures(shown: { groups: readonly Group[]; clients: ClientNames; isLoad
   </div>`;
 }
 
-export function Waits({ caller, address, clients }: ViewProps) {
+export function Waits({ caller, address, clients, scope }: ViewProps) {
   const { q = '' } = address.parameters;
   const mayList = allowsSome(caller, 'list');
-  const polled = usePolled(mayList ? q : null, () => readContention(q), 'costly');
+  const key = JSON.stringify([q, keyOf(scope)]);
+  const polled = usePolled(mayList ? key : null, () => readContention(scope, q), 'costly');
   const contention = polled.value;
   const groups = useMemo(() => groupsOf(contention?.locks ?? []), [contention]);
   const nodes = groups.flatMap((group) => group.nodes);
@@ -89,22 +103,27 @@ export function Waits({ caller, address, clients }: ViewProps) {
   );
   if (!mayList) return html`<div class="card"><${Needs} what="Drawing waits" verb="list" /></div>`;
   const needs = html`<${Needs} what="Grouping by session" verb="inventory" />`;
+  const covers = coverageOf(
+    scope,
+    contention?.page.missing?.map(({ shard }) => shard),
+  );
+  const where = covers && ` Searched: ${covers}.`;
   const nobody = q === '' ? 'Nobody is waiting.' : 'Nobody waits for a lock that matches.';
   return html`<section class="card" aria-label="Waits">
     <div class="toolbar">
-      <h2>Who waits for whom</h2>
+      <h2>Who waits for whom</h2><${Covers} text=${covers} />
       <${SearchBox} label="Search lock names" value=${q} resets=${{}} />
     </div>
     <${Narrowed} caller=${caller} verb="list" />
     <${Problem} polled=${polled} />
     ${contention && html`<${Notices} contention=${contention} />`}
     <${Figures} groups=${groups} clients=${clients} isLoading=${polled.isLoading} />
-    ${contention && groups.length === 0 && html`<p class="empty">${nobody}</p>`}
+    ${contention && groups.length === 0 && html`<p class="empty">${nobody}${where}</p>`}
     <p class="quiet footnote">
       A dashed arrow leads from an owner or session to the lock that it waits for, and a solid one
       from a lock to its holder. A cycle is a deadlock unless one of its parties releases while it
       waits, or a holder outside it returns permits. To have such a wait refused, acquire with an
-      owner.
+      owner.${scope.shard && ' A cycle through several shards ends only when a wait times out.'}
     </p>
     ${!allowsSome(caller, 'inventory') && needs}
   </section>`;

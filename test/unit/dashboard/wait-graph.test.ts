@@ -28,7 +28,8 @@ function lock(name: string, holding: string[], waiting: string[], options = {}):
     ...options,
   }));
   const counts = { holder_count: holders.length, waiters: queue.length };
-  return { name, mode: 'shared', holder: holders[0] ?? null, holders, queue, ...counts };
+  const read = { cluster_time: 0, shard: undefined };
+  return { name, mode: 'shared', holder: holders[0] ?? null, holders, queue, ...counts, ...read };
 }
 
 function columnOf({ nodes }: Group): string {
