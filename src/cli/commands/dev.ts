@@ -186,11 +186,13 @@ async function run(input: CommandInput): Promise<number> {
     auth.enforce((node) => cluster.isRunning(node)),
   );
   if (cluster.isUp) {
+    const scheme = tls === null ? 'http' : 'https';
     const places = (shards.length > 1 ? shards : []).map((shard, number) => {
-      return { name: localShardName(number), clients: clientAddresses(shard.nodes).split(',') };
+      const [clients, http] = [clientAddresses(shard.nodes), httpAddresses(shard.nodes, scheme)];
+      return { name: localShardName(number), clients: clients.split(','), http: http.split(',') };
     });
     const addresses = clientAddresses(nodes);
-    const http = httpAddresses(nodes, tls === null ? 'http' : 'https');
+    const http = httpAddresses(nodes, scheme);
     const ready = { ready: true, leader, clients: addresses.split(','), http: http.split(',') };
     const ports = `clients ${addresses}  http ${http}`;
     const more = {
@@ -199,7 +201,9 @@ async function run(input: CommandInput): Promise<number> {
       ...(token && { admin_token: token, admin_token_file: auth.tokenFile }),
     };
     input.output.result({ ...ready, data: directory, ...more }, [
-      ...places.map(({ name, clients }) => `holdfast: shard ${name}  at ${clients.join()}`),
+      ...places.map(
+        (each) => `holdfast: shard ${each.name}  at ${each.clients}  http ${each.http}`,
+      ),
       ...(tls === null ? [] : tlsLines(tls.caFile, http)),
       ...(token === null ? [] : tokenLines(token, auth.tokenFile)),
       `holdfast: cluster ready  leader ${leader}  ${ports}  data ${directory}`,

@@ -22,6 +22,7 @@ import { explainField, reworded } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { Commands } from '../../schema/commands.js';
+import { MAIN } from '../../schema/shards/layout.js';
 import type { Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
 import { optionsText } from '../../views/options-text.js';
@@ -83,13 +84,14 @@ function explain(error: unknown, input: CommandInput): unknown {
 async function atLeader(
   input: CommandInput,
   work: (call: NodeCall) => Promise<Reply>,
-): Promise<Reply & { readonly shard: number }> {
+): Promise<Reply & { readonly shard: number; readonly isSharded: boolean }> {
   const [id] = input.args;
   const number = id === undefined ? undefined : readPlacedId('SESSION', id).shard;
   try {
     return await withShardLeader(readClusterOptions(input), 'session', number, async (call) => ({
       ...(await work(call)),
       shard: call.handshake.shard ?? 0,
+      isSharded: call.handshake.shard !== undefined,
     }));
   } catch (error) {
     throw explain(error, input);
@@ -106,10 +108,12 @@ async function open(input: CommandInput): Promise<number> {
   const session = placedId(hexOf(bytesAt(reply.fields, 0)), reply.shard);
   const secret = hexOf(bytesAt(reply.fields, 1));
   const grantedMs = numberAt(reply.fields, 3);
-  input.output.result({ session, secret, ttl_ms: grantedMs }, [
+  const shard = reply.isSharded ? (input.text('shard') ?? MAIN) : undefined;
+  input.output.result({ session, secret, ttl_ms: grantedMs, ...(shard && { shard }) }, [
     `session ${session}`,
     `secret  ${secret}`,
     `ttl     ${formatDuration(grantedMs)}`,
+    ...(shard === undefined ? [] : [`shard   ${shard}`]),
   ]);
   return ExitCode.Ok;
 }

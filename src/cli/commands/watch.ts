@@ -4,7 +4,7 @@
  */
 
 import { isHoldfastError } from '../../client/errors.js';
-import type { Client, WatchItem } from '../../client/index.js';
+import type { Client, LockEvent, WatchItem } from '../../client/index.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
@@ -17,6 +17,7 @@ import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
 import { EVENT_ROW } from '../../schema/rows/event-rows.js';
+import { MAIN } from '../../schema/shards/layout.js';
 import { viewJson } from '../../views/row-json.js';
 import { describeDelay, describeUse, shownLockJson } from '../use-text.js';
 
@@ -37,29 +38,41 @@ export async function follow(
   return ExitCode.Ok;
 }
 
-function jsonOf(item: WatchItem): unknown {
+/** The shard of a lock; undefined without shards. */
+type ShardOf = (name: string) => string | undefined;
+
+/** Every shard reports a change of the disabled names, so such an event has no one shard. */
+function shardOfEvent({ type, name }: LockEvent, shardOf: ShardOf): string | null | undefined {
+  const shard = shardOf(name);
+  return shard !== undefined && (type === 'disabled' || type === 'enabled') ? null : shard;
+}
+
+function jsonOf(item: WatchItem, shardOf: ShardOf): unknown {
   if (item.type === 'progress') return { type: 'progress', revision: item.revision };
   if (item.type === 'snapshot') {
     const locks = item.locks.map((lock) => {
       const { holder: _holder, ...shown } = shownLockJson(lock);
-      return { ...shown, fencing_token: lock.holder?.token ?? null };
+      return { ...shown, fencing_token: lock.holder?.token ?? null, shard: shardOf(lock.name) };
     });
     return { type: 'snapshot', first: item.isFirst, locks };
   }
-  return viewJson(EVENT_ROW, item);
+  return { ...viewJson(EVENT_ROW, item), shard: shardOfEvent(item, shardOf) };
 }
 
-function linesOf(item: WatchItem): string[] {
+function linesOf(item: WatchItem, shardOf: ShardOf): string[] {
+  const column = (shard: string | null | undefined): string =>
+    shard === undefined ? '' : `${(shard ?? '-').padEnd(MAIN.length)}  `;
   if (item.type === 'progress') return [];
   if (item.type === 'snapshot') {
     return item.locks.map((lock) => {
       const { name, holder, waiters, revision } = lock;
       const held = holder === null ? '' : `held with token ${holder.token}`;
       const state = [held, describeUse(lock), describeDelay(lock)].filter(Boolean).join(', ');
-      return `${revision}  ${name}  is ${state || 'free'}, ${waiters} waiting`;
+      const line = `${revision}  ${name}  is ${state || 'free'}, ${waiters} waiting`;
+      return column(shardOf(name)) + line;
     });
   }
-  return [formatEvent(viewJson(EVENT_ROW, item))];
+  return [column(shardOfEvent(item, shardOf)) + formatEvent(viewJson(EVENT_ROW, item))];
 }
 
 async function run(input: CommandInput): Promise<number> {
@@ -82,12 +95,16 @@ async function run(input: CommandInput): Promise<number> {
   };
   const limit = parseWhole('--count', input.text('count') ?? '0', 0, Number.MAX_SAFE_INTEGER);
   return follow(input, 'node', async (client) => {
+    const router = (await import('../../client/client.js')).Client.routerOf(client);
+    // A move of any watched name ends the watch or starts it again, so the map fits its events.
+    const shardOf: ShardOf = (lock) =>
+      router.mapCache.isSharded ? router.ownerOf(lock).name : undefined;
     const items =
       name === undefined ? client.watchPrefix(prefix ?? '', options) : client.watch(name, options);
     let printed = 0;
     for await (const item of items) {
       if (item.type !== 'progress' || input.output.isJson) {
-        input.output.result(jsonOf(item), linesOf(item));
+        input.output.result(jsonOf(item, shardOf), linesOf(item, shardOf));
       }
       if (item.type === 'progress' || item.type === 'snapshot') continue;
       printed += 1;
@@ -108,7 +125,8 @@ export const watchCommand: CommandSpec = {
     'changes. A line shows the revision, cluster time (since bootstrap), lock and event; ' +
     '`audit` also shows who asked and why. With --snapshot it first prints the current ' +
     'locks, and does so again if it has missed events after a long disconnection. Without ' +
-    '--snapshot, missed events end the command with COMPACTED.',
+    '--snapshot, missed events end the command with COMPACTED. If the cluster has shards, a ' +
+    'line begins with the shard of its lock, because each shard has its own revisions and time.',
   arguments: [{ name: 'NAME', summary: 'the lock', isRequired: false }],
   options: [
     {

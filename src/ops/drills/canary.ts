@@ -31,12 +31,13 @@ const TAGS_TRIED_MAX = 2_000;
 async function place(
   client: Client,
   wanted: string | undefined,
-): Promise<{ readonly id?: string; readonly members: Awaited<ReturnType<Client['members']>> }> {
+): Promise<{ id?: string; shard?: string; members: Awaited<ReturnType<Client['members']>> }> {
   if ((await client.shards()).length <= 1) return { members: await client.members() };
   for (let tried = 0; tried < TAGS_TRIED_MAX; tried += 1) {
     const id = `{${randomBytes(4).toString('hex')}}`;
     const shard = await client.shardOf(`${RESERVED_PREFIX}${NAME}/${id}`);
-    if (shard === (wanted ?? shard)) return { id, members: await client.shard(shard).members() };
+    if (shard === (wanted ?? shard))
+      return { id, shard, members: await client.shard(shard).members() };
   }
   throw new OptionError('--shard', `${wanted} owns too few of the names under ${RESERVED_PREFIX}`);
 }
@@ -48,7 +49,7 @@ export async function runCanary(
   cleanup: CleanupStack,
 ): Promise<RecoveryRecord> {
   const whole = { ...options, shard: undefined };
-  const { id, members } = await withClient(whole, 'leader', (client) =>
+  const { id, shard, members } = await withClient(whole, 'leader', (client) =>
     place(client, options.shard),
   );
   const endpoints = members.map(({ address }) => parseEndpoint('members', address));
@@ -68,7 +69,11 @@ export async function runCanary(
     cleanup: own,
   };
   try {
-    return await runScenario({ ...scenarioRun, credentials: options.credentials }, playPausedOwner);
+    const { credentials } = options;
+    const record = await runScenario({ ...scenarioRun, credentials }, playPausedOwner);
+    if (shard === undefined) return record;
+    const lines = [`shard ${shard}`, ...record.lines];
+    return { ...record, json: { ...record.json, shard }, lines };
   } finally {
     own.runAll();
   }

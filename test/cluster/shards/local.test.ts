@@ -31,7 +31,8 @@ t.test('dev spreads the names, and keeps its shards on other ports', async (t) =
       's1',
     ]);
     dev.child.kill('SIGTERM');
-    matchExactly(t, await dev.ended, { status: 0 });
+    const out = new RegExp(`shard s1 .* http https://127.0.0.1:${port + 111}\\n`);
+    matchExactly(t, await dev.ended, { status: 0, out });
     const other = ['dev', '--data', directory, '--base-port', `${port}`, '--shards', '3'];
     matchExactly(t, await runInProcess(other), { status: 64, err: /has 2, not 3/ });
   }
