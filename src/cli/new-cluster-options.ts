@@ -4,7 +4,7 @@ import { BASE_PORT_DEFAULT, localNodes } from '../ops/local-cluster/layout.js';
 import type { NewCluster } from '../ops/recovery/new-cluster.js';
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
 import { formatDuration, parseDuration } from '../ops/terminal/duration.js';
-import { anyText, DIR, optional, TIME } from '../ops/terminal/flag-rows.js';
+import { anyText, DIR, optional, TIME, toggle } from '../ops/terminal/flag-rows.js';
 import { parseWhole } from '../ops/terminal/flag-values.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import type { MemberAddress } from '../server/serve-options.js';
@@ -47,6 +47,7 @@ export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
     'a lower bound: every new token is larger than this',
     '0',
   ),
+  toggle('reuse-addresses', 'allow addresses that another shard had, and has left for good'),
 ];
 
 export interface NewClusterOptions {
@@ -56,6 +57,7 @@ export interface NewClusterOptions {
   readonly graceMs: number | null;
   readonly revisionFloor: number;
   readonly reason: string;
+  readonly reusesAddresses: boolean;
 }
 
 function readMembers(input: CommandInput): readonly MemberAddress[] {
@@ -102,7 +104,8 @@ export function readNewCluster(input: CommandInput): NewClusterOptions {
   if (Buffer.byteLength(reason) > REASON_BYTES_MAX) {
     throw new OptionError('--reason', `give at most ${REASON_BYTES_MAX} bytes`);
   }
-  return { to, members: readMembers(input), graceMs, revisionFloor, reason };
+  const reusesAddresses = input.flag('reuse-addresses');
+  return { to, members: readMembers(input), graceMs, revisionFloor, reason, reusesAddresses };
 }
 
 export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
@@ -124,6 +127,7 @@ export function newClusterLines(cluster: NewCluster): string[] {
   const { clusterId, index, revisionBefore, revision, graceMs, directories, shard } = cluster;
   const moment = shard ? 'rejoin, or longer if another shard has longer leases' : 'start';
   return [
+    ...(shard ? [`shard      ${shard}`] : []),
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
     '           a column that stores them needs 64 bits, such as bigint',
@@ -135,6 +139,7 @@ export function newClusterLines(cluster: NewCluster): string[] {
     ...(shard
       ? [`Then run holdfast shard rejoin: until then, the shard ${shard} owns nothing.`]
       : []),
-    'Nodes of the old cluster must never run again: what they grant is not known here.',
+    `Nodes of the old ${shard ? `shard ${shard}` : 'cluster'} must never run again: what they ` +
+      'grant is not known here.',
   ];
 }

@@ -244,7 +244,7 @@ export class Program {
     };
     try {
       const commandBytes = this.commandBytes(spec, args);
-      this.status = await spec.run(await withCluster(spec, { ...input, commandBytes }));
+      this.status = await runWithCluster(spec, { ...input, commandBytes });
     } catch (error) {
       this.status = reportFailure(error, output);
     }
@@ -269,14 +269,15 @@ export class Program {
   }
 }
 
-/** Applies --profile and then --shard. */
-async function withCluster(spec: CommandSpec, given: CommandInput): Promise<CommandInput> {
+/** Applies --profile, then --shard and the command's scope, and runs the command. */
+async function runWithCluster(spec: CommandSpec, given: CommandInput): Promise<number> {
   const hasProfile = spec.options.includes(PROFILE_OPTION) && spec.isOffline?.(given) !== true;
   const input = hasProfile
     ? (await import('./profiles/with-profile.js')).withProfile(given)
     : given;
   const name = spec.options.includes(SHARD_OPTION) ? input.text(SHARD_OPTION.name) : undefined;
-  return name === undefined ? input : (await import('./shards/selection.js')).atShard(input, name);
+  if (name === undefined && spec.scope !== 'one' && spec.scope !== 'copy') return spec.run(input);
+  return (await import('./shards/scope.js')).runInScope(spec, input);
 }
 
 function capitalized(text: string): string {

@@ -12,6 +12,7 @@ import { withLeader } from '../../ops/cluster/leader-call.js';
 import { NodeCall } from '../../ops/cluster/node-call.js';
 import { ifSharded, withRouter } from '../../ops/cluster/shard-call.js';
 import {
+  ALL_SHARDS_OPTION,
   CLUSTER_OPTIONS,
   type CommandInput,
   type CommandSpec,
@@ -21,6 +22,7 @@ import { withAdvice } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { liveShards, type ShardRecord, shardName } from '../../schema/shards/layout.js';
 import type { Json } from '../../views/event-json.js';
 import { inventoryRowsOf } from '../../views/inventory-json.js';
 import {
@@ -30,7 +32,7 @@ import {
   isReplicated,
 } from '../../wire/client/inventory.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { type Endpoint, formatEndpoint, splitAddress } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { withLocalDefaults } from '../local-defaults.js';
 import { describeOptions } from '../use-text.js';
@@ -93,9 +95,11 @@ const COLUMNS: Readonly<Record<InventoryKind, Readonly<Record<string, Cell>>>> =
 /** The text table; empty if there are no rows. */
 export function inventoryLines(kind: InventoryKind, rows: readonly Json[]): string[] {
   if (rows.length === 0) return [];
-  const cells = Object.values(COLUMNS[kind]);
+  const isSharded = !isReplicated(kind) && rows.some((row) => 'shard' in row);
+  const columns = { ...(isSharded && { shard: plain('shard') }), ...COLUMNS[kind] };
+  const cells = Object.values(columns);
   const body = rows.map((row) => cells.map((cell) => cell(row)));
-  return formatTable([Object.keys(COLUMNS[kind]), ...body]);
+  return formatTable([Object.keys(columns), ...body]);
 }
 
 async function readRows(
@@ -111,6 +115,8 @@ interface Listed {
   readonly rows: readonly Json[];
   /** Nodes whose rows are missing. */
   readonly unreachable: readonly { readonly address: string; readonly reason: string }[];
+  /** The shards of which no node has answered. Absent without shards. */
+  readonly otherShards?: readonly string[];
 }
 
 /**
@@ -136,17 +142,30 @@ function askShards(kind: InventoryKind, options: ClusterOptions): Promise<Json[]
 }
 
 async function askNode(kind: InventoryKind, endpoint: Endpoint, options: ClusterOptions) {
-  const call = await NodeCall.open(endpoint, options.timeoutMs, options);
+  const { timeoutMs, credentials, cluster } = options;
+  const call = await NodeCall.open(endpoint, timeoutMs, { credentials });
   try {
-    return await readRows(kind, (operation) => call.request(operation));
+    // Each shard is a cluster of its own, and its rows are marked with its name.
+    const { shard, clusterId } = call.handshake;
+    if (shard === undefined) cluster.check(formatEndpoint(endpoint), clusterId);
+    const rows = await readRows(kind, (operation) => call.request(operation));
+    return { rows, shard };
   } finally {
     call.close();
   }
 }
 
-/** Rejects with the first failure if no node answers. */
-async function askEachNode(kind: InventoryKind, options: ClusterOptions): Promise<Listed> {
-  const { endpoints } = options;
+/** Asks every endpoint, or with `isWhole` every node of the layout. Rejects if none answers. */
+async function askEachNode(
+  kind: InventoryKind,
+  options: ClusterOptions,
+  isWhole: boolean,
+): Promise<Listed> {
+  const { readStoredMap } = await import('../shards/selection.js');
+  const readMap = async () => (await readStoredMap(options))?.map ?? null;
+  let map = isWhole ? await readMap() : null;
+  const all = map && liveShards(map).flatMap(({ addresses }) => addresses.map(splitAddress));
+  const endpoints = all ?? options.endpoints;
   const failures: { address: string; error: HoldfastError }[] = [];
   const asked = endpoints.map((endpoint) =>
     askNode(kind, endpoint, options).catch((error: unknown) => {
@@ -155,12 +174,24 @@ async function askEachNode(kind: InventoryKind, options: ClusterOptions): Promis
       return [];
     }),
   );
-  const rows = (await Promise.all(asked)).flat();
-  if (failures.length === endpoints.length) throw withAdvice(failures[0]?.error);
+  const answers = (await Promise.all(asked)).flat();
+  if (answers.length === 0) throw withAdvice(failures[0]?.error);
   const unreachable = failures.map(({ address, error }) => {
     return { address, reason: error.details.silent?.[0]?.reason ?? error.message };
   });
-  return { rows, unreachable };
+  if (answers.some(({ shard }) => shard !== undefined)) map ??= await readMap();
+  const layout = map;
+  if (layout === null) return { rows: answers.flatMap(({ rows }) => rows), unreachable };
+  const isAbsent = ({ number }: ShardRecord) => !answers.some(({ shard }) => shard === number);
+  return {
+    rows: answers.flatMap(({ rows, shard = 0 }) =>
+      rows.map((row) => ({ ...row, shard: shardName(layout, shard) })),
+    ),
+    unreachable,
+    otherShards: liveShards(layout)
+      .filter(isAbsent)
+      .map(({ name }) => name),
+  };
 }
 
 async function list(input: CommandInput): Promise<number> {
@@ -168,13 +199,20 @@ async function list(input: CommandInput): Promise<number> {
   if (!isInventoryKind(kind)) throw new OptionError('KIND', `give ${KIND_LIST}, not '${kind}'`);
   const options = readClusterOptions(await withLocalDefaults(input));
   const { output } = input;
-  const { rows, unreachable } = await (isReplicated(kind) ? askLeader : askEachNode)(kind, options);
+  const isWhole = input.flag(ALL_SHARDS_OPTION.name);
+  const { rows, unreachable, otherShards } = await (isReplicated(kind)
+    ? askLeader(kind, options)
+    : askEachNode(kind, options, isWhole));
   const json = { [kind]: rows, ...(isReplicated(kind) ? {} : { unreachable }) };
-  output.result(json, inventoryLines(kind, rows));
+  const others = otherShards && { other_shards: otherShards };
+  output.result({ ...json, ...others }, inventoryLines(kind, rows));
   if (output.isJson) return ExitCode.Ok;
   if (rows.length === 0) output.note(`no ${kind}`);
   for (const { address, reason } of unreachable) {
     output.note(`the ${kind} of ${address} are missing: ${reason}`);
+  }
+  if (!isWhole && otherShards?.length) {
+    output.note(`no node of ${otherShards.join(', ')} is included; see --all-shards`);
   }
   return ExitCode.Ok;
 }
@@ -188,11 +226,13 @@ export const adminListCommand: CommandSpec = {
     'exactly the nodes in --endpoints are queried, which needs no leader. A node that does not ' +
     'answer is named on standard error, or in `unreachable` with --json; the command succeeds if ' +
     'at least one answers. Secrets and lease ids are never shown. Exits with 1 (CONFLICT) if the ' +
-    'leader changes between two pages; run it again.',
+    'leader changes between two pages; run it again.\n\n' +
+    'Sessions and waits cover all shards. Connections and watches name their shard, and ' +
+    '--all-shards queries every node of every shard for them.',
   arguments: [
     { name: 'KIND', summary: KIND_LIST, isRequired: true, choices: Object.keys(INVENTORY_KINDS) },
   ],
-  options: CLUSTER_OPTIONS,
+  options: [ALL_SHARDS_OPTION, ...CLUSTER_OPTIONS],
   examples: [
     { args: 'admin ls sessions', description: 'show the ids that `admin expire-session` takes' },
     { args: 'admin ls waits', description: 'show the waiters of all locks, oldest first' },

@@ -67,7 +67,10 @@ export const restoreCommand: CommandSpec = {
     'earlier restore put them ahead of the clock; then pass --revision-floor. All leases, ' +
     'sessions and request ids are dropped, and no lock is granted during a grace period ' +
     '(docs/reference/semantics.md, After a restore). The audit stream starts with an event that ' +
-    'records what was restored, by whom and why. With a key, the new directories are encrypted.',
+    'records what was restored, by whom and why. With a key, the new directories are ' +
+    'encrypted.\n\n' +
+    'It creates one shard, and prints its name. From a backup of all shards, choose that shard ' +
+    'with --shard. The command refuses addresses that belong to another shard.',
   arguments: [],
   options: [
     optional('from', DIR, 'the backup'),

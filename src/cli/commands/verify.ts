@@ -47,9 +47,14 @@ async function verifyDirectory(input: CommandInput, directory: string): Promise<
   };
   // If a node opened the directory meanwhile, its writes may have looked like damage.
   await demandClosed(directory);
+  const { shardOf } = await import('../../ops/verify/backup-report.js');
+  const shard = shardOf(report.replay?.machine.shards);
   input.output.result(
-    directoryJson(directory, report, encryption),
-    directoryLines(report, encryption),
+    { ...directoryJson(directory, report, encryption), ...(shard && { shard }) },
+    [
+      ...(shard === undefined ? [] : [`shard      ${shard}`]),
+      ...directoryLines(report, encryption),
+    ],
   );
   return isSound(report) ? ExitCode.Ok : ExitCode.Disk;
 }
@@ -96,12 +101,18 @@ async function verifyBackup(input: CommandInput, directory: string): Promise<num
       throw new OptionError(`--${name}`, 'conflicts with --backup');
   }
   const { checkBackup, isBackup } = await import('../../storage/backup/backup-directory.js');
-  const { backupJson, backupLines } = await import('../../ops/verify/backup-report.js');
+  const { backupJson, backupLines, exitCodeFor } = await import(
+    '../../ops/verify/backup-report.js'
+  );
+  const names = (await import('../../ops/recovery/backup-set.js')).shardsSavedIn(directory);
+  if (names.length > 0) {
+    const { verifyShards } = await import('../shards/backups.js');
+    return verifyShards(input, directory, names, await readKeyFlags(input));
+  }
   if (!isBackup(directory)) throw new OptionError('--backup', `${directory} is not a backup`);
   const report = checkBackup(directory, await readKeyFlags(input), input.output.onProgress);
   input.output.result(backupJson(directory, report), backupLines(directory, report));
-  if (report.newerFormat > 0) return ExitCode.Configuration;
-  return report.faults.length === 0 ? ExitCode.Ok : ExitCode.Disk;
+  return exitCodeFor(report);
 }
 
 function run(input: CommandInput): Promise<number> {
@@ -128,7 +139,8 @@ export const verifyCommand: CommandSpec = {
     'the resulting state. Nothing is written. Exits with 0 without a fault and 74 with one.\n\n' +
     'For a backup, it checks every file, loads the state as a restore would, and compares it ' +
     'with the digest that the live cluster had. Exits with 0 without a fault, 74 with one, and ' +
-    '78 if a newer release made the backup.\n\n' +
+    '78 if a newer release made the backup. A backup of all shards is checked whole, and a ' +
+    'shard that it lacks is a fault.\n\n' +
     'An encrypted directory or backup needs its key; without it the exit code is 78.',
   arguments: [],
   options: [

@@ -2,15 +2,18 @@
 import { isHoldfastError } from '../../client/errors.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { errorAt, NodeCall } from '../../ops/cluster/node-call.js';
+import { demandOwnAddresses } from '../../ops/shards/endpoint-shard.js';
 import { namedShard } from '../../ops/shards/refusal.js';
 import type { CommandInput, Output } from '../../ops/terminal/command.js';
 import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
-import { liveShards, MAIN, type ShardRecord } from '../../schema/shards/layout.js';
+import { type Layout, liveShards, MAIN, type ShardRecord } from '../../schema/shards/layout.js';
 import { readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 
 /** The map of the first node that answers, which needs no majority. Null without shards. */
-export async function readAnyMap(options: ClusterOptions): Promise<ShardMap | null> {
+export async function readStoredMap(
+  options: ClusterOptions,
+): Promise<{ readonly map: ShardMap; readonly address: string } | null> {
   const { endpoints, timeoutMs, credentials } = options;
   const { call, findings } = await NodeCall.search('any node', endpoints, () => timeoutMs, {
     credentials,
@@ -25,21 +28,33 @@ export async function readAnyMap(options: ClusterOptions): Promise<ShardMap | nu
       async (operation) => (await call.request(operation)).fields,
       true,
     );
-    // A restored shard may have other addresses than its layout says.
-    const addresses = [formatEndpoint(call.endpoint)];
-    const isElsewhere = (each: ShardRecord): boolean =>
-      each.number === map.shard && !each.addresses.includes(formatEndpoint(call.endpoint));
-    return {
-      ...map,
-      shards: map.shards.map((each) => (isElsewhere(each) ? { ...each, addresses } : each)),
-    };
+    return { map, address: formatEndpoint(call.endpoint) };
   } finally {
     call.close();
   }
 }
 
-/** `input` as if the shard's addresses had been given. */
-function inputAt(input: CommandInput, shard: ShardRecord, http: string | undefined): CommandInput {
+/** The same, but the shard that answered is placed where it answered. */
+export async function readAnyMap(options: ClusterOptions): Promise<ShardMap | null> {
+  const stored = await readStoredMap(options);
+  if (stored === null) return null;
+  const { map, address } = stored;
+  // A restored shard may have other addresses than its layout says.
+  const placed = (each: ShardRecord): ShardRecord =>
+    each.number === map.shard && !each.addresses.includes(address)
+      ? { ...each, addresses: [address] }
+      : each;
+  return { ...map, shards: map.shards.map(placed) };
+}
+
+/** `input` as if the shard's addresses had been given. Rejects if another shard answers there. */
+export async function inputFor(
+  input: CommandInput,
+  layout: Pick<Layout, 'shards'>,
+  shard: ShardRecord,
+  http?: string,
+): Promise<CommandInput> {
+  await demandOwnAddresses(layout, shard, readClusterOptions(input));
   const given = new Map([
     ['shard', shard.name],
     ['endpoints', shard.addresses.join()],
@@ -52,7 +67,13 @@ function inputAt(input: CommandInput, shard: ShardRecord, http: string | undefin
 export async function atShard(input: CommandInput, name: string): Promise<CommandInput> {
   const map = await readAnyMap(readClusterOptions(input));
   if (map === null && name === MAIN) return input;
-  return inputAt(input, namedShard(map ?? { shards: [] }, '--shard', name), input.text('http'));
+  const layout = map ?? { shards: [] };
+  return inputFor(input, layout, namedShard(layout, '--shard', name), input.text('http'));
+}
+
+/** `input` with another destination for the command's result. */
+export function withResult(input: CommandInput, result: Output['result']): CommandInput {
+  return { ...input, output: Object.assign(Object.create(input.output), { result }) };
 }
 
 interface Part {
@@ -67,9 +88,8 @@ async function partOf(
 ): Promise<Part> {
   const part: Part = { json: {}, lines: [], status: ExitCode.Ok };
   const result: Output['result'] = (json, lines) => Object.assign(part, { json, lines });
-  const output: Output = Object.assign(Object.create(input.output), { result });
   try {
-    part.status = await run({ ...input, output });
+    part.status = await run(withResult(input, result));
     return part;
   } catch (error) {
     if (!isHoldfastError(error)) throw error;
@@ -95,7 +115,8 @@ export async function runOnEach(
   const parts: (Part & { readonly shard: ShardRecord })[] = [];
   for (const shard of liveShards(map)) {
     const http = shard.number === map.shard ? input.text('http') : undefined;
-    parts.push({ shard, ...(await partOf(inputAt(input, shard, http), run)) });
+    const runThere = async (each: CommandInput) => run(await inputFor(each, map, shard, http));
+    parts.push({ shard, ...(await partOf(input, runThere)) });
   }
   const own = parts.find(({ shard }) => shard.number === map.shard) ?? parts[0];
   const shards = parts.map(({ shard, json }) => ({ shard: shard.name, ...json }));

@@ -3,13 +3,14 @@
  * Closing never rejects, so it cannot hide the command's own error.
  */
 
-import type { Client } from '../../client/client.js';
+import { Client } from '../../client/client.js';
 import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { connect } from '../../client/index.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { HOPELESS_MS, isHopeless, withAdvice } from '../terminal/error-hints.js';
 import { unlessAborted } from '../terminal/shutdown.js';
 import type { ClusterOptions } from './cluster-options.js';
+import { ShardFound } from './leader-call.js';
 
 /** What a command needs before it can start: a leader or, for a read, any node. */
 export type Need = 'leader' | 'node';
@@ -32,7 +33,9 @@ export class ClientHolder {
       const message = 'stopped before a node answered';
       throw new HoldfastError(ErrorCode.Cancelled, { message, outcome: 'none' });
     });
-    const { shard } = this.options;
+    const { shard, stopsAtShard } = this.options;
+    const { mapCache, home } = Client.routerOf(this.client);
+    if (stopsAtShard && mapCache.isSharded) throw new ShardFound(home.number);
     return shard === undefined ? this.client : this.client.shard(shard);
   }
 

@@ -29,6 +29,8 @@ export interface ClusterOptions {
   readonly credentials?: CommandCredentials | undefined;
   /** The value of --shard. The endpoints are then that shard's. */
   readonly shard?: string | undefined;
+  /** True: reject with ShardFound instead of working in a cluster with shards. */
+  readonly stopsAtShard?: boolean;
 }
 
 function localEndpoints(): string {
@@ -70,6 +72,7 @@ export function readClusterOptions(
   const credentials = readCredentials(input, environment);
   const shard = input.text('shard');
   const options = { endpoints, cluster: new ClusterPin(), timeoutMs, isTimeoutGiven, credentials };
+  if (input.stopsAtShard) return { ...options, stopsAtShard: true };
   return shard === undefined ? options : { ...options, shard };
 }
 

@@ -28,7 +28,12 @@ const RETRYABLE_CODES: ReadonlySet<number> = new Set([
 ]);
 
 /** A node has answered as a shard, so its leader may be the wrong one to ask. */
-export class ShardFound extends Error {}
+export class ShardFound extends Error {
+  /** @param shard the number of the shard that answered */
+  constructor(readonly shard: number) {
+    super('the cluster has shards');
+  }
+}
 
 /**
  * Runs `work` on a connection to the leader, and retries after errors that a new leader or a pause
@@ -45,7 +50,7 @@ export class ShardFound extends Error {}
 export async function withLeader<T>(
   options: ClusterOptions,
   work: (call: NodeCall) => Promise<T>,
-  { isRead = false, stopsAtShard = false } = {},
+  { isRead = false, stopsAtShard = options.stopsAtShard } = {},
 ): Promise<T> {
   const { timeoutMs, isTimeoutGiven } = options;
   const started = performance.now();
@@ -56,7 +61,8 @@ export async function withLeader<T>(
   do {
     const { call, findings } = await NodeCall.search('leader', candidates, nodeMs, options);
     try {
-      if (stopsAtShard && call?.handshake.shard !== undefined) throw new ShardFound();
+      const shard = call?.handshake.shard;
+      if (stopsAtShard && shard !== undefined) throw new ShardFound(shard);
       if (call === undefined || !canWork(call, isRead)) throw failureOf(findings, options);
       await checkEndpoints(call, options);
       return await work(call);

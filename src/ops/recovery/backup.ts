@@ -37,6 +37,7 @@ import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { PEER_VERSION } from '../../wire/peer/messages.js';
 import { demandEmpty, writeWhole } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
+import type { Placement } from './taken-addresses.js';
 
 export interface BackupPlan {
   /** The directory to create. */
@@ -59,6 +60,8 @@ export interface BackupPlan {
   /** Called once if the backup has to wait. */
   readonly onNote: (text: string) => void;
   readonly onProgress?: OnProgress;
+  /** Called with the layout in the saved state, once that is verified. */
+  readonly onPlacement?: (placement: Placement) => void;
 }
 
 /** How many polling rounds one node gets to take its snapshot before the next node is asked. */
@@ -184,7 +187,7 @@ export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
     const record = { ...state, nodeId, members, version: readVersion(), takenAt, ...encrypted };
     if (masterKeys && keys) writeKeysFile(directory, wrapKeys(keys, masterKeys.current));
     writeBackupRecord(directory, record);
-    const { faults } = checkBackup(directory, masterKeys, plan.onProgress);
+    const { faults, machine } = checkBackup(directory, masterKeys, plan.onProgress);
     const [fault] = faults;
     if (fault !== undefined) {
       const cluster = hexOf(bootstrapRecord.clusterId);
@@ -192,6 +195,7 @@ export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
       const text = `${message} gave is damaged: ${path.basename(fault.file)} ${fault.found}`;
       throw new RestoreRefused('BACKUP_DAMAGED', text);
     }
+    if (machine !== null) plan.onPlacement?.(machine.shards);
     taken = record;
     return directory;
   });

@@ -2,7 +2,7 @@
 
 import { hostname, userInfo } from 'node:os';
 import type { RestoredLayout } from '../../core/locks/snapshot/restored-state.js';
-import type { Layout } from '../../schema/shards/layout.js';
+import { type Layout, liveShards } from '../../schema/shards/layout.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
@@ -10,11 +10,13 @@ import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import type { OnProgress } from '../../storage/progress.js';
 import { namedShard } from '../shards/refusal.js';
 import { OptionError } from '../terminal/option-error.js';
+import { backupFor, recordsBeside } from './backup-set.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
+import { demandFreeAddresses } from './taken-addresses.js';
 
 export interface RestorePlan {
-  /** The backup directory. */
+  /** The backup directory, which may be a backup of all shards. */
   readonly from: string;
   /** The directory to create. */
   readonly to: string;
@@ -30,6 +32,8 @@ export interface RestorePlan {
   /** The name of the shard to create, and a layout that has it. By default, the backup's own. */
   readonly shard?: string | undefined;
   readonly layout?: Layout | undefined;
+  /** True: the members may have addresses that the layout gives to other shards. */
+  readonly reusesAddresses?: boolean;
 }
 
 function placementOf({ shard, layout }: RestorePlan, saved: Layout): RestoredLayout | undefined {
@@ -65,7 +69,8 @@ export function reasonOf(what: string, reason: string): string {
 export async function restoreBackup(
   plan: RestorePlan,
 ): Promise<{ readonly record: BackupRecord; readonly cluster: NewCluster }> {
-  const { from, to, members, revisionFloor, graceMs, masterKeys, onProgress } = plan;
+  const { to, members, revisionFloor, graceMs, masterKeys, onProgress } = plan;
+  const from = backupFor(plan.from, plan.shard);
   if (!isBackup(from))
     throw new OptionError('--from', `${from} is not a backup: BACKUP.json is missing`);
   demandEmpty('--to', to);
@@ -87,6 +92,11 @@ export async function restoreBackup(
   const what = `from a backup of cluster ${clusterId} at index ${index}, revision ${revision}`;
   const reason = reasonOf(what, plan.reason);
   const placement = placementOf(plan, machine.shards);
+  if (!plan.reusesAddresses) {
+    const place = placement ?? machine.shards;
+    const names = liveShards(place).map(({ name }) => name);
+    await demandFreeAddresses(members, place, [record, ...recordsBeside(from, names)]);
+  }
   const rest = { placement, machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
   return {
     record,

@@ -26,6 +26,7 @@ import { OptionError } from '../terminal/option-error.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
 import { reasonOf } from './restore.js';
 import { RestoreRefused } from './restore-refused.js';
+import { demandFreeAddresses } from './taken-addresses.js';
 
 export interface RecoverPlan {
   /** The data directories of the surviving nodes. */
@@ -35,6 +36,8 @@ export interface RecoverPlan {
   readonly revisionFloor: number;
   readonly graceMs: number | null;
   readonly reason: string;
+  /** True: the members may have addresses that the layout gives to other shards. */
+  readonly reusesAddresses?: boolean;
   /** Any of these opens a survivor, and the current one encrypts the new directories. */
   readonly masterKeys?: MasterKeys | null;
   /** Called before anything is written. It can throw to cancel the recovery. */
@@ -188,6 +191,7 @@ async function recoverLocked(plan: RecoverPlan) {
   const survivors = looked.map(survivorOf);
   const voters = votingMembers(taken.bootstrapRecord, machine.members);
   const survey = { clusterId, survivors, taken: survivorOf(taken), revision, missing, voters };
+  if (!plan.reusesAddresses) await demandFreeAddresses(members, machine.shards);
   plan.onSurvey(survey);
   const what =
     `unsafely from node ${nodeId} of cluster ${clusterId} at index ${index}, revision ` +

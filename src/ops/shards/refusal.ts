@@ -2,12 +2,31 @@
 
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { messageOf } from '../../collections/error-message.js';
-import { type Layout, liveShards, type ShardRecord } from '../../schema/shards/layout.js';
+import {
+  type Layout,
+  liveShards,
+  type ShardRecord,
+  shardName,
+} from '../../schema/shards/layout.js';
 import { OptionError } from '../terminal/option-error.js';
 
 /** Returns the error for a command that the state of the shards does not allow. */
 export function conflict(message: string): HoldfastError {
   return new HoldfastError(ErrorCode.Conflict, { message });
+}
+
+/** Returns the error for a node of the shard `found` at an address of the shard `wanted`. */
+export function answersAsOther(
+  address: string,
+  layout: Pick<Layout, 'shards'>,
+  found: number,
+  wanted: number,
+): HoldfastError {
+  const [other, own] = [shardName(layout, found), shardName(layout, wanted)];
+  return conflict(
+    `${address} answers as the shard ${other}, not as ${own}. If ${other} was restored there by ` +
+      `mistake, stop it, start ${own} again with its own data, and restore ${other} elsewhere`,
+  );
 }
 
 /** Returns the same error, with `context` before its message. */

@@ -16,7 +16,7 @@ import {
 import { initialTable } from '../../schema/shards/table.js';
 import { mergeMaps, type ShardMap } from '../../wire/client/shard-map.js';
 import { type Operator, ShardLink } from './link.js';
-import { conflict, namedShard, within } from './refusal.js';
+import { answersAsOther, conflict, namedShard, within } from './refusal.js';
 
 /** A cluster that has answered, and its map as it was last read. */
 export interface Shard {
@@ -154,7 +154,10 @@ export class ShardSet {
   private async find({ number, addresses }: ShardRecord): Promise<void> {
     try {
       const shard = await this.reach(addresses);
-      if (shard.map.shards.length === 0 || shard.map.shard !== number) throw isOther(shard);
+      if (shard.map.shards.length === 0) throw isOther(shard);
+      if (shard.map.shard !== number) {
+        throw answersAsOther(addresses.join(), shard.map, shard.map.shard, number);
+      }
       this.include(shard);
     } catch (error) {
       this.lose(number, error);

@@ -51,6 +51,8 @@ export interface CommandInput {
   readonly commandBytes?: readonly Buffer[];
   /** Descriptors above 2 that the caller left open. */
   readonly inheritedFds?: readonly number[];
+  /** True while no shard is chosen. A connection to a shard then rejects with ShardFound. */
+  readonly stopsAtShard?: boolean;
 }
 
 /** What a command covers in a cluster with shards. It covers them all, or it says which one. */
@@ -61,7 +63,7 @@ export const COMMAND_SCOPES = {
     'Acts on one shard, and prints its name. That is the shard of --shard, or else that of the ' +
     'endpoints. Endpoints of several shards are refused, whether they answer or not.',
   copy: 'Reads one shard’s copy of what all shards share, and names that shard.',
-  named: 'Applies to the shard that --shard names.',
+  named: 'Applies to the shard that --shard names, or to the one that its description gives.',
   local: 'Works on the files, processes or stores that it is given, whatever their shard is.',
 } as const;
 export type CommandScope = keyof typeof COMMAND_SCOPES;
@@ -149,6 +151,13 @@ export const SHARD_OPTION: OptionSpec = {
   kind: 'text',
   value: 'NAME',
   summary: 'if the cluster has shards: ask only this one',
+};
+
+export const ALL_SHARDS_OPTION: OptionSpec = {
+  name: 'all-shards',
+  kind: 'flag',
+  value: '',
+  summary: 'if the cluster has shards: cover each of them',
 };
 
 /** Options of every command that connects to a cluster. */

@@ -2,8 +2,11 @@
 
 import path from 'node:path';
 import { MIB, MS_PER_S } from '../../collections/units.js';
+import { liveShards, shardNumbered } from '../../schema/shards/layout.js';
 import type { BackupReport } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
+import type { Placement } from '../recovery/taken-addresses.js';
+import { ExitCode } from '../terminal/exit-codes.js';
 
 export function recordJson(record: BackupRecord): Record<string, unknown> {
   return {
@@ -33,10 +36,28 @@ export function recordLines(record: BackupRecord): string[] {
   ];
 }
 
+/** The shards that the state of this one does not contain. */
+export function otherShards(placement: Placement): string[] {
+  const others = liveShards(placement).filter(({ number }) => number !== placement.self);
+  return others.map(({ name }) => name);
+}
+
+/** The name of the shard that a state belongs to. Undefined without shards. */
+export function shardOf(placement: Placement | undefined): string | undefined {
+  return placement && shardNumbered(placement, placement.self)?.name;
+}
+
+export function exitCodeFor({ newerFormat, faults }: BackupReport): number {
+  if (newerFormat > 0) return ExitCode.Configuration;
+  return faults.length === 0 ? ExitCode.Ok : ExitCode.Disk;
+}
+
 export function backupJson(directory: string, report: BackupReport): Record<string, unknown> {
   const { record, faults, newerFormat, machine } = report;
+  const shard = shardOf(machine?.shards);
   return {
     backup: directory,
+    ...(shard && { shard }),
     sound: faults.length === 0,
     ...(record === null ? {} : recordJson(record)),
     newer_format: newerFormat === 0 ? null : newerFormat,
@@ -45,7 +66,8 @@ export function backupJson(directory: string, report: BackupReport): Record<stri
   };
 }
 
-export function backupLines(directory: string, report: BackupReport): string[] {
+/** @param isAlone false if the backups of the other shards are checked with this one */
+export function backupLines(directory: string, report: BackupReport, isAlone = true): string[] {
   const { record, faults, newerFormat, machine } = report;
   if (newerFormat > 0) {
     return [
@@ -55,6 +77,9 @@ export function backupLines(directory: string, report: BackupReport): string[] {
   }
   const lines = record === null ? [] : recordLines(record);
   if (machine !== null) {
+    const [shard, others] = [shardOf(machine.shards), isAlone ? otherShards(machine.shards) : []];
+    const lacks = others.length > 0 ? `; this backup does not contain ${others.join(', ')}` : '';
+    if (shard !== undefined) lines.unshift(`shard      ${shard}${lacks}`);
     const { locks, leases, sessions } = machine.counts;
     lines.push(
       `holds      ${locks} names with their tokens, ${leases} leases, ${sessions} sessions`,

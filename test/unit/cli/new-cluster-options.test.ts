@@ -10,7 +10,8 @@ t.test('restore reads member lists as serve does', async (t) => {
     { peers: '1=db-1,2=db-2', clients: '1=a,2=b:1' },
   ]) {
     const flags: Record<string, string | undefined> = { to: 'new', ...lists };
-    const { members } = readNewCluster({ text: (name: string) => flags[name] } as CommandInput);
+    const input = { text: (name: string) => flags[name], flag: (_name: string) => false };
+    const { members } = readNewCluster(input as CommandInput);
     t.same(members, parseServeOptions({ data: 'new', nodeId: '1', ...lists }).members);
   }
 });
