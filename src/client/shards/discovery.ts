@@ -65,7 +65,12 @@ export async function discover(
     });
     return { connection, found: markHandled(found) };
   });
-  const first = await Promise.any(probes.map(({ found }) => found)).catch(ignore);
+  const maps = probes.map(({ found }) => found);
+  // A restored shard that waits to rejoin serves no name, so it is the last choice.
+  const serving = maps.map((found) => found.then((map) => (map.attached ? map : Promise.reject())));
+  const first = await Promise.any(serving)
+    .catch(() => Promise.any(maps))
+    .catch(ignore);
   // Probes of addresses in the layout are not awaited, so a stopped shard causes no wait.
   const listed = first?.shards.flatMap((shard) => shard.addresses) ?? [];
   const unlisted = probes.filter(({ connection }) => !listed.includes(connection.address));

@@ -284,7 +284,11 @@ export function withMap(known: Layout, map: ShardMap, clusterId: string | undefi
     ({ number, base }) => base < (shardNumbered(known, number)?.base ?? 0),
   );
   const tables = map.attached && !isBehind ? map.tables : [initialTable('')];
-  const merged = mergeMaps(known, { shards: map.shards, tables });
+  // Until its rejoin, only a restored shard knows its new cluster id, so any other record of it wins.
+  const shards = map.shards.map((record) =>
+    map.attached || record.number !== map.shard ? record : { ...record, base: -1 },
+  );
+  const merged = mergeMaps(known, { shards, tables });
   const isListed = !map.attached || shardNumbered(map, map.shard)?.cluster_id === clusterId;
   if (merged !== null && isListed) return merged;
   const advice = 'after a restore, run holdfast shard rejoin';

@@ -12,8 +12,9 @@ export class SnapshotRestarted extends HoldfastError {
 
 /**
  * Only the first part of all snapshots is marked as the first. A progress mark follows them all,
- * and has the least revision of any shard. `confirm` is awaited once all streams have begun,
- * because any later move ends one of them.
+ * and has the least revision of any shard. It needs news from every shard since the previous mark,
+ * so the marks stop while one is down. `confirm` is awaited once all streams have begun, because
+ * any later move ends one of them.
  */
 export async function* mergeWatches(
   streams: readonly WatchStream[],
@@ -25,6 +26,7 @@ export async function* mergeWatches(
   await confirm();
   // Promise.race would keep a reaction on a quiet stream for every item of a busy one.
   const ready = heads.map((item, at) => ({ at, next: Promise.resolve(item) }));
+  /** What each stream has reached since the last mark; -1 if it has been silent. */
   const revisions = streams.map(() => -1);
   let wake: (() => void) | undefined;
   for (;;) {
@@ -44,7 +46,10 @@ export async function* mergeWatches(
     } else {
       revisions[at] = item.revision;
       if (item.type !== 'progress') yield item;
-      else if (!revisions.includes(-1)) yield { ...item, revision: Math.min(...revisions) };
+      else if (!revisions.includes(-1)) {
+        yield { ...item, revision: Math.min(...revisions) };
+        revisions.fill(-1);
+      }
     }
     assert(ready.length < streams.length, 'each stream has one read outstanding');
     const next = (streams[at] as WatchStream).next();

@@ -118,6 +118,9 @@ export async function* observe(
   }
 }
 
+/** A read gives up with these only when its deadline has passed, so repeating it is no busy loop. */
+const OUTAGES: readonly string[] = ['DEADLINE_PASSED', 'NO_QUORUM', 'SHARD_MOVING'];
+
 /**
  * Repeats `read` for as long as nobody answers it, because an observer outlasts an outage as its
  * watch does. Resolves with undefined as soon as `signal` aborts.
@@ -138,8 +141,7 @@ export async function readUntilAnswered(
       return await withinDeadline(context, read(), patience);
     } catch (error) {
       if (signal?.aborted === true) return undefined;
-      const number = error instanceof HoldfastError ? error.number : undefined;
-      if (number !== ErrorCode.DeadlinePassed && number !== ErrorCode.NoQuorum) throw error;
+      if (!(error instanceof HoldfastError && OUTAGES.includes(error.code))) throw error;
     }
   }
 }
