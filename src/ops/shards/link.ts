@@ -10,6 +10,7 @@ import { Commands } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { FEATURE_LEVEL_SHARDS } from '../../schema/shards/layout.js';
 import { type Arguments, operationOf } from '../../wire/client/encode.js';
+import type { Reply } from '../../wire/client/reply-decoder.js';
 import { readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
 import type { Dial } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -51,21 +52,28 @@ export class ShardLink {
   }
 
   /** Resolves with the fields of the reply. A retry keeps its request id. */
-  change<Row extends CommandRow>(
+  async change<Row extends CommandRow>(
     command: Row,
     fields: Omit<Arguments<Row>, 'actor' | 'reason'>,
   ): Promise<readonly unknown[]> {
     const { actor, reason, clock } = this.operator;
     const all = { ...fields, actor, reason } as unknown as Arguments<Row>;
-    return this.send(command, operationOf(command, all, { request: clock.randomId() }));
+    const operation = operationOf(command, all, { request: clock.randomId() });
+    return (await this.send(command, operation)).fields;
   }
 
   ask<Row extends CommandRow>(query: Row, fields: Arguments<Row>): Promise<readonly unknown[]> {
+    return this.read(query, fields).then((reply) => reply.fields);
+  }
+
+  read<Row extends CommandRow>(query: Row, fields: Arguments<Row>): Promise<Reply> {
     return this.send(query, operationOf(query, fields));
   }
 
   readMap(): Promise<ShardMap> {
-    return readShardMap((operation) => this.send(Commands.ShardMap, operation));
+    return readShardMap(
+      async (operation) => (await this.send(Commands.ShardMap, operation)).fields,
+    );
   }
 
   async readStatus(): Promise<ShardStatus> {
@@ -77,13 +85,10 @@ export class ShardLink {
     this.context.close();
   }
 
-  private async send(
-    { name, isLogged }: CommandRow,
-    operation: PackValue[],
-  ): Promise<readonly unknown[]> {
+  private send({ name, isLogged }: CommandRow, operation: PackValue[]): Promise<Reply> {
     const { deadlineMs } = this.operator;
     const { result } = this.leader.call({ operation, deadlineMs, isLogged, isEssential: true });
     const level = FEATURE_LEVEL_SHARDS;
-    return (await result.catch((error) => explainUnknown(error, { name, level }))).fields;
+    return result.catch((error) => explainUnknown(error, { name, level }));
   }
 }

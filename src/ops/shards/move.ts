@@ -3,11 +3,10 @@
  * their ownership records to the target. Slots in use stay with the source until a later pass.
  */
 
-import { isHoldfastError } from '../../client/errors.js';
+import type { LockSummary } from '../../client/row-views.js';
 import { TimeLeft } from '../../client/time/time-left.js';
 import { assert } from '../../collections/assert.js';
 import { textBytes } from '../../collections/byte-text.js';
-import { LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import {
   addHashSlots,
@@ -20,6 +19,7 @@ import { shownPrefix, tablePrefixOf } from '../../wire/client/shard-map.js';
 import { formatDuration } from '../terminal/duration.js';
 import { OptionError } from '../terminal/option-error.js';
 import { demandEqualConfig } from './config-copy.js';
+import { demandNoOldClients, locksInUse, outlasts } from './move-blockers.js';
 import { checkNewPrefix, slotsIn, type Transfer, transfersOf } from './move-plan.js';
 import { reconcile } from './reconcile.js';
 import { conflict, within } from './refusal.js';
@@ -29,7 +29,8 @@ import { nameOf, type Shard, type ShardSet } from './shard-set.js';
 const PASS_MS_LEAST = 20;
 const PASS_MS_MAX = 1_000;
 const PAUSED_PASS_MS_MAX = 100;
-const LOCKS_SHOWN_MAX = 10;
+/** Locks that have kept their slots for this long are named. */
+const QUIET_MS = 500;
 const ALL_HASH_SLOTS = addHashSlots(noHashSlots(), 0, HASH_SLOTS);
 
 export interface MovePlan {
@@ -49,7 +50,7 @@ export interface MovePlan {
   /** The move calls this after its checks and before any change. A rejection cancels the move. */
   confirm?(outline: MoveOutline): Promise<void>;
   onProgress?(moved: number, total: number): void;
-  /** The move calls this once for each grace period or detour that it has to wait out. */
+  /** The move calls this once for each grace period, detour or source that it has to wait for. */
   onWait?(reason: string): void;
 }
 
@@ -75,6 +76,11 @@ class Move {
   private readonly targets: readonly number[];
   /** Maps each paused source to one of its targets, and to the time that the pause has left. */
   private readonly pauses = new Map<Shard, { toShard: number; left: TimeLeft }>();
+  /** Has a test for each source that has kept slots, and how long it has kept them. */
+  private readonly blocked = new Map<
+    Shard,
+    { test(lock: LockSummary): boolean; quiet: TimeLeft }
+  >();
   private readonly waits = new Set<string>();
   private moved = 0;
 
@@ -84,7 +90,9 @@ class Move {
   ) {
     this.prefix = tablePrefixOf(plan.prefix);
     this.tablePrefix = textBytes(this.prefix);
-    this.targets = [...new Set(plan.to)].map((name) => {
+    this.targets = plan.to.map((name, at) => {
+      if (plan.to.indexOf(name) < at)
+        throw new OptionError('--to', `names the shard ${name} twice`);
       const { number, state } = set.named('--to', name);
       if (state === 'active') return number;
       throw new OptionError('--to', `the shard ${name} is being removed`);
@@ -103,6 +111,10 @@ class Move {
     return [...new Set(this.transfers.map(({ from }) => this.set.demandAttached(from)))];
   }
 
+  private get isPausing(): boolean {
+    return this.sources.some((source) => this.pauses.get(source)?.left.isOver === false);
+  }
+
   async run(): Promise<Moved> {
     const { set, plan } = this;
     const outline = this.outline();
@@ -118,7 +130,9 @@ class Move {
       await this.passUntilDone(timeLeft).finally(() => this.endPauses());
       await reconcile(set, { needed });
     }
-    const locks = await Promise.all(this.sources.map((source) => this.locksAt(source)));
+    const locks = await Promise.all(
+      this.sources.map((source) => locksInUse(source, this.tablePrefix)),
+    );
     return {
       ...outline,
       moved: this.moved,
@@ -163,8 +177,7 @@ class Move {
       const remaining = slotsIn(this.transfers);
       plan.onProgress?.(this.moved, this.moved + remaining);
       if (remaining === 0 || timeLeft.isOver) return;
-      const isPaused = [...this.pauses.values()].some(({ left }) => !left.isOver);
-      const longestMs = isPaused ? PAUSED_PASS_MS_MAX : PASS_MS_MAX;
+      const longestMs = this.isPausing ? PAUSED_PASS_MS_MAX : PASS_MS_MAX;
       waitMs = this.moved > before ? PASS_MS_LEAST : Math.min(2 * waitMs, longestMs);
       await this.set.sleep(Math.min(waitMs, timeLeft.ms));
     }
@@ -189,12 +202,33 @@ class Move {
     if (given === slotsMax) return;
     if (detourMs > 0)
       this.noteWait(`the detour after an earlier move to ${nameOf(source)}`, detourMs);
-    else if (plan.pauseMs && !this.pauses.has(source)) {
-      const { pauseMs } = plan;
+    else if (await this.shouldPause(source)) {
+      const { pauseMs = 0 } = plan;
       this.pauses.set(source, { toShard, left: new TimeLeft(set.operator.clock, pauseMs) });
       const slotSet = this.slotsToPause(source);
       await source.link.change(Commands.ShardGive, { ...give, slotSet, slotsMax: 0, pauseMs });
     }
+  }
+
+  /**
+   * An atomic move gains nothing by a pause unless every lock drains in it. Sources pause one at a
+   * time, because a holder in one of them may need a lock of another in order to finish.
+   */
+  private async shouldPause(source: Shard): Promise<boolean> {
+    const { pauseMs = 0, isAtomic = false } = this.plan;
+    const isDue = pauseMs > 0 && !this.pauses.has(source) && !this.isPausing;
+    const { test, quiet } = this.blocked.get(source) ?? {
+      test: outlasts(pauseMs || Infinity),
+      quiet: new TimeLeft(this.set.operator.clock, QUIET_MS),
+    };
+    this.blocked.set(source, { test, quiet });
+    const what = `${nameOf(source)} waits for locks that stay in use`;
+    const needsLocks = isDue && isAtomic;
+    if (!needsLocks && (!quiet.isOver || this.waits.has(what))) return isDue;
+    const lasting = await locksInUse(source, this.tablePrefix, test);
+    const until = needsLocks ? ', and pauses nothing meanwhile' : '';
+    if (lasting.length > 0 && quiet.isOver) this.note(what, `${until}: ${lasting.join(', ')}`);
+    return isDue && (!isAtomic || lasting.length === 0);
   }
 
   /** Returns up to twice as many slots as the source has yet to give, as not all will drain. */
@@ -225,32 +259,13 @@ class Move {
   }
 
   private noteWait(what: string, leftMs: number): void {
-    if (!this.waits.has(what))
-      this.plan.onWait?.(`${what} lasts another ${formatDuration(leftMs)}`);
+    this.note(what, ` lasts another ${formatDuration(leftMs)}`);
+  }
+
+  private note(what: string, more: string): void {
+    if (!this.waits.has(what)) this.plan.onWait?.(what + more);
     this.waits.add(what);
   }
-
-  /** Returns some locks in use at a shard, or none if the operator may not list locks. */
-  private async locksAt({ link, map }: Shard): Promise<string[]> {
-    const query = { prefix: this.tablePrefix, limit: LIST_ROWS_MAX, partial: true };
-    const [rows] = await link.ask(Commands.List, query).catch((error) => {
-      if (isHoldfastError(error, 'FORBIDDEN')) return [[]];
-      throw error;
-    });
-    const table = tableOf(map.tables, this.tablePrefix);
-    const names = (rows as [string][]).map(([name]) => name);
-    const own = names.filter((name) => tableOf(map.tables, Buffer.from(name)) === table);
-    return own.slice(0, LOCKS_SHOWN_MAX);
-  }
-}
-
-async function demandNoOldClients(source: Shard): Promise<void> {
-  const { old_clients: count } = await source.link.readStatus();
-  if (count === 0) return;
-  throw conflict(
-    `${nameOf(source)} has connections from clients that cannot follow a name to another shard ` +
-      `(${count}); upgrade them, or add --allow-old-clients`,
-  );
 }
 
 /** The move resolves even if slots remain. It changes nothing until its checks have passed. */

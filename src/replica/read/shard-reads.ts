@@ -3,8 +3,9 @@ import { textBytes } from '../../collections/byte-text.js';
 import { digestOfTexts, layoutDigest } from '../../schema/shards/layout.js';
 import { tablesUnder } from '../../schema/shards/table.js';
 import { type ShardMapPage, shardMapPage } from '../../wire/client/shard-map.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
 import { rightsOf } from '../access/authorize.js';
-import type { PendingRead } from '../connections/connection.js';
+import type { Connection, PendingRead } from '../connections/connection.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReadContext } from './context.js';
 
@@ -34,6 +35,8 @@ export type ShardStatus = {
   readonly config_digest: string;
   /** Connections to this node from clients that cannot follow a name to another shard. */
   readonly old_clients: number;
+  /** The names and addresses of some of them. It is absent if there are none. */
+  readonly old_client_names?: readonly string[];
   readonly http_port: number | null;
   /** The greatest TTL plus lock delay here, or in the state that this shard was restored from. */
   readonly grace_ms_needed: number;
@@ -41,14 +44,22 @@ export type ShardStatus = {
   readonly detour_ms_left: number;
 };
 
+const OLD_CLIENTS_NAMED_MAX = 10;
+
+function nameOf({ clientName, remoteAddress }: Connection): string {
+  return `${decodeText(clientName) || 'a client'} at ${remoteAddress}`;
+}
+
 export function shardStatus({ machine, access, connections, options }: ReadContext): ShardStatus {
   const { shards, now } = machine;
   const old = [...connections].filter((each) => each.hasHandshake && !each.knowsShards);
+  const names = [...new Set(old.map(nameOf))];
   return {
     feature_level: machine.featureLevel,
     used: machine.hasGranted,
     config_digest: digestOfTexts(machine.sharedConfig(access.port.unixMs())),
     old_clients: old.length,
+    ...(old.length > 0 && { old_client_names: names.slice(0, OLD_CLIENTS_NAMED_MAX) }),
     http_port: options.httpPort ?? null,
     grace_ms_needed: Math.max(machine.greatestTtlMs, shards.restoredGraceMs),
     grace_ms_left: Math.max(0, machine.grantsFrom - now),

@@ -132,8 +132,8 @@ export const SHARD_QUERIES = {
       needed(
         'answer',
         'map',
-        'feature_level, used, config_digest, old_clients, http_port, grace_ms_needed, ' +
-          'grace_ms_left, detour_ms_left',
+        'feature_level, used, config_digest, old_clients, old_client_names, http_port, ' +
+          'grace_ms_needed, grace_ms_left, detour_ms_left',
       ),
     ],
   },

@@ -39,6 +39,7 @@ export class LoneShard implements FakeServer {
   ) {
     this.node = new LoneLeader({}, undefined, null, idByte);
     this.node.pass(number * 3_000);
+    this.node.root.close();
     this.node.root = this.node.connect(null, {}, { versionMax: 2 });
     this.address = `${name}:${idByte}`;
     network.servers.set(this.address, this);
