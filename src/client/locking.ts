@@ -1,7 +1,7 @@
 /** The ways in which a client acquires locks, and the leases and sessions that it has open. */
-import { checkInteger, checkOptions, checkWork, propertyOf, shown } from './arguments.js';
+import { checkInteger, checkOptions, checkWork, shown } from './arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
-import { asHoldfastError, badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
+import { badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
 import { acquire } from './lease/acquire.js';
 import type { AcquireResult, OwnedPlan, Refused } from './lease/acquire-plan.js';
 import { Claim, Claims } from './lease/claims.js';
@@ -30,12 +30,10 @@ import {
   checkValue,
   planAcquire,
 } from './options.js';
-import { bytesOfId } from './reads.js';
 import { Deferred, type Resolver } from './results.js';
 import { Session, type SessionCredentials, type SessionOptions } from './session/session.js';
 import type { SessionCore } from './session/session-core.js';
-import { adoptLeases } from './session/take-over.js';
-import { checkPlacedId } from './shards/ids.js';
+import { checkCredentials, TakeOvers } from './session/take-over.js';
 import type { ShardMapCache } from './shards/map-cache.js';
 import { checkNotAfter, RoutedAcquire, type SessionChoice } from './shards/routed-acquire.js';
 import type { Router } from './shards/router.js';
@@ -59,6 +57,7 @@ export class Locking {
   readonly #reentrancy: Reentrancy;
   readonly #owners: Owners;
   readonly #claims: Claims;
+  readonly #takeOvers: TakeOvers;
   /** The leases that have no session. */
   readonly #alone: Set<OwnedLease>;
 
@@ -69,6 +68,7 @@ export class Locking {
     this.#reentrancy = whole ? whole.#reentrancy : new Reentrancy();
     this.#owners = whole ? whole.#owners : new Owners();
     this.#claims = whole ? whole.#claims : new Claims();
+    this.#takeOvers = whole ? whole.#takeOvers : new TakeOvers();
     this.#alone = whole ? whole.#alone : new Set();
   }
 
@@ -205,30 +205,11 @@ export class Locking {
   }
 
   async takeOverSession(credentials: SessionCredentials, given: CallOptions): Promise<TakenOver> {
-    const id = checkPlacedId('id', propertyOf(credentials, 'id'));
-    const secret = bytesOfId('secret', propertyOf(credentials, 'secret'));
+    const named = checkCredentials(credentials);
     const options = checkOptions('takeOverSession', given, CALL_OPTIONS);
     const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
-    this.#mapCache.checkOpen();
-    const shard = await this.#router.ofId('id', id.shard, timeLeft);
-    this.#mapCache.checkOpen();
-    const sessionCore = await shard.sessions.takeOver(id.bytes, secret, timeLeft.ms);
-    try {
-      const owned = await adoptLeases(shard, sessionCore, timeLeft);
-      const leases = owned.map((ownedLease) => this.#lease(firstHandle(ownedLease), ownedLease));
-      return {
-        session: new Session(new SessionParts(this.#mapCache, shard, sessionCore)),
-        leases,
-      };
-    } catch (thrown) {
-      const { number, message: why } = asHoldfastError(thrown);
-      const message = `the session was taken over, but is given up with its leases: ${why}`;
-      const error = new HoldfastError(number, { message, outcome: 'applied', retryable: false });
-      // The former process may still work under leases that this one has not read yet.
-      sessionCore.markUnfinished();
-      sessionCore.hold.lose(error);
-      throw error;
-    }
+    const { session, leases } = await this.#takeOvers.run(this.#router, named, timeLeft);
+    return { session, leases: leases.map((owned) => this.#lease(firstHandle(owned), owned)) };
   }
 
   async withOwner<Result>(owner: string, work: () => Result | Promise<Result>): Promise<Result> {

@@ -142,6 +142,7 @@ export const QUERY_COMMANDS = {
     replyFields: [
       ...EXPIRY,
       needed('ended', 'bool', 'true: the session has ended; its results can still be read'),
+      optional('expired', 'bool', 'shards: true if this node knows that it was not taken over'),
     ],
   },
   Get: {

@@ -37,7 +37,7 @@ export interface LeaseSession {
   readonly isLive: boolean;
   /** True once this process has asked the cluster to close the session. */
   readonly isClosedHere: boolean;
-  readonly isDetached: boolean;
+  readonly isLeft: boolean;
   /** Raises the shared session's TTL to `ttlMs`. A session that the program opened is unchanged. */
   ensureTtl(ttlMs: number, deadlineMs: number): Promise<void> | undefined;
   /** A lease ended or has another TTL: the pace of renewals may change. */
@@ -300,8 +300,8 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     const { hold } = this;
     if (!hold.release(reason)) return new Release().settle(hold.error as HoldfastError);
     this.#end();
-    // A detached lease belongs to the successor now.
-    if (this.#leaseSession?.isDetached === true) return new Release().settle({ revision: 0 });
+    // The lease belongs to the successor now.
+    if (this.#leaseSession?.isLeft === true) return new Release().settle({ revision: 0 });
     return this.#dependencies.releases.release(this, deadlineMs);
   }
 

@@ -6,6 +6,7 @@
 import { assert } from '../../collections/assert.js';
 import { hexOf } from '../../collections/bytes.js';
 import { type Link, LinkedList } from '../../collections/linked-list.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -69,7 +70,10 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   /** True for a session that the client opened for itself. */
   isShared = false;
   isClosedHere = false;
-  isDetached = false;
+  /** True once its leases are left to a successor, so that nothing here may free them. */
+  isLeft = false;
+  /** Is called when the cluster reports the end, before any signal aborts. */
+  beforeGone: (() => void) | undefined;
   afterLoss: ((error: HoldfastError) => void) | undefined;
 
   readonly #dependencies: ClientDependencies;
@@ -82,6 +86,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   readonly #windowWaiters = new LinkedList<WindowWaiter>();
   #ttlMs: number;
   #isUnfinished = false;
+  #isDetached = false;
   #close: Promise<void> | undefined;
   #onEnd: (() => void) | undefined;
 
@@ -205,7 +210,23 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   }
 
   onGone(error: HoldfastError): void {
+    if (error.number === ErrorCode.SessionExpired && !this.hold.hasEnded) this.beforeGone?.();
     this.hold.lose(error);
+  }
+
+  /** True if the cluster confirms that this session was expired, and so was not taken over. */
+  wasExpelled(): Promise<boolean> {
+    const spec = { deadlineMs: REQUEST_DEADLINE_DEFAULT_MS, isLogged: false, isOwnWork: true };
+    return this.#dependencies.leader.call({ ...spec, operation: this.attachOperation() }).result.then(
+      (reply) => resultOf(Commands.SessionAttach, reply).expired === true,
+      () => false,
+    );
+  }
+
+  /** Closes a lost session in the background, or only forgets it. */
+  finishLoss(needsClose: boolean): void {
+    if (needsClose) this.#enqueueClose();
+    else this.#dependencies.leader.unbind(this);
   }
 
   /** The session keeps this lease from now on. */
@@ -251,11 +272,15 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     this.hold.release(error);
   }
 
-  /** Ends the session in this process only; see Session.detach. */
+  /** Throws if the session is lost or closed. */
+  checkDetachable(): void {
+    if (!this.#isDetached && !this.hold.isLive) throw this.hold.error ?? sessionClosed();
+  }
+
+  /** Ends a session that is left, in this process only; see Session.detach. */
   detach(): void {
-    if (this.isDetached) return;
-    if (!this.hold.isLive) throw this.hold.error ?? sessionClosed();
-    this.isDetached = true;
+    if (this.#isDetached) return;
+    this.#isDetached = true;
     const message = 'the session was detached, so that another process can take it over';
     const error = new HoldfastError(ErrorCode.LeaseExpired, { message });
     this.#stop();
@@ -288,7 +313,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   #onRenewalFailed(error: unknown): void {
     this.#dependencies.context.counters.renewalFailures += 1;
     const isGone = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
-    if (isGone) this.hold.lose(error);
+    if (isGone) this.onGone(error);
   }
 
   #jeopardize(): void {
@@ -302,8 +327,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     this.#stop();
     for (const ownedLease of this.#leases.toArray()) ownedLease.hold.lose(error);
     this.#tellLost(error);
-    if (error.number === ErrorCode.SessionExpired) this.#dependencies.leader.unbind(this);
-    else this.#enqueueClose();
+    if (!this.isLeft) this.finishLoss(error.number !== ErrorCode.SessionExpired);
     this.afterLoss?.(error);
   }
 
@@ -319,7 +343,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   }
 
   async #closeOnce(deadlineMs: number): Promise<void> {
-    if (!this.hold.isLive) return;
+    if (!this.hold.isLive || this.isLeft) return;
     this.#stop();
     this.hold.release();
     const [leases, requests] = [this.#leases.toArray(), this.#watchers.toArray()];

@@ -30,9 +30,11 @@ export interface SessionOptions {
 export interface SessionCredentials {
   readonly id: string;
   readonly secret: string;
+  /** detach() adds these if the session has used several shards. */
+  readonly parts?: readonly SessionPart[];
 }
 
-/** The part of a session in one shard. */
+/** The part of a session in one shard. Given this, takeOverSession takes only that part. */
 export interface SessionPart extends SessionCredentials {
   readonly shard: string;
 }
@@ -126,13 +128,12 @@ export class Session implements AsyncDisposable {
   /**
    * Leaves the session and its leases to a successor, and returns what takeOverSession needs. This
    * process stops renewing, its waits fail and the signals of its leases abort. Nothing is sent, so
-   * the successor has until the leases expire. Throws if the session is lost or closed. With
-   * shards, the successor takes over each of `parts`.
+   * the successor has until the leases expire. Throws if the session is lost or closed.
    */
   detach(): SessionCredentials {
-    for (const { hold } of this.#parts.all) hold.review();
-    for (const part of this.#parts.all) part.detach();
-    return { id: this.id, secret: this.secret };
+    this.#parts.detach();
+    const { id, secret, parts } = this;
+    return { id, secret, ...(parts.length > 1 && { parts }) };
   }
 
   /**

@@ -69,7 +69,7 @@ export class Sessions {
     // A node closes the old session's connection, unless the take-over came over that one.
     const old = [...this.#open].find(({ idBytes }) => Buffer.compare(idBytes, session) === 0);
     const loseOld = (): void => {
-      old?.hold.lose(
+      old?.onGone(
         new HoldfastError(ErrorCode.SessionExpired, { message: 'the session was taken over' }),
       );
     };

@@ -1,63 +1,162 @@
-/** Reads the leases that a session has taken over, and makes this client keep them alive. */
+/**
+ * Takes a session over with all its parts. The first part goes first, because its secret is the one
+ * that the caller must prove. Every shard has answered before that, so an outage changes nothing.
+ */
+import { hexOf } from '../../collections/bytes.js';
 import { Commands } from '../../schema/commands.js';
-import { HOLDER_ROW } from '../../schema/rows/lock-rows.js';
+import { shardNumbered } from '../../schema/shards/layout.js';
 import { operationOf } from '../../wire/client/encode.js';
-import { bytesAt, listAt, numberAt, resultOf } from '../connection/reply.js';
-import type { Sample } from '../connection/time-sample.js';
-import type { ClientDependencies } from '../dependencies.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
-import { OwnedLease, type OwnedLeaseInit } from '../lease/owned-lease.js';
-import { nameAt } from '../lock-view.js';
-import { readRow } from '../row-reader.js';
-import type { HolderView } from '../row-views.js';
+import { arrayOf, propertyOf, shown } from '../arguments.js';
+import { asHoldfastError, badRequest, HoldfastError, isHoldfastError } from '../errors.js';
+import type { OwnedLease } from '../lease/owned-lease.js';
+import { bytesOfId } from '../reads.js';
+import { checkPlacedId } from '../shards/ids.js';
+import { Router } from '../shards/router.js';
+import { SessionParts } from '../shards/session-parts.js';
+import type { Shard } from '../shards/shard.js';
 import type { TimeLeft } from '../time/time-left.js';
+import { adoptLeases } from './adopt-leases.js';
+import { Session, type SessionCredentials } from './session.js';
 import type { SessionCore } from './session-core.js';
 
-/** Resolves with the leases by token. One that is lost meanwhile is among them, and says so. */
-export async function adoptLeases(
-  dependencies: ClientDependencies,
-  leaseSession: SessionCore,
-  timeLeft: TimeLeft,
-): Promise<OwnedLease[]> {
-  const { context, leader } = dependencies;
-  const leases: OwnedLease[] = [];
-  let afterToken: number | null = null;
-  do {
-    const operation = operationOf(Commands.SessionLeases, {
-      session: leaseSession.idBytes,
-      secret: leaseSession.secret,
-      afterToken,
-    });
-    const call = leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: false });
-    const page = resultOf(Commands.SessionLeases, await call.result);
-    if (!leaseSession.isLive)
-      throw leaseSession.hold.error ?? new HoldfastError(ErrorCode.SessionExpired);
-    // The take-over itself is a sample, so there is one.
-    const own = { leaseSession, sample: context.sample as Sample, now: context.clock.read() };
-    for (let at = 0; at < page.leases.length; at += 1) {
-      const lease = new OwnedLease(dependencies, { ...leaseOf(listAt(page.leases, at)), ...own });
-      leaseSession.add(lease);
-      leases.push(lease);
-    }
-    afterToken = page.nextToken as number | null;
-  } while (afterToken !== null);
-  return leases;
+interface PartKey {
+  /** The shard number is undefined if the id has only 32 digits. */
+  readonly shard: number | undefined;
+  readonly session: Uint8Array;
+  readonly secret: Uint8Array;
 }
 
-/** Reads lease id, names, TTL and holder. */
-function leaseOf(row: readonly unknown[]): Omit<OwnedLeaseInit, 'leaseSession' | 'sample' | 'now'> {
-  const names = listAt(row, 1).map((_, at, all) => nameAt(all, at));
-  const holder = readRow<HolderView>(HOLDER_ROW, row[3]);
-  const { token, deadlineMs, holdMsMax = 0, bestEffort = false } = holder;
-  const { mode = 'exclusive', permits = 0, capacity = 0, lockDelayMs = 0, holdMsMin = 0 } = holder;
-  const grant = { leaseId: bytesAt(row, 0), token, revision: token, ttlMs: numberAt(row, 2) };
-  return {
-    name: nameAt(names, 0),
-    names,
-    keptOptions: { mode, permits, capacity, lockDelayMs, holdMsMin },
-    grant: { ...grant, deadlineMs, holdMsMax, isBestEffort: bestEffort },
-    holdUntilMs: holdMsMax === 0 ? 0 : holder.sinceMs + holdMsMax,
-    ownerEntry: undefined,
-    isReplayable: false,
-  };
+export interface NamedSession {
+  readonly first: PartKey;
+  /** The further parts that the caller knows of. Null asks for the first part alone. */
+  readonly others: readonly PartKey[] | null;
+}
+
+interface Taken {
+  readonly session: Session;
+  readonly leases: readonly OwnedLease[];
+}
+
+function checkPart(given: unknown): PartKey {
+  const { bytes: session, shard } = checkPlacedId('id', propertyOf(given, 'id'));
+  return { shard, session, secret: bytesOfId('secret', propertyOf(given, 'secret')) };
+}
+
+/** Throws BAD_REQUEST `id`, `secret` or `parts`. */
+export function checkCredentials(credentials: SessionCredentials): NamedSession {
+  const first = checkPart(credentials);
+  const given = propertyOf(credentials, 'parts') ?? [];
+  const parts = arrayOf(given)?.map(checkPart);
+  if (parts === undefined) throw badRequest('parts', `parts is ${shown(given)}, wanted an array`);
+  const isPart = parts.length === 0 && typeof propertyOf(credentials, 'shard') === 'string';
+  return { first, others: isPart ? null : parts };
+}
+
+/** A part that has ended has no leases to hand over. */
+function unlessEnded(error: unknown): undefined {
+  if (!isHoldfastError(error, 'SESSION_EXPIRED')) throw error;
+}
+
+function readPart(shard: Shard, { session, secret }: PartKey, timeLeft: TimeLeft): Promise<unknown> {
+  const fields = { session, secret, afterToken: Number.MAX_SAFE_INTEGER };
+  return shard.read(operationOf(Commands.SessionLeases, fields), timeLeft.ms).catch(unlessEnded);
+}
+
+/** The parts outside `home`, one for each shard. Resolves when all these shards have answered. */
+async function reachParts(
+  router: Router,
+  home: Shard,
+  keys: readonly PartKey[],
+  timeLeft: TimeLeft,
+): Promise<[Shard, PartKey][]> {
+  const { mapCache } = router;
+  const byNumber = new Map(keys.map((key) => [key.shard ?? 0, key]));
+  byNumber.delete(home.number);
+  const reached = [...byNumber].map(async ([number, key]): Promise<[Shard, PartKey][]> => {
+    if (shardNumbered(mapCache.layout, number) === undefined) await router.refresh(timeLeft);
+    if (shardNumbered(mapCache.layout, number)?.state === 'removed') return [];
+    const shard = await new Router(mapCache).ofId('parts', number, timeLeft);
+    await readPart(shard, key, timeLeft);
+    return [[shard, key]];
+  });
+  return (await Promise.all(reached)).flat();
+}
+
+function textOf({ number }: Shard, { session, secret }: PartKey): string {
+  return hexOf(session) + hexOf(secret) + number;
+}
+
+/** Takes the further parts, once `parts.first` has replaced the first. */
+class TakeOver {
+  /** The credentials that have come along with the first part's. */
+  readonly included = new Set<string>();
+  readonly result: Promise<Taken>;
+
+  constructor(
+    readonly parts: SessionParts,
+    home: Shard,
+    others: readonly [Shard, PartKey][],
+    private readonly timeLeft: TimeLeft,
+  ) {
+    const first = adoptLeases(home, parts.first, timeLeft);
+    this.result = this.#finish([first, ...others.map((other) => this.#take(...other))]);
+  }
+
+  async #take(shard: Shard, key: PartKey): Promise<OwnedLease[]> {
+    const { parts, timeLeft, included } = this;
+    included.add(textOf(shard, key));
+    const taking = shard.sessions.takeOver(key.session, key.secret, timeLeft.ms);
+    const part = await taking.catch(unlessEnded);
+    if (part !== undefined) return adoptLeases(shard, parts.add(shard, part), timeLeft);
+    included.delete(textOf(shard, key));
+    return [];
+  }
+
+  async #finish(steps: readonly Promise<OwnedLease[]>[]): Promise<Taken> {
+    const { parts } = this;
+    try {
+      await Promise.allSettled(steps);
+      const leases = (await Promise.all(steps)).flat().sort((a, b) => a.token - b.token);
+      if (!parts.first.isLive) throw parts.first.hold.error;
+      return { session: new Session(parts), leases };
+    } catch (thrown) {
+      throw giveUp(parts.all, thrown);
+    }
+  }
+}
+
+/**
+ * A program may take over each of a session's parts in turn. A part that has come along with the
+ * first then gives the same session again, and no lease twice.
+ */
+export class TakeOvers {
+  #earlier: TakeOver[] = [];
+
+  async run(router: Router, { first, others }: NamedSession, timeLeft: TimeLeft): Promise<Taken> {
+    const { mapCache } = router;
+    mapCache.checkOpen();
+    const home = await router.ofId('id', first.shard, timeLeft);
+    this.#earlier = this.#earlier.filter(({ parts }) => parts.first.isLive);
+    const earlier = this.#earlier.find(({ included }) => included.has(textOf(home, first)));
+    if (earlier !== undefined) {
+      const { session } = await earlier.result;
+      if (earlier.included.delete(textOf(home, first))) return { session, leases: [] };
+    }
+    const reached = await reachParts(router, home, others ?? [], timeLeft);
+    mapCache.checkOpen();
+    const core = await home.sessions.takeOver(first.session, first.secret, timeLeft.ms);
+    const takeOver = new TakeOver(new SessionParts(mapCache, home, core), home, reached, timeLeft);
+    if (reached.length > 0) this.#earlier.push(takeOver);
+    return takeOver.result;
+  }
+}
+
+function giveUp(parts: readonly SessionCore[], thrown: unknown): HoldfastError {
+  const { number, message: why } = asHoldfastError(thrown);
+  const message = `the session was taken over, but is given up with its leases: ${why}`;
+  const error = new HoldfastError(number, { message, outcome: 'applied', retryable: false });
+  // The former process may still work under leases that this one has not read yet.
+  for (const part of parts) part.markUnfinished();
+  for (const part of parts) part.hold.lose(error);
+  return error;
 }

@@ -14,6 +14,7 @@ interface Shard extends ClientDependencies {
 export class SessionParts {
   readonly #parts = new Map<Shard, SessionCore>();
   readonly #opening = new Map<Shard, Promise<SessionCore>>();
+  #isLost = false;
 
   constructor(
     /** Identifies the client that opened the session. */
@@ -22,7 +23,7 @@ export class SessionParts {
     readonly first: SessionCore,
     private readonly metadata: Uint8Array | null = null,
   ) {
-    this.#add(shard, first);
+    this.add(shard, first);
   }
 
   get all(): SessionCore[] {
@@ -44,6 +45,26 @@ export class SessionParts {
     return opening;
   }
 
+  add(shard: Shard, part: SessionCore): SessionCore {
+    assert(!this.#parts.has(shard), 'a session has one part in each shard');
+    this.#parts.set(shard, part);
+    // The part may have been taken over, and then the successor is about to take the others.
+    part.beforeGone = () => {
+      for (const other of this.all) other.isLeft ||= other !== part && !other.hold.hasEnded;
+    };
+    part.afterLoss = (cause) => this.#loseOthers(part, cause);
+    return part;
+  }
+
+  /** See Session.detach. All parts are left before any signal aborts, so listeners free nothing. */
+  detach(): void {
+    const { all } = this;
+    for (const { hold } of all) hold.review();
+    for (const part of all) part.checkDetachable();
+    for (const part of all) part.isLeft = true;
+    for (const part of all) part.detach();
+  }
+
   async #openPart(shard: Shard, deadlineMs: number): Promise<SessionCore> {
     const { first, metadata } = this;
     if (first.isLive) {
@@ -54,22 +75,25 @@ export class SessionParts {
         const message = `the shard ${shard.name} did not open its part of the session in time`;
         throw new HoldfastError(ErrorCode.DeadlinePassed, { message, retryable: true });
       });
-      if (first.isLive) return this.#add(shard, part);
+      if (first.isLive) return this.add(shard, part);
       void part.close(CLOSE_DEADLINE_DEFAULT_MS);
     }
     const message = 'the session of this acquire is over';
     throw new HoldfastError(ErrorCode.SessionExpired, { message, outcome: 'none' });
   }
 
-  #add(shard: Shard, part: SessionCore): SessionCore {
-    assert(!this.#parts.has(shard), 'a session has one part in each shard');
-    this.#parts.set(shard, part);
-    part.afterLoss = (cause) => {
-      // SESSION_EXPIRED would mean that the other parts need no close.
-      const message = `the session was lost in the shard ${shard.name}: ${cause.message}`;
-      const error = new HoldfastError(ErrorCode.LeaseExpired, { message, cause });
-      for (const other of this.all) if (!other.hold.hasEnded) other.hold.lose(error);
-    };
-    return part;
+  /** Parts that are left expire by their TTL, unless the cluster rules a take-over out. */
+  #loseOthers(lost: SessionCore, cause: HoldfastError): void {
+    if (this.#isLost) return;
+    this.#isLost = true;
+    // SESSION_EXPIRED would mean that the other parts need no close.
+    const message = `the session was lost in the shard ${lost.shard.name}: ${cause.message}`;
+    const error = new HoldfastError(ErrorCode.LeaseExpired, { message, cause });
+    const left = this.all.filter(({ isLeft }) => isLeft);
+    for (const other of this.all) other.hold.lose(error);
+    if (left.length === 0) return;
+    void lost.wasExpelled().then((isExpelled) => {
+      for (const part of left) part.finishLoss(isExpelled);
+    });
   }
 }

@@ -266,6 +266,8 @@ function answerAttach(state: ReadContext, read: PendingRead): void {
   }
   attachments.attach(reading.slot, machine.sessionNumberAt(reading.slot), connection);
   const { deadline, ttlMs, isLive } = reading;
-  encodeAttached(connection.beginItem(), correlation, machine.now, deadline, ttlMs, !isLive);
+  const isExpired = reading.isExpelled && machine.shards.isSharded;
+  const out = connection.beginItem();
+  encodeAttached(out, correlation, machine.now, deadline, ttlMs, !isLive, isExpired);
   finishReply(state, connection);
 }

@@ -92,8 +92,10 @@ export function encodeAttached(
   deadline: number,
   ttlMs: number,
   hasEnded: boolean,
+  isExpired = false,
 ): void {
-  encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, [deadline, ttlMs, hasEnded]);
+  const fields = [deadline, ttlMs, hasEnded, ...(isExpired ? [true] : [])];
+  encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, fields);
 }
 
 /** A lock row for a list, which has no queue. */

@@ -214,6 +214,7 @@ function* closeSession(state: MachineState, session: number, isUnfinished: boole
 /** Ends a live session that its owner has not closed, with its waits and leases. */
 export function* expelSession(state: MachineState, session: number): Job {
   yield* endAll(state, session, OutcomeCode.SessionExpired, LeaseEnd.Forced);
+  state.sessions.wasExpelled[session] = 1;
   endSession(state, session, SessionState.Expired);
 }
 

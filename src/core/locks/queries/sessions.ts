@@ -15,6 +15,8 @@ export interface SessionReading {
   readonly deadline: number;
   readonly ttlMs: number;
   readonly isLive: boolean;
+  /** True if it is known to have ended by its TTL or by an operator. */
+  readonly isExpelled: boolean;
 }
 
 /** The session in `slot`, unless it is forgotten or `principal` may not use it. */
@@ -30,7 +32,8 @@ export function readSession(
   if (retentions.has(slot) && retentions.deadlineOf(slot) <= now) return null;
   const deadline = sessions.deadline[slot] as number;
   const isLive = sessions.state[slot] === SessionState.Live && deadline > now;
-  return { slot, owner, deadline, ttlMs: sessions.ttlMs[slot] as number, isLive };
+  const isExpelled = sessions.wasExpelled[slot] === 1;
+  return { slot, owner, deadline, ttlMs: sessions.ttlMs[slot] as number, isLive, isExpelled };
 }
 
 /** Takes the same time whichever bits differ. */

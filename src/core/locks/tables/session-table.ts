@@ -53,6 +53,8 @@ export class SessionTable extends Table {
    * a new sequence.
    */
   highest = new Float64Array(CAPACITY_INITIAL);
+  /** 1 if its TTL or an operator ended it. Not replicated, so a snapshot forgets it. */
+  wasExpelled = new Uint8Array(CAPACITY_INITIAL);
 
   readonly deadlines = new DeadlineWheel((slot) => this.number[slot] as number);
   readonly retentions = new DeadlineWheel((slot) => this.number[slot] as number);
@@ -89,6 +91,7 @@ export class SessionTable extends Table {
     this.floor[slot] = 0;
     this.cumulativeAck[slot] = 0;
     this.highest[slot] = 0;
+    this.wasExpelled[slot] = 0;
     this.byId.insert(id0, slot);
     return slot;
   }

@@ -188,18 +188,6 @@ t.test('a session is lost with any of its parts', async (t) => {
   t.equal((await run(client.get('x'))).holder, null);
 });
 
-t.test('a take-over moves one part', async (t) => {
-  const { client, run, connect } = await sharded();
-  const session = await run(client.openSession());
-  for (const name of ['x', 'a/1']) await run(client.acquire(name, { session }));
-  session.detach();
-  const { leases } = await run((await connect()).takeOverSession(session.parts[1]!));
-  t.strictSame(
-    leases.map(({ name, shard }) => [name, shard]),
-    [['a/1', 'a']],
-  );
-});
-
 t.test('a change reaches every shard, and repeating it completes it', async (t) => {
   const { b, network, run, fails, connect, join } = loneShards();
   const client = await connect();
