@@ -48,6 +48,11 @@ export const FORWARD_SLACK_MS = 1_000;
 export const HOP_CONNECT_MS = 2_000;
 /** An idle connection to another shard is closed before any engine there would close it. */
 export const HOP_IDLE_MS = 5_000;
+/** The nodes of a shard that is in use are probed this often, and each probe may take this long. */
+export const PROBE_GAP_MS = 500;
+export const PROBE_MS = 1_000;
+/** The hops in progress leave a node after this many failed probes, which take at most 2.5 s. */
+export const PROBE_FAILURES = 2;
 /** A request with wait_ms that another shard has not answered by then is taken to be queued. */
 export const HOP_QUEUED_MS = 250;
 /** A stale map and a detour take four hops. Each further four follow a pause, which doubles. */

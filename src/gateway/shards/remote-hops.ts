@@ -6,6 +6,7 @@
 import http from 'node:http';
 import type { Socket } from 'node:net';
 import { text as readText } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { assert } from '../../collections/assert.js';
 import { isLoopback } from '../../net/dial.js';
 import { openNodeSocket, type PeerCredentials } from '../../net/peers/node-socket.js';
@@ -13,8 +14,9 @@ import type { ShardRecord } from '../../schema/shards/layout.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
 import { HttpHeader } from '../http/api/route.js';
 import type { HttpCall } from '../http/http-call.js';
-import { FORWARD_SLACK_MS, HOP_CONNECT_MS, HOP_IDLE_MS, HOP_QUEUED_MS } from '../limits.js';
+import { FORWARD_SLACK_MS, HOP_CONNECT_MS, HOP_IDLE_MS, HOP_QUEUED_MS, PROBE_GAP_MS } from '../limits.js';
 import { type Hop, type HopReply, hopTarget, replyOf, streamReplyOf } from './hop.js';
+import { firstReady, type ProbedNode, probeWith, Readiness } from './readiness.js';
 
 /** A hop without a reply. */
 export class HopFailure {
@@ -61,9 +63,55 @@ function isNodeUnfit(result: HopReply | HopFailure): boolean {
   return result.error?.outcome === 'none' && codes.includes(result.error.code);
 }
 
+const NONE_READY = new HopFailure(false, 'no node of it is ready');
+
+/**
+ * Prefers a ready node. Without one, a request goes to any that answers, which may be about to find
+ * a leader. A stream waits instead, because a node that is cut off would tell it of an old state.
+ */
+async function choose(
+  call: HttpCall,
+  nodes: readonly ProbedNode[],
+  { isStream }: Hop,
+  untilMs: number,
+): Promise<ProbedNode | undefined> {
+  if (nodes.length === 1 && !isStream) return nodes[0];
+  for (;;) {
+    const ready = await firstReady(nodes, (untilMs - performance.now()) / 2);
+    if (ready !== undefined) return ready;
+    const mayWait = isStream && nodes.some(({ verdict }) => verdict === 'unready');
+    if (!mayWait) return nodes.find(({ verdict }) => verdict !== 'silent') ?? nodes[0];
+    if (call.isOver || performance.now() + PROBE_GAP_MS >= untilMs) return undefined;
+    await delay(PROBE_GAP_MS, undefined, { ref: false });
+    for (const node of nodes) node.usedAtMs = performance.now();
+  }
+}
+
+/** The node that a hop goes to, among all nodes of its shard. */
+interface Choice {
+  readonly node: ProbedNode;
+  readonly nodes: readonly ProbedNode[];
+}
+
+/**
+ * Calls `leave` when another node is ready and the chosen one is not. A write stays with a node that
+ * still answers, to learn its outcome. Returns a function that ends this.
+ */
+function whenUnfit({ node, nodes }: Choice, isRead: boolean, leave: () => void): () => void {
+  const review = (): void => {
+    const isUnfit = node.lasting === 'silent' || (isRead && (node.lasting ?? 'ready') !== 'ready');
+    if (isUnfit && nodes.some(({ verdict }) => verdict === 'ready')) leave();
+  };
+  for (const { listeners } of nodes) listeners.add(review);
+  return () => {
+    for (const { listeners } of nodes) listeners.delete(review);
+  };
+}
+
 export class RemoteHops {
   private readonly agent = agentWith(() => this.withoutIdentity());
   private readonly tlsAgent = agentWith(() => ({ ...this.withoutIdentity(), isTlsRequired: true }));
+  private readonly readiness = new Readiness(probeWith(this.agent));
   /** Maps a shard to the position of the address to try first. */
   private readonly preferred = new Map<number, number>();
   /**
@@ -77,6 +125,7 @@ export class RemoteHops {
   ) {}
 
   close(): void {
+    this.readiness.close();
     this.agent.destroy();
     this.tlsAgent.destroy();
   }
@@ -95,20 +144,24 @@ export class RemoteHops {
     hop: Hop,
     untilMs: number,
   ): Promise<HopReply | HopFailure> {
-    const endpoints = this.endpointsOf(shard, 'authorization' in hop.headers);
-    assert(endpoints.length > 0, 'a hop is sent only to a shard with a usable address');
-    const first = this.preferred.get(shard.number) ?? this.nodeId - 1;
+    const nodes = this.readiness.use(this.endpointsOf(shard, 'authorization' in hop.headers));
+    assert(nodes.length > 0, 'a hop is sent only to a shard with a usable address');
+    const first = (this.preferred.get(shard.number) ?? this.nodeId - 1) % nodes.length;
+    const untried = new Set([...nodes.slice(first), ...nodes.slice(0, first)]);
     let refusal: HopReply | null = null;
-    for (let tried = 1; ; tried += 1) {
-      const at = (first + tried - 1) % endpoints.length;
+    for (;;) {
+      const node = await choose(call, [...untried], hop, untilMs);
+      if (node === undefined || call.isOver) return refusal ?? NONE_READY;
+      untried.delete(node);
       const leftMs = Math.max(1, Math.ceil(untilMs - performance.now()));
-      const result = await this.ask(call, endpoints[at] as Endpoint, shard, hop, leftMs);
+      const result = await this.ask(call, { node, nodes }, shard, hop, leftMs);
       if (call.isOver) return result;
       const isUnfit = isNodeUnfit(result);
-      if (isUnfit || result instanceof HopFailure) this.preferred.set(shard.number, at + 1);
+      const hasFailed = isUnfit || result instanceof HopFailure;
+      if (hasFailed) this.preferred.set(shard.number, nodes.indexOf(node) + 1);
       if (!isUnfit) return result;
       if (!(result instanceof HopFailure)) refusal = result;
-      if (tried === endpoints.length || performance.now() >= untilMs) return refusal ?? result;
+      if (untried.size === 0 || performance.now() >= untilMs) return refusal ?? result;
     }
   }
 
@@ -121,12 +174,13 @@ export class RemoteHops {
 
   private ask(
     call: HttpCall,
-    endpoint: Endpoint,
+    choice: Choice,
     shard: ShardRecord,
     hop: Hop,
     leftMs: number,
   ): Promise<HopReply | HopFailure> {
     const { method, body, waitMs } = hop;
+    const { endpoint } = choice.node;
     const needsTls = 'authorization' in hop.headers && !isLoopback(endpoint.host);
     // Every node accepts this Host, whatever name the layout has for it.
     const own = { host: 'localhost', 'content-length': body.length, [HttpHeader.Deadline]: leftMs };
@@ -154,6 +208,9 @@ export class RemoteHops {
       if (waitMs > 0) timers.push(setTimeout(() => call.beginWait(), HOP_QUEUED_MS));
       // The closed connection abandons a wait. Any other write runs on, as it would on this node.
       if (waitMs > 0 || method === 'GET') call.onGone = () => fail({ message: 'the caller left' });
+      // This lasts until the request closes, so it also ends a stream.
+      const leave = (): void => fail({ message: `it is ${choice.node.verdict}` });
+      request.on('close', whenUnfit(choice, method === 'GET', leave));
       request.on('socket', () => {
         isSent = true;
       });

@@ -3,12 +3,15 @@
  * read, neither does the relay, so the shard pauses the watch.
  */
 import type { Readable } from 'node:stream';
+import { WATCH_PROGRESS_MS } from '../../limits.js';
 import type { Json } from '../../views/event-json.js';
 import type { EventSink } from '../http/event-stream.js';
 
 const MESSAGE = /^(?:id: (\d+)\n)?event: (\w+)\ndata: ([^\n]*)$/;
 /** A WebSocket does not report when its backlog has drained. */
 const BLOCKED_POLL_MS = 20;
+/** A stream has a message at least every WATCH_PROGRESS_MS, so after this long it is broken. */
+const SILENCE_MS = 3 * WATCH_PROGRESS_MS;
 
 /**
  * `first` is the text that was read from `rest` already, and `rewrite` changes the JSON text of
@@ -21,7 +24,10 @@ export function relay(
   rewrite = (data: string): string => data,
 ): void {
   let unsent = '';
+  let silence: NodeJS.Timeout | undefined;
   const resume = (): void => {
+    clearTimeout(silence);
+    if (!rest.destroyed) silence = setTimeout(() => rest.destroy(), SILENCE_MS);
     if (!sink.isBlocked) rest.resume();
     else if (!rest.destroyed) setTimeout(resume, BLOCKED_POLL_MS);
   };
@@ -44,6 +50,10 @@ export function relay(
   };
   rest.on('data', onData);
   onData(first);
-  if (rest.closed) sink.end();
-  else rest.on('close', () => sink.end());
+  const end = (): void => {
+    clearTimeout(silence);
+    sink.end();
+  };
+  if (rest.closed) end();
+  else rest.on('close', end);
 }

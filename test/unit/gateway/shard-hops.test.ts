@@ -4,11 +4,13 @@ import http from 'node:http';
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { PassThrough } from 'node:stream';
+import { mock } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import t, { type Test } from 'tap';
 import { HttpCall, type ResponsePort } from '../../../src/gateway/http/http-call.js';
 import { RequestHead } from '../../../src/gateway/http/request-head.js';
 import { matchRoute } from '../../../src/gateway/http/route-match.js';
+import type { HopReply } from '../../../src/gateway/shards/hop.js';
 import { place } from '../../../src/gateway/shards/placement.js';
 import { RemoteHops } from '../../../src/gateway/shards/remote-hops.js';
 import { RoutedExchange } from '../../../src/gateway/shards/routed-exchange.js';
@@ -39,14 +41,22 @@ async function scripted(t: Test, answers: ([number, string] | null)[] = [], pem?
   const server = pem
     ? https.createServer({ ...pem, requestCert: true, rejectUnauthorized: false })
     : http.createServer();
+  const node = { requests, address: '', state: 'ready', streams: [] as http.ServerResponse[] };
   server.on('request', (request, response) => {
+    const isProbe = request.url === '/readyz';
+    if (node.state === 'silent') return void (isProbe || requests.push(request));
+    if (isProbe) return void response.writeHead(node.state === 'ready' ? 200 : 503).end();
+    if (request.url?.includes('/observe')) {
+      node.streams.push(response.writeHead(200, { 'holdfast-node': 1 }));
+      return void response.write('event: leader\ndata: {}\n\n');
+    }
     const answer = answers[requests.push(request) - 1];
     if (answer === null) response.destroy();
     else response.writeHead(answer?.[0] ?? 200, { 'holdfast-node': 1 }).end(answer?.[1] ?? '{}');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => void server.close());
-  return { requests, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
+  t.teardown(() => void server.close().closeAllConnections());
+  return Object.assign(node, { address: `127.0.0.1:${(server.address() as AddressInfo).port}` });
 }
 
 function arrive(method: string, path: string) {
@@ -102,6 +112,75 @@ t.test('a write goes to the next node only if it had no effect', async (t) => {
   t.equal(good.requests.length, 1);
 });
 
+/** Sends hops to a shard of two nodes, from a gateway that prefers the first. */
+async function twoNodes(t: Test) {
+  const [first, second] = [await scripted(t), await scripted(t)];
+  const remote = new RemoteHops(1, () => NO_CREDENTIALS);
+  t.teardown(() => remote.close());
+  const send = (method: string, path: string, deadlineMs = 60_000) => {
+    const { call, request } = arrive(method, path);
+    const shard = recordOf(1, [first.address, second.address]);
+    const reply = remote.send(call, shard, request.hop, performance.now() + deadlineMs);
+    return Object.assign(reply, { call });
+  };
+  return { first, second, send };
+}
+
+const [ACQUIRE, OBSERVE] = ['/v1/locks/a/acquire', '/v1/elections/a/observe'];
+
+t.test('the nodes of another shard are judged by their /readyz', async (t) => {
+  t.jobs = 5;
+  t.test('no request goes to a node that is not ready while another is', async (t) => {
+    for (const state of ['unready', 'silent']) {
+      const { first, second, send } = await twoNodes(t);
+      first.state = state;
+      matchExactly(t, await send('POST', ACQUIRE), { status: 200 });
+      t.strictSame([first.requests.length, second.requests.length], [0, 1]);
+    }
+  });
+
+  t.test('a stream ends when its node stops being ready, and the next goes elsewhere', async (t) => {
+    const { first, second, send } = await twoNodes(t);
+    const { rest } = (await send('GET', OBSERVE)) as HopReply;
+    first.state = 'unready';
+    await new Promise((resolve) => rest?.on('close', resolve));
+    await send('GET', OBSERVE);
+    t.strictSame([first.streams.length, second.streams.length], [1, 1]);
+  });
+
+  t.test('without a ready node, a request is tried, but no stream begins', async (t) => {
+    const { first, second, send } = await twoNodes(t);
+    first.state = second.state = 'unready';
+    matchExactly(t, await send('POST', ACQUIRE), { status: 200 });
+    matchExactly(t, await send('GET', OBSERVE, 1), { reason: 'no node of it is ready' });
+    const waiting = send('GET', OBSERVE);
+    second.state = 'ready';
+    matchExactly(t, await waiting, { status: 200 });
+    t.equal(first.streams.length, 0);
+  });
+
+  t.test('a read leaves a node that falls silent, and a write is not sent twice', async (t) => {
+    const { first, second, send } = await twoNodes(t);
+    await send('GET', '/v1/locks/a');
+    first.state = 'silent';
+    const [read, write] = await Promise.all([send('GET', '/v1/locks/a'), send('POST', ACQUIRE)]);
+    matchExactly(t, [read, write], [{ status: 200 }, { mayHaveTakenEffect: true }]);
+    t.strictSame([first.requests.length, second.requests.length], [3, 1]);
+  });
+
+  t.test('a silent node is left even if every caller gives up first', async (t) => {
+    const { first, second, send } = await twoNodes(t);
+    await send('GET', '/v1/locks/a');
+    first.state = 'silent';
+    while (second.requests.length === 0) {
+      const reply = send('GET', '/v1/locks/a');
+      setTimeout(() => reply.call.disconnected(), 200);
+      await reply;
+    }
+    t.ok(first.requests.length > 1);
+  });
+});
+
 t.test('a token goes only to a node of the CA, and without this node’s certificate', async (t) => {
   const [ca, other] = [await TestCa.create(), await TestCa.create()];
   const credentials = { tls: await ca.node(1), isTlsRequired: true };
@@ -145,4 +224,15 @@ t.test('a relay pauses for a slow reader, and drops half a message', async (t) =
   sink.isBlocked = false;
   await once(rest.end('ent: granted\ndata: {}\n\nid: 6\nevent: ended\ndata: {'), 'close');
   t.strictSame(sent, [['snapshot', 4], ['granted', 5], 'end']);
+});
+
+t.test('a relay ends a stream that stays silent, but not for a slow reader', async (t) => {
+  const ignore = (): void => undefined;
+  const [silent, unread] = [new PassThrough(), new PassThrough()];
+  mock.timers.enable({ apis: ['setTimeout'] });
+  relay('', silent, { isBlocked: false, send: ignore, end: ignore, fail: ignore });
+  relay('', unread, { isBlocked: true, send: ignore, end: ignore, fail: ignore });
+  for (let ms = 0; ms < 20_000; ms += 20) mock.timers.tick(20);
+  mock.timers.reset();
+  t.strictSame([silent.destroyed, unread.destroyed], [true, false]);
 });
