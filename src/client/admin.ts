@@ -134,7 +134,8 @@ export class Admin {
   }
 
   /**
-   * Ends a session, whoever owns it, with its waits and leases.
+   * Ends a session, whoever owns it, with its waits and leases. Its parts in other shards end when
+   * its process notices that, or else by their TTL.
    * Rejects SESSION_EXPIRED when it has ended or never was, and as forceRelease does.
    */
   expireSession(id: string, options: AdminOptions): Promise<AdminChange> {
@@ -144,7 +145,8 @@ export class Admin {
   /**
    * Leaves at most `graceMs` of the grace period after a restore; 0 ends it. Holders from before
    * the restore may still believe that they hold their locks, so stop them first. The revision is 0
-   * when no more than that was left. Rejects UNSUPPORTED_VERSION below feature level 5.
+   * when no more than that was left. Rejects UNSUPPORTED_VERSION below feature level 5. It acts on
+   * the home shard, so choose the restored one with client.shard(name).
    */
   shortenGrace(graceMs: number, options: AdminOptions): Promise<GraceChange> {
     return markHandled(this.#shortenGrace(graceMs, options));
@@ -160,9 +162,10 @@ export class Admin {
   }
 
   /**
-   * The sessions that live, whoever owns them, in no order. Each page is linearizable by itself,
-   * and what lives through all of them appears once. Throws CONFLICT when another node answers
-   * than for the page before: list again; BAD_REQUEST, OVERLOADED, NO_QUORUM or DEADLINE_PASSED.
+   * The sessions that live in any shard, whoever owns them, in no order. Each page is linearizable
+   * by itself, and what lives through all of them appears once. Throws CONFLICT when another node
+   * answers than for the page before: list again; BAD_REQUEST, OVERLOADED, NO_QUORUM or
+   * DEADLINE_PASSED.
    *
    * @example
    * for await (const { id, hasLeases } of client.admin.sessions()) console.log(id, hasLeases);
@@ -171,14 +174,14 @@ export class Admin {
     return this.#list('sessions', options);
   }
 
-  /** The queued acquires of all locks, in no order. Throws as sessions does. */
+  /** The queued acquires of all locks in all shards, in no order. Throws as sessions does. */
   waits(options: InventoryOptions = {}): AsyncIterable<ListedWait> {
     return this.#list('waits', options);
   }
 
   /**
-   * The connections of one node, the oldest first: of the leader, and while there is none of any
-   * that answers. `nodeId` says which. Throws as sessions does.
+   * The connections of one node of the home shard, the oldest first: of the leader, and while there
+   * is none of any that answers. `nodeId` says which. Throws as sessions does.
    */
   connections(options: InventoryOptions = {}): AsyncIterable<ListedConnection> {
     return this.#list('connections', options);
@@ -197,7 +200,7 @@ export class Admin {
     const deadlineMs = checkDeadline(options.deadlineMs);
     const router = this.#router;
     const isOfNode = kind === 'connections' || kind === 'watches';
-    if (!isOfNode && router.mapCache.isSharded) await router.refresh(router.timeLeft(deadlineMs));
+    if (!isOfNode && !router.isPinned) await router.refresh(router.timeLeft(deadlineMs));
     for (const shard of isOfNode ? [router.home] : router.live) {
       const ask = (operation: PackValue[]): Promise<Reply> => shard.read(operation, deadlineMs);
       for await (const page of inventoryPages(ask, kind, options.pageSize)) {

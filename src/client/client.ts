@@ -53,6 +53,9 @@ export interface CloseOptions {
  * A connected client. Every promise it gives settles by its deadline, and every failure is a
  * HoldfastError with a stable `code`. Close it, or the process stays alive.
  *
+ * With shards, a call covers all that it concerns, unless it names the home shard. That is the one
+ * which the client reached first, or the one that shard() has chosen.
+ *
  * @example
  * const client = await connect({ endpoints: ['127.0.0.1:7401', '127.0.0.1:7402'] });
  * await client.withLock('reports/daily', { ttlMs: 30_000 }, async (lease) => {
@@ -99,7 +102,7 @@ export class Client implements AsyncDisposable {
     return client.#router;
   }
 
-  /** The id of the cluster, 32 hexadecimal digits. With shards, that of the first one reached. */
+  /** The id of the cluster, 32 hexadecimal digits. With shards, that of the home shard. */
   get clusterId(): string {
     return this.#router.home.leader.addresses.clusterId ?? '';
   }
@@ -261,7 +264,8 @@ export class Client implements AsyncDisposable {
   /**
    * Takes over the session of another process of the same principal. The session and each lease get
    * a new id, and each lease a new token; the other process loses them, and its waits end. Rejects
-   * SESSION_EXPIRED, FORBIDDEN for a wrong secret, and as openSession does.
+   * SESSION_EXPIRED, FORBIDDEN for a wrong secret, and as openSession does. It takes the leases in
+   * all shards, unless `credentials` is an element of `session.parts`.
    *
    * @example
    * const { session, leases } = await client.takeOverSession({ id, secret });
@@ -340,8 +344,8 @@ export class Client implements AsyncDisposable {
    * has a checkpoint from which any process goes on, so that an event is delivered at least once
    * however the consumer ends. Goes on over lost connections and changes of leader. Throws
    * COMPACTED when no node keeps what comes next (`details.oldestRevision`); NO_QUORUM at
-   * `deadlineMs`; BAD_REQUEST. Each shard has its own stream: use shard(), or it
-   * throws CROSS_SHARD.
+   * `deadlineMs`; BAD_REQUEST. It is the home shard's stream. Use shard() for each, because it
+   * throws CROSS_SHARD once this client knows of several.
    *
    * @example for await (const page of client.audit({ checkpoint })) {
    *   await deliver(page.events);
@@ -376,22 +380,22 @@ export class Client implements AsyncDisposable {
     return observe(items, () => readUntilAnswered(this.#router.mapCache.context, get, signal));
   }
 
-  /** The answering node's status: role, term, leader, indexes and counts. */
+  /** The status of one node of the home shard: role, term, leader, indexes and counts. */
   status(options: CallOptions = {}): Promise<Readonly<Record<string, unknown>>> {
     return markHandled(this.#reads.status(options));
   }
 
-  /** The nodes of the cluster with their client addresses and roles. */
+  /** The nodes of the home shard with their client addresses and roles. */
   members(options: CallOptions = {}): Promise<Member[]> {
     return markHandled(this.#reads.members(options));
   }
 
-  /** Resolves when a node has answered. */
+  /** Resolves when a node of the home shard has answered. */
   ping(options: CallOptions = {}): Promise<void> {
     return markHandled(this.#reads.ping(options));
   }
 
-  /** Asks the leader to hand leadership to a node. Rejects BAD_REQUEST `node_id`. */
+  /** Asks the home shard's leader to hand leadership to a node. Rejects BAD_REQUEST `node_id`. */
   transferLeadership(nodeId: number, options: CallOptions = {}): Promise<void> {
     return markHandled(this.#reads.transfer(nodeId, options));
   }

@@ -82,7 +82,10 @@ async function shardOfSubject(
   const field = lease === undefined ? 'session' : 'lease';
   const id = lease ?? session ?? (typeof request === 'object' ? request.session : undefined);
   if (id !== undefined) return router.ofId(field, checkPlacedId(field, id).shard, timeLeft);
-  if (typeof request !== 'string' || !router.mapCache.isSharded) return undefined;
+  if (typeof request !== 'string') return undefined;
+  // Without a name, no redirect would tell this client that shards have been added.
+  if (!router.mapCache.isSharded && name === null) await router.refresh(timeLeft);
+  if (!router.mapCache.isSharded) return undefined;
   return (await findRequest(router, { session: null, id: request, name }, timeLeft)).shard;
 }
 

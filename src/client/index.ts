@@ -14,6 +14,7 @@ export type {
   Administrator,
   AuthStatus,
   Caller,
+  Gathered,
   ListedPrincipal,
   ListedRole,
   ListedToken,

@@ -13,7 +13,7 @@ export interface Rule {
   readonly verbs: readonly Verb[];
 }
 
-/** The caller, as the answering node sees it. */
+/** The caller, as the answering node of the home shard sees it. */
 export interface Caller {
   /** While it is false, every caller is `anonymous` and may do everything. */
   readonly isAuthEnabled: boolean;
@@ -32,13 +32,19 @@ export interface Caller {
 
 export type Login = 'any' | 'token' | 'certificate';
 
-export interface ListedToken {
+/** Figures that are gathered from all shards. */
+export interface Gathered {
+  /** The shards that did not answer, so that any use there is left out; absent if all did. */
+  readonly missingShards?: readonly string[];
+}
+
+export interface ListedToken extends Gathered {
   /** 16 hexadecimal digits. */
   readonly id: string;
   readonly principal: string;
   /** Wall clock in ms since 1970; null for never. An expired token is listed until revoked. */
   readonly expiresAtMs: number | null;
-  /** When it was last presented, to about an hour; absent if no use is on record. */
+  /** When it was last presented to any shard, to about an hour; absent if no use is on record. */
   readonly lastUsedAtMs?: number;
 }
 
@@ -48,7 +54,8 @@ export interface Administrator {
   readonly tokens: readonly ListedToken[];
 }
 
-export interface AuthStatus {
+/** With shards, the tokens' last use is that in any shard. The rest is the home shard's copy. */
+export interface AuthStatus extends Gathered {
   readonly isAuthEnabled: boolean;
   /** The role of callers without credentials; null if they are refused. */
   readonly anonymousRole: string | null;
@@ -58,16 +65,16 @@ export interface AuthStatus {
   readonly administrators: readonly Administrator[];
 }
 
-export interface ListedPrincipal {
+export interface ListedPrincipal extends Gathered {
   readonly name: string;
-  /** The number by which holders, waiters and events name it. It is never reused. */
+  /** The number by which holders, waiters and events of the home shard name it. It is never reused. */
   readonly number: number;
   readonly tenant: string | null;
   readonly roles: readonly string[];
   readonly tokens: readonly ListedToken[];
   /** The only kind of credential that it may log in with; absent for any. */
   readonly login?: Login;
-  /** How much it has now of what quotas limit. */
+  /** How much it has now of what quotas limit, in all shards together. */
   readonly usage: Readonly<Record<'leases' | 'waits' | 'sessions' | 'results', number>>;
 }
 
@@ -86,7 +93,11 @@ function rulesOf(value: unknown): Rule[] {
   });
 }
 
-function administratorOf({ principal, tokens }: Json): Administrator {
+function gatheredOf({ missing_shards: missing }: Json): Gathered {
+  return Array.isArray(missing) && missing.length > 0 ? { missingShards: namesOf(missing) } : {};
+}
+
+function administratorOf({ principal, tokens }: Json, gathered: Gathered): Administrator {
   const name = String(principal);
   const tokenOf = ({ token_id: id, expires_at: at, last_used_at: used }: Json): ListedToken => {
     const use = typeof used === 'number' && { lastUsedAtMs: used };
@@ -95,6 +106,7 @@ function administratorOf({ principal, tokens }: Json): Administrator {
       principal: name,
       expiresAtMs: typeof at === 'number' ? at : null,
       ...use,
+      ...gathered,
     };
   };
   return { name, tokens: rowsOf(tokens).map(tokenOf) };
@@ -118,13 +130,17 @@ export function authStatusOf(answer: Json): AuthStatus {
     isAuthEnabled: answer['auth_enabled'] === true,
     anonymousRole: textOrNull(answer['anonymous_role']),
     tls: answer['tls'] === 'required' ? 'required' : 'optional',
-    administrators: rowsOf(answer['administrators']).map(administratorOf),
+    administrators: rowsOf(answer['administrators']).map((row) =>
+      administratorOf(row, gatheredOf(answer)),
+    ),
+    ...gatheredOf(answer),
   };
 }
 
 export function principalOf(row: Json): ListedPrincipal {
   return {
-    ...administratorOf(row),
+    ...administratorOf(row, gatheredOf(row)),
+    ...gatheredOf(row),
     number: Number(row['number']),
     tenant: textOrNull(row['tenant']),
     roles: namesOf(row['roles']),

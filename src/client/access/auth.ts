@@ -89,6 +89,8 @@ function ruleFields(call: string, role: string, rule: Partial<RuleChange>) {
  * leave no administrator), LIMIT, UNSUPPORTED_VERSION (a member runs an earlier version),
  * OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
  *
+ * Reads give the home shard's copy. Only `usage` and `lastUsedAtMs` are gathered from all shards.
+ *
  * @example
  * const why = { actor: 'ops@bastion', reason: 'ticket 812' };
  * await client.auth.grant('jobs', { verbs: ['lock', 'watch'], prefix: 'jobs/' }, why);

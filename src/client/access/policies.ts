@@ -84,7 +84,7 @@ export class Policies {
     this.#requests = requests;
   }
 
-  /** The policies, in byte order of their prefixes. */
+  /** The home shard's copy of the policies, in byte order of their prefixes. */
   list(options: CallOptions = {}): AsyncIterable<ListedPolicy> {
     return this.#requests.pages('policies', Commands.Policies, policyOf, options);
   }

@@ -2,9 +2,12 @@
  * Sends the commands and queries about principals, roles, quotas and settings, and checks lists.
  */
 import { ACCESS_NAME_BYTES_MAX } from '../../limits.js';
+import { Commands } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import type { Json } from '../../views/event-json.js';
+import { summed } from '../../views/summed-principals.js';
 import { type Arguments, operationOf } from '../../wire/client/encode.js';
+import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type AdminChange, type AdminOptions, attributionOf, sendAdmin } from '../admin.js';
 import { arrayOf, checkOptions, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
@@ -12,6 +15,10 @@ import { numberAt } from '../connection/reply.js';
 import { badRequest, explainUnknown } from '../errors.js';
 import { checkLine } from '../options.js';
 import type { Router } from '../shards/router.js';
+import type { Shard } from '../shards/shard.js';
+
+/** These count leases and report the last use of tokens, which each shard records by itself. */
+const QUERIES_OF_USE: readonly CommandRow[] = [Commands.Principals, Commands.AuthStatus];
 
 /** The form of the tokens that createToken makes. */
 export const BEARER_TOKEN = /^hf_[\w-]{43}$/;
@@ -68,13 +75,8 @@ export class AccessRequests {
   }
 
   /** The answer to a query, with the names that it has in HTTP. */
-  async read(call: string, query: CommandRow, given: CallOptions, cursor?: string): Promise<Json> {
-    const deadlineMs = checkDeadline(checkOptions(call, given, CALL_OPTIONS).deadlineMs);
-    const operation = operationOf(query, { cursor } as Arguments<CommandRow>);
-    const result = this.#router.readHome(operation, deadlineMs);
-    const [answer] = (await result.catch((error) => explainUnknown(error, query))).fields;
-    if (typeof answer === 'object' && answer !== null) return answer as Json;
-    throw badRequest('reply', `read a reply: the answer is ${typeof answer}, wanted a map`);
+  read(call: string, query: CommandRow, given: CallOptions): Promise<Json> {
+    return this.#page(call, query, given, null, new Set());
   }
 
   /** The items of every page. `list` names the member of the answer that has them. */
@@ -84,11 +86,49 @@ export class AccessRequests {
     itemOf: (row: Json) => Item,
     options: CallOptions,
   ): AsyncGenerator<Item, void, undefined> {
-    let cursor: string | undefined;
+    const silent = new Set<Shard>();
+    let cursor: string | null = null;
     do {
-      const page = await this.read(list, query, options, cursor);
-      yield* rowsOf(page[list]).map(itemOf);
-      cursor = textOrNull(page['next_cursor']) ?? undefined;
-    } while (cursor !== undefined);
+      const page: Json = await this.#page(list, query, options, cursor, silent);
+      const missing = { missing_shards: page['missing_shards'] };
+      yield* rowsOf(page[list]).map((row) => itemOf({ ...row, ...missing }));
+      cursor = textOrNull(page['next_cursor']);
+    } while (cursor !== null);
   }
+
+  /** Shards that give no answer are added to `silent`, and are not asked for later pages. */
+  async #page(
+    call: string,
+    query: CommandRow,
+    given: CallOptions,
+    cursor: string | null,
+    silent: Set<Shard>,
+  ): Promise<Json> {
+    const router = this.#router;
+    const deadlineMs = checkDeadline(checkOptions(call, given, CALL_OPTIONS).deadlineMs);
+    const timeLeft = router.timeLeft(deadlineMs);
+    const from = (after: string | null) =>
+      operationOf(query, { cursor: after } as Arguments<CommandRow>);
+    const result = router.readHome(from(cursor), deadlineMs);
+    const page = mapIn(await result.catch((error) => explainUnknown(error, query)));
+    if (router.isPinned || !QUERIES_OF_USE.includes(query)) return page;
+    if (cursor === null) await router.refresh(timeLeft);
+    // They get half of the time, because a caller may need the rest to act on the answer.
+    const patience = router.timeLeft(timeLeft.ms / 2);
+    const read = async (shard: Shard, after: string | null): Promise<Json | null> => {
+      if (silent.has(shard)) return null;
+      const answer = await shard.read(from(after ?? cursor), patience.ms).then(mapIn, () => null);
+      if (answer === null) silent.add(shard);
+      return answer;
+    };
+    const others = router.live
+      .filter((shard) => shard !== router.home)
+      .map((shard) => ({ name: shard.name, read: (after: string | null) => read(shard, after) }));
+    return summed(page, router.home.name, others);
+  }
+}
+
+function mapIn({ fields: [answer] }: Reply): Json {
+  if (typeof answer === 'object' && answer !== null) return answer as Json;
+  throw badRequest('reply', `read a reply: the answer is ${typeof answer}, wanted a map`);
 }

@@ -42,7 +42,7 @@ export class ClusterSettings {
     this.#requests = requests;
   }
 
-  /** Every setting. It is linearizable, and needs the verb `status`. */
+  /** The home shard's copy of every setting. It is linearizable, and needs the verb `status`. */
   get(options: CallOptions = {}): Promise<SettingValues> {
     const answer = this.#requests.read('settings.get', Commands.SettingsGet, options);
     return markHandled(answer.then(({ settings }) => ({ ...(settings as SettingValues) })));

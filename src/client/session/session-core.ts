@@ -217,10 +217,12 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   /** True if the cluster confirms that this session was expired, and so was not taken over. */
   wasExpelled(): Promise<boolean> {
     const spec = { deadlineMs: REQUEST_DEADLINE_DEFAULT_MS, isLogged: false, isOwnWork: true };
-    return this.#dependencies.leader.call({ ...spec, operation: this.attachOperation() }).result.then(
-      (reply) => resultOf(Commands.SessionAttach, reply).expired === true,
-      () => false,
-    );
+    return this.#dependencies.leader
+      .call({ ...spec, operation: this.attachOperation() })
+      .result.then(
+        (reply) => resultOf(Commands.SessionAttach, reply).expired === true,
+        () => false,
+      );
   }
 
   /** Closes a lost session in the background, or only forgets it. */

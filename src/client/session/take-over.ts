@@ -57,7 +57,11 @@ function unlessEnded(error: unknown): undefined {
   if (!isHoldfastError(error, 'SESSION_EXPIRED')) throw error;
 }
 
-function readPart(shard: Shard, { session, secret }: PartKey, timeLeft: TimeLeft): Promise<unknown> {
+function readPart(
+  shard: Shard,
+  { session, secret }: PartKey,
+  timeLeft: TimeLeft,
+): Promise<unknown> {
   const fields = { session, secret, afterToken: Number.MAX_SAFE_INTEGER };
   return shard.read(operationOf(Commands.SessionLeases, fields), timeLeft.ms).catch(unlessEnded);
 }

@@ -14,7 +14,12 @@ export type Probe = (endpoint: Endpoint) => Promise<Verdict>;
 export function probeWith(agent: http.Agent): Probe {
   return (endpoint) =>
     new Promise((resolve) => {
-      const request = http.get({ ...endpoint, path: '/readyz', headers: { host: 'localhost' }, agent });
+      const request = http.get({
+        ...endpoint,
+        path: '/readyz',
+        headers: { host: 'localhost' },
+        agent,
+      });
       const finish = (verdict: Verdict): void => {
         clearTimeout(timer);
         resolve(verdict);
@@ -26,7 +31,9 @@ export function probeWith(agent: http.Agent): Probe {
       request.on('error', () => finish('unreachable'));
       request.on('response', (response) => {
         response.on('error', () => undefined);
-        response.resume().on('end', () => finish(response.statusCode === 200 ? 'ready' : 'unready'));
+        response
+          .resume()
+          .on('end', () => finish(response.statusCode === 200 ? 'ready' : 'unready'));
       });
     });
 }
@@ -71,7 +78,8 @@ export class ProbedNode {
     const nowMs = performance.now();
     if (this.listeners.size > 0) this.usedAtMs = nowMs;
     if (this.isStopped || nowMs - this.usedAtMs > HOP_IDLE_MS) this.onIdle();
-    else this.timer = setTimeout(() => void this.look(), Math.max(0, startMs + PROBE_GAP_MS - nowMs));
+    else
+      this.timer = setTimeout(() => void this.look(), Math.max(0, startMs + PROBE_GAP_MS - nowMs));
   }
 }
 

@@ -14,7 +14,13 @@ import type { ShardRecord } from '../../schema/shards/layout.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
 import { HttpHeader } from '../http/api/route.js';
 import type { HttpCall } from '../http/http-call.js';
-import { FORWARD_SLACK_MS, HOP_CONNECT_MS, HOP_IDLE_MS, HOP_QUEUED_MS, PROBE_GAP_MS } from '../limits.js';
+import {
+  FORWARD_SLACK_MS,
+  HOP_CONNECT_MS,
+  HOP_IDLE_MS,
+  HOP_QUEUED_MS,
+  PROBE_GAP_MS,
+} from '../limits.js';
 import { type Hop, type HopReply, hopTarget, replyOf, streamReplyOf } from './hop.js';
 import { firstReady, type ProbedNode, probeWith, Readiness } from './readiness.js';
 

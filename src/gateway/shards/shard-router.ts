@@ -12,6 +12,7 @@ import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { liveShards, shardName } from '../../schema/shards/layout.js';
+import { type OtherShard, summed } from '../../views/summed-principals.js';
 import {
   answerError,
   answerJson,
@@ -42,7 +43,6 @@ import { HopFailure, RemoteHops } from './remote-hops.js';
 import { type ExchangeParts, RoutedExchange } from './routed-exchange.js';
 import { type RoutedRequest, readRequest } from './routed-request.js';
 import { relay } from './stream-relay.js';
-import { type OtherShard, summed } from './summed-read.js';
 
 export interface ShardRouterOptions extends OperationRoutesOptions {
   readonly replica: OperationRoutesOptions['replica'] & InspectedReplica;

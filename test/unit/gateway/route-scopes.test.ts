@@ -3,8 +3,8 @@ import t from 'tap';
 import { openApiOf } from '../../../src/gateway/http/api/openapi.js';
 import { ROUTES_BY_SCOPE, scopeOf } from '../../../src/gateway/http/api/route-scopes.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
-import { summed } from '../../../src/gateway/shards/summed-read.js';
 import { Commands, isConfigChange } from '../../../src/schema/commands.js';
+import { summed } from '../../../src/views/summed-principals.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { loneGateways } from './lone-gateways.js';
 

@@ -139,14 +139,17 @@ t.test('the nodes of another shard are judged by their /readyz', async (t) => {
     }
   });
 
-  t.test('a stream ends when its node stops being ready, and the next goes elsewhere', async (t) => {
-    const { first, second, send } = await twoNodes(t);
-    const { rest } = (await send('GET', OBSERVE)) as HopReply;
-    first.state = 'unready';
-    await new Promise((resolve) => rest?.on('close', resolve));
-    await send('GET', OBSERVE);
-    t.strictSame([first.streams.length, second.streams.length], [1, 1]);
-  });
+  t.test(
+    'a stream ends when its node stops being ready, and the next goes elsewhere',
+    async (t) => {
+      const { first, second, send } = await twoNodes(t);
+      const { rest } = (await send('GET', OBSERVE)) as HopReply;
+      first.state = 'unready';
+      await new Promise((resolve) => rest?.on('close', resolve));
+      await send('GET', OBSERVE);
+      t.strictSame([first.streams.length, second.streams.length], [1, 1]);
+    },
+  );
 
   t.test('without a ready node, a request is tried, but no stream begins', async (t) => {
     const { first, second, send } = await twoNodes(t);

@@ -99,7 +99,10 @@ t.test('a take-over changes nothing while the shard of a part is down', async (t
   const { a, network, session, successor, run, fails } = await contended();
   const credentials = session.detach();
   a.stop();
-  const error = await fails(successor.takeOverSession(credentials, { deadlineMs: 1_000 }), 'NO_QUORUM');
+  const error = await fails(
+    successor.takeOverSession(credentials, { deadlineMs: 1_000 }),
+    'NO_QUORUM',
+  );
   t.equal(error.outcome, 'none');
   network.down.clear();
   t.strictSame(namesOf(await run(successor.takeOverSession(credentials))), NAMES);
@@ -108,7 +111,9 @@ t.test('a take-over changes nothing while the shard of a part is down', async (t
 t.test('a part that has ended takes only its own leases with it', async (t) => {
   const { session, successor, run } = await contended();
   const credentials = session.detach();
-  await run(successor.admin.expireSession(session.parts.find((each) => each.shard === 'a')!.id, WHO));
+  await run(
+    successor.admin.expireSession(session.parts.find((each) => each.shard === 'a')!.id, WHO),
+  );
   t.strictSame(namesOf(await run(successor.takeOverSession(credentials))), ['b/1', 'x']);
 });
 

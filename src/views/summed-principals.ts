@@ -2,7 +2,7 @@
  * Adds what the other shards know to one shard's answer about principals: their use of leases and
  * sessions, and when each token was last used. An operator relies on these before removing one.
  */
-import type { Json } from '../../views/event-json.js';
+import type { Json } from './event-json.js';
 
 interface Token {
   readonly token_id: string;
