@@ -67,7 +67,7 @@ export interface AuthStatus extends Gathered {
 
 export interface ListedPrincipal extends Gathered {
   readonly name: string;
-  /** The number by which holders, waiters and events of the home shard name it. It is never reused. */
+  /** The number by which the home shard's holders and events name it. It is never reused. */
   readonly number: number;
   readonly tenant: string | null;
   readonly roles: readonly string[];

@@ -81,7 +81,7 @@ export class Quotas {
     this.#requests = requests;
   }
 
-  /** The home shard's copy of the quotas, by scope and subject. Each page is linearizable by itself. */
+  /** The home shard's copy of the quotas, by scope and subject. Each page is linearizable. */
   list(options: CallOptions = {}): AsyncIterable<ListedQuota> {
     return this.#requests.pages('quotas', Commands.Quotas, quotaOf, options);
   }

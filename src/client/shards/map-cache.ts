@@ -284,7 +284,7 @@ export function withMap(known: Layout, map: ShardMap, clusterId: string | undefi
     ({ number, base }) => base < (shardNumbered(known, number)?.base ?? 0),
   );
   const tables = map.attached && !isBehind ? map.tables : [initialTable('')];
-  // Until its rejoin, only a restored shard knows its new cluster id, so any other record of it wins.
+  // Until its rejoin, only a restored shard knows its new cluster id, so other records of it win.
   const shards = map.shards.map((record) =>
     map.attached || record.number !== map.shard ? record : { ...record, base: -1 },
   );

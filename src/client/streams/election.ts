@@ -118,7 +118,7 @@ export async function* observe(
   }
 }
 
-/** A read gives up with these only when its deadline has passed, so repeating it is no busy loop. */
+/** A read gives up with these only when its deadline has passed, so repeating it does not spin. */
 const OUTAGES: readonly string[] = ['DEADLINE_PASSED', 'NO_QUORUM', 'SHARD_MOVING'];
 
 /**

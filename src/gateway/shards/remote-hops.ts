@@ -100,8 +100,8 @@ interface Choice {
 }
 
 /**
- * Calls `leave` when another node is ready and the chosen one is not. A write stays with a node that
- * still answers, to learn its outcome. Returns a function that ends this.
+ * Calls `leave` when another node is ready and the chosen one is not. A write stays with a node
+ * that still answers, to learn its outcome. Returns a function that ends this.
  */
 function whenUnfit({ node, nodes }: Choice, isRead: boolean, leave: () => void): () => void {
   const review = (): void => {

@@ -5,6 +5,7 @@ import type { LockSummary } from '../../client/row-views.js';
 import { LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { tableOf } from '../../schema/shards/table.js';
+import type { Reply } from '../../wire/client/reply-decoder.js';
 import { conflict } from './refusal.js';
 import { nameOf, type Shard } from './shard-set.js';
 
@@ -19,12 +20,12 @@ export async function locksInUse(
   const table = tableOf(map.tables, prefix);
   const isOwn = ({ name }: LockSummary): boolean =>
     tableOf(map.tables, Buffer.from(name)) === table;
+  const query = { prefix, limit: LIST_ROWS_MAX, partial: true };
   const names: string[] = [];
   let cursor: string | null = null;
   try {
     do {
-      const query = { prefix, cursor, limit: LIST_ROWS_MAX, partial: true };
-      const page = await link.read(Commands.List, query);
+      const page: Reply = await link.read(Commands.List, { ...query, cursor });
       const locks = summariesAt(page, 0).filter((lock) => isOwn(lock) && isWanted(lock));
       names.push(...locks.map(({ name }) => name));
       cursor = page.fields[1] === null ? null : nameAt(page.fields, 1);
