@@ -33,6 +33,7 @@ import type { LockSummary } from './row-views.js';
 import type { Session, SessionCredentials, SessionOptions } from './session/session.js';
 import { findOwner, listShards, type ShardView, shardNamed } from './shards/placement.js';
 import { needsOneShard, Router } from './shards/router.js';
+import { soleShardCheck } from './shards/sole-shard.js';
 import { Watches } from './shards/watches.js';
 import { type AuditOptions, type AuditPage, checkAudit } from './streams/audit.js';
 import {
@@ -344,16 +345,17 @@ export class Client implements AsyncDisposable {
    * has a checkpoint from which any process goes on, so that an event is delivered at least once
    * however the consumer ends. Goes on over lost connections and changes of leader. Throws
    * COMPACTED when no node keeps what comes next (`details.oldestRevision`); NO_QUORUM at
-   * `deadlineMs`; BAD_REQUEST. It is the home shard's stream. Use shard() for each, because it
-   * throws CROSS_SHARD once this client knows of several.
+   * `deadlineMs`; BAD_REQUEST. Each shard has its own stream: use shard(), or it
+   * throws CROSS_SHARD, also when a shard is added later.
    *
    * @example for await (const page of client.audit({ checkpoint })) {
    *   await deliver(page.events);
    *   await store(page.checkpoint); }
    */
   audit(options: AuditOptions = {}): AsyncIterable<AuditPage> {
-    if (this.#router.live.length > 1) throw needsOneShard('audit');
-    return this.#router.home.audits.audit(checkAudit(options));
+    const router = this.#router;
+    if (router.live.length > 1) throw needsOneShard('audit');
+    return router.home.audits.audit(checkAudit(options), soleShardCheck(router));
   }
 
   /**

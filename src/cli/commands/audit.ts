@@ -2,28 +2,27 @@
  * `holdfast audit`, `audit send` and `audit retry`: print and deliver the audit stream. Events that
  * no node retains end the command with COMPACTED, unless the caller chose to skip them.
  */
-import type { AuditPages, WirePage } from '../../client/streams/audit-pages.js';
+import { setMaxListeners } from 'node:events';
 import { AUDIT_ROWS_MAX } from '../../limits.js';
-import { readCheckpoint, writeCheckpoint } from '../../ops/audit-export/checkpoint.js';
+import { readCheckpoint } from '../../ops/audit-export/checkpoint.js';
 import type { Delivery } from '../../ops/audit-export/delivery.js';
+import type { ExportPlan, Stream } from '../../ops/audit-export/exporter.js';
+import type { LayoutWatch } from '../../ops/audit-export/layout-watch.js';
 import { auditLine } from '../../ops/audit-export/line.js';
+import { Positions } from '../../ops/audit-export/positions.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
-import { withRouter } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
-import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, FILE, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
 
-/** The most events in one delivery, and how long a page request waits for its first event. */
-const BATCH_EVENTS = 100;
-const WAIT_MS = 5_000;
 const ATTEMPTS_DEFAULT = '5';
 const ATTEMPTS_MAX = 1_000;
 
@@ -50,40 +49,52 @@ const HEADERS: OptionSpec = optional(
   'lines of "Name: value" for an HTTP sink, such as Authorization; read for each request',
 );
 
-/** The revision to start at; null means the next new event. */
-async function startOf(pages: AuditPages, from: string | undefined): Promise<number | null> {
-  if (from === undefined) return null;
-  if (from !== 'oldest') return parseWhole('--from', from, 1, Number.MAX_SAFE_INTEGER);
-  const page = await pages.page({ prefix: '', from: null, limit: 1, waitMs: 0 });
-  return page?.oldest ?? null;
+function readFrom(text: string): number | 'oldest' {
+  return text === 'oldest' ? text : parseWhole('--from', text, 1, Number.MAX_SAFE_INTEGER);
 }
 
-/** Call it once a node has answered. Throws OptionError if the stream is one of several. */
-async function demandOneShard(input: CommandInput, pages: AuditPages): Promise<void> {
-  if (!pages.isOfShard || input.text('shard') !== undefined) return;
-  const shards = await withRouter(readClusterOptions(input), async ({ live }) => live);
-  if (shards.length === 1) return;
-  const names = shards.map(({ name }) => name).join(', ');
-  throw new OptionError('--shard', `each shard has its own audit stream; give one of ${names}`);
+/** Throws OptionError if the stream is one of several. */
+async function demandOneShard(layout: LayoutWatch): Promise<void> {
+  await layout.readOwn();
+  const names = layout.records.filter(({ state }) => state !== 'removed').map(({ name }) => name);
+  if (names.length < 2) return;
+  const advice = `give one of ${names.join(', ')}`;
+  throw new OptionError('--shard', `each shard has its own audit stream; ${advice}`);
 }
 
 async function show(input: CommandInput): Promise<number> {
-  const { openClusterPages } = await import('../../ops/audit-export/source.js');
+  const [{ oldestOf, openSource, WAIT_MS }, { LayoutWatch }] = await Promise.all([
+    import('../../ops/audit-export/source.js'),
+    import('../../ops/audit-export/layout-watch.js'),
+  ]);
   const signal = stopSignal();
-  const pages = openClusterPages(readClusterOptions(input), signal);
+  const cluster = readClusterOptions(input);
+  const { pages, addresses } = openSource(cluster, signal);
+  const layout = new LayoutWatch(cluster, () => addresses.all);
   const prefix = input.text('prefix') ?? '';
   const isFollowing = input.flag('follow');
   if (isFollowing) stopWithReader();
   const limit = parseWhole('--count', input.text('count') ?? '0', 0, Number.MAX_SAFE_INTEGER);
   try {
     const waitMs = isFollowing ? WAIT_MS : 0;
-    let from = await startOf(pages, input.text('from') ?? (isFollowing ? undefined : 'oldest'));
+    const given = input.text('from') ?? (isFollowing ? undefined : 'oldest');
+    const start = given === undefined ? null : readFrom(given);
+    let from = start === 'oldest' ? await oldestOf(pages) : start;
+    let checkedAtMs = performance.now();
     for (let printed = 0, isFirst = true; !signal.aborted; isFirst = false) {
       const page = await pages.page({ prefix, from, limit: AUDIT_ROWS_MAX, waitMs });
       if (page === undefined) break;
-      if (isFirst) await demandOneShard(input, pages);
+      // A shard may be added meanwhile, and a prefix hides that event.
+      const isDue = (isFirst && pages.isOfShard) || performance.now() - checkedAtMs >= WAIT_MS;
+      if (isDue && cluster.shard === undefined) {
+        await demandOneShard(layout);
+        checkedAtMs = performance.now();
+      }
+      const shard = pages.isOfShard ? cluster.shard : undefined;
       for (const event of page.events) {
-        input.output.result(event, [auditLine(event, page.clusterTimeMs)]);
+        input.output.result(shard ? { ...event, shard } : event, [
+          auditLine(event, page.clusterTimeMs),
+        ]);
         printed += 1;
         if (printed === limit) return ExitCode.Ok;
       }
@@ -102,80 +113,36 @@ function requiredOption(input: CommandInput, name: string): string {
   return text;
 }
 
-/** A consumer's position in the stream, with the prefix and cluster that it belongs to. */
-interface Cursor {
-  readonly prefix: string;
-  next: number | null;
-  clusterId: string;
-}
-
-async function readCursor(input: CommandInput, file: string, pages: AuditPages): Promise<Cursor> {
+function readStart(input: CommandInput, file: string): Pick<ExportPlan, 'positions' | 'from'> {
   const known = readCheckpoint(file);
   const prefix = input.text('prefix') ?? known?.prefix ?? '';
-  if (known === null) {
-    const next = await startOf(pages, input.text('from') ?? 'oldest');
-    return { prefix, next, clusterId: '' };
-  }
-  if (known.prefix !== prefix) {
+  if (known !== null && known.prefix !== prefix) {
     const text = `the checkpoint is of prefix '${known.prefix}', not '${prefix}'`;
     throw new OptionError('--prefix', text);
   }
-  return { prefix, next: known.next, clusterId: known.clusterId };
-}
-
-function demandSameCluster(cursor: Cursor, page: WirePage): void {
-  if (cursor.clusterId === '') cursor.clusterId = page.clusterId;
-  if (cursor.clusterId === page.clusterId) return;
-  const text = `the checkpoint is of cluster ${cursor.clusterId}, this one is ${page.clusterId}`;
-  throw new CliError('USAGE', text, { option: '--checkpoint' });
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
-}
-
-/** Reads the next page. With --skip-lost, skips compacted events. Undefined when stopped. */
-async function nextPage(
-  input: CommandInput,
-  pages: AuditPages,
-  cursor: Cursor,
-): Promise<WirePage | undefined> {
-  const isOnce = input.flag('once');
-  for (let hasWarned = false; ; ) {
-    try {
-      const { prefix, next: from } = cursor;
-      const waitMs = isOnce ? 0 : WAIT_MS;
-      return await pages.page({ prefix, from, limit: BATCH_EVENTS, waitMs });
-    } catch (error) {
-      const code = codeOf(error);
-      if (code === 'COMPACTED' && input.flag('skip-lost')) {
-        const oldest = await startOf(pages, 'oldest');
-        input.output.note(`revisions ${cursor.next} to ${Number(oldest) - 1} are no longer kept`);
-        cursor.next = oldest;
-      } else if (code === 'NO_QUORUM' && !isOnce) {
-        if (!hasWarned) input.output.note(`no node answers, retrying: ${(error as Error).message}`);
-        hasWarned = true;
-      } else {
-        throw error;
-      }
-    }
-  }
+  return {
+    positions: new Positions(file, prefix, known, (text) => input.output.note(text)),
+    from: known === null ? readFrom(input.text('from') ?? 'oldest') : null,
+  };
 }
 
 /** Writes the delivery metrics if --metrics is given. */
-type MetricsWriter = (delivery: Delivery, lag: number) => void;
+type MetricsWriter = (delivery: Delivery, streams: readonly Stream[]) => void;
 
 async function openMetrics(input: CommandInput): Promise<MetricsWriter> {
   const file = input.text('metrics');
   if (file === undefined) return () => undefined;
   const { writeMetrics } = await import('../../ops/audit-export/metrics-file.js');
-  return ({ delivered, dead, isSinkAway }, lag) => {
+  return ({ delivered, dead, isSinkAway }, streams) => {
     writeMetrics(file, {
       delivered,
       dead,
-      lag,
+      lag: streams.reduce((sum, { lag }) => sum + lag, 0),
       isSinkAway,
       writtenAt: Math.floor(Date.now() / 1_000),
+      shards: streams.flatMap(({ position: { shard: name }, isAway }) =>
+        name === undefined ? [] : { name, isAway },
+      ),
     });
   };
 }
@@ -204,37 +171,31 @@ async function openDelivery(
 }
 
 async function send(input: CommandInput): Promise<number> {
-  const { openClusterPages } = await import('../../ops/audit-export/source.js');
+  const { Exporter } = await import('../../ops/audit-export/exporter.js');
   const updateMetrics = await openMetrics(input);
+  const stop = new AbortController();
   const signal = stopSignal();
+  // Each shard listens to it, and there can be more of them than Node expects.
+  setMaxListeners(0, stop.signal);
+  signal.addEventListener('abort', () => stop.abort(), { once: true });
   const file = requiredOption(input, 'checkpoint');
-  let lag = 0;
-  const delivery: Delivery = await openDelivery(input, file, signal, () =>
-    updateMetrics(delivery, lag),
+  const onChange = (): void => updateMetrics(delivery, [...exporter.streams.values()]);
+  const delivery: Delivery = await openDelivery(input, file, stop.signal, onChange);
+  const exporter = new Exporter({
+    ...{ cluster: readClusterOptions(input), ...readStart(input, file) },
+    ...{ isOnce: input.flag('once'), skipsLost: input.flag('skip-lost') },
+    ...{ delivery, stop, onChange, note: (text) => input.output.note(text) },
+  });
+  await exporter.run();
+  const { delivered, dead } = delivery;
+  const shards = [...exporter.streams.values()].flatMap(({ position: { shard, next } }) =>
+    shard === undefined ? [] : { shard, next_revision: next },
   );
-  const pages = openClusterPages(readClusterOptions(input), signal);
-  try {
-    const cursor = await readCursor(input, file, pages);
-    for (let isFirst = true; !signal.aborted; isFirst = false) {
-      const page = await nextPage(input, pages, cursor);
-      if (page === undefined) break;
-      if (isFirst) await demandOneShard(input, pages);
-      demandSameCluster(cursor, page);
-      lag = page.revision - (cursor.next ?? page.next) + 1;
-      if (!(await delivery.deliver(page.events))) break;
-      const { clusterId, prefix } = cursor;
-      if (page.next !== cursor.next) writeCheckpoint(file, { clusterId, next: page.next, prefix });
-      cursor.next = page.next;
-      lag = page.revision - page.next + 1;
-      updateMetrics(delivery, lag);
-      if (input.flag('once') && page.next > page.revision) break;
-    }
-    const { delivered, dead } = delivery;
-    const result = { delivered, dead_letters: dead, next_revision: cursor.next };
-    input.output.result(result, [`delivered ${delivered}, dead letters ${dead}`]);
-  } finally {
-    pages.close();
-  }
+  const result = { delivered, dead_letters: dead, next_revision: exporter.own?.next ?? null };
+  const line = `delivered ${delivered}, dead letters ${dead}`;
+  const names = shards.map(({ shard }) => shard).join(', ');
+  if (shards.length === 0) input.output.result(result, [line]);
+  else input.output.result({ ...result, shards }, [`${line}; shards: ${names}`]);
   return ExitCode.Ok;
 }
 
@@ -259,7 +220,7 @@ const showCommand: CommandSpec = {
     'id and principal, or `by time` for an expiry. Times are cluster time since bootstrap, ' +
     'followed by the age. The nodes’ --history-mib limits how many events are kept; asking ' +
     'for older ones fails with COMPACTED. With --json, each line is one event with a ' +
-    'permanent id.',
+    'permanent id. Each shard has its own stream, so with several the command needs --shard.',
   arguments: [],
   options: [
     PREFIX,
@@ -288,7 +249,8 @@ const sendCommand: CommandSpec = {
     'sink or cluster. An event that the sink refuses --attempts times goes to the ' +
     'dead-letter file, from which `audit retry` sends it again. A user and password in the URL ' +
     'are sent as Basic authentication. Other users of the machine can see a URL, so prefer ' +
-    '--header-file.',
+    '--header-file. Without --shard it delivers the events of all shards, also of one that is ' +
+    'added later. Each event then names its shard, and the order holds within each shard.',
   arguments: [],
   options: [
     TO,

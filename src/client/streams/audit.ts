@@ -59,6 +59,9 @@ export interface AuditOptions {
   readonly signal?: AbortSignal | null | undefined;
 }
 
+/** Called after each page, also one that is not yielded. It may end the stream with an error. */
+export type AfterPage = (request: PageRequest, page: WirePage, isLast: boolean) => Promise<void>;
+
 const OPTIONS: readonly (keyof AuditOptions)[] = [
   'prefix',
   'from',
@@ -116,7 +119,10 @@ export class AuditStreams {
   }
 
   /** The pages; the connection is opened by the first next(). `options` passed checkAudit. */
-  async *audit(options: AuditOptions): AsyncGenerator<AuditPage, void, undefined> {
+  async *audit(
+    options: AuditOptions,
+    afterPage?: AfterPage,
+  ): AsyncGenerator<AuditPage, void, undefined> {
     if (this.#isClosed) throw clientClosed('none');
     let reason: HoldfastError | undefined;
     const pages = new AuditPages(this.#context, {
@@ -130,7 +136,7 @@ export class AuditStreams {
     const stop = this.#context.aborts.watch(options.signal, () => pages.close());
     if (options.signal?.aborted === true) pages.close();
     try {
-      yield* pagesFrom(pages, options);
+      yield* pagesFrom(pages, options, afterPage);
       if (reason !== undefined) throw reason;
     } finally {
       stop();
@@ -149,6 +155,7 @@ export class AuditStreams {
 async function* pagesFrom(
   pages: AuditPages,
   options: AuditOptions,
+  afterPage: AfterPage | undefined,
 ): AsyncGenerator<AuditPage, void, undefined> {
   const { checkpoint, follows = true, pageSize: limit = AUDIT_ROWS_MAX } = options;
   const prefix = checkpoint?.prefix ?? options.prefix ?? '';
@@ -168,7 +175,9 @@ async function* pagesFrom(
     const isNews = isFirst || page.next !== from;
     from = page.next;
     if (isNews) yield pageOf(page, prefix);
-    if (!follows && page.next > page.revision) return;
+    const isLast = !follows && page.next > page.revision;
+    await afterPage?.(request, page, isLast);
+    if (isLast) return;
   }
 }
 

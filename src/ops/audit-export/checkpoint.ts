@@ -9,15 +9,26 @@ import { CliError } from '../terminal/exit-codes.js';
 
 /** How much of a file's end is searched for the last line. */
 const TAIL_BYTES = 64 * 1_024;
+const SEARCH_BYTES = 1_024 * 1_024;
 const NEWLINE = 10;
 
-/** A consumer's position in the audit stream. */
-export interface Checkpoint {
+/** A consumer's position in the audit stream of one cluster. */
+export interface Position {
   /** 32 hexadecimal digits. Revisions are only meaningful within one cluster. */
   readonly clusterId: string;
-  /** The first revision that was not delivered. */
-  readonly next: number;
+  /** The first revision that was not delivered; null for the oldest that is kept. */
+  next: number | null;
+  /** The name of the cluster, if it is a shard. */
+  shard?: string;
+  /** True if the shard was removed or restored, and nothing more is read from this cluster. */
+  isEnded?: boolean;
+}
+
+/** The first cluster's position is at the top level, where earlier releases keep their only one. */
+export interface Checkpoint extends Position {
+  next: number;
   readonly prefix: string;
+  readonly others?: readonly Position[];
 }
 
 /** Appends whole lines durably. Returns the inode of the file that was written. */
@@ -55,14 +66,52 @@ export function cutTornLine(file: string): readonly string[] {
   }
 }
 
+/** Returns the complete lines of the last block of the file in which a line begins with `start`. */
+export function lastLinesWith(file: string, start: string): readonly string[] {
+  if (!fs.existsSync(file)) return [];
+  const handle = fs.openSync(file, 'r');
+  try {
+    // The blocks overlap by more than a line.
+    const block = Buffer.alloc(SEARCH_BYTES + TAIL_BYTES);
+    for (let end = fs.fstatSync(handle).size; end > 0; end -= SEARCH_BYTES) {
+      const from = Math.max(0, end - block.length);
+      const bytes = block.subarray(0, fs.readSync(handle, block, 0, end - from, from));
+      if (!bytes.includes(start)) continue;
+      const lines = bytes
+        .toString()
+        .split('\n')
+        .slice(from === 0 ? 0 : 1, -1);
+      const found = lines.filter((line) => line.startsWith(start));
+      if (found.length > 0) return found;
+    }
+    return [];
+  } finally {
+    fs.closeSync(handle);
+  }
+}
+
+function positionOf(json: unknown): Position | null {
+  const { cluster_id: clusterId, next_revision: next, shard, ended } = Object(json);
+  if (typeof clusterId !== 'string' || !(next === null || Number.isInteger(next))) return null;
+  const named = typeof shard === 'string' && { shard };
+  return { clusterId, next, ...named, ...(ended === true && { isEnded: true }) };
+}
+
+function positionJson({ clusterId, next, shard, isEnded }: Position): object {
+  return { cluster_id: clusterId, next_revision: next, shard, ended: isEnded || undefined };
+}
+
 /** Null if the file does not exist. Throws CliError USAGE if it is not a checkpoint. */
 export function readCheckpoint(file: string): Checkpoint | null {
   if (!fs.existsSync(file)) return null;
   try {
-    const found = JSON.parse(fs.readFileSync(file, 'utf8')) as Record<string, unknown>;
-    const { cluster_id: clusterId, next_revision: next, prefix } = found;
-    if (typeof clusterId === 'string' && typeof prefix === 'string' && Number.isInteger(next)) {
-      return { clusterId, next: Number(next), prefix };
+    const found = Object(JSON.parse(fs.readFileSync(file, 'utf8')));
+    const { prefix, other_shards: listed = [] } = found;
+    const first = positionOf(found);
+    const others = Array.isArray(listed) ? listed.map(positionOf) : [null];
+    const isWhole = others.every((each) => each !== null);
+    if (typeof first?.next === 'number' && typeof prefix === 'string' && isWhole) {
+      return { ...first, next: first.next, prefix, ...(others.length > 0 && { others }) };
     }
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
@@ -72,7 +121,8 @@ export function readCheckpoint(file: string): Checkpoint | null {
   });
 }
 
-export function writeCheckpoint(file: string, { clusterId, next, prefix }: Checkpoint): void {
-  const content = { cluster_id: clusterId, next_revision: next, prefix };
-  replaceFile(file, `${JSON.stringify(content)}\n`);
+export function writeCheckpoint(file: string, checkpoint: Checkpoint): void {
+  const { prefix, others = [] } = checkpoint;
+  const more = others.length > 0 && { other_shards: others.map(positionJson) };
+  replaceFile(file, `${JSON.stringify({ ...positionJson(checkpoint), prefix, ...more })}\n`);
 }

@@ -71,7 +71,8 @@ export class Delivery {
     addLetter(this.options.deadLetters, { reason: refused, event });
     this.dead += 1;
     this.options.onChange?.();
-    this.options.note(`revision ${event['revision']} was refused: ${refused}; a dead letter`);
+    const of = event['shard'] === undefined ? '' : ` of the shard ${event['shard']}`;
+    this.options.note(`revision ${event['revision']}${of} was refused: ${refused}; a dead letter`);
     return true;
   }
 

@@ -12,6 +12,8 @@ export interface DeliveryMetrics {
   readonly isSinkAway: boolean;
   /** The wall clock in seconds since 1970. */
   readonly writtenAt: number;
+  /** With shards: each that is exported, and whether none of its nodes answers. */
+  readonly shards?: readonly { readonly name: string; readonly isAway: boolean }[];
 }
 
 /** Prometheus text format. */
@@ -29,11 +31,20 @@ export function metricsText(metrics: DeliveryMetrics): string {
     ],
     ['holdfast_audit_report_time_seconds', 'gauge', 'When these metrics were written.', writtenAt],
   ];
-  return rows
-    .map(([name, kind, help, value]) => {
-      return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${name} ${value}\n`;
-    })
-    .join('');
+  const texts = rows.map(([name, kind, help, value]) => {
+    return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${name} ${value}\n`;
+  });
+  return texts.join('') + shardsText(metrics);
+}
+
+function shardsText({ shards = [] }: DeliveryMetrics): string {
+  if (shards.length === 0) return '';
+  const metric = 'holdfast_audit_shard_away';
+  const samples = shards.map(
+    ({ name, isAway }) => `${metric}{shard="${name}"} ${Number(isAway)}\n`,
+  );
+  const help = '1 while the events of a shard cannot be read.';
+  return `# HELP ${metric} ${help}\n# TYPE ${metric} gauge\n${samples.join('')}`;
 }
 
 /** Replaces `file` atomically. */

@@ -5,14 +5,14 @@
 
 import type { Json } from '../../views/event-json.js';
 import { OptionError } from '../terminal/option-error.js';
-import { appendLines, cutTornLine } from './checkpoint.js';
+import { appendLines, cutTornLine, lastLinesWith } from './checkpoint.js';
 import { headerSource, type SinkHeaders, splitCredentials } from './sink-credentials.js';
 
 /** The events were accepted or refused, or the sink could not be reached. */
 export type Delivered = 'taken' | { readonly refused: string } | { readonly unreachable: string };
 
 export interface Sink {
-  /** `events` are in revision order. */
+  /** `events` are of one cluster, in revision order. */
   deliver(events: readonly Json[], signal: AbortSignal): Promise<Delivered>;
 }
 
@@ -22,20 +22,21 @@ const LATER = new Set([408, 425, 429, 502, 503, 504]);
 
 /**
  * Writes one event per line. After a crash it resumes at the end of the file, without duplicates or
- * torn lines. With `isRetry` it also accepts events older than the file's last one.
+ * torn lines. With `isRetry` it also accepts events older than their cluster's last one.
  */
 export class FileSink implements Sink {
-  private last: number;
+  /** The highest revision in the file, by the part of the events' ids that names the cluster. */
+  private readonly last = new Map<string, number>();
 
   constructor(
     private readonly file: string,
     private readonly isRetry = false,
   ) {
-    this.last = Math.max(0, ...cutTornLine(file).map(revisionIn));
+    this.remember(cutTornLine(file).map((line) => JSON.parse(line) as Json));
   }
 
   async deliver(events: readonly Json[]): Promise<Delivered> {
-    const fresh = this.isRetry ? events : events.filter((event) => revisionOf(event) > this.last);
+    const fresh = this.isRetry ? events : events.filter((event) => this.isFresh(event));
     if (fresh.length === 0) return 'taken';
     const lines = fresh.map((event) => JSON.stringify(event));
     try {
@@ -45,8 +46,26 @@ export class FileSink implements Sink {
       cutTornLine(this.file);
       return { unreachable: `no space is left for ${this.file}` };
     }
-    this.last = Math.max(this.last, ...fresh.map(revisionOf));
+    this.remember(fresh);
     return 'taken';
+  }
+
+  private isFresh(event: Json): boolean {
+    const cluster = clusterOf(event);
+    if (!this.last.has(cluster)) {
+      // The events of other shards may follow this one's last.
+      const lines = lastLinesWith(this.file, `{"id":"${cluster}`);
+      this.last.set(cluster, 0);
+      this.remember(lines.map((line) => JSON.parse(line) as Json));
+    }
+    return revisionOf(event) > (this.last.get(cluster) ?? 0);
+  }
+
+  private remember(events: readonly Json[]): void {
+    for (const event of events) {
+      const cluster = clusterOf(event);
+      this.last.set(cluster, Math.max(this.last.get(cluster) ?? 0, revisionOf(event)));
+    }
   }
 }
 
@@ -59,8 +78,9 @@ function revisionOf(event: Json): number {
   return Number(event['revision']);
 }
 
-function revisionIn(line: string): number {
-  return revisionOf(JSON.parse(line) as Json);
+/** An id is `CLUSTER-REVISION`. */
+function clusterOf(event: Json): string {
+  return String(event['id']).replace(/\d+$/, '');
 }
 
 /** POST of `{"events":[…]}`; a single event has its id as Idempotency-Key. */

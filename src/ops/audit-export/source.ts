@@ -1,27 +1,51 @@
 /** Opens the audit stream with a command's endpoints, timeout and stop signal. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
+import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { dialWith } from '../../client/connection/tcp.js';
 import { ClientContext } from '../../client/context.js';
 import { AuditPages } from '../../client/streams/audit-pages.js';
 import { SystemClock } from '../../client/time/clock.js';
+import type { ShardRecord } from '../../schema/shards/layout.js';
 import type { ClusterOptions } from '../cluster/cluster-options.js';
+
+/** How long a page request waits for its first event, and how often the shards are looked up. */
+export const WAIT_MS = 5_000;
+/** The request for a page that says only where the stream begins and ends. */
+export const HEAD = { prefix: '', from: null, limit: 1, waitMs: 0 };
+
+export interface AuditSource {
+  readonly pages: AuditPages;
+  readonly addresses: ClusterAddresses;
+}
 
 /** Reads only from the given endpoints, until `signal` aborts. The caller must close the result. */
 export function openPages(options: ClusterOptions, signal: AbortSignal): AuditPages {
-  return open(false, options, signal);
+  return open(false, options, signal).pages;
 }
 
-/** Like openPages, but also uses the members that the nodes report. */
-export function openClusterPages(options: ClusterOptions, signal: AbortSignal): AuditPages {
-  return open(true, options, signal);
+/**
+ * Like openPages, but also uses the members that the nodes report. With `shard` it reads that one,
+ * once the caller has set its addresses.
+ */
+export function openSource(
+  options: ClusterOptions,
+  signal: AbortSignal,
+  shard?: ShardRecord,
+): AuditSource {
+  const place = shard && { endpoints: [], cluster: new ClusterPin(shard.cluster_id) };
+  return open(true, { ...options, ...place }, signal);
+}
+
+export async function oldestOf(pages: AuditPages): Promise<number | null> {
+  return (await pages.page(HEAD))?.oldest ?? null;
 }
 
 function open(
   learnsMembers: boolean,
   { endpoints, cluster, credentials, timeoutMs: deadlineMs }: ClusterOptions,
   signal: AbortSignal,
-): AuditPages {
+): AuditSource {
   const clock = new SystemClock();
   const addresses = new ClusterAddresses(clock, {
     endpoints,
@@ -32,7 +56,7 @@ function open(
   const pages = new AuditPages(new ClientContext(clock), plan);
   signal.addEventListener('abort', () => pages.close(), { once: true });
   if (signal.aborted) pages.close();
-  return pages;
+  return { pages, addresses };
 }
 
 /** Sleeps, returning early if the signal aborts. */

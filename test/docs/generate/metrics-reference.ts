@@ -22,7 +22,7 @@ export async function metricsPage(): Promise<string[]> {
   });
   return [
     '# Metrics',
-    'A node serves these at `/metrics`, except for the last four, which ' +
+    'A node serves these at `/metrics`, except for the last six, which ' +
       '`holdfast audit send --metrics FILE` writes for a textfile collector. Names and labels ' +
       'are stable, and no label contains a lock name, a principal or an id. ' +
       'See [Monitoring](../operations/monitoring.md).',

@@ -102,5 +102,5 @@ async function nodeText(): Promise<string> {
 /** The metrics of a node, and those of a delivery of audit events. */
 export async function metricsText(): Promise<string> {
   const delivery = { delivered: 5, dead: 1, lag: 2, isSinkAway: true, writtenAt: 7 };
-  return (await nodeText()) + deliveryText(delivery);
+  return (await nodeText()) + deliveryText({ ...delivery, shards: [{ name: 'eu', isAway: true }] });
 }

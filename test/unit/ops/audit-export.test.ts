@@ -311,3 +311,32 @@ t.test('a checkpoint is replaced atomically, and other content is refused', asyn
     t.throws(() => readCheckpoint(file), { code: 'USAGE' }, text);
   }
 });
+
+t.test('a file gets no duplicates of any shard, however far back its last event is', async (t) => {
+  const file = path.join(t.testdir({}), 'audit');
+  const ofEu = (from: number, to: number): Json[] =>
+    events(from, to).map((each) => ({ ...each, id: `eu-${each['revision']}` }));
+  const first = new FileSink(file);
+  await first.deliver(ofEu(1, 2));
+  await first.deliver(events(1, 30_000));
+  const second = new FileSink(file);
+  await second.deliver(ofEu(1, 3));
+  await second.deliver(events(30_000, 30_001));
+  t.ok(fs.statSync(file).size > 1.25 * 2 ** 20, 'it takes more than one block of the search');
+  t.strictSame(revisionsIn(file).slice(30_001), [30_000, 3, 30_001]);
+});
+
+t.test('a checkpoint keeps its first position where earlier releases read it', async (t) => {
+  const file = path.join(t.testdir({}), 'checkpoint');
+  writeCheckpoint(file, { clusterId: 'ab', next: 42, prefix: '', others: [] });
+  t.equal(fs.readFileSync(file, 'utf8'), '{"cluster_id":"ab","next_revision":42,"prefix":""}\n');
+  const others = [
+    { clusterId: 'cd', next: 7, shard: 'eu', isEnded: true },
+    { clusterId: 'ef', next: null, shard: 'eu' },
+  ];
+  const place = { clusterId: 'ab', next: 42, shard: 'main', prefix: '', others };
+  writeCheckpoint(file, place);
+  t.strictSame(readCheckpoint(file), place);
+  fs.writeFileSync(file, '{"cluster_id":"ab","next_revision":1,"prefix":"","other_shards":[1]}');
+  t.throws(() => readCheckpoint(file), { code: 'USAGE' });
+});
