@@ -2,8 +2,9 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { projectFile } from '../../repo/paths.js';
+import { metricsText } from '../../unit/observe/metrics-text.js';
 
 const RULES = projectFile('docs/monitoring/alerts.yml');
 const MINUTES = 30;
@@ -29,9 +30,9 @@ const expiring = (well: number, ill: number): Series[] => [
 ];
 
 /** Three shards of one node each. Only the last one is ever in trouble. */
-function ofShards(name: string, well: string, ill = well, labels = ''): Series[] {
+function ofShards(name: string, well: string, ill = well): Series[] {
   return ['main', 'eu', 'us'].map((shard, at) => {
-    const own = name.startsWith('holdfast_shard_') ? `shard="${shard}"` : labels;
+    const own = name.startsWith('holdfast_shard_') ? `shard="${shard}"` : '';
     return [`${name}{instance="${at}",${own}}`, well, shard === 'us' ? ill : well];
   });
 }
@@ -42,15 +43,6 @@ const owning = (ill: number): Series[] => [
   ...ofShards('holdfast_shard_slots_owned', '100+0', `${ill}+0`),
   ...stands('holdfast_shard_slots_owned{instance="late",shard="main"}', 300, 300),
 ];
-
-/** Healthy shards neither hide the trouble of another, nor add up to an alert. */
-const SHARD_CASES: Readonly<Record<string, readonly Series[]>> = {
-  HoldfastShardOwnership: owning(101),
-  HoldfastNoLeader: ofShards('holdfast_leader', '1+0', '0+0'),
-  HoldfastElections: ofShards('holdfast_elections_won_total', '0+0.1', '0+1'),
-  HoldfastStaleWritesRefused: ofShards('holdfast_fencing_refusals_total', '0+0', '0+1'),
-  HoldfastForcedRelease: ofShards('holdfast_leases_ended_total', '0+0', '0+1', 'cause="forced"'),
-};
 
 const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastNoLeader: stands('holdfast_leader', 1, 0),
@@ -94,6 +86,7 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastZoneMajority: stands('holdfast_zone_majority', 0, 1),
   HoldfastEventLoopStalls: stands('holdfast_event_loop_delay_p99_seconds', 0.02, 0.2),
   HoldfastAuditNotDelivered: stands('holdfast_audit_sink_away', 0, 1),
+  HoldfastAuditShardNotRead: stands('holdfast_audit_shard_away{shard="us"}', 0, 1),
   HoldfastStaleWritesRefused: rises('holdfast_fencing_refusals_total'),
   HoldfastForcedRelease: rises('holdfast_leases_ended_total{cause="forced"}'),
   HoldfastSpansLost: rises('holdfast_spans_total{state="dropped"}'),
@@ -136,6 +129,14 @@ function inCluster(series: string, cluster: string): string {
   return `${name}{cluster="${cluster}",${labels}`;
 }
 
+function judge(t: Test, tests: readonly object[], rules = [RULES]): void {
+  const directory = t.testdir({ 'test.yml': JSON.stringify({ rule_files: rules, tests }) });
+  const words = ['test', 'rules', path.join(directory, 'test.yml')];
+  const { error, stdout, stderr } = spawnSync('promtool', words, { encoding: 'utf8' });
+  t.error(error);
+  t.match(stdout + stderr, /SUCCESS/);
+}
+
 t.test('every alert rings in its trouble, and not while all is well', async (t) => {
   const alerts = readFileSync(RULES, 'utf8').match(/(?<=- alert: )\w+/g) ?? [];
   t.same(Object.keys(CASES).sort(), alerts.sort(), 'each rule has its case');
@@ -143,10 +144,7 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
     const usual = RELATIVE.includes(alert) ? [ruleTest(alert, all, true, true)] : [];
     return [ruleTest(alert, all, false), ruleTest(alert, all, true), ...usual];
   });
-  for (const [alert, own] of Object.entries(SHARD_CASES)) {
-    const all = [...own, ...ofShards('holdfast_shard_info', '1+0')];
-    tests.push(ruleTest(alert, all, false), ruleTest(alert, all, true));
-  }
+  tests.push(ruleTest('HoldfastShardOwnership', owning(101), true));
   // The trouble of one cluster shows beside a healthy one, and two healthy ones do not add up.
   for (const [alert, all] of Object.entries(CASES)) {
     const healthy = all.map(([series, well]): Series => [inCluster(series, 'a'), well, well]);
@@ -160,9 +158,89 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
   ]);
   const replayed = restarts.map(([series = '', values = '']): Series => [series, values, values]);
   tests.push(ruleTest('HoldfastForcedRelease', replayed, false));
-  const directory = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
-  const words = ['test', 'rules', path.join(directory, 'test.yml')];
-  const { error, stdout, stderr } = spawnSync('promtool', words, { encoding: 'utf8' });
-  t.error(error);
-  t.match(stdout + stderr, /SUCCESS/);
+  judge(t, tests);
+});
+
+/** These are about the whole cluster, or about the exporter. */
+const OF_ALL_SHARDS = /ShardOwnership|AuditNotDelivered|AuditSenderStopped|AuditShardNotRead/;
+/** These judge the total, so a shard with a little of such traffic is named too. */
+const OF_THE_TOTAL = /NamesListed|NamesGuessed|Forbidden|AuthenticationFails/;
+
+/** A test of which shards the alert names after half an hour. */
+function shardTest(alert: string, input: readonly (readonly string[])[], named: string[]): object {
+  const expr = `count by (shard) (ALERTS{alertname="${alert}",alertstate="firing"})`;
+  const samples = named.map((shard) => ({ labels: `{shard="${shard}"}`, value: 1 }));
+  return {
+    interval: '1m',
+    input_series: input.map(([series, values]) => ({ series, values })),
+    promql_expr_test: [{ expr, eval_time: `${MINUTES}m`, exp_samples: samples }],
+  };
+}
+
+t.test('an alert names the shard in trouble, which healthy ones do not hide', async (t) => {
+  const cases = Object.entries(CASES).filter(([alert]) => !OF_ALL_SHARDS.test(alert));
+  const shards = ['main', 'eu', 'us'];
+  const inputOf = (all: readonly Series[], inTrouble: string): string[][] =>
+    shards.flatMap((shard) => [
+      [`holdfast_shard_info{instance="${shard}",shard="${shard}"}`, `1x${MINUTES}`],
+      ...all.map(([series, well, ill]) => {
+        const [name, labels = '}'] = series.replace(/instance="1",?/, '').split('{');
+        const values = `${shard === inTrouble ? ill : well}x${MINUTES}`;
+        return [`${name}{instance="${shard}",${labels}`, values];
+      }),
+    ]);
+  const tests = cases.flatMap(([alert, all]) => [
+    shardTest(alert, inputOf(all, ''), []),
+    shardTest(alert, inputOf(all, 'us'), OF_THE_TOTAL.test(alert) ? shards : ['us']),
+  ]);
+  const elections: Series[] = [['holdfast_elections_won_total', '0+0.1', '']];
+  tests.push(shardTest('HoldfastElections', inputOf(elections, ''), []));
+  // The only node of `us` dies after five minutes. The node `new` was never scraped.
+  const death = [
+    ...inputOf([...stands('holdfast_leader', 1, 1), ...stands('up{job="holdfast"}', 1, 1)], '').map(
+      ([series = '', values = '']) => {
+        if (!series.includes('"us"')) return [series, values];
+        return [series, series.startsWith('up') ? `1x5 0x${MINUTES}` : '1x5 stale'];
+      },
+    ),
+    ['up{job="holdfast",instance="new"}', `0x${MINUTES}`],
+  ];
+  tests.push(shardTest('HoldfastNoLeader', death, ['us']));
+  tests.push(shardTest('HoldfastNodeDown', death.slice(0, -1), ['us']));
+  judge(t, tests);
+});
+
+t.test('each Grafana panel has lines for each shard, and also without shards', async (t) => {
+  const board = readFileSync(projectFile('docs/monitoring/grafana.json'), 'utf8');
+  const { panels } = JSON.parse(board) as { panels: { targets: Record<string, string>[] }[] };
+  const targets = panels.flatMap((panel) => panel.targets);
+  const ofNodes = targets.filter(({ expr = '' }) => !/_audit_(sink|lag|shard)/.test(expr));
+  t.strictSame(
+    ofNodes.filter(({ legendFormat }) => !legendFormat?.includes('{{shard}}')),
+    [],
+  );
+  const used = new Set(board.match(/\w+/g));
+  const samples = [...(await metricsText()).matchAll(/^(\w+)(?:\{(.*)\})? /gm)];
+  const inputOf = (shard: string): object[] =>
+    samples.flatMap(([, name = '', labels = '']) => {
+      if (!used.has(name) || (shard === '' && name.startsWith('holdfast_shard_'))) return [];
+      const own = labels.replace(/shard="\w+"/, `shard="${shard}"`);
+      const values = /_(total|bucket)$/.test(name) ? '0+1x20' : '1x20';
+      return { series: `${name}{instance="node-${shard}",${own}}`, values };
+    });
+  const tests = [['main', 'eu'], ['']].map((shards) => ({
+    interval: '15s',
+    input_series: shards.flatMap(inputOf),
+    promql_expr_test: ofNodes
+      .filter(({ expr = '' }) => shards.length > 1 || !expr.startsWith('holdfast_shard_'))
+      .map(({ expr }) => ({
+        expr: `group by (shard) (${expr})`,
+        eval_time: '5m',
+        exp_samples: shards.map((shard) => ({
+          labels: shard ? `{shard="${shard}"}` : '{}',
+          value: 1,
+        })),
+      })),
+  }));
+  judge(t, tests, []);
 });
