@@ -10,8 +10,7 @@ import { Brand, type Login, Who } from './login.js';
 import { html } from './markup.js';
 import { NO_ANSWER } from './node.js';
 import type { Scope } from './shards/scope.js';
-import { ShardSelector } from './shards/shard-map.js';
-import { ShardNotices } from './shards/shard-notices.js';
+import { ShardNotices, ShardSelector } from './shards/shard-header.js';
 import { summaryOf, toneOf, upOf, worstOf } from './verdict.js';
 
 interface Shown {

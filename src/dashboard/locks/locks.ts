@@ -12,7 +12,8 @@ import { Covers, coverageOf, keyOf, MissingShards, oneShard } from '../shards/sc
 import type { ViewProps } from '../view.js';
 import { LockPanel } from './lock-panel.js';
 import { FIRST_PAGE, LockTable, orderOf } from './lock-table.js';
-import { ageText, isStale, type LockPage, searchShards } from './requests.js';
+import { ageText, isStale, type LockPage } from './requests.js';
+import { searchShards } from './shard-search.js';
 
 /** As in styles/locks.css: the panel takes the place of the list. */
 const NARROW = '(max-width: 1100px)';
@@ -74,7 +75,7 @@ function LockList({ caller, address, clients, scope }: ViewProps) {
     ${page !== null && isStale(page) && stale}
     <${LockTable} page=${page} isLoading=${polled.isLoading} address=${address}
       clients=${clients} hasShards=${scope.isAll} />
-    ${page?.locks.length === 0 && html`<${Empty} page=${page} address=${address} covers=${covers} />`}
+    ${page?.locks.length === 0 && html`<${Empty} ...${{ page, address, covers }} />`}
     ${page !== null && page.total > page.locks.length && html`<div class="toolbar">${pager}</div>`}
     ${!allowsSome(caller, 'inventory') && html`<${Needs} what="Naming clients" verb="inventory" />`}
   </section>`;

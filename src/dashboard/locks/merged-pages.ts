@@ -1,8 +1,8 @@
 /**
  * Merges one page of locks from each shard into one page in the same order.
  *
- * A node's cursor is `KEY:NAME`. The keys of the sorts by age and by expiry are in one shard's time,
- * so the cursor of a merged page has a key for each shard: `main=-70,eu=-9070:NAME`.
+ * A node's cursor is `KEY:NAME`. The keys of the sorts by age and by expiry are in one shard's
+ * time, so the cursor of a merged page has a key for each shard: `main=-70,eu=-9070:NAME`.
  */
 import type { Parts } from '../shards/scope.js';
 import type { Lock, LockPage } from './requests.js';

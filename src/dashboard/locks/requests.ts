@@ -9,8 +9,7 @@ import type {
 } from '../../views/json-types.js';
 import { formatDuration } from '../format.js';
 import { type Parameters, post, read } from '../node.js';
-import { type Missing, readEach, type Scope } from '../shards/scope.js';
-import { cursorAt, mergePages, type Order } from './merged-pages.js';
+import type { Missing } from '../shards/scope.js';
 
 /** What a search adds to a holder or a waiter, if the caller has the verbs for it. */
 interface Found {
@@ -94,23 +93,6 @@ export async function searchLocks(parameters: Parameters): Promise<LockPage> {
   const page = await read<LockPage>('v1/search/locks', parameters, SEARCH_DEADLINE_MS);
   const { cluster_time, shard } = page;
   return { ...page, locks: page.locks.map((lock) => ({ ...lock, cluster_time, shard })) };
-}
-
-export interface Search extends Order {
-  readonly contains: string;
-  /** The session that must hold the locks; '' for any. */
-  readonly session: string;
-  readonly cursor: string;
-}
-
-export async function searchShards(scope: Scope, search: Search): Promise<LockPage> {
-  const { contains, session, sort, isDescending, isBackward, cursor, limit } = search;
-  const criteria = { contains, held_by: session, sort, descending: isDescending ? 'true' : null };
-  const ask = (shard: string): Promise<LockPage> => {
-    const from = { [isBackward ? 'before' : 'after']: cursorAt(cursor, shard) };
-    return searchLocks({ ...criteria, ...from, limit, shard });
-  };
-  return session === '' ? mergePages(await readEach(scope, ask), search) : ask('');
 }
 
 /**

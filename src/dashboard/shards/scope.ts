@@ -37,7 +37,7 @@ export function keyOf({ states, shard, isAll }: Scope): string {
   return isAll ? states.map((each) => `${each.name} ${obstacleOf(each) === ''}`).join() : shard;
 }
 
-/** Asks each shard of the scope, but waits for none that is known to be silent. Rejects if all fail. */
+/** Asks each shard of the scope that is not known to be silent. Rejects if none answers. */
 export async function readEach<Value>(
   { states, shard, isAll }: Scope,
   ask: (shard: string) => Promise<Value>,

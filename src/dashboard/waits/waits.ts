@@ -1,14 +1,8 @@
 /** The waits view: who waits for whom, among the locks with the longest queues. */
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { browser, type Element } from '../browser.js';
-import {
-  ageText,
-  isStale,
-  type Lock,
-  type LockPage,
-  searchLocks,
-  searchShards,
-} from '../locks/requests.js';
+import { ageText, isStale, type Lock, type LockPage, searchLocks } from '../locks/requests.js';
+import { searchShards } from '../locks/shard-search.js';
 import { html } from '../markup.js';
 import { Problem, SearchBox } from '../parts.js';
 import { usePolled } from '../poll.js';

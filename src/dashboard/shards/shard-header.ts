@@ -1,5 +1,7 @@
-/** The warnings of every shard, each with the shard's name. */
+/** What shards add to the header: the warnings of each, and the choice of the one to show. */
 import { printable } from '../../views/shell-quote.js';
+import { linkTo } from '../address.js';
+import { browser, type Typed } from '../browser.js';
 import { WarningNotice } from '../health.js';
 import { html } from '../markup.js';
 import { NO_ANSWER } from '../node.js';
@@ -27,4 +29,21 @@ function noticesOf(state: ShardState, isChosen: boolean) {
 
 export function ShardNotices({ scope: { states, shard, isAll } }: { scope: Scope }) {
   return states.map((state) => noticesOf(state, !isAll && state.name === shard));
+}
+
+/**
+ * Cursors and revisions belong to one shard, so a change keeps only the view. `offersAll` is false
+ * for a view that can show only one shard.
+ */
+export function ShardSelector(shown: { scope: Scope; view: string; offersAll: boolean }) {
+  const { scope, view, offersAll } = shown;
+  const choose = (event: Typed): void => {
+    browser.location.hash = linkTo(view, { shard: event.currentTarget.value });
+  };
+  return html`<label class="shard">Shard
+    <select id="shard" value=${scope.isAll && offersAll ? '' : scope.shard} onChange=${choose}>
+      ${offersAll && html`<option value="">all shards</option>`}
+      ${scope.states.map(({ name }) => html`<option key=${name} value=${name}>${name}</option>`)}
+    </select>
+  </label>`;
 }
