@@ -50,8 +50,8 @@ export class Positions {
       this.note(`the shard ${shard} is new to this checkpoint; exporting its events too`);
     } else {
       before.isEnded = true;
-      const lost = `its events from revision ${before.next ?? 1} until the restore are not exported`;
-      this.note(`the shard ${shard} was restored; ${lost}`);
+      const lost = `its events from revision ${before.next ?? 1} until the restore`;
+      this.note(`the shard ${shard} was restored; ${lost} are not exported`);
     }
     // Asking for revision 1 reveals a history that was cut. A restored stream begins far higher.
     const isRestored = before !== undefined || base > 0;
