@@ -22,6 +22,7 @@ import type { ListedConnection, ListedSession, ListedWait, ListedWatch } from '.
 import { broadcast } from './shards/broadcast.js';
 import { checkPlacedId, withPlacedIds } from './shards/ids.js';
 import { Router } from './shards/router.js';
+import { markShard } from './shards/shard-mark.js';
 
 /** How an operator's command is sent. */
 export interface AdminCallOptions extends CallOptions {
@@ -192,7 +193,7 @@ export class Admin {
     return this.#list('watches', options);
   }
 
-  async *#list<Item>(
+  async *#list<Item extends object>(
     kind: InventoryKind,
     given: InventoryOptions,
   ): AsyncGenerator<Item, void, undefined> {
@@ -207,7 +208,11 @@ export class Admin {
         const [rows, nodeId] = [listAt(page.fields, 0), numberAt(page.fields, 2)];
         const context = { nowMs: page.clusterTimeMs, nodeId };
         for (const row of rows) {
-          yield withPlacedIds(readRow<Item>(INVENTORY_ROWS[kind], row, context), shard.number);
+          const item = withPlacedIds(
+            readRow<Item>(INVENTORY_ROWS[kind], row, context),
+            shard.number,
+          );
+          yield isOfNode ? item : markShard(item, shard.leader.addresses);
         }
       }
     }

@@ -16,6 +16,7 @@ import { checkPlacedId } from './shards/ids.js';
 import { Route } from './shards/route.js';
 import type { Router } from './shards/router.js';
 import type { Shard } from './shards/shard.js';
+import { markShard } from './shards/shard-mark.js';
 import type { TimeLeft } from './time/time-left.js';
 
 /** What to explain: any combination of a lock, a request and a lease; or a session alone. */
@@ -43,6 +44,8 @@ export interface Explanation {
   readonly frees: string | null;
   readonly revision: number;
   readonly clusterTimeMs: number;
+  /** With shards: the one whose times, revisions and numbers of principals these are. */
+  readonly shard?: string;
 }
 
 const SUBJECTS = ['name', 'request', 'lease', 'session'] as const;
@@ -127,7 +130,7 @@ async function explainAt(
     const { operation, mayBeRefused } = at.value;
     at = steps.next(mayBeRefused && !seeksLock ? null : await asked(ask, operation, mayBeRefused));
   }
-  return at.value;
+  return markShard(at.value, shard.leader.addresses);
 }
 
 async function asked(
@@ -152,5 +155,6 @@ function explanationOf(json: Json): Explanation {
     frees: frees === null ? null : String(frees),
     revision: Number(json['revision']),
     clusterTimeMs: Number(json['cluster_time']),
+    ...(typeof json['shard'] === 'string' && { shard: json['shard'] }),
   };
 }

@@ -12,6 +12,7 @@ import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkFlag, checkInteger, checkOptions, propertyOf, shown } from './arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
 import { isOpen } from './connection/cleanup-queue.js';
+import type { ClusterAddresses } from './connection/cluster-addresses.js';
 import { membersAt, resultOf } from './connection/reply.js';
 import { badRequest, isRedirect } from './errors.js';
 import { type LockView, type LookupView, lockViewOf } from './lock-view.js';
@@ -22,6 +23,7 @@ import { checkPlacedId, type PlacedId } from './shards/ids.js';
 import { MergedList } from './shards/merged-list.js';
 import { Route } from './shards/route.js';
 import type { Router } from './shards/router.js';
+import { markShard } from './shards/shard-mark.js';
 
 /** How to read one lock. */
 export interface GetOptions extends CallOptions {
@@ -77,7 +79,7 @@ export class Reads {
       stale: checkFlag('stale', options.stale),
       atLeastRevision: revision,
     });
-    return this.#readLock(name, operation, options, lockViewOf);
+    return this.#readLock(name, operation, options, markedLockOf);
   }
 
   /** Each page is linearizable by itself. */
@@ -155,7 +157,7 @@ export class Reads {
     name: string,
     operation: PackValue[],
     options: CallOptions,
-    viewOf: (name: string, reply: Reply) => View,
+    viewOf: (name: string, reply: Reply, from: ClusterAddresses) => View,
   ): Promise<View> {
     const router = this.#router;
     let deadlineMs = checkDeadline(options.deadlineMs);
@@ -164,7 +166,7 @@ export class Reads {
     if (!isPinned || leader.hasLeader) {
       const call = leader.call({ operation, deadlineMs, isLogged: false, isRead: true, isPinned });
       try {
-        return viewOf(name, await call.result);
+        return viewOf(name, await call.result, leader.addresses);
       } catch (error) {
         deadlineMs = call.remainingMs();
         if (!isRedirect(error) && !(isPinned && deadlineMs > 0 && lostItsNode(error))) throw error;
@@ -173,13 +175,18 @@ export class Reads {
     const route = new Route(router, name);
     const timeLeft = router.timeLeft(deadlineMs);
     const ask = (): Promise<Reply> => route.shard.read(operation, timeLeft.ms);
-    return viewOf(name, await router.read(route, timeLeft, ask));
+    const reply = await router.read(route, timeLeft, ask);
+    return viewOf(name, reply, route.shard.leader.addresses);
   }
 }
 
 /** The call has already retried the other refusals that may pass. */
 function lostItsNode(error: unknown): boolean {
   return isOpen(error) && !['OVERLOADED', 'LIMIT', 'SHARD_MOVING'].includes(error.code);
+}
+
+function markedLockOf(name: string, reply: Reply, from: ClusterAddresses): LockView {
+  return markShard(lockViewOf(name, reply), from);
 }
 
 function tokenCheckOf(_name: string, reply: Reply): TokenCheck {

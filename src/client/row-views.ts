@@ -154,6 +154,8 @@ export interface LockSummary {
   readonly yieldRequested?: true;
   /** When the state was read. Cluster time, ms. */
   readonly clusterTimeMs: number;
+  /** With shards: the one whose times, revisions and numbers of principals these are. */
+  readonly shard?: string;
 }
 
 /** The rule that disables a lock. */
@@ -192,6 +194,8 @@ export interface LockEvent extends EventTermsView {
   readonly principal: number;
   /** The time of its log entry. Cluster time, ms. */
   readonly clusterTimeMs: number;
+  /** With shards: the one whose times, revisions and numbers of principals these are. */
+  readonly shard?: string;
 }
 
 /** One committed event, with what caused it. */
@@ -249,6 +253,8 @@ export interface ListedSession {
   readonly metadata: Uint8Array | null;
   /** When the state was read. Cluster time, ms. */
   readonly clusterTimeMs: number;
+  /** With shards: the one whose times, revisions and numbers of principals these are. */
+  readonly shard?: string;
 }
 
 /** A queued acquire. A set is listed once for each name. */
@@ -259,6 +265,8 @@ export interface ListedWait extends WaiterView {
   readonly sessionId: string | null;
   /** When the state was read. Cluster time, ms. */
   readonly clusterTimeMs: number;
+  /** With shards: the one whose times, revisions and numbers of principals these are. */
+  readonly shard?: string;
 }
 
 /** The client at the other end of a connection. */

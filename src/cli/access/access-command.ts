@@ -70,14 +70,19 @@ export function printChange(
   return ExitCode.Ok;
 }
 
-/** Prints `{ [what]: json }`, or a table whose first row is its heading. */
+/** Prints `{ [what]: json }`, or a table under its heading, and the shards that were silent. */
 export function printList(
   input: CommandInput,
   what: string,
   json: readonly object[],
   rows: readonly (readonly string[])[],
+  missingShards?: readonly string[],
 ): number {
-  input.output.result({ [what]: json }, json.length === 0 ? [] : formatTable(rows));
+  const missing = missingShards && { missing_shards: missingShards };
+  input.output.result({ [what]: json, ...missing }, json.length === 0 ? [] : formatTable(rows));
+  if (missingShards) {
+    input.output.note(`no answer from ${missingShards.join(', ')}; any use there is left out`);
+  }
   if (json.length === 0 && !input.output.isJson) input.output.note(`there are no ${what}`);
   return ExitCode.Ok;
 }

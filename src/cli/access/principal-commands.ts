@@ -68,16 +68,26 @@ async function remove(input: CommandInput): Promise<number> {
 function rowOf(principal: ListedPrincipal): string[] {
   const { name, number, tenant, roles, tokens, usage, login = 'any' } = principal;
   const counts = [tokens.length, usage.leases, usage.waits, usage.sessions, usage.results];
-  return [name, String(number), tenant ?? '-', roles.join() || '-', ...counts.map(String), login];
+  const each = Object.entries(principal.numbers ?? {}).map((entry) => entry.join(':'));
+  return [
+    name,
+    each.join() || String(number),
+    tenant ?? '-',
+    roles.join() || '-',
+    ...counts.map(String),
+    login,
+  ];
 }
 
 async function list(input: CommandInput): Promise<number> {
   const all = await reading(input, (client, deadline) => collect(client.auth.principals(deadline)));
-  const json = all.map(({ name, number, tenant, roles, tokens, usage, login = 'any' }) => {
-    return { principal: name, number, tenant, roles, tokens: tokens.map(tokenJson), usage, login };
+  const json = all.map(({ name, number, numbers, tenant, roles, tokens, usage, login = 'any' }) => {
+    const named = { principal: name, number, ...(numbers && { numbers }) };
+    return { ...named, tenant, roles, tokens: tokens.map(tokenJson), usage, login };
   });
   const heading = 'principal number tenant roles tokens leases waits sessions results login';
-  return printList(input, 'principals', json, [heading.split(' '), ...all.map(rowOf)]);
+  const rows = [heading.split(' '), ...all.map(rowOf)];
+  return printList(input, 'principals', json, rows, all.at(-1)?.missingShards);
 }
 
 const NAME = { name: 'NAME', summary: 'up to 64 letters, digits and . _ @ -', isRequired: true };
@@ -129,7 +139,9 @@ export const principalCommands: readonly CommandSpec[] = [
     path: ['auth', 'principal', 'list'],
     scope: 'all',
     summary: 'list the principals with their roles and what they use',
-    details: 'Holders, waiters and events name a principal by its number.',
+    details:
+      'Holders, waiters and events name a principal by its number. Each shard has its own ' +
+      'numbers, so with shards they are listed as SHARD:NUMBER, and the use is that in all.',
     arguments: [],
     options: CLUSTER_OPTIONS,
     examples: [{ args: 'auth principal list', description: 'all principals' }],

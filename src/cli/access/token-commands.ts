@@ -91,7 +91,8 @@ async function list(input: CommandInput): Promise<number> {
     describeExpiry(token),
     describeUse(token),
   ]);
-  return printList(input, 'tokens', json, [['id', 'principal', 'expiry', 'last use'], ...rows]);
+  const heading = ['id', 'principal', 'expiry', 'last use'];
+  return printList(input, 'tokens', json, [heading, ...rows], all.at(-1)?.missingShards);
 }
 
 export const tokenCommands: readonly CommandSpec[] = [

@@ -94,9 +94,10 @@ function heardWithinMs({ deadlineMs, clusterTimeMs }: ForcedRelease): number {
 }
 
 /** Describes the ended lease and the operator's next step. */
-export function releasedLines(name: string, forced: ForcedRelease): string[] {
+export function releasedLines(name: string, forced: ForcedRelease, shard?: string): string[] {
   const { barrierToken, token, principal, metadata } = forced;
-  const who = metadata === null ? `principal ${principal}` : decodeText(metadata);
+  const where = shard === undefined ? '' : ` of the shard ${shard}`;
+  const who = metadata === null ? `principal ${principal}${where}` : decodeText(metadata);
   if (token === 0)
     return [
       `${name}  the delay after the lease of ${who} is ended`,
@@ -139,9 +140,15 @@ function otherEffects(before: LockView | undefined, { token }: ForcedRelease, is
 async function forceRelease(input: CommandInput): Promise<number> {
   const name = input.args[0] ?? '';
   const selector = readLeaseSelector(input);
-  const [before, forced] = await atLeader(input, async (client, adminOptions) => {
+  const [before, forced, shard] = await atLeader(input, async (client, adminOptions) => {
     const lock = await client.get(name, { deadlineMs: LOOK_MS_MAX }).catch(() => undefined);
-    return [lock, await client.admin.forceRelease(name, selector, adminOptions)] as const;
+    const ended = await client.admin.forceRelease(name, selector, adminOptions);
+    const router = (await import('../../client/client.js')).Client.routerOf(client);
+    return [
+      lock,
+      ended,
+      router.mapCache.isSharded ? router.ownerOf(name).name : undefined,
+    ] as const;
   }).catch((error: unknown) => {
     if (!isHoldfastError(error, 'CONFLICT')) throw error;
     throw reworded(error, `${error.message}; look again: ${holdfastCommand('get', name)}`);
@@ -160,9 +167,10 @@ async function forceRelease(input: CommandInput): Promise<number> {
     cluster_time: clusterTimeMs,
     heard_within_ms: heardWithinMs(forced),
     next,
+    ...(shard && { shard }),
   };
   const effects = otherEffects(before, forced, selector.any === true);
-  input.output.result(json, [...releasedLines(name, forced), ...effects]);
+  input.output.result(json, [...releasedLines(name, forced, shard), ...effects]);
   return ExitCode.Ok;
 }
 

@@ -63,10 +63,11 @@ function lockLines(explanation: Json): string[] {
 
 /** Formats an explanation. `session` is the id of the session being explained, or null. */
 export function explanationLines(explanation: Json, session: string | null): string[] {
-  const { name, cause } = explanation;
+  const { name, cause, shard } = explanation;
   const nameless = session === null ? 'a lock whose name is no longer known' : `session ${session}`;
   const lines = [`${name ?? nameless}: ${cause}`];
   for (const sentence of explanation['says'] as readonly string[]) lines.push(`  ${sentence}`);
+  if (shard !== undefined) lines.push(`  All numbers and times are those of the shard ${shard}.`);
   if (name !== null) lines.push(...lockLines(explanation));
   const events = explanation['events'] as readonly EventJson[];
   const attributions = explanation['said'] as readonly Json[];

@@ -44,7 +44,8 @@ function disabledLine({ name, isPrefix, revision, actor, reason }: DisabledView)
 }
 
 function summaryJson(lock: LockSummary): Json {
-  return { ...shownLockJson(lock), cluster_time: lock.clusterTimeMs };
+  const { clusterTimeMs, shard } = lock;
+  return { ...shownLockJson(lock), cluster_time: clusterTimeMs, ...(shard && { shard }) };
 }
 
 /** The output of `get --json`. */
@@ -120,6 +121,7 @@ function describeState(lock: LockSummary): string {
 
 export function lockLines(lock: LockView): string[] {
   const lines = [`${lock.name}  ${describeState(lock)}`];
+  if (lock.shard !== undefined) lines.push(`shard     ${lock.shard}`);
   const use = describeUse(lock);
   if (use !== '') lines.push(`use       ${use}`, ...sharerLines(lock));
   else if (lock.holder !== null) lines.push(...holderLines(lock.holder, lock.clusterTimeMs));

@@ -69,6 +69,8 @@ export interface ListedPrincipal extends Gathered {
   readonly name: string;
   /** The number by which the home shard's holders and events name it. It is never reused. */
   readonly number: number;
+  /** With several shards: its number in each that answered. A lock or event names its `shard`. */
+  readonly numbers?: Readonly<Record<string, number>>;
   readonly tenant: string | null;
   readonly roles: readonly string[];
   readonly tokens: readonly ListedToken[];
@@ -138,10 +140,13 @@ export function authStatusOf(answer: Json): AuthStatus {
 }
 
 export function principalOf(row: Json): ListedPrincipal {
+  const numbers: Record<string, number> = { ...Object(row['numbers']) };
+  const hasShards = Object.keys(numbers).length > 1 || 'missingShards' in gatheredOf(row);
   return {
     ...administratorOf(row, gatheredOf(row)),
     ...gatheredOf(row),
     number: Number(row['number']),
+    ...(hasShards && { numbers }),
     tenant: textOrNull(row['tenant']),
     roles: namesOf(row['roles']),
     ...((row['login'] ?? 'any') !== 'any' && { login: row['login'] as Login }),

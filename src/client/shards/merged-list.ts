@@ -7,6 +7,7 @@ import { nameAt, summariesAt } from '../lock-view.js';
 import type { LockSummary } from '../row-views.js';
 import type { Router } from './router.js';
 import type { Shard } from './shard.js';
+import { markShard } from './shard-mark.js';
 
 export interface ListPlan {
   readonly prefix: string;
@@ -81,7 +82,8 @@ export class MergedList {
       this.#parts = [];
       return;
     }
-    part.locks = [...summariesAt(page, 0)].reverse();
+    const { addresses } = shard.leader;
+    part.locks = [...summariesAt(page, 0)].map((lock) => markShard(lock, addresses)).reverse();
     part.hasMore = page.fields[1] !== null;
     if (part.hasMore) part.cursor = nameAt(page.fields, 1);
   }

@@ -19,6 +19,7 @@ import { badRequest, clientClosed, type HoldfastError, isHoldfastError } from '.
 import { checkPrefix } from '../options.js';
 import { viewOf } from '../row-reader.js';
 import type { AuditEvent } from '../row-views.js';
+import { markShard } from '../shards/shard-mark.js';
 import { AuditPages, type AuditPlan, type PageRequest, type WirePage } from './audit-pages.js';
 
 /** A consumer's position in the stream. Store it as JSON. */
@@ -136,7 +137,10 @@ export class AuditStreams {
     const stop = this.#context.aborts.watch(options.signal, () => pages.close());
     if (options.signal?.aborted === true) pages.close();
     try {
-      yield* pagesFrom(pages, options, afterPage);
+      for await (const page of pagesFrom(pages, options, afterPage)) {
+        for (const event of page.events) markShard(event, this.#plan.addresses);
+        yield page;
+      }
       if (reason !== undefined) throw reason;
     } finally {
       stop();

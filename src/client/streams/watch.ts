@@ -24,6 +24,7 @@ import { badRequest, ErrorCode, type HoldfastError } from '../errors.js';
 import { summariesAt } from '../lock-view.js';
 import { readRow } from '../row-reader.js';
 import type { LockEvent, LockSummary } from '../row-views.js';
+import { markShard } from '../shards/shard-mark.js';
 import type { Timer } from '../time/clock.js';
 import { NodeRotation } from './node-rotation.js';
 
@@ -201,14 +202,16 @@ export class WatchStream implements ConnectionListener {
     const revision = numberAt(fields, 1);
     const locks = fields[2];
     if (Array.isArray(locks)) {
-      const summaries = summariesAt(reply, 2);
+      const summaries = summariesAt(reply, 2).map((lock) => markShard(lock, this.#nodes.addresses));
       this.#items.push({ type: 'snapshot', isFirst: !this.#isInSnapshot, locks: summaries });
       this.#isInSnapshot = true;
       return;
     }
     const isBeforeSnapshot = this.#wantsSnapshot && !this.#isInSnapshot;
     if (isBeforeSnapshot) return;
-    for (const row of listAt(fields, 0)) this.#items.push(readRow<LockEvent>(EVENT_ROW, row));
+    for (const row of listAt(fields, 0)) {
+      this.#items.push(markShard(readRow<LockEvent>(EVENT_ROW, row), this.#nodes.addresses));
+    }
     if (listAt(fields, 0).length === 0) this.#items.push({ type: 'progress', revision });
     // The snapshot is complete, so from here on a revision is enough to resume.
     this.#wantsSnapshot = false;

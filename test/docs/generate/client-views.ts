@@ -34,6 +34,12 @@ const VIEWS: Record<string, readonly [row: Row, comment: string, parent?: string
   ListedWatch: [watches, 'A watch at one node.', 'ListedCaller'],
 };
 
+/** The client adds `shard` to these. The views that extend one of them inherit it. */
+const OF_A_SHARD = ['LockSummary', 'LockEvent', 'ListedSession', 'ListedWait'];
+const SHARD_FIELD =
+  '  /** With shards: the one whose times, revisions and numbers of principals these are. */\n' +
+  '  readonly shard?: string;';
+
 /** Released types that are wider or narrower than what the schema would give. */
 const RELEASED: Record<string, string> = {
   'LockSummary.fencing': 'string',
@@ -96,7 +102,9 @@ export function viewsSource(): string {
     const inherited = parent === undefined ? [] : VIEWS[parent]![0].properties;
     const own = row.properties.filter((each) => each.view !== null && !inherited.includes(each));
     const head = `export interface ${name}${parent === undefined ? '' : ` extends ${parent}`} {`;
-    return [comment(text), head, ...own.map((each) => declaration(name, each)), '}'].join('\n');
+    const fields = own.map((each) => declaration(name, each));
+    if (OF_A_SHARD.includes(name)) fields.push(SHARD_FIELD);
+    return [comment(text), head, ...fields, '}'].join('\n');
   });
   const modes =
     '`exclusive`: one holder. `shared`: any number of readers. `semaphore`: permits of a capacity.';

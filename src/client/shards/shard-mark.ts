@@ -1,0 +1,7 @@
+/** Marks a result with its shard, whose times, revisions and numbers of principals it has. */
+import type { ClusterAddresses } from '../connection/cluster-addresses.js';
+
+/** Changes `view`, unless the cluster has no shards. */
+export function markShard<View extends object>(view: View, { shardName }: ClusterAddresses): View {
+  return shardName === '' ? view : Object.assign(view, { shard: shardName });
+}
