@@ -35,7 +35,7 @@ type Leader struct {
 // WatchOptions says what to watch. The zero value follows one lock from now on.
 type WatchOptions struct {
 	Prefix   bool   // Prefix follows all locks whose names begin with the name.
-	Shard    string // Shard selects one shard's part of a prefix that spans several.
+	Shard    string // Shard selects one shard's part of a prefix. By default, all shards are covered.
 	Revision int64  // Revision is the first revision to deliver.
 	Snapshot bool   // Snapshot begins with the current state, and bridges any later gap with another.
 }
@@ -53,6 +53,7 @@ type Watcher struct {
 	open     *stream
 	unread   *Event
 	revision int64 // This is the next revision to deliver, or 0 if it is unknown.
+	spread   error // After this refusal, a node is asked to merge the shards of the prefix.
 }
 
 // Watch follows a lock or a prefix. No change after it returns is missed.
@@ -145,6 +146,10 @@ func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
 			return nil, ErrClosed
 		case errors.Is(err, ErrCompacted) && w.options.Snapshot:
 			w.revision = 0
+		case refusalOf(err).Code == "CROSS_SHARD" && w.spread == nil:
+			w.spread = err
+		case refusalOf(err).Field == "merge" && w.spread != nil:
+			return nil, w.spread // The node is of a release that cannot merge.
 		case !errors.As(err, &fault) || !fault.isTemporary() || now() >= giveUpAt:
 			return nil, err
 		}
@@ -164,6 +169,9 @@ func (w *Watcher) connect() (err error) {
 		if value != "" {
 			query.Set(name, value)
 		}
+	}
+	if w.spread != nil {
+		query.Set("merge", "true")
 	}
 	// Streams have their own route, so that a broken one does not move other requests.
 	w.open, err = w.client.openStream(w.ctx, &request{method: "GET", path: w.path, query: query, shard: eventStream})

@@ -61,6 +61,7 @@ export class EventStream {
   private readonly leaders = new LeaderChanges();
   private isOver = false;
   private hasSentLocks = false;
+  private hasBegun = false;
 
   constructor(
     replica: LocalReplica,
@@ -68,6 +69,8 @@ export class EventStream {
     private readonly plan: StreamPlan,
     private readonly sink: EventSink,
     private readonly onOver: () => void,
+    /** The shards that have names under the prefix, by this node's map. */
+    private readonly ownersNow: () => readonly string[],
   ) {
     const backlog = (): number => (sink.isBlocked ? WATCH_OUT_BYTES_MAX + 1 : 0);
     const onFrame = (bytes: Uint8Array, start: number, end: number): void => {
@@ -124,15 +127,27 @@ export class EventStream {
   private onWatchMessage(reply: Reply): void {
     const revision = Number(reply.fields[1]);
     const locks = reply.fields[2];
+    const namesOwners = !this.hasBegun && this.plan.partial && this.plan.name === null;
+    const owners = namesOwners && { owners: this.ownersNow() };
+    this.hasBegun = true;
     if (Array.isArray(locks)) {
       const shown = this.plan.name === null ? LISTED_LOCK : LOCK_SUMMARY;
       const rows = locks.map((row) => rowJson(shown, row, { nowMs: reply.clusterTimeMs }));
-      this.sink.send('snapshot', revision, { locks: rows, revision, first: !this.hasSentLocks });
+      this.sink.send('snapshot', revision, {
+        locks: rows,
+        revision,
+        first: !this.hasSentLocks,
+        ...owners,
+      });
       return;
     }
     const events = reply.fields[0];
     if (!Array.isArray(events) || events.length === 0) {
-      this.sink.send('progress', revision, { revision, cluster_time: reply.clusterTimeMs });
+      this.sink.send('progress', revision, {
+        revision,
+        cluster_time: reply.clusterTimeMs,
+        ...owners,
+      });
       return;
     }
     for (const row of events) {

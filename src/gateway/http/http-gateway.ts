@@ -114,7 +114,7 @@ export class HttpGateway {
     this.authentication = new Authentication(options.replica, nodeInfo, (call) =>
       this.onCall(call),
     );
-    this.streams = new StreamRoutes(options.replica, nodeInfo, this.authentication);
+    this.streams = new StreamRoutes(options.replica, nodeInfo, this.authentication, options.shards);
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
     const { serve } = this;
     this.router = new ShardRouter(options, nodeInfo, this.authentication, serve);

@@ -5,10 +5,12 @@
  * event-stream.ts and session-stream.ts produce the events.
  */
 
+import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
 import { HTTP_STREAMS_MAX } from '../limits.js';
+import { ownersUnder } from '../shards/owners.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import {
   answerBad,
@@ -82,6 +84,7 @@ export class StreamRoutes {
     private readonly replica: WaitingReplica,
     private readonly nodeInfo: () => NodeInfo,
     private readonly authentication: Authentication,
+    private readonly map: () => ShardState,
   ) {}
 
   get count(): number {
@@ -158,7 +161,9 @@ export class StreamRoutes {
     const stream: Stream =
       'secret' in plan
         ? new SessionStream(this.replica, reader, plan, sink, over)
-        : new EventStream(this.replica, reader, plan, sink, over);
+        : new EventStream(this.replica, reader, plan, sink, over, () =>
+            ownersUnder(this.map(), caller.identity.rights, plan.prefix ?? ''),
+          );
     count(1);
     this.streams.add(stream);
     return stream;

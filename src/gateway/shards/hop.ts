@@ -3,8 +3,10 @@
  * loops: only the node that the caller reached follows redirects.
  */
 import { PassThrough, type Readable } from 'node:stream';
+import type { Json } from '../../views/event-json.js';
 import type { NodeInfo } from '../http/answer.js';
 import { type Headers, HttpCall, type Routing } from '../http/http-call.js';
+import { parseJson } from '../http/json-body.js';
 import { RequestHead } from '../http/request-head.js';
 
 export interface Hop {
@@ -84,6 +86,12 @@ export function replyOf(status: number, headers: Headers, text: string): HopRepl
     error: status < 300 ? null : errorIn(text),
     rest: null,
   };
+}
+
+/** The first message of a stream. Its data is empty if that is no JSON object. */
+export function firstMessageOf({ text }: HopReply): { event: string; data: Json } {
+  const [, event = '', data = ''] = FIRST_MESSAGE.exec(text) ?? [];
+  return { event, data: Object(parseJson(Buffer.from(data))) };
 }
 
 /**

@@ -28,6 +28,8 @@ export interface RoutedRequest {
   readonly key: string;
   readonly hasSession: boolean;
   readonly hasNotAfter: boolean;
+  /** True for a watch of a prefix in all shards that own a part. */
+  readonly isMerged: boolean;
 }
 
 type Members = Record<string, unknown>;
@@ -74,6 +76,8 @@ export function readRequest(
 ): RoutedRequest | BadParameter {
   const query = new URLSearchParams(call.head.query);
   const shard = take(query, 'shard');
+  const isMerged = route.id === 'watch-prefix' && query.get('merge') === 'true' && shard === null;
+  if (isMerged) query.delete('merge');
   const lockName = takesName(route) ? take(query, 'name') : null;
   if (lockName !== null && !isName(lockName)) {
     return new BadParameter('name', `give 1 to ${NAME_BYTES_MAX} bytes without control characters`);
@@ -124,5 +128,6 @@ export function readRequest(
     key: route.isNamed && typeof given === 'string' ? given : call.drawnKey,
     hasSession: route.session === 'optional' && typeof members['session_id'] === 'string',
     hasNotAfter: typeof members['not_after'] === 'number',
+    isMerged,
   };
 }

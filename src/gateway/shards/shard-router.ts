@@ -38,6 +38,7 @@ import { HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import type { HopReply } from './hop.js';
 import { SHARD_ID_DIGITS, withShardIds, withShardName } from './ids.js';
+import { openMerged } from './merged-stream.js';
 import { badParameter, concerns, place, RoutingError, recheckHop } from './placement.js';
 import { HopFailure, RemoteHops } from './remote-hops.js';
 import { type ExchangeParts, RoutedExchange } from './routed-exchange.js';
@@ -157,6 +158,11 @@ export class ShardRouter {
       return;
     }
     const map = this.parts.map();
+    if (request.isMerged && map.isSharded && map.isAttached) {
+      const release = this.reserve(arrival);
+      if (release !== null) this.watchMerged(arrival, request).finally(release).catch(call.onError);
+      return;
+    }
     const needsMap = name !== null || request.shard !== null || request.idShards.some(Boolean);
     const isEarly = needsMap && !map.isSharded && this.isStarting();
     const destination = isEarly
@@ -229,10 +235,28 @@ export class ShardRouter {
       }
       return answerJsonText(call, node, status, named(text), headers);
     }
+    const withIds = (data: string): string =>
+      named(route.session === 'path' ? withShardIds(data, exchange.shard) : data);
+    await this.stream(arrival, { ...reply, headers }, rest, withIds);
+  }
+
+  private async watchMerged(arrival: Arrival, request: RoutedRequest): Promise<void> {
+    const { call, caller } = arrival;
+    const reply = await openMerged(this.parts, call, caller, request, this.nodeInfo());
+    if (reply instanceof RoutingError) this.refuse(call, reply, '');
+    else if (reply.rest !== null) await this.stream(arrival, reply, reply.rest, (data) => data);
+    else answerJsonText(call, reply.node, reply.status, reply.text, reply.headers);
+  }
+
+  /** Resolves when the stream has ended. */
+  private async stream(
+    arrival: Arrival,
+    reply: HopReply,
+    rest: Readable,
+    rewrite: (data: string) => string,
+  ): Promise<void> {
     try {
-      const withIds = (data: string): string =>
-        named(route.session === 'path' ? withShardIds(data, exchange.shard) : data);
-      const isOpen = !call.isOver && this.openStream(arrival, { ...reply, headers }, rest, withIds);
+      const isOpen = !arrival.call.isOver && this.openStream(arrival, reply, rest, rewrite);
       if (isOpen && !rest.closed) await new Promise((resolve) => rest.once('close', resolve));
     } finally {
       rest.destroy();

@@ -210,6 +210,34 @@ t.test('streams are passed on, and end with their reader or a move', async (t) =
   t.equal(resumed.events.at(-1)?.data.error.code, 'COMPACTED');
 });
 
+t.test('a merged watch follows a prefix in all its shards, until a move', async (t) => {
+  const url = `${main}/v1/watch?merge=true`;
+  const watch = new SseClient(`${url}&snapshot=true`, { 'last-event-id': '7' });
+  const dataOf = (kind: string) =>
+    watch.messages.flatMap(({ event, data }) => (event === kind ? [data] : []));
+  await waitFor('the snapshots', () => dataOf('progress').length > 0);
+  t.strictSame(
+    dataOf('snapshot').map(({ shard, first }) => `${shard} ${first}`),
+    ['main true', 'eu false'],
+  );
+  for (const name of ['merged', 'eu/merged']) await acquire(eu, name);
+  await waitFor('both grants', () => dataOf('granted').length === 2);
+  t.strictSame(
+    dataOf('granted')
+      .map(({ shard }) => shard)
+      .sort(),
+    ['eu', 'main'],
+  );
+  const resumed = new SseClient(`${url}&revision=7`);
+  await move('merged/', 'eu');
+  await waitFor('the streams to end', () => watch.isEnded && resumed.isEnded);
+  for (const { events } of [watch, resumed]) t.equal(events.at(-1)?.data.error.code, 'COMPACTED');
+  await waitFor(
+    'the parts to end',
+    async () => (await get(`${eu}/v1/admin/watches`)).watches.length === 0,
+  );
+});
+
 t.test('a lost reply is UNKNOWN_OUTCOME, and a shard that is down has no effect', async (t) => {
   const waiting = acquire(main, 'eu/old', { wait_ms: waitMs });
   await queued('eu/old');

@@ -11,6 +11,7 @@ import { HttpCall, type ResponsePort } from '../../../src/gateway/http/http-call
 import { RequestHead } from '../../../src/gateway/http/request-head.js';
 import { matchRoute } from '../../../src/gateway/http/route-match.js';
 import type { HopReply } from '../../../src/gateway/shards/hop.js';
+import { openMerged } from '../../../src/gateway/shards/merged-stream.js';
 import { place } from '../../../src/gateway/shards/placement.js';
 import { RemoteHops } from '../../../src/gateway/shards/remote-hops.js';
 import { RoutedExchange } from '../../../src/gateway/shards/routed-exchange.js';
@@ -182,6 +183,37 @@ t.test('the nodes of another shard are judged by their /readyz', async (t) => {
     }
     t.ok(first.requests.length > 1);
   });
+});
+
+t.test('a merged watch adds the owners that its parts name, and needs them all', async (t) => {
+  const messageOf = (owners?: string[]) =>
+    `event: progress\ndata: ${JSON.stringify({ owners })}\n\n`;
+  const map = shardsOf({});
+  const names = [0, 1].map((number) => recordOf(number).name);
+  const other = await scripted(t, [
+    [200, messageOf(names)],
+    [200, messageOf()],
+    [503, refusal('SHARD_MOVING')],
+  ]);
+  map.shards = [recordOf(0), recordOf(1, [other.address])];
+  const remote = new RemoteHops(1, () => NO_CREDENTIALS);
+  t.teardown(() => remote.close());
+  const serve = (inner: HttpCall): void => {
+    inner.beginStream([], () => undefined);
+    inner.write(messageOf(names));
+  };
+  const open = () => {
+    const { call, request } = arrive('GET', '/v1/watch');
+    return openMerged({ map: () => map, remote, serve }, call, CALLER, request, {
+      nodeId: 1,
+      leaderId: 1,
+    });
+  };
+  const merged = (await open()) as HopReply;
+  merged.rest?.destroy();
+  t.strictSame([merged.status, other.requests.length], [200, 1]);
+  matchExactly(t, await open(), { code: ErrorCode.CrossShard }, 'a released node names no owners');
+  matchExactly(t, await open(), { status: 503 });
 });
 
 t.test('a token goes only to a node of the CA, and without this node’s certificate', async (t) => {

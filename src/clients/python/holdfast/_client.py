@@ -217,7 +217,7 @@ class Client:
         snapshot: bool = False,
         shard: str | None = None,
     ) -> Watch[Event]:
-        """Follow the locks under a prefix. If they span several shards, watch each `shard`."""
+        """Follow the locks under a prefix. It covers all shards, unless you give a `shard`."""
         return self._watch(prefix_watch(prefix, revision, snapshot, shard))
 
     def observe(self, name: str) -> Watch[Leader | None]:

@@ -136,3 +136,17 @@ class Faults(NodeTest):
         self.client._core.transport.skip_node("main")
         self.client.shards()
         self.assertEqual(len(self.node.peers), 2)
+
+    def test_a_watch_of_a_prefix_in_several_shards_is_merged(self):
+        answers = ["COMPACTED", "BAD_REQUEST"]  # The second is that of a released node.
+
+        def unless_merged():
+            is_merged = "merge=true" in self.node.requests[-1]
+            return refusal(answers[0], field="merge") if is_merged else refusal("CROSS_SHARD")
+
+        self.node.scripts["/v1/watch"] = unless_merged
+        for raised in ("COMPACTED", "CROSS_SHARD"):
+            with self.assertRaises(holdfast.HoldfastError) as caught:
+                self.client.watch_prefix("jobs/", revision=7)
+            self.assertEqual(caught.exception.code, raised)
+            answers.pop(0)

@@ -73,6 +73,7 @@ const STREAMS = [
     '/v1/watch',
     'Streams the events of all locks under a prefix, in order.',
     ...pick(Commands.List, 'prefix'),
+    optionalParameter('merge', 'flag', 'shards: true to follow the prefix in all that own a part'),
   ),
   stream('observe', '/v1/elections/{name}/observe', 'Streams every change of the leader.'),
 ];
