@@ -19,7 +19,7 @@ import { markHandled } from './mark-handled.js';
 import { checkLine, checkName, checkPrefix, checkRequestId } from './options.js';
 import { readRow } from './row-reader.js';
 import type { ListedConnection, ListedSession, ListedWait, ListedWatch } from './row-views.js';
-import { broadcast } from './shards/broadcast.js';
+import { broadcast, changeAt, type Spreading } from './shards/broadcast.js';
 import { checkPlacedId, withPlacedIds } from './shards/ids.js';
 import { Router } from './shards/router.js';
 import { markShard } from './shards/shard-mark.js';
@@ -71,6 +71,11 @@ export interface ForcedRelease {
 export interface AdminChange {
   /** Revision of its event; 0 when there was nothing to change. */
   readonly revision: number;
+  /**
+   * The shards that do not have the change yet, and will get it from the others. Absent if all have
+   * it. A change that can take access away rejects instead, with their names in `details.shards`.
+   */
+  readonly pendingShards?: readonly string[];
 }
 
 /** The grace period of a restore after shortenGrace. */
@@ -320,8 +325,11 @@ export function sendAdmin<Row extends CommandRow>(
     );
   }
   const operation = operationOf(command, fields, head);
-  if (isConfigChange(command) && !router.isPinned)
-    return broadcast(router.mapCache, operation, timeLeft);
+  if (isConfigChange(command)) {
+    const { mapCache, isPinned, home } = router;
+    if (isPinned) return changeAt(mapCache, home, operation, timeLeft);
+    return broadcast(mapCache, operation, timeLeft);
+  }
   return router.home.leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: true }).result;
 }
 
@@ -353,6 +361,6 @@ function meantBy(target: ForceTarget): { lease: Uint8Array | null; token: number
   };
 }
 
-function changeOf(reply: Reply): AdminChange {
-  return { revision: numberAt(reply.fields, 0) };
+export function changeOf({ fields, pendingShards }: Spreading): AdminChange {
+  return { revision: numberAt(fields, 0), ...(pendingShards && { pendingShards }) };
 }

@@ -102,6 +102,8 @@ export interface ErrorDetails {
   readonly redirect?: Redirect;
   /** A change of the configuration: the names of the shards that did not confirm it. */
   readonly shards?: readonly string[];
+  /** Set if another shard has made that change and will pass it on: the revision there. */
+  readonly madeAtRevision?: number;
   /** withLock, LEASE_EXPIRED: what the work had returned when its lease was found lost. */
   readonly value?: unknown;
 }

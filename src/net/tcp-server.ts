@@ -128,7 +128,7 @@ export class TcpServer {
     const client = new ClientSocket(this.lastId, principal, socket, handlers);
     const { connection } = client;
     const watchHandshake = (): void => {
-      if (connection.hasHandshake) {
+      if (connection.isProven) {
         socket.off('data', watchHandshake);
         client.borrowInput();
         this.earlyFrames.delete(socket);
@@ -174,15 +174,14 @@ export class TcpServer {
     }
     // The replica may accept a hello in a later turn than the one that received it.
     for (const [socket, client] of this.unproven) {
-      if (client.closedSinceMs === 0 && client.connection.hasHandshake) this.prove(socket);
+      if (client.closedSinceMs === 0 && client.connection.isProven) this.prove(socket);
     }
   }
 
   private isOverdue(client: ClientSocket, now: number): boolean {
     if (client.unreadSinceMs !== 0) return now - client.unreadSinceMs > UNREAD_MS_MAX;
     if (client.isPaused) return false;
-    const { hasHandshake } = client.connection;
-    if (!hasHandshake && now - client.openedAtMs > this.frameTimeoutMs) return true;
+    if (!client.connection.isProven && now - client.openedAtMs > this.frameTimeoutMs) return true;
     return client.frameSinceMs !== 0 && now - client.frameSinceMs > this.frameTimeoutMs;
   }
 }

@@ -179,3 +179,18 @@ assertLimit(BATCHES_IN_FLIGHT_MAX < LOG_APPENDS_PAUSE, 'the log queue holds ever
 
 /** Connections to a node that each principal with `settings` or `auth` may have beyond a quota. */
 export const OPERATOR_CONNECTIONS_RESERVE = 8;
+
+/** A leader asks each other shard for changes this often; more often after one. */
+export const SYNC_POLL_MS = 500;
+export const SYNC_POLL_MS_LEAST = 50;
+/** A change that its client sends to every shard is passed on only after this time. */
+export const SYNC_HOLD_MS = 1_000;
+/** A node whose state is older than this does not answer another shard. */
+export const SYNC_AGE_MS_MAX = 1_500;
+export const SYNC_PAGE_BYTES = 128 * 1_024;
+/** How many differing records are named, and how many revoked tokens one report carries. */
+export const SYNC_NAMES_MAX = 16;
+export const SYNC_NAME_BYTES_MAX = 96;
+export const SYNC_REVOKED_MAX = 256;
+/** While this many changes wait for another shard, only those that narrow access are taken. */
+export const SYNC_JOURNAL_MAX = 4_096;

@@ -201,6 +201,15 @@ export interface SecurityPort {
   onBadCertificate?(origin: Origin): void;
 }
 
+/** The answer of a `shard_exchange`, or why there is none. `code` is null if no node replied. */
+export type ShardReply = Uint8Array | { readonly code: number | null; readonly message: string };
+
+/** Sends `shard_exchange` to a client address. */
+export interface ShardLinkPort {
+  /** Calls `then` once and within a bounded time, but never from inside this call. */
+  ask(address: string, request: Uint8Array, then: (reply: ShardReply) => void): void;
+}
+
 /** Schedules a turn. Requests made before it runs are coalesced. */
 export interface TurnPort {
   /** After the events that are readable now have been handled. */

@@ -5,6 +5,7 @@
 
 import type { ShardState } from '../core/locks/shards/shard-state.js';
 import { type Entry, type Message, MessageKind } from '../core/raft/message.js';
+import type { SyncStatus } from '../views/sync-status.js';
 import type { StatusReply } from '../wire/client/query-reply.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessGate } from './access/gate.js';
@@ -16,6 +17,7 @@ import type { ReplicaOptions } from './base/options.js';
 import { isDiskBehind } from './batches/batching.js';
 import type { Connection } from './connections/connection.js';
 import { NOBODY } from './connections/identity.js';
+import { ALL_RIGHTS } from './connections/rights.js';
 import type { WaitWatchers } from './connections/wait-watchers.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
@@ -41,9 +43,11 @@ import {
   roleOf,
   type Summary,
 } from './read/status.js';
+import { readSyncStatus } from './read/sync-status.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
 import { onFetched } from './snapshot/install.js';
 import { ReplicaState } from './state.js';
+import { ShardSync } from './sync/shard-sync.js';
 import { idleMs, onTick } from './timers.js';
 import { notifyMembers, onLogDurable, runTurn } from './turn.js';
 import { admitFrame } from './write/admission.js';
@@ -51,10 +55,12 @@ import { APPLY_READ, applyRead } from './write/apply.js';
 
 export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   private readonly state: ReplicaState;
+  private readonly sync: ShardSync;
   readonly access: AccessGate;
 
   constructor(options: ReplicaOptions) {
     this.state = new ReplicaState(options);
+    this.sync = new ShardSync(this.state);
     this.access = new AccessGate(this.state);
   }
 
@@ -124,6 +130,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** This node's copy of the shard map. */
   get shards(): ShardState {
     return this.state.machine.shards;
+  }
+
+  /** How far the other shards have this one's configuration, by this node's state. */
+  syncStatus(): SyncStatus {
+    return readSyncStatus(this.state, ALL_RIGHTS);
   }
 
   /** The feature level in force, as far as this node has applied the log. */
@@ -255,6 +266,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** The tick timer fired; it need not be punctual. A turn must follow. */
   runTimers(): void {
     onTick(this.state, this.state.options.clock.nowUs());
+    this.sync.onTick();
   }
 
   /** How long no tick is needed, in ms, unless there is input before; 0 unless the node is idle. */

@@ -32,6 +32,7 @@ import { WorkMeter } from './quotas/operation-work.js';
 import { AuditReads } from './read/audit-reads.js';
 import { Freshness } from './read/freshness.js';
 import { PendingReads } from './read/pending-reads.js';
+import { SharedConfigCache } from './read/shared-config-cache.js';
 import { Compaction, DEFAULT_POLICY } from './snapshot/compaction-state.js';
 import { DigestWork } from './snapshot/digest-work.js';
 
@@ -77,6 +78,7 @@ export class ReplicaState {
   readonly reads = new PendingReads();
   readonly events = new EventRing();
   readonly watches = new Watches();
+  readonly sharedConfig = new SharedConfigCache();
   readonly audits = new AuditReads();
 
   /** Connections with replies of this turn. */

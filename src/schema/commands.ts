@@ -22,18 +22,21 @@ import { LOCK_COMMANDS } from './lock-commands.js';
 import { POLICY_COMMANDS, POLICY_QUERIES } from './policy-commands.js';
 import { QUERY_COMMANDS } from './query-commands.js';
 import { SHARD_COMMANDS, SHARD_QUERIES } from './shards/commands.js';
+import { SYNC_COMMANDS, SYNC_QUERIES } from './shards/sync-commands.js';
 
 export type QueryCommands = typeof QUERY_COMMANDS &
   typeof ACCESS_QUERIES &
   typeof POLICY_QUERIES &
   typeof IDENTITY_QUERIES &
-  typeof SHARD_QUERIES;
+  typeof SHARD_QUERIES &
+  typeof SYNC_QUERIES;
 export type LoggedCommands = typeof LOCK_COMMANDS &
   typeof ADMIN_COMMANDS &
   typeof ACCESS_COMMANDS &
   typeof POLICY_COMMANDS &
   typeof IDENTITY_COMMANDS &
-  typeof SHARD_COMMANDS;
+  typeof SHARD_COMMANDS &
+  typeof SYNC_COMMANDS;
 type Declarations = QueryCommands & LoggedCommands;
 
 const DECLARATIONS: Declarations = {
@@ -48,6 +51,8 @@ const DECLARATIONS: Declarations = {
   ...IDENTITY_COMMANDS,
   ...SHARD_QUERIES,
   ...SHARD_COMMANDS,
+  ...SYNC_QUERIES,
+  ...SYNC_COMMANDS,
 };
 
 function complete(declared: CommandDeclaration, key: string): CommandRow {
@@ -128,7 +133,25 @@ export function isAccessChange({ isAdmin, verb }: CommandRow): boolean {
   return isAdmin && (verb === 'auth' || verb === 'settings');
 }
 
-/** True for the commands that must be sent to every shard. */
+/** True for the commands whose effect every shard must have. */
 export function isConfigChange(row: CommandRow): boolean {
   return isAccessChange(row) || row.verb === 'disable';
+}
+
+const NARROWING: ReadonlySet<number> = new Set([
+  CommandKind.PrincipalSet,
+  CommandKind.PrincipalRemove,
+  CommandKind.TokenRevoke,
+  CommandKind.RoleRevoke,
+  CommandKind.RoleRemove,
+  CommandKind.AuthEnable,
+  CommandKind.IssuerSet,
+  CommandKind.IssuerRemove,
+  CommandKind.BindingRemove,
+  CommandKind.Disable,
+]);
+
+/** True for a command that can take access away. It is complete only when all shards have it. */
+export function mayNarrow(kind: number): boolean {
+  return NARROWING.has(kind);
 }

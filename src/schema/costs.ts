@@ -59,6 +59,8 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   ShardMap: SCAN,
   ShardStatus: FIXED,
   ShardConfig: REPLY,
+  ShardSyncStatus: SCAN,
+  ShardExchange: FIXED,
   Top: SCAN,
   DisabledNames: REPLY,
 
@@ -109,6 +111,9 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   ShardGive: FIXED,
   ShardCopy: FIXED,
   ShardAttach: FIXED,
+  ShardChange: FIXED,
+  ShardReport: FIXED,
+  ShardRotate: FIXED,
 };
 
 const BY_NUMBER: (readonly WorkUnit[])[] = [];

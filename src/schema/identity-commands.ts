@@ -4,6 +4,7 @@ import { AUTH, answer, PAGE, PRINCIPAL, post, subject, TOKEN_HASH } from './acce
 import { type CommandDeclaration, needed, optional } from './define.js';
 import { ATTRIBUTION } from './fields.js';
 import { FEATURE_LEVEL_ISOLATION } from './primitives.js';
+import { FEATURE_LEVEL_SYNC } from './shards/layout.js';
 
 /** The longest issuer, audience, URL and bound value. */
 export const CLAIM_BYTES_MAX = 512;
@@ -101,11 +102,16 @@ export const IDENTITY_COMMANDS = {
   Sender: {
     ...REPORT,
     number: 82,
-    meaning: 'Tells the audit stream who sent the next operation of the entry. It has no effect.',
+    meaning:
+      'Tells the audit stream and the other shards who sent the next operation of the entry.',
     fields: [
       optional('by_token_id', 'text', 'the id of the token that was presented', NAME),
       optional('by_address', 'text', 'the caller’s IP address', NAME),
       optional('by_subject', 'text', 'the claim sub, or the URI names of the certificate', TEXT),
+      optional('sent_once', 'bool', 'shards: the caller sends it to no other shard', {
+        level: FEATURE_LEVEL_SYNC,
+        json: null,
+      }),
     ],
   },
 } as const satisfies Record<string, CommandDeclaration>;

@@ -19,7 +19,7 @@ import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { ENCRYPTION_METRICS, type EncryptionStatus } from './disk/encryption.js';
 import { TRANSPORT_METRICS, type TransportReadings } from './security/transport-metrics.js';
 import { WORKLOAD_METRICS, type WorkloadReadings } from './security/workloads/workload-tokens.js';
-import { SHARD_METRICS } from './shard-metrics.js';
+import { SHARD_METRICS, SYNC_METRICS } from './shard-metrics.js';
 import { STATUS_METRICS } from './status-metrics.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
@@ -266,6 +266,7 @@ export function metricValuesOf(
     ...readFamilies(STATUS_METRICS, status),
     ...readFamilies(OPERATION_METRICS, replica.meters),
     ...readFamilies(replica.shards.isSharded ? SHARD_METRICS : [], replica.shards),
+    ...readFamilies(replica.shards.isSharded ? SYNC_METRICS : [], replica),
     ...readFamilies(HOT_SPOT_METRICS, replica.hotSpots()),
     ...readFamilies(NODE_METRICS, { ...readings, status, pendingAgeMs: replica.pendingAgeMs }),
     ...readFamilies(readings.scrub.isEnabled ? SCRUB_METRICS : [], readings.scrub),

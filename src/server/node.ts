@@ -49,6 +49,7 @@ import { ExpiredLeader } from './security/expired-leader.js';
 import { ReplicaSecurity } from './security/replica-security.js';
 import type { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
+import { ShardLinks } from './shard-links.js';
 import { Ticker } from './ticker.js';
 import type { SpanExport } from './tracing/span-export.js';
 import { TracedReplica, tracedLog } from './tracing/traced-replica.js';
@@ -104,6 +105,10 @@ export class Node {
   private readonly space: DiskSpace;
   private readonly metrics = new Metrics(() => metricValuesOf(this.replica, this.readings()));
   private readonly contacts = new PeerContacts(nowMs);
+  private readonly shardLinks = new ShardLinks(
+    () => this.security.credentials(),
+    () => this.replica.access.isAuthEnabled,
+  );
   private readonly callers: ReplicaSecurity;
   private readonly gateway: HttpGateway | null;
   /** Null when tracing is off. */
@@ -175,6 +180,7 @@ export class Node {
       compaction: { ...staggeredPolicy(options.nodeId), ...options.compaction },
       start,
       peers: this.peers.links,
+      shardLinks: this.shardLinks,
       clock: new MonotonicClock(),
       entropy: new SystemEntropy(),
       turn: this.turn,
@@ -418,6 +424,7 @@ export class Node {
     if (this.ticker.isRunning) await this.transferLeadership();
     this.gateway?.close();
     this.callers.close();
+    this.shardLinks.close();
     this.server.onForwarder = null;
     await this.clients.close();
     this.ticker.stop();

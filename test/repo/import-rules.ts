@@ -53,6 +53,7 @@ export const replicaLayers: readonly (readonly string[])[] = [
   ['snapshot'],
   ['read'],
   ['write'],
+  ['sync'],
   ['state', 'timers', 'turn', 'replica'],
 ];
 

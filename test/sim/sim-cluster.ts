@@ -140,6 +140,8 @@ export class SimNode {
 
 export interface SimClusterOptions {
   readonly nodes?: number;
+  /** A node's way to the other shards, for one of its lives. */
+  readonly shardLinks?: (node: SimNode) => ReplicaOptions['shardLinks'];
   /** Nodes beside those of the bootstrap. */
   readonly spares?: number;
   readonly settings?: Partial<Settings>;
@@ -469,6 +471,7 @@ export class SimCluster {
       clock: { nowUs: () => world.nowUs * node.clockRate },
       entropy: { fill16: (target, offset) => this.fillRandom(target, offset) },
       freeMib: () => node.freeMib,
+      shardLinks: this.options.shardLinks?.(node),
       security: simSecurity(
         world,
         node.wasAuthEnabled,

@@ -1,11 +1,14 @@
 /**
  * What the commands for authentication, quotas and settings share: flags, connecting and output.
  */
+
+import { isHoldfastError } from '../../client/errors.js';
 import type { AdminChange, AdminOptions, Client } from '../../client/index.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type OptionSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { pendingText } from '../../views/sync-status.js';
 import { ATTRIBUTION_OPTIONS, readAttribution } from '../attribution.js';
 
 const REASON_DEFAULT = 'no reason given';
@@ -53,20 +56,51 @@ export async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]>
   return all;
 }
 
+/** True if a shard that answers lacks a record, as after an `add` that did not reach it. */
+export async function isMissingInAShard(
+  client: Client,
+  deadline: Deadline,
+  name: string,
+  list: (shard: Client) => AsyncIterable<{ readonly name: string }>,
+): Promise<boolean> {
+  const shards = await client.shards(deadline);
+  const lists = await Promise.allSettled(
+    shards.map((each) => collect(list(client.shard(each.name)))),
+  );
+  return lists.some(
+    (each) => each.status === 'fulfilled' && !each.value.some((item) => item.name === name),
+  );
+}
+
 /** The names in arguments or repeated flags, each of which may have several with commas between. */
 export function splitNames(given: readonly string[]): string[] {
   return given.flatMap((text) => text.split(',').map((name) => name.trim())).filter(Boolean);
 }
 
+/** Tells the operator which shards lack a change. Returns the member for its JSON. */
+export function notePending({ output }: CommandInput, { pendingShards }: AdminChange): object {
+  if (pendingShards === undefined) return {};
+  output.note(pendingText(pendingShards));
+  return { pending_shards: pendingShards };
+}
+
+/** Creating a record takes no access away, so it succeeds even if a shard gets it only later. */
+export function asCreation(error: unknown): AdminChange {
+  const { madeAtRevision: revision, shards } = isHoldfastError(error) ? error.details : {};
+  if (revision === undefined || shards === undefined) throw error;
+  return { revision, pendingShards: shards };
+}
+
 /** Prints `json` with the revision, or what was done and whether it changed anything. */
 export function printChange(
   input: CommandInput,
-  { revision }: AdminChange,
+  change: AdminChange,
   json: object,
   done: string,
 ): number {
+  const { revision } = change;
   const when = revision === 0 ? 'nothing changed' : `revision ${revision}`;
-  input.output.result({ ...json, revision }, [`${done} (${when})`]);
+  input.output.result({ ...json, revision, ...notePending(input, change) }, [`${done} (${when})`]);
   return ExitCode.Ok;
 }
 

@@ -12,9 +12,11 @@ import { anyText, FILE, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import {
+  asCreation,
   CHANGE_OPTIONS,
   changing,
   collect,
+  isMissingInAShard,
   printChange,
   printList,
   reading,
@@ -40,7 +42,11 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
   const keys = readKeys(input);
   return changing(input, async (client, why, deadline) => {
     const known = (await collect(client.auth.issuers(deadline))).find((each) => each.name === name);
-    if (mustBeNew && known !== undefined) {
+    const isRepeat = async (): Promise<boolean> =>
+      known?.issuer === input.text('issuer') &&
+      known?.audience === input.text('audience') &&
+      isMissingInAShard(client, deadline, name, (shard) => shard.auth.issuers(deadline));
+    if (mustBeNew && known !== undefined && !(await isRepeat())) {
       const command = holdfastCommand('auth issuer set', name);
       throw new CliError('ISSUER_EXISTS', `${name} exists; change it with ${command}`);
     }
@@ -50,7 +56,8 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
       return value;
     };
     const claims = { issuer: needed('issuer'), audience: needed('audience') };
-    const change = await client.auth.setIssuer(name, { ...claims, ...keys }, why);
+    const setting = client.auth.setIssuer(name, { ...claims, ...keys }, why);
+    const change = await (known ? setting : setting.catch(asCreation));
     if (keys.jwksUrl) input.output.note('holdfast auth issuer list shows whether the keys arrive');
     const json = { issuer_name: name, ...claims, created: known === undefined };
     return printChange(input, change, json, `issuer ${name} is ${known ? 'set' : 'added'}`);

@@ -11,9 +11,11 @@ import { CliError } from '../../ops/terminal/exit-codes.js';
 import { anyText, oneOf, optional, repeated } from '../../ops/terminal/flag-rows.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import {
+  asCreation,
   CHANGE_OPTIONS,
   changing,
   collect,
+  isMissingInAShard,
   printChange,
   printList,
   reading,
@@ -39,11 +41,15 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
   return changing(input, async (client, why, deadline) => {
     const all = await collect(client.auth.principals(deadline));
     const known = all.find((principal) => principal.name === name);
-    if (mustBeNew && known !== undefined) {
+    const isRepeat = async (): Promise<boolean> =>
+      `${known?.roles} ${known?.tenant}` === `${change.roles ?? []} ${change.tenant ?? null}` &&
+      isMissingInAShard(client, deadline, name, (shard) => shard.auth.principals(deadline));
+    if (mustBeNew && known !== undefined && !(await isRepeat())) {
       const command = holdfastCommand('auth principal set', name);
       throw new CliError('PRINCIPAL_EXISTS', `${name} exists; change it with ${command}`);
     }
-    const made = await client.auth.setPrincipal(name, change, why);
+    const setting = client.auth.setPrincipal(name, change, why);
+    const made = await (known ? setting : setting.catch(asCreation));
     const { roles = known?.roles ?? [], tenant = known?.tenant ?? null } = change;
     const login = change.login === undefined ? '' : `; login: ${change.login}`;
     const has = `roles: ${roles.join(', ') || 'none'}; tenant: ${tenant ?? 'none'}${login}`;

@@ -15,6 +15,7 @@ import {
   CHANGE_OPTIONS,
   changing,
   collect,
+  notePending,
   printChange,
   printList,
   reading,
@@ -58,7 +59,8 @@ async function create(input: CommandInput): Promise<number> {
     return client.auth.createToken(input.args[0] ?? '', { expiresAtMs }, why);
   });
   const { token, id, principal, revision } = created;
-  input.output.result({ token, principal, ...tokenJson(created), revision }, [token]);
+  const json = { token, principal, ...tokenJson(created), revision };
+  input.output.result({ ...json, ...notePending(input, created) }, [token]);
   if (!input.output.isJson) {
     const expiry = describeExpiry(created);
     input.output.note(`the token ${id} of ${principal} ${expiry}; it cannot be shown again`);

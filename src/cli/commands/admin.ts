@@ -28,6 +28,7 @@ import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
+import { notePending } from '../access/access-command.js';
 import { ATTRIBUTION_OPTIONS, readAttribution } from '../attribution.js';
 import { describeDelay, describeUse } from '../use-text.js';
 import { sharerLines } from './get.js';
@@ -215,7 +216,8 @@ async function enable(input: CommandInput): Promise<number> {
   const which = target.name ?? `${target.prefix}*`;
   const { revision } = change;
   const what = revision === 0 ? 'was not disabled' : `enabled since revision ${revision}`;
-  input.output.result(changeJson({ ...target }, change), [`${which}  ${what}`]);
+  const json = { ...changeJson({ ...target }, change), ...notePending(input, change) };
+  input.output.result(json, [`${which}  ${what}`]);
   return ExitCode.Ok;
 }
 

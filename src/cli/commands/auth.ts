@@ -5,6 +5,7 @@
 
 import path from 'node:path';
 import type { Administrator, AuthStatus } from '../../client/index.js';
+import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -14,6 +15,7 @@ import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { syncLines } from '../../views/sync-status.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
 import { bindingCommands, describeBindings } from '../access/binding-commands.js';
 import { describePrivileged } from '../access/cautions.js';
@@ -30,6 +32,9 @@ function describeAdministrator({ name, tokens }: Administrator): string {
 
 async function status(input: CommandInput): Promise<number> {
   const found = await reading(input, (client, deadline) => client.auth.status(deadline));
+  const { readSyncStatus } = await import('../status/shard-sync.js');
+  const sync = await readSyncStatus(readClusterOptions(input));
+  for (const line of sync ? syncLines(sync) : []) input.output.note(line);
   const { isAuthEnabled, anonymousRole, tls } = found;
   const administrators = found.administrators.map(({ name, tokens }) => {
     return { principal: name, tokens: tokens.map(tokenJson) };

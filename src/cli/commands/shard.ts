@@ -65,7 +65,9 @@ export const shardCommands: readonly CommandSpec[] = [
     path: ['shard', 'list'],
     scope: 'all',
     summary: 'show each shard with its load, and who owns each prefix',
-    details: 'The rate is sampled for half a second. Exits with 69 if a shard does not serve.',
+    details:
+      'The rate is sampled for half a second. ' +
+      'It names the records in which shards differ. Exits with 69 if a shard does not serve.',
     arguments: [],
     options: READING,
     examples: [{ args: 'shard list', description: 'the local cluster' }],
@@ -85,7 +87,9 @@ export const shardCommands: readonly CommandSpec[] = [
     path: ['shard', 'set'],
     scope: 'all',
     summary: 'change the addresses that the layout has for a shard',
-    details: 'Run it after the shard’s members or addresses have changed.',
+    details:
+      'The layout follows the members by itself. Run this only if clients reach the shard at ' +
+      'other addresses than its members advertise, for example through a load balancer.',
     arguments: [NAME],
     options: [
       optional('at', ADDRESSES, 'its client addresses, of which one must answer'),
@@ -93,7 +97,7 @@ export const shardCommands: readonly CommandSpec[] = [
       ...CHANGING,
     ],
     examples: [
-      { args: 'shard set eu --at 10.1.0.2:7401,10.1.0.3:7401', description: 'new members' },
+      { args: 'shard set eu --at 10.1.0.2:7401,10.1.0.3:7401', description: 'other addresses' },
     ],
     run: async (input) => (await import('../shards/changes.js')).set(input),
   },
@@ -103,19 +107,22 @@ export const shardCommands: readonly CommandSpec[] = [
     summary: 'bring the map of every shard up to date',
     details:
       'This completes the step of an interrupted move, and updates a shard that was down. It is ' +
-      'safe at any time. Exits with 69 if it missed a shard, and with 1 if the configurations ' +
-      'differ and --config-from is not given.',
+      'safe at any time. Shards pass changes of access and settings on by themselves, so ' +
+      '--config-from is only for shards that differed before feature level 10. Exits with 69 if ' +
+      'it missed a shard, and with 1 if the configurations differ and --config-from is not given.',
     arguments: [],
     options: [
       optional('config-from', anyText('SHARD'), 'also give all shards this one’s configuration'),
+      toggle('allow-widening', 'let --config-from add access that a shard does not allow now'),
+      toggle('rotate-secrets', 'replace the secrets with which the shards identify themselves'),
       JOIN_TOKEN,
       ...CHANGING,
     ],
     examples: [
       { args: 'shard sync', description: 'after an interrupted command' },
-      { args: 'shard sync --config-from main', description: 'after a change that missed a shard' },
+      { args: 'shard sync --config-from main', description: 'shards that differed at the upgrade' },
     ],
-    run: async (input) => (await import('../shards/changes.js')).sync(input),
+    run: async (input) => (await import('../shards/sync.js')).sync(input),
   },
   {
     path: ['shard', 'remove'],

@@ -15,6 +15,7 @@ import { formatDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { toggle } from '../../ops/terminal/flag-rows.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { isLasting, syncLines } from '../../views/sync-status.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { withLocalDefaults } from '../local-defaults.js';
 import {
@@ -26,6 +27,7 @@ import {
   verdictOf,
 } from '../status/health.js';
 import { optionLines } from '../status/node-options.js';
+import { readSyncStatus } from '../status/shard-sync.js';
 import {
   askEveryone,
   confirmLeader,
@@ -175,8 +177,16 @@ async function run(input: CommandInput): Promise<number> {
   }
   const cluster = { cluster_id: options.cluster.id ?? null, leader, ...healthJson(health) };
   const hasExpired = statuses.some(({ fields }) => fields['certificate_expired'] === true);
-  const healthy = isHealthy(health) && disagreeing.length === 0 && !hasExpired && !isDetached;
-  input.output.result({ ...cluster, healthy, disagreeing, nodes: rows.map(nodeJson) }, lines);
+  const endpoints = rows
+    .filter(({ status }) => status && status === serving)
+    .map((row) => row.endpoint);
+  const isAsked = attachment === 1 && endpoints.length > 0;
+  const sync = isAsked ? await readSyncStatus({ ...options, endpoints }) : null;
+  lines.push(...(sync ? syncLines(sync) : []));
+  const isSound = disagreeing.length === 0 && !hasExpired && !sync?.peers.some(isLasting);
+  const healthy = isHealthy(health) && isSound && !isDetached;
+  const nodes = rows.map(nodeJson);
+  input.output.result({ ...cluster, healthy, disagreeing, nodes, ...(sync && { sync }) }, lines);
   if (disagreeing.length > 0) return ExitCode.Refused;
   if (leader === 0 || isDetached) return ExitCode.Unavailable;
   return healthy || !input.flag('require-healthy') ? ExitCode.Ok : ExitCode.Refused;
@@ -199,7 +209,8 @@ export const statusCommand: CommandSpec = {
   options: [
     toggle(
       'require-healthy',
-      'exit with 1 if any member is missing, follows no leader or has an expired certificate',
+      'exit with 1 if any member is missing, follows no leader or has an expired certificate, ' +
+        'or if shards have differed for 10 s',
     ),
     ...CLUSTER_OPTIONS,
   ],

@@ -1,14 +1,13 @@
-/** Runs `holdfast shard add|set|sync|remove|rejoin`, and words their results. */
+/** Runs `holdfast shard add|set|remove|rejoin`, and words their results. */
 import { isHoldfastError } from '../../client/errors.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { addShard } from '../../ops/shards/add.js';
-import { copyConfig, demandEqualConfig } from '../../ops/shards/config-copy.js';
-import { reconcile, staleShards } from '../../ops/shards/reconcile.js';
+import { reconcile } from '../../ops/shards/reconcile.js';
 import { conflict } from '../../ops/shards/refusal.js';
 import { type Rejoined, rejoinShards } from '../../ops/shards/rejoin.js';
 import { removeShard } from '../../ops/shards/remove.js';
 import { setAddresses } from '../../ops/shards/set-addresses.js';
-import { nameOf, type ShardSet } from '../../ops/shards/shard-set.js';
+import type { ShardSet } from '../../ops/shards/shard-set.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
@@ -32,6 +31,11 @@ export function print(input: CommandInput, json: object, lines: readonly string[
   return ExitCode.Ok;
 }
 
+function noteLinkFaults({ output }: CommandInput, faults: readonly string[] = []): void {
+  for (const fault of faults) output.note(`warning: ${fault}`);
+  if (faults.length > 0) output.note('every node must reach the client ports of the other shards');
+}
+
 function placeOf({ name, number, addresses, http }: ShardRecord): string {
   return `shard ${name} (number ${number})  clients ${addresses}  http ${http.join() || 'none'}`;
 }
@@ -43,7 +47,9 @@ export function add(input: CommandInput): Promise<number> {
   return operating(input, async (set, askNode) => {
     await demandOneCluster(input, { at, http });
     const unixSeconds = Date.now() / MS_PER_S;
-    const { record, configChanges } = await addShard(set, { ...plan, unixSeconds, askNode });
+    const added = await addShard(set, { ...plan, unixSeconds, askNode });
+    const { record, configChanges, linkFaults } = added;
+    noteLinkFaults(input, linkFaults);
     for (const { name } of liveShards(set).filter((shard) => shard.http.length === 0)) {
       input.output.note(`HTTP requests cannot be passed on to ${name}: see shard set --http`);
     }
@@ -72,30 +78,6 @@ export function set(input: CommandInput): Promise<number> {
     const needed = [shards.demandAttached(old.number)];
     if (!input.flag('dry-run')) await reconcile(shards, { needed });
     return print(input, { ...record, missed: noteMissed(input, shards) }, [placeOf(record)]);
-  });
-}
-
-export function sync(input: CommandInput): Promise<number> {
-  const [from, isDryRun] = [input.text('config-from'), input.flag('dry-run')];
-  return operating(input, async (shards) => {
-    const number = from === undefined ? null : shards.named('--config-from', from).number;
-    const source = number === null ? null : shards.demandAttached(number);
-    const stale = staleShards(shards).map(nameOf);
-    if (!isDryRun) await reconcile(shards, { needed: [] });
-    const changes: Record<string, number> = {};
-    if (source === null) await demandEqualConfig(shards.attached);
-    for (const shard of shards.attached) {
-      const count = source && (await copyConfig(shards, source, shard, isDryRun));
-      if (count) changes[nameOf(shard)] = count;
-    }
-    const missed = noteMissed(input, shards);
-    print(input, { updated: stale, config_changes: changes, missed }, [
-      stale.length === 0 ? 'the maps agree' : `the map was behind in ${stale.join(', ')}`,
-      ...Object.entries(changes).map(
-        ([name, count]) => `configuration changes in ${name}: ${count}`,
-      ),
-    ]);
-    return missed.length === 0 ? ExitCode.Ok : ExitCode.Unavailable;
   });
 }
 
@@ -155,6 +137,7 @@ export function rejoin(input: CommandInput): Promise<number> {
       }
       const done = await rejoinShards(all, { ...plan, unixSeconds, askNode, confirm });
       const { shards, restored, configFrom, base, graceMs } = done;
+      noteLinkFaults(input, done.linkFaults);
       if (restored.length === 0)
         return print(input, { shards, restored }, ['no shard waits to rejoin']);
       return print(input, { shards, restored, config_from: configFrom, base, grace_ms: graceMs }, [

@@ -11,6 +11,7 @@ import { Commands } from '../../schema/commands.js';
 import { HASH_SLOTS, hashSlotOf } from '../../schema/shards/hash-slot.js';
 import { liveShards, MAIN, type ShardRecord, shardName } from '../../schema/shards/layout.js';
 import { ownershipOf, summaryOf, tableOf } from '../../schema/shards/table.js';
+import { type SyncStatus, syncLines } from '../../views/sync-status.js';
 import { shownPrefix } from '../../wire/client/shard-map.js';
 import { operating } from './operating.js';
 
@@ -73,6 +74,12 @@ function describeAll(set: ShardSet): Promise<Described[]> {
   return Promise.all([describe(set, only)]);
 }
 
+async function syncStatusesOf(set: ShardSet): Promise<SyncStatus[]> {
+  const shards = set.shards.length === 0 ? [] : set.attached;
+  const all = await Promise.allSettled(shards.map(({ link }) => link.readSyncStatus()));
+  return all.flatMap((each) => (each.status === 'fulfilled' && each.value) || []);
+}
+
 function sharesText(slots: Readonly<Record<string, number>>): string {
   const shares = Object.entries(slots);
   return shares
@@ -90,11 +97,12 @@ export function list(input: CommandInput): Promise<number> {
       );
       return { prefix: shownPrefix(table), slots };
     });
+    const sync = await syncStatusesOf(set);
     const stale = staleShards(set).map(nameOf);
     const rows = shards.map(({ name, state, operations_per_s, leases, waits, addresses }) =>
       [name, state, operations_per_s, leases, waits, addresses].map((cell) => String(cell ?? '-')),
     );
-    input.output.result({ shards, prefixes, stale }, [
+    input.output.result({ shards, prefixes, stale, sync }, [
       ...formatTable([['shard', 'state', 'operations/s', 'leases', 'waits', 'addresses'], ...rows]),
       '',
       ...formatTable([
@@ -102,6 +110,7 @@ export function list(input: CommandInput): Promise<number> {
         ...prefixes.map(({ prefix, slots }) => [`'${prefix}'`, sharesText(slots)]),
       ]),
       ...shards.flatMap(({ error }) => error ?? []),
+      ...new Set(sync.flatMap(syncLines)),
       ...stale.map(
         (name) =>
           `the map of ${name} is behind; unless a move is under way, run holdfast shard sync`,

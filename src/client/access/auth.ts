@@ -267,7 +267,7 @@ export class Auth {
       at === undefined ? null : checkInteger('expires_at', at, 1, undefined, 'expiresAtMs');
     const { token, hash, id } = newToken();
     const fields = () => ({ subject: principal, tokenHash: hash, expiresAt });
-    const { revision } = await this.#requests
+    const change = await this.#requests
       .change(call, Commands.TokenAdd, fields, options)
       .catch((error: unknown) => {
         if (isHoldfastError(error) && error.details.shards !== undefined) {
@@ -275,6 +275,6 @@ export class Auth {
         }
         throw error;
       });
-    return { token, id, principal, expiresAtMs: expiresAt, revision };
+    return { token, id, principal, expiresAtMs: expiresAt, ...change };
   }
 }

@@ -8,10 +8,15 @@ import type { Json } from '../../views/event-json.js';
 import { summed } from '../../views/summed-principals.js';
 import { type Arguments, operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { type AdminChange, type AdminOptions, attributionOf, sendAdmin } from '../admin.js';
+import {
+  type AdminChange,
+  type AdminOptions,
+  attributionOf,
+  changeOf,
+  sendAdmin,
+} from '../admin.js';
 import { arrayOf, checkOptions, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
-import { numberAt } from '../connection/reply.js';
 import { badRequest, explainUnknown } from '../errors.js';
 import { checkLine } from '../options.js';
 import type { Router } from '../shards/router.js';
@@ -71,7 +76,7 @@ export class AccessRequests {
     const reply = await sendAdmin(this.#router, command, all, options).catch((error) =>
       explainUnknown(error, command),
     );
-    return { revision: numberAt(reply.fields, 0) };
+    return changeOf(reply);
   }
 
   /** The answer to a query, with the names that it has in HTTP. */

@@ -1,17 +1,26 @@
 /**
  * Sends a change of the configuration to every shard. No shard waits for another, so one that is
- * down, or that has just cut this caller off, does not keep the change from the rest.
+ * down, or that has just cut this caller off, does not keep the change from the rest. From feature
+ * level 10, a shard that misses it gets it from the others.
  */
 
-import { commandRow } from '../../schema/commands.js';
+import { commandRow, mayNarrow } from '../../schema/commands.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { isAbsentByMessage } from '../../views/released-messages.js';
+import { pendingText, shardList } from '../../views/sync-status.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { asHoldfastError, HoldfastError, isBadRequest } from '../errors.js';
+import {
+  asHoldfastError,
+  ErrorCode,
+  HoldfastError,
+  isAboveLevel,
+  isBadRequest,
+} from '../errors.js';
 import type { TimeLeft } from '../time/time-left.js';
 import type { ShardMapCache } from './map-cache.js';
+import { awaitSpread, type Spread } from './pending-shards.js';
 import type { Shard } from './shard.js';
 
 /** The position of `verbs` in a role_revoke. */
@@ -38,8 +47,9 @@ async function answersOf(
   mapCache: ShardMapCache,
   operation: PackValue[],
   timeLeft: TimeLeft,
+  known: Map<Shard, Promise<Reply>>,
 ): Promise<Map<Shard, Answer>> {
-  const sent = new Map<Shard, Promise<Answer | undefined>>();
+  const sent = new Map<Shard, Promise<Answer | undefined>>(known);
   const sendTo = async (shard: Shard): Promise<Reply | undefined> => {
     // Any shard may know of one that was added since the client last read a map.
     await mapCache.whileCurrent(shard, mapCache.load(shard, timeLeft));
@@ -63,36 +73,97 @@ async function answersOf(
   return answers;
 }
 
-/** Resolves with the reply of a shard that changed. `details.shards` of an error names the rest. */
-export async function broadcast(
-  mapCache: ShardMapCache,
-  operation: PackValue[],
-  timeLeft: TimeLeft,
-): Promise<Reply> {
-  const replies: Reply[] = [];
-  const refusals: { name: string; error: HoldfastError }[] = [];
-  for (const [{ name }, answer] of await answersOf(mapCache, operation, timeLeft)) {
-    if (answer instanceof HoldfastError) refusals.push({ name, error: answer });
-    else replies.push(answer);
-  }
-  const lacking = refusals.filter(({ error }) => !isRemovedAlready(operation, error));
-  const reply = replies.find(({ fields }) => fields[0] !== 0) ?? replies[0];
-  if (reply !== undefined && lacking.length === 0) return reply;
+/** `pendingShards` will get the change from the others. */
+export type Spreading = Reply & { readonly pendingShards?: readonly string[] };
 
+interface Refusal {
+  readonly name: string;
+  readonly error: HoldfastError;
+}
+
+/** A change that can take access away is not complete while a shard lacks it. */
+function conclude(
+  operation: PackValue[],
+  reply: Reply,
+  { pending }: Spread,
+  refusals: readonly Refusal[] = [],
+): Spreading {
+  const shards = pending.map(({ shard }) => shard);
+  if (shards.length === 0) return reply;
+  const own = refusals.filter(({ name }) => shards.includes(name));
+  const refused = own.find(({ error }) => isBadRequest(error));
+  if (!refused && !mayNarrow(Number(operation[0]))) return { ...reply, pendingShards: shards };
+  const { name, error: cause } = refused ?? own[0] ?? {};
+  throw new HoldfastError(cause?.number ?? ErrorCode.UnknownOutcome, {
+    message: `${pendingText(shards)}${cause ? ` (${name}: ${cause.message})` : ''}`,
+    outcome: 'unknown',
+    retryable: cause?.retryable ?? true,
+    details: { shards, ...(!refused && { madeAtRevision: Number(reply.fields[0]) }) },
+    cause,
+  });
+}
+
+/** The error when no shard is known to pass the change on. */
+function unconfirmed(hasReply: boolean, refusals: Refusal[], lacking: Refusal[]): HoldfastError {
   const cause = (lacking[0] ?? refusals[0])?.error as HoldfastError;
   const isUnanimous =
-    !reply &&
     lacking.length === refusals.length &&
     refusals.every(({ error }) => isSameRefusal(error, cause));
-  const isUntouched = !reply && refusals.every(({ error }) => error.outcome === 'none');
-  if (!mapCache.isSharded || lacking.length === 0 || (isUnanimous && isUntouched)) throw cause;
+  const isUntouched = !hasReply && refusals.every(({ error }) => error.outcome === 'none');
+  if (lacking.length === 0 || (isUnanimous && isUntouched)) return cause;
   const shards = lacking.map(({ name }) => name);
-  const which = `the shard${shards.length > 1 ? 's' : ''} ${shards.join(', ')}`;
-  throw new HoldfastError(cause.number, {
-    message: `${which} did not confirm the change, so repeat it (${shards[0]}: ${cause.message})`,
+  const why = `${shards[0]}: ${cause.message}`;
+  return new HoldfastError(cause.number, {
+    message: `${shardList(shards)} did not confirm the change, so repeat it (${why})`,
     outcome: isUntouched ? 'none' : 'unknown',
     retryable: cause.retryable,
     details: { shards },
     cause,
   });
+}
+
+/** Resolves with the reply of a shard that changed. `details.shards` of an error names the rest. */
+export async function broadcast(
+  mapCache: ShardMapCache,
+  operation: PackValue[],
+  timeLeft: TimeLeft,
+  known: Map<Shard, Promise<Reply>> = new Map(),
+): Promise<Spreading> {
+  const replies: [Shard, Reply][] = [];
+  const refusals: Refusal[] = [];
+  for (const [shard, answer] of await answersOf(mapCache, operation, timeLeft, known)) {
+    if (answer instanceof HoldfastError) refusals.push({ name: shard.name, error: answer });
+    else replies.push([shard, answer]);
+  }
+  const lacking = refusals.filter(({ error }) => !isRemovedAlready(operation, error));
+  const [origin, reply] = replies.find(([, { fields }]) => fields[0] !== 0) ?? replies[0] ?? [];
+  if (reply !== undefined && lacking.length === 0) return reply;
+  if (!mapCache.isSharded) throw refusals[0]?.error;
+  const names = lacking.map(({ name }) => name);
+  const spread = origin && (await awaitSpread(mapCache, origin, timeLeft, names).catch(() => null));
+  // If the origin had nothing to change, it has nothing to pass on either.
+  const isCovered =
+    reply?.fields[0] !== 0 ||
+    (!mayNarrow(Number(operation[0])) && !spread?.status.peers.some((peer) => peer.needs_choice));
+  const isKnown = names.every((name) => spread?.status.peers.some(({ shard }) => shard === name));
+  if (reply && spread && isCovered && isKnown) return conclude(operation, reply, spread, lacking);
+  throw unconfirmed(reply !== undefined, refusals, lacking);
+}
+
+/** Makes a change at one shard, which passes it on. Below feature level 10 it stays there. */
+export async function changeAt(
+  mapCache: ShardMapCache,
+  shard: Shard,
+  operation: PackValue[],
+  timeLeft: TimeLeft,
+): Promise<Spreading> {
+  const sending = shard.leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: true }).result;
+  const reply = await sending;
+  if (mapCache.live.length === 1) return reply;
+  const spread = await awaitSpread(mapCache, shard, timeLeft).catch(asHoldfastError);
+  if (!(spread instanceof HoldfastError))
+    return spread ? conclude(operation, reply, spread) : reply;
+  if (isBadRequest(spread) || isAboveLevel(spread)) return reply;
+  // The change may have cut this client off from that shard, but not yet from the others.
+  return broadcast(mapCache, operation, timeLeft, new Map([[shard, sending]]));
 }

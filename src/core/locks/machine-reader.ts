@@ -292,6 +292,10 @@ export class MachineReader {
     return this.state.shards;
   }
 
+  get clusterId(): string {
+    return this.state.clusterId;
+  }
+
   get hasGranted(): boolean {
     return this.state.hasGranted;
   }

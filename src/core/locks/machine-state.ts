@@ -31,7 +31,7 @@ import { type PrincipalCounts, Usage } from './tables/usage.js';
 import { WaitTable } from './tables/wait-table.js';
 
 /** Domain separation for ids that are derived from the same draw number. */
-export const DrawPurpose = { Lease: 1, Session: 2, SessionSecret: 3 } as const;
+export const DrawPurpose = { Lease: 1, Session: 2, SessionSecret: 3, ShardSecret: 4 } as const;
 export type DrawPurpose = (typeof DrawPurpose)[keyof typeof DrawPurpose];
 
 /** The committed membership record and the index of its entry. Immutable. */
@@ -55,6 +55,13 @@ export interface HashSlotScan {
   /** The slots in which a lock has a holder, a waiter or a delay. */
   readonly busy: HashSlotSet;
   readonly detourMs: number;
+}
+
+interface Sender {
+  readonly index: number;
+  readonly position: number;
+  readonly tokenId: string;
+  readonly isSentOnce: boolean;
 }
 
 export class MachineState {
@@ -130,6 +137,8 @@ export class MachineState {
   isAckRefused = false;
   expelledSession = NONE;
   hashSlotScan: HashSlotScan | null = null;
+  /** The last `sender` operation. It concerns only the next operation of the same entry. */
+  sender: Sender | null = null;
 
   constructor(
     readonly settings: Settings,

@@ -4,11 +4,12 @@
  * case it was rejected before it reached the log.
  */
 
-import { Commands } from '../../schema/commands.js';
+import { Commands, mayNarrow } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { hexOf, type Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
 import { listAt, listedLockJson } from '../../views/lock-json.js';
+import { pendingText } from '../../views/sync-status.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -35,6 +36,8 @@ export interface ForwardedRequest {
   readonly answersQueued: boolean;
   /** The session that the operation names, with its secret; null for none. */
   readonly session: { readonly id: Uint8Array; readonly secret: Uint8Array } | null;
+  /** For a change that shards pass on: resolves with those that do not have it yet. */
+  readonly awaitShards?: ((reply: Reply) => Promise<string[]>) | undefined;
 }
 
 /** The members of a grant that an explanation of its lease brings up to date. */
@@ -173,7 +176,12 @@ export class Exchange implements Caller {
     }
     const body = answerOf(route, reply, asked);
     if (route.command === Commands.SessionTakeOver) this.readLeases(reply, body, [], 0);
-    else if (route.answer !== 'Grant') this.succeed(body);
+    else if (forwarded.awaitShards) {
+      forwarded
+        .awaitShards(reply)
+        .then((shards) => this.concludeChange(body, shards))
+        .catch(call.onError);
+    } else if (route.answer !== 'Grant') this.succeed(body);
     else if (reply.isReplay) this.checkHeld(body, reply.fields[0] as Uint8Array);
     else this.succeed({ ...body, held: true });
   }
@@ -181,6 +189,18 @@ export class Exchange implements Caller {
   private succeed(body: Json): void {
     answerJson(this.call, this.nodeInfo(), 200, body);
     this.done(200);
+  }
+
+  /** A change that can take access away is not complete while a shard lacks it. */
+  private concludeChange(body: Json, shards: readonly string[]): void {
+    const { call, forwarded } = this;
+    const pending = shards.length > 0 && { pending_shards: shards };
+    if (call.isOver) this.done(0);
+    else if (pending && mayNarrow(forwarded.route.command?.number ?? 0)) {
+      const detail = { ...pending, request_id: forwarded.asked.key };
+      const code = ErrorCode.UnknownOutcome;
+      this.done(answerError(call, this.nodeInfo(), code, pendingText(shards), detail));
+    } else this.succeed({ ...body, ...pending });
   }
 
   /** A replayed grant's lease may have ended or changed its mode, so read it linearizably. */

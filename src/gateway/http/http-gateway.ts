@@ -11,6 +11,7 @@ import type { Logger } from '../../observe/logger.js';
 import { CONNECTIONS_MAX } from '../../replica/limits.js';
 import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { ErrorCode } from '../../schema/errors.js';
+import type { SyncingReplica } from '../shards/await-shards.js';
 import { acceptHop } from '../shards/hop.js';
 import { answerMap } from '../shards/map-route.js';
 import { ShardRouter, type ShardRouterOptions } from '../shards/shard-router.js';
@@ -57,6 +58,7 @@ export interface GatewayReplica
   extends LeaderAwareReplica,
     InspectedReplica,
     GatedReplica,
+    SyncingReplica,
     WaitingReplica {}
 
 export interface GatewayMeter extends OperationMeter {

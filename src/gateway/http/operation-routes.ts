@@ -9,10 +9,11 @@ import { randomUUID } from 'node:crypto';
 import { MS_PER_S } from '../../collections/units.js';
 import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
-import { Commands, isAccessChange } from '../../schema/commands.js';
+import { Commands, isAccessChange, isConfigChange } from '../../schema/commands.js';
 import type { ExplainSteps } from '../../views/explain/question.js';
 import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { awaitShards, type SyncingReplica } from '../shards/await-shards.js';
 import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
 import { ANONYMOUS_CALLER, type UpstreamCaller, withAddress } from '../upstream/upstream-caller.js';
@@ -31,7 +32,7 @@ import { bytesOfHex } from './api/responses.js';
 import { HttpHeader, pathParameter, type Route } from './api/route.js';
 import type { GatedReplica, HttpCaller } from './authentication.js';
 import type { HttpEngine } from './engines/engine.js';
-import { Exchange } from './exchange.js';
+import { Exchange, type ForwardedRequest } from './exchange.js';
 import { ExplainExchange } from './explain-exchange.js';
 import type { HttpCall } from './http-call.js';
 import { keyFault } from './idempotency-key.js';
@@ -42,7 +43,7 @@ import { sampledTraceId } from './traceparent.js';
 export interface OperationRoutesOptions extends Forwarding {
   readonly nodeId: number;
   readonly engine: HttpEngine;
-  readonly replica: LeaderAwareReplica & GatedReplica;
+  readonly replica: LeaderAwareReplica & GatedReplica & SyncingReplica;
   readonly meter: OperationMeter;
 }
 
@@ -177,8 +178,16 @@ export class OperationRoutes {
       waitMs: Number(values.get('wait_ms') ?? 0),
       answersQueued: values.get('answer_queued') === true,
       session: route.carriesSecret ? null : named.session,
+      awaitShards: this.waitForShards(route, deadlineMs),
     };
     new Exchange(call, upstream, forwarded, nodeInfo, done).start();
+  }
+
+  private waitForShards({ command }: Route, deadlineMs: number): ForwardedRequest['awaitShards'] {
+    const { replica } = this.options;
+    if (!command?.isLogged || !isConfigChange(command) || !replica.syncStatus().syncing) return;
+    const untilMs = performance.now() + deadlineMs;
+    return (reply) => awaitShards(replica, reply, untilMs);
   }
 
   /** The operation's request id and session. Null if the call was rejected. */

@@ -63,7 +63,6 @@ function advice(map: ShardState, numbers = choices(map).map(({ number }) => numb
 
 /** Returns why the request needs `?shard=`, or '' if it does not. */
 function whyShardIsNeeded({ route, hasNotAfter }: RoutedRequest): string {
-  if (route.command && isConfigChange(route.command)) return 'this change must go to every shard';
   if (route.id === 'audit') return 'each shard has its own audit stream';
   if (route.id === 'cancel-many') return 'each shard has its own request ids';
   return hasNotAfter ? 'not_after is in the time of one shard' : '';
@@ -125,14 +124,21 @@ export function place(
   request: RoutedRequest,
   map: ShardState,
   rights: Rights,
+  isSyncing: () => boolean,
 ): Destination | RoutingError {
   const { route, name } = request;
   const here = { shard: map.self, isFixed: false };
+  const isChange = route.command?.isLogged === true && isConfigChange(route.command);
+  if (isChange && request.shard === null && liveShards(map).length > 1 && !isSyncing()) {
+    const why = 'this shard does not pass changes on yet, so send this one to every shard';
+    return badParameter('shard', `${why}; ${advice(map)}`);
+  }
   const missing = isSpread(map) ? missingShard(request, map) : null;
   if (missing !== null) return missing;
   const stated = statedShard(request, map);
   if (stated !== null)
     return stated instanceof RoutingError ? stated : { shard: stated, isFixed: true };
+  if (isChange) return here;
   if (name !== null) return concerns(rights, name) ? placeName(name, map) : here;
   if (route.verb === 'list' || route.verb === 'watch') {
     return placePrefixes(rights.within(route.verb, Buffer.from(request.prefix)), map);

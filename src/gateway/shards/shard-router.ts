@@ -167,7 +167,7 @@ export class ShardRouter {
     const isEarly = needsMap && !map.isSharded && this.isStarting();
     const destination = isEarly
       ? new RoutingError(ErrorCode.ShardMoving, NO_MAP_YET)
-      : place(request, map, rights);
+      : place(request, map, rights, () => this.options.replica.syncStatus().syncing);
     if (destination instanceof RoutingError) {
       this.refuse(call, destination, request.key);
       return;

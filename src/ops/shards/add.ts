@@ -18,6 +18,7 @@ import { copyConfig, demandEqualConfig } from './config-copy.js';
 import { reconcile, wantedLayout, writeLayout } from './reconcile.js';
 import { conflict, within } from './refusal.js';
 import { nameOf, type Shard, type ShardSet } from './shard-set.js';
+import { awaitEqualConfig, awaitLinks } from './sync-wait.js';
 
 /** A cluster that has just started needs a moment to activate its feature level. */
 const LEVEL_POLLS = 20;
@@ -40,6 +41,8 @@ export interface AddPlan {
 export interface Added {
   readonly record: ShardRecord;
   readonly configChanges: number;
+  /** Why some shards do not exchange changes yet. */
+  readonly linkFaults: readonly string[];
 }
 
 async function demandLevel(set: ShardSet, { link }: Shard): Promise<void> {
@@ -112,7 +115,10 @@ export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
     throw new OptionError('NAME', `give ${allowed}, other than ${MAIN}, not '${name}'`);
   }
   const main = set.demandAttached(0);
-  await demandEqualConfig(liveShards(set).map(({ number }) => set.demandAttached(number)));
+  await demandEqualConfig(
+    set,
+    liveShards(set).map(({ number }) => set.demandAttached(number)),
+  );
   const joiner = await set
     .reach(at)
     .catch((error) => Promise.reject(within('the new shard', error)));
@@ -121,7 +127,7 @@ export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
   await demandLevel(set, joiner);
   const configChanges = await copyConfig(set, main, joiner, isDryRun);
   const record = shardNumbered(set, number) ?? (await newRecord(joiner, number, plan));
-  if (isDryRun) return { record, configChanges };
+  if (isDryRun) return { record, configChanges, linkFaults: [] };
   if (set.shards.length === 0) set.put(await mainRecord(main, plan));
   set.put(record);
   // The new cluster proves that it is unused, and then main decides between concurrent commands.
@@ -129,6 +135,9 @@ export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
   await writeLayout(set, main, wantedLayout(set));
   set.include(joiner);
   await reconcile(set, { needed: set.attached });
-  // A change that was made meanwhile has reached only the shards that its client knew.
-  return { record, configChanges: configChanges + (await copyConfig(set, main, joiner)) };
+  const linkFaults = await awaitLinks(set, set.attached);
+  // A change that was made meanwhile may have reached only the shards that its client knew.
+  const isEqual = linkFaults.length === 0 && (await awaitEqualConfig(set, [main, joiner]));
+  const later = isEqual ? 0 : await copyConfig(set, main, joiner);
+  return { record, configChanges: configChanges + later, linkFaults };
 }

@@ -116,6 +116,19 @@ const CHANGERS: { readonly [Kind in keyof ConfigRecords]: Changer<ConfigRecords[
   quota: { add: setQuota, trim: (name, _, wanted) => (wanted ? [] : setQuota(name, {})) },
 };
 
+function* differences(
+  present: Config,
+  wanted: Config,
+): Generator<[kind: keyof ConfigRecords, name: string, old: unknown, next: unknown]> {
+  for (const kind of Object.keys(CHANGERS) as (keyof ConfigRecords)[]) {
+    const [has = new Map(), wants = new Map()] = [present.get(kind), wanted.get(kind)];
+    for (const name of new Set([...has.keys(), ...wants.keys()])) {
+      const [old, next] = [has.get(name), wants.get(name)];
+      if (JSON.stringify(old) !== JSON.stringify(next)) yield [kind, name, old, next];
+    }
+  }
+}
+
 /** The additions should be sent first. Both lists are empty if the configurations are equal. */
 export function configChanges(
   present: Config,
@@ -123,14 +136,47 @@ export function configChanges(
 ): { readonly additions: ConfigChange[]; readonly removals: ConfigChange[] } {
   const additions: ConfigChange[] = [];
   const removals: ConfigChange[] = [];
-  for (const [kind, changer] of Object.entries<Changer<unknown>>(CHANGERS)) {
-    const [has = new Map(), wants = new Map()] = [present.get(kind), wanted.get(kind)];
-    for (const name of new Set([...has.keys(), ...wants.keys()])) {
-      const [old, next] = [has.get(name), wants.get(name)];
-      if (JSON.stringify(old) === JSON.stringify(next)) continue;
-      if (next !== undefined) additions.push(...changer.add(name, next, old));
-      if (old !== undefined) removals.push(...(changer.trim?.(name, old, next) ?? []));
-    }
+  for (const [kind, name, old, next] of differences(present, wanted)) {
+    const changer: Changer<unknown> = CHANGERS[kind];
+    if (next !== undefined) additions.push(...changer.add(name, next, old));
+    if (old !== undefined) removals.push(...(changer.trim?.(name, old, next) ?? []));
   }
   return { additions, removals: removals.reverse() };
+}
+
+/** For each kind of record: whether `wanted` allows something that `present` does not. */
+const WIDENS: {
+  readonly [Kind in keyof ConfigRecords]: (
+    wanted?: ConfigRecords[Kind],
+    present?: ConfigRecords[Kind],
+  ) => boolean;
+} = {
+  role: (wanted, present) =>
+    rulesBeyond(Commands.RoleGrant, '', wanted?.rules ?? [], present?.rules).length > 0,
+  principal: (wanted, present) =>
+    wanted !== undefined &&
+    (present === undefined ||
+      wanted.roles.some((role) => !present.roles.includes(role)) ||
+      (present.login !== undefined && present.login !== wanted.login)),
+  token: Boolean,
+  issuer: Boolean,
+  binding: Boolean,
+  disabled: (wanted) => wanted === undefined,
+  auth: (wanted, present) =>
+    present?.isAuthEnabled === true && (!wanted?.isAuthEnabled || wanted.anonymousRole !== ''),
+  settings: (wanted, present) =>
+    ['tls', 'encryption'].some(
+      (name) => present?.[name] === 'required' && wanted?.[name] !== 'required',
+    ),
+  policy: () => false,
+  quota: () => false,
+};
+
+/** The names of the records in which `wanted` allows more than `present`, as `kind/name`. */
+export function widenings(present: Config, wanted: Config): string[] {
+  return [...differences(present, wanted)].flatMap(([kind, name, old, next]) => {
+    if (!(WIDENS[kind] as (wanted: unknown, present: unknown) => boolean)(next, old)) return [];
+    if (kind === 'auth') return 'open/';
+    return `${kind}/${kind === 'token' ? name.slice(0, TOKEN_ID_DIGITS) : name}`;
+  });
 }

@@ -1,16 +1,28 @@
 /** Copies principals, tokens, roles, quotas, policies, settings and disabled names to a shard. */
 import { isHoldfastError } from '../../client/errors.js';
+import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
+import { differingRecords } from '../../core/locks/shards/shared-config.js';
 import type { ShardConfigPage } from '../../replica/read/shard-reads.js';
+import { recordName } from '../../replica/read/sync-status.js';
 import { Commands } from '../../schema/commands.js';
-import { type Config, type ConfigChange, configChanges } from './config-changes.js';
+import { type Config, type ConfigChange, configChanges, widenings } from './config-changes.js';
 import type { ShardLink } from './link.js';
 import { conflict, within } from './refusal.js';
 import { nameOf, type Shard, type ShardSet } from './shard-set.js';
+import { awaitEqualConfig, isConfigEqual } from './sync-wait.js';
 
 /** A change can be refused until a later one has been made, as when the administrator changes. */
 const ROUNDS_MAX = 4;
+const RECORDS_NAMED_MAX = 16;
 
-async function readConfig(link: ShardLink): Promise<Config> {
+interface Reading {
+  readonly texts: readonly string[];
+  readonly config: Config;
+  /** The ids of the tokens that the shard knows to be revoked. */
+  readonly revoked: readonly string[];
+}
+
+async function readConfig(link: ShardLink): Promise<Reading> {
   let pages: ShardConfigPage[] = [];
   for (let position: number | null = 0; position !== null; ) {
     const page = (await link.ask(Commands.ShardConfig, { position }))[0] as ShardConfigPage;
@@ -19,11 +31,18 @@ async function readConfig(link: ShardLink): Promise<Config> {
     position = isChanged ? 0 : page.next_position;
   }
   const config = new Map<string, Map<string, unknown>>();
-  for (const text of pages.flatMap(({ records }) => records)) {
+  const texts = pages.flatMap(({ records }) => records);
+  for (const text of texts) {
     const [kind, name, record] = JSON.parse(text) as [string, string, unknown];
     config.set(kind, (config.get(kind) ?? new Map()).set(name, record));
   }
-  return config;
+  return { texts, config, revoked: pages.at(-1)?.revoked ?? [] };
+}
+
+function named(keys: readonly string[]): string[] {
+  const more = keys.length - RECORDS_NAMED_MAX;
+  const first = keys.slice(0, RECORDS_NAMED_MAX).map((key) => recordName(key));
+  return more > 0 ? [...first, `and ${more} more`] : first;
 }
 
 /** Resolves with the refusals. */
@@ -38,17 +57,43 @@ async function send(link: ShardLink, changes: readonly ConfigChange[]): Promise<
   return refusals;
 }
 
-export async function isConfigEqual(shards: readonly Shard[]): Promise<boolean> {
-  const statuses = await Promise.all(shards.map(({ link }) => link.readStatus()));
-  return new Set(statuses.map(({ config_digest }) => config_digest)).size <= 1;
+/** Empty for a caller without the verb `auth`. */
+async function differencesOf(shards: readonly Shard[]): Promise<string[]> {
+  const readings = await Promise.allSettled(shards.map(({ link }) => readConfig(link)));
+  const [first = [], ...others] = readings.flatMap((each) =>
+    each.status === 'fulfilled' ? [each.value.texts] : [],
+  );
+  return named([...new Set(others.flatMap((texts) => differingRecords(first, texts)))]);
 }
 
-export async function demandEqualConfig(shards: readonly Shard[]): Promise<void> {
-  if (await isConfigEqual(shards)) return;
+/** It first waits for the changes that are on their way between the shards. */
+export async function demandEqualConfig(set: ShardSet, shards: readonly Shard[]): Promise<void> {
+  if (await awaitEqualConfig(set, shards)) return;
+  const records = (await differencesOf(shards)).join(', ');
   throw conflict(
-    `the configuration is not the same in ${shards.map(nameOf).join(', ')}; choose the right ` +
-      'one with holdfast shard sync --config-from NAME',
+    `the configuration is not the same in ${shards.map(nameOf).join(', ')}` +
+      `${records && ` (${records})`}; choose the right one with ` +
+      'holdfast shard sync --config-from NAME',
   );
+}
+
+/** The records by which `to` would allow more than it does, with the configuration of `from`. */
+export async function widenedBy(from: Shard, to: Shard): Promise<string[]> {
+  const [present, wanted] = await Promise.all([readConfig(to.link), readConfig(from.link)]);
+  return named(widenings(present.config, wanted.config));
+}
+
+/** Revokes in `to` the tokens that `from` has revoked, so that no copy brings them back. */
+export async function takeRevocations(from: Shard, to: Shard): Promise<void> {
+  const [{ revoked }, { config }] = await Promise.all([readConfig(from.link), readConfig(to.link)]);
+  const valid = [...(config.get('token')?.keys() ?? [])].map((hash) =>
+    hash.slice(0, TOKEN_ID_DIGITS),
+  );
+  const ids = new Set(revoked);
+  const changes = valid
+    .filter((id) => ids.has(id))
+    .map((subject): ConfigChange => [Commands.TokenRevoke, { subject }]);
+  await send(to.link, changes);
 }
 
 /** Makes the configuration of `to` that of `from`. Resolves with the number of changes it takes. */
@@ -59,11 +104,12 @@ export async function copyConfig(
   isDryRun = false,
 ): Promise<number> {
   if (await isConfigEqual([from, to])) return 0;
+  if (!isDryRun) await takeRevocations(to, from);
   let count = 0;
   let refusals: unknown[] = [];
   for (let round = 0; round <= ROUNDS_MAX; round += 1) {
     const [present, wanted] = await Promise.all([readConfig(to.link), readConfig(from.link)]);
-    const { additions, removals } = configChanges(present, wanted);
+    const { additions, removals } = configChanges(present.config, wanted.config);
     count ||= additions.length + removals.length;
     if (isDryRun || additions.length + removals.length === 0) return count;
     refusals = await send(to.link, additions);

@@ -3,12 +3,13 @@ import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
 import { checkEndpoints } from '../../client/connection/endpoints.js';
 import { Leader } from '../../client/connection/leader.js';
 import { ClientContext } from '../../client/context.js';
-import { explainUnknown } from '../../client/errors.js';
+import { explainUnknown, isAboveLevel, isBadRequest } from '../../client/errors.js';
 import type { Clock } from '../../client/time/clock.js';
 import type { ShardStatus } from '../../replica/read/shard-reads.js';
 import { Commands } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { FEATURE_LEVEL_SHARDS } from '../../schema/shards/layout.js';
+import type { SyncStatus } from '../../views/sync-status.js';
 import { type Arguments, operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
@@ -78,6 +79,16 @@ export class ShardLink {
 
   async readStatus(): Promise<ShardStatus> {
     return (await this.ask(Commands.ShardStatus, {}))[0] as ShardStatus;
+  }
+
+  /** Null for a node of an earlier version. */
+  async readSyncStatus(): Promise<SyncStatus | null> {
+    try {
+      return (await this.ask(Commands.ShardSyncStatus, {}))[0] as SyncStatus;
+    } catch (error) {
+      if (isBadRequest(error) || isAboveLevel(error)) return null;
+      throw error;
+    }
   }
 
   close(): void {

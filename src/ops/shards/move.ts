@@ -120,7 +120,7 @@ class Move {
     const outline = this.outline();
     const targets = this.targets.map((number) => set.demandAttached(number));
     const needed = [...new Set([...targets, ...this.sources])];
-    await demandEqualConfig(needed);
+    await demandEqualConfig(set, needed);
     if (!plan.allowsOldClients) await Promise.all(this.sources.map(demandNoOldClients));
     if (!plan.isDryRun) {
       await plan.confirm?.(outline);

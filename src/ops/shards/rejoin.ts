@@ -16,10 +16,11 @@ import {
   shardNumbered,
 } from '../../schema/shards/layout.js';
 import { type AskNode, addressesOf } from './addresses.js';
-import { copyConfig, demandEqualConfig } from './config-copy.js';
+import { copyConfig, demandEqualConfig, takeRevocations } from './config-copy.js';
 import { newestOwnership, wantedLayout, writeLayout, writeOwnership } from './reconcile.js';
 import { conflict } from './refusal.js';
 import { nameOf, type Shard, type ShardSet } from './shard-set.js';
+import { awaitLinks } from './sync-wait.js';
 
 const PROBE_MS = 1_000;
 const CHANGED = 'another command has changed the layout; run holdfast shard rejoin again';
@@ -46,6 +47,8 @@ export interface Rejoined {
   /** Every new token of a restored shard is above this revision. */
   readonly base: number;
   readonly graceMs: number;
+  /** Why some shards do not exchange changes yet. */
+  readonly linkFaults?: readonly string[];
 }
 
 /**
@@ -107,10 +110,12 @@ export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rej
   if (set.shards.length === 0) throw conflict('this cluster has no shards');
   const all = liveShards(set).map(({ number }) => set.demand(number));
   const restored = all.filter(({ map }) => !map.attached);
-  const source = set.attached[0] ?? set.demand(0);
-  await demandEqualConfig(set.attached);
+  await demandEqualConfig(set, set.attached);
   await Promise.all(restored.map((shard) => demandStopped(set, shard)));
   const statuses = await Promise.all(all.map(({ link }) => link.readStatus()));
+  // If all shards were lost, the backup that had seen the most changes is the newest.
+  const changes = statuses.map(({ restored_changes = 0 }) => restored_changes);
+  const source = set.attached[0] ?? (all[changes.indexOf(Math.max(...changes))] as Shard);
   // A shard that an interrupted rejoin has attached no longer reports the needs of its backup.
   const graces = statuses.flatMap((each) => [each.grace_ms_needed, each.grace_ms_left]);
   const graceMs = plan.graceMs ?? Math.max(...graces);
@@ -123,6 +128,7 @@ export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rej
   const outline = { ...names, configFrom: nameOf(source), base, graceMs };
   if (plan.isDryRun || restored.length === 0) return outline;
   await plan.confirm?.(outline);
+  for (const shard of restored) await takeRevocations(shard, source);
   for (const shard of restored) {
     await copyConfig(set, source, shard);
     const record = await relocated(shardNumbered(set, shard.map.shard) as ShardRecord, shard, plan);
@@ -133,5 +139,5 @@ export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rej
   for (const { link } of restored) {
     await link.change(Commands.ShardAttach, { layoutDigest: layoutDigest(layout), graceMs });
   }
-  return outline;
+  return { ...outline, linkFaults: await awaitLinks(set, all) };
 }

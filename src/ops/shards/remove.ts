@@ -8,6 +8,7 @@ import { OptionError } from '../terminal/option-error.js';
 import { reconcile, wantedLayout, writeLayout } from './reconcile.js';
 import { conflict } from './refusal.js';
 import type { ShardSet } from './shard-set.js';
+import { awaitDelivery } from './sync-wait.js';
 
 const POLL_MS = 250;
 
@@ -23,6 +24,15 @@ function demandEmpty(set: ShardSet, { number, name }: ShardRecord): void {
   if (owned.length === 0) return;
   const prefixes = owned.map((table) => `'${shownPrefix(table)}'`).join(', ');
   throw conflict(`the shard ${name} still owns slots of ${prefixes}; move them away first`);
+}
+
+/** A revocation that only this shard has would be lost with it. */
+async function demandDelivery(set: ShardSet, { number, name }: ShardRecord): Promise<void> {
+  const lacking = await awaitDelivery(set, set.demand(number));
+  if (lacking.length === 0) return;
+  throw conflict(
+    `${name} has changes that have not reached ${lacking.join(', ')}; see holdfast shard list`,
+  );
 }
 
 /** During a detour, the new owner of a slot still sends retries to the previous one. */
@@ -53,6 +63,7 @@ export async function removeShard(set: ShardSet, plan: RemovePlan): Promise<void
   const record = set.named('NAME', name);
   const needed = liveShards(set).map(({ number }) => set.demandAttached(number));
   demandEmpty(set, record);
+  await demandDelivery(set, record);
   if (isDryRun) return;
   set.put({ ...record, state: 'closed' });
   // Ownership records are read after each shard has marked it closed, so they include a give that
@@ -60,6 +71,7 @@ export async function removeShard(set: ShardSet, plan: RemovePlan): Promise<void
   await reconcile(set, { needed });
   demandEmpty(set, record);
   await outwaitDetours(set, plan);
+  await demandDelivery(set, record);
   set.put({ ...record, state: 'removed' });
   await reconcile(set, { needed });
   await writeLayout(set, set.demand(record.number), wantedLayout(set));

@@ -40,6 +40,11 @@ const NODE_COMMANDS: ReadonlySet<number> = new Set([
   CommandKind.AuthInit,
 ]);
 
+/** These two queries carry their own credential. */
+export function needsNoHello(kind: number): boolean {
+  return kind === CommandKind.Hello || kind === CommandKind.ShardExchange;
+}
+
 export function rightsOf({ access }: AccessContext, { identity }: Connection): Rights {
   return access.identities.isOpen ? ALL_RIGHTS : identity.rights;
 }
@@ -125,7 +130,7 @@ export function mayRunQuery(
   query: Query,
 ): boolean {
   assert(row.number === query.command, 'a query is authorized by its own verb');
-  if (state.access.identities.isOpen || row.number === CommandKind.Hello) return true;
+  if (state.access.identities.isOpen || needsNoHello(row.number)) return true;
   if (identity.kind === 'holder') return HOLDER_COMMANDS.has(row.number);
   // WRONG_SHARD would show where another tenant's name is.
   if (query.lockNameOffset >= 0) return identity.rights.allows('read', query.lockName);

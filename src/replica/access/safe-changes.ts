@@ -8,6 +8,7 @@ import { administratorsOf } from '../../core/locks/access/change.js';
 import { Switch } from '../../core/locks/access/records.js';
 import { changesOf } from '../../core/locks/access/setting-rules.js';
 import type { Command } from '../../core/locks/command.js';
+import { ENCRYPTION, OPEN, TLS } from '../../core/locks/sync/facts.js';
 import { CommandKind } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
 import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
@@ -42,6 +43,20 @@ function hasOnlyExpiredTokens({ machine, access }: AccessContext): boolean {
   );
   const unixMs = access.port.unixMs();
   return tokens.length > 0 && tokens.every(({ expiresAt }) => expiresAt > 0 && expiresAt <= unixMs);
+}
+
+/** The facts that another shard must not change here now, by the same rules as a command. */
+export function unsafeFacts(state: AccessContext): string[] {
+  const { machine, access } = state;
+  const { isAuthEnabled, isTlsRequired } = machine.access.cluster;
+  const addresses = reachableMembers(state).flatMap(({ peer, client }) => [peer, client]);
+  const isExposed = exposure(state, addresses) !== null;
+  const unsafe = {
+    [OPEN]: isAuthEnabled ? access.port.isAuthRequired : isExposed && !isTlsRequired,
+    [TLS]: isTlsRequired ? isAuthEnabled && isExposed : plainLinks(state) !== null,
+    [ENCRYPTION]: unsafeEncryption(state, 'required') !== null,
+  };
+  return Object.entries(unsafe).flatMap(([key, isUnsafe]) => (isUnsafe ? [key] : []));
 }
 
 /** Null if the command may be logged. */

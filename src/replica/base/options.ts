@@ -13,6 +13,7 @@ import type {
   LogState,
   PeerPort,
   SecurityPort,
+  ShardLinkPort,
   SnapshotPort,
   TurnPort,
 } from '../ports.js';
@@ -57,6 +58,8 @@ export interface ReplicaOptions {
   /** The snapshot that this node starts from, null for index 0. */
   readonly start?: FetchedSnapshot | null;
   readonly peers: PeerPort;
+  /** Without it this node asks no other shard for changes. */
+  readonly shardLinks?: ShardLinkPort | undefined;
   readonly clock: ClockPort;
   readonly entropy: EntropyPort;
   readonly turn: TurnPort;

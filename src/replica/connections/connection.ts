@@ -27,6 +27,8 @@ export class Connection {
   accounts: readonly Account[] = [];
   /** True once hello was answered; no other request is served before that. */
   hasHandshake = false;
+  /** True once another shard has presented its token. It can still send nothing else. */
+  isShardLink = false;
   /** True while its hello waits for the check of a token's signature. */
   isVerifying = false;
   /** False for a client whose hello shows that it does not understand WRONG_SHARD. */
@@ -57,6 +59,11 @@ export class Connection {
     readonly remoteAddress: string,
   ) {
     this.principal = openPrincipal;
+  }
+
+  /** True if the other end is no stranger, so that its port need not limit it. */
+  get isProven(): boolean {
+    return this.hasHandshake || this.isShardLink;
   }
 
   /** Makes sure that a frame is open; the caller appends exactly one item, then calls endItem. */

@@ -29,7 +29,8 @@ import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReadContext } from './context.js';
 import { clockMs } from './node-report.js';
 import { quotaUse } from './quota-use.js';
-import { shardConfig, shardMap, shardStatus } from './shard-reads.js';
+import { configPage, shardMap, shardStatus } from './shard-reads.js';
+import { readSyncStatus } from './sync-status.js';
 import { top } from './top.js';
 
 type Answer = { readonly [name: string]: PackValue };
@@ -202,6 +203,12 @@ function settings({ machine }: ReadContext): Answer {
   return { settings: { tls: tlsOf(access), ...machine.settings, sessionResultsMax, encryption } };
 }
 
+function syncStatus(state: ReadContext, { connection }: PendingRead): Answer {
+  const status = readSyncStatus(state, rightsOf(state, connection));
+  state.reads.rowsScanned = status.peers.length * state.machine.access.all('change').size;
+  return status;
+}
+
 /** With their tokens they fit a frame. */
 const ADMINISTRATORS_SHOWN_MAX = 500;
 
@@ -217,7 +224,8 @@ const READERS = new Map<number, (state: ReadContext, read: PendingRead) => Answe
   [CommandKind.SettingsGet, settings],
   [CommandKind.ShardMap, shardMap],
   [CommandKind.ShardStatus, shardStatus],
-  [CommandKind.ShardConfig, shardConfig],
+  [CommandKind.ShardConfig, (state, { query }) => configPage(state, query.position)],
+  [CommandKind.ShardSyncStatus, syncStatus],
   [CommandKind.Top, top],
   [CommandKind.DisabledNames, disabledNames],
 ]);

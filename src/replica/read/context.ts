@@ -11,10 +11,12 @@ import type { DigestWork } from '../snapshot/digest-work.js';
 import type { AuditReads } from './audit-reads.js';
 import type { Freshness } from './freshness.js';
 import type { PendingReads } from './pending-reads.js';
+import type { SharedConfigCache } from './shared-config-cache.js';
 
 export interface ReadContext extends AccessContext, BatchContext {
   open: PendingBatch;
   readonly reads: PendingReads;
+  readonly sharedConfig: SharedConfigCache;
   readonly audits: AuditReads;
   readonly freshness: Freshness;
   readonly attachments: Attachments;

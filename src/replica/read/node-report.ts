@@ -3,6 +3,7 @@
  * so it is cheap enough to be polled under load.
  */
 import { type Buckets, LATENCY_BOUNDS_MS } from '../../collections/buckets.js';
+import { US_PER_MS } from '../../collections/units.js';
 import { Role } from '../../core/raft/effects.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { encodeFields } from '../../wire/client/reply.js';
@@ -64,6 +65,14 @@ function sumOf(histograms: readonly (Buckets | null)[]): number[] {
 
 export function clockMs({ raft, ledTerm, clusterClock, machine }: ReadContext): number {
   return raft.role === Role.Leader && ledTerm === raft.term ? clusterClock.nowMs : machine.now;
+}
+
+/** As clockMs, but it also runs on at a follower of an idle leader. No lease depends on it. */
+export function estimatedClockMs(state: ReadContext): number {
+  const nowUs = state.options.clock.nowUs();
+  const idleUs = nowUs - (state.applying.endedAtUs ?? nowUs);
+  const sinceEntryMs = state.raft.role === Role.Leader ? 0 : Math.floor(idleUs / US_PER_MS);
+  return Math.max(clockMs(state), state.machine.now + sinceEntryMs);
 }
 
 export function readReport(state: ReadContext): NodeReport {

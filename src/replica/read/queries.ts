@@ -30,6 +30,7 @@ import type { ReadContext } from './context.js';
 import { handleHello } from './hello.js';
 import { answerReport } from './node-report.js';
 import { answerClients } from './session-clients.js';
+import { answerExchange } from './sync-answers.js';
 
 const RETRY_OVERLOADED_MS = 50;
 
@@ -117,6 +118,8 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   ShardMap: enqueueRead,
   ShardStatus: enqueueRead,
   ShardConfig: enqueueRead,
+  ShardSyncStatus: enqueueRead,
+  ShardExchange: answerExchange,
   Top: enqueueRead,
   DisabledNames: enqueueRead,
 };

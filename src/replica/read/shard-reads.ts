@@ -1,6 +1,7 @@
 /** Answers the queries about the shard map, and those that precede a change of it. */
 import { textBytes } from '../../collections/byte-text.js';
-import { digestOfTexts, layoutDigest } from '../../schema/shards/layout.js';
+import { syncOf } from '../../core/locks/sync/sync-state.js';
+import { layoutDigest } from '../../schema/shards/layout.js';
 import { tablesUnder } from '../../schema/shards/table.js';
 import { type ShardMapPage, shardMapPage } from '../../wire/client/shard-map.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
@@ -42,6 +43,8 @@ export type ShardStatus = {
   readonly grace_ms_needed: number;
   readonly grace_ms_left: number;
   readonly detour_ms_left: number;
+  /** From feature level 10: how many changes of the configuration a restored backup had seen. */
+  readonly restored_changes?: number;
 };
 
 const OLD_CLIENTS_NAMED_MAX = 10;
@@ -50,20 +53,22 @@ function nameOf({ clientName, remoteAddress }: Connection): string {
   return `${decodeText(clientName) || 'a client'} at ${remoteAddress}`;
 }
 
-export function shardStatus({ machine, access, connections, options }: ReadContext): ShardStatus {
+export function shardStatus(state: ReadContext): ShardStatus {
+  const { machine, connections, options } = state;
   const { shards, now } = machine;
   const old = [...connections].filter((each) => each.hasHandshake && !each.knowsShards);
   const names = [...new Set(old.map(nameOf))];
   return {
     feature_level: machine.featureLevel,
     used: machine.hasGranted,
-    config_digest: digestOfTexts(machine.sharedConfig(access.port.unixMs())),
+    config_digest: state.sharedConfig.of(state).digest,
     old_clients: old.length,
     ...(old.length > 0 && { old_client_names: names.slice(0, OLD_CLIENTS_NAMED_MAX) }),
     http_port: options.httpPort ?? null,
     grace_ms_needed: Math.max(machine.greatestTtlMs, shards.restoredGraceMs),
     grace_ms_left: Math.max(0, machine.grantsFrom - now),
     detour_ms_left: Math.max(0, shards.detourUntil - now),
+    restored_changes: syncOf(machine.access).restoredChanges,
   };
 }
 
@@ -71,15 +76,19 @@ export type ShardConfigPage = {
   readonly digest: string;
   readonly records: readonly string[];
   readonly next_position: number | null;
+  /** On the last page, from feature level 10: the ids of the tokens that were revoked. */
+  readonly revoked?: readonly string[];
 };
 
-export function shardConfig(state: ReadContext, { query }: PendingRead): ShardConfigPage {
-  const all = state.machine.sharedConfig(state.access.port.unixMs());
-  const start = Math.max(0, query.position);
+export function configPage(state: ReadContext, position: number): ShardConfigPage {
+  const { records: all, digest } = state.sharedConfig.of(state);
+  const start = Math.max(0, position);
   let end = start;
   for (let bytes = 0; end < all.length && bytes < ACCESS_PAGE_BYTES; end += 1) {
     bytes += (all[end] as string).length;
   }
-  const next = end < all.length ? end : null;
-  return { digest: digestOfTexts(all), records: all.slice(start, end), next_position: next };
+  const records = all.slice(start, end);
+  if (end < all.length) return { digest, records, next_position: end };
+  const revoked = [...state.machine.access.all('revoked').keys()].sort();
+  return { digest, records, next_position: null, revoked };
 }

@@ -8,14 +8,14 @@ import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
 import { Role } from '../../core/raft/effects.js';
 import { CONNECTION_REQUESTS_MAX, PENDING_REQUESTS_MAX, PENDING_RESERVE } from '../../limits.js';
-import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.js';
+import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { isLoggedCommand } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { decodeOperation } from '../../wire/client/operation.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
-import { mayRunCommand, replyDenied } from '../access/authorize.js';
+import { mayRunCommand, needsNoHello, replyDenied } from '../access/authorize.js';
 import { followAccess, reviewConnection } from '../access/review.js';
 import { unsafeChange } from '../access/safe-changes.js';
 import { isServing } from '../base/context.js';
@@ -29,6 +29,7 @@ import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
 import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
+import { SEND_HELLO_FIRST } from '../read/sync-answers.js';
 import { makeRoomForToken } from './expired-tokens.js';
 import { addSender } from './sender.js';
 import { refuseInShard } from './shard-admission.js';
@@ -81,9 +82,8 @@ function admitRequest(
 ): void {
   const { frame } = state;
   const { correlation } = frame;
-  if (!connection.hasHandshake && frame.command !== CommandKind.Hello) {
-    const message = 'send hello first';
-    replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, message);
+  if (!connection.hasHandshake && !needsNoHello(frame.command)) {
+    replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, SEND_HELLO_FIRST);
   } else if (frame.deadlineMs === 0) {
     replyRefusal(state, connection, correlation, OutcomeCode.DeadlinePassed);
   } else if (!isLoggedCommand(frame.command)) {
@@ -130,7 +130,7 @@ function admitOperation(
   if (state.machine.shards.isSharded && refuseInShard(state, connection, correlation, row)) return;
   if (!tryCharge(state, connection, correlation, row)) return;
   if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);
-  if (isAccessChange(row)) addSender(state, connection);
+  if (row.isAdmin) addSender(state, connection, row);
   writer.addOperation(
     connection.principal,
     OPERATION_VERSION,

@@ -1,9 +1,12 @@
-/** Logs the credential and the address of a caller ahead of its change of the access state. */
+/** Logs the credential and the address of a caller ahead of its change of the configuration. */
 import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
-import { Commands } from '../../schema/commands.js';
+import { takesPart } from '../../core/locks/sync/sync-state.js';
+import { Commands, isAccessChange, isConfigChange } from '../../schema/commands.js';
+import type { CommandRow } from '../../schema/define.js';
 import { CLAIM_BYTES_MAX } from '../../schema/identity-commands.js';
 import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
 import { operationOf } from '../../wire/client/encode.js';
+import { isGateway } from '../connections/attachments.js';
 import type { Connection } from '../connections/connection.js';
 import { subjectOfCredential } from '../connections/identity.js';
 import type { ReadContext } from '../read/context.js';
@@ -16,7 +19,10 @@ function printable(text: string | null, lengthMax: number): string | null {
   return text?.slice(0, lengthMax).replace(/[^ -~]/g, '?') || null;
 }
 
-export function addSender(state: ReadContext, { credential, identity, origin }: Connection): void {
+export function addSender(state: ReadContext, connection: Connection, row: CommandRow): void {
+  const { credential, identity, origin } = connection;
+  const isShared = takesPart(state.machine);
+  if (!(isShared ? isConfigChange(row) : isAccessChange(row))) return;
   if (state.machine.featureLevel < FEATURE_LEVEL_ISOLATION || identity.kind === 'node') return;
   const isNamed = identity.kind === 'named';
   const address = credential.address ?? (origin.isMember ? '' : origin.address);
@@ -24,6 +30,7 @@ export function addSender(state: ReadContext, { credential, identity, origin }: 
     byTokenId: isNamed ? credential.tokenHash?.slice(0, TOKEN_ID_DIGITS) : null,
     byAddress: printable(address, ADDRESS_BYTES_MAX),
     bySubject: isNamed ? printable(subjectOfCredential(credential), CLAIM_BYTES_MAX) : null,
+    sentOnce: (isShared && isGateway(connection)) || null,
   };
   addOwnOperation(state, operationOf(Commands.Sender, fields));
 }

@@ -2,7 +2,7 @@
  * Rejects the commands that a shard must not log. Ownership itself is decided when an entry is
  * applied.
  */
-import { CommandKind, isConfigChange } from '../../schema/commands.js';
+import { CommandKind, isConfigChange, mayNarrow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { liveShards } from '../../schema/shards/layout.js';
@@ -10,6 +10,7 @@ import { Cell } from '../../schema/shards/table.js';
 import type { Connection } from '../connections/connection.js';
 import { replyRefusal } from '../connections/replies.js';
 import { DETACHED, replyMoving } from '../connections/shard-replies.js';
+import { SYNC_JOURNAL_MAX, SYNC_POLL_MS } from '../limits.js';
 import { isDecided } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 
@@ -22,6 +23,14 @@ function isPaused({ machine: { shards, now }, command }: ReadContext): boolean {
     if (now < shards.cellOf(Cell.PausedUntil, command.bytes, offset, length)) return true;
   }
   return false;
+}
+
+const JOURNAL_FULL = 'too many changes have not reached every shard; see holdfast shard list';
+
+/** A token or a principal can always be revoked. Their number bounds these changes. */
+function isJournalFull({ machine, command: { kind } }: ReadContext): boolean {
+  if (kind === CommandKind.TokenRevoke || kind === CommandKind.PrincipalRemove) return false;
+  return machine.access.all('change').size >= SYNC_JOURNAL_MAX * (mayNarrow(kind) ? 2 : 1);
 }
 
 /** Replies and returns true if the command may not be logged. A decided retry always may. */
@@ -38,8 +47,13 @@ export function refuseInShard(
     replyMoving(state, connection, correlation, shards.isAttached ? PAUSED : DETACHED);
     return true;
   }
-  if (connection.knowsShards || !isConfigChange(row) || row.isInternal) return false;
-  if (liveShards(shards).length === 1 || isDecided(state, command)) return false;
+  if (!isConfigChange(row) || row.isInternal || isDecided(state, command)) return false;
+  if (isJournalFull(state)) {
+    replyRefusal(state, connection, correlation, ErrorCode.Overloaded, JOURNAL_FULL, SYNC_POLL_MS);
+    return true;
+  }
+  // An earlier client could not tell its caller which shards lack the change.
+  if (connection.knowsShards || liveShards(shards).length === 1) return false;
   const message = 'this change must reach every shard; upgrade this client';
   replyRefusal(state, connection, correlation, ErrorCode.CrossShard, message);
   return true;

@@ -133,7 +133,7 @@ export const SHARD_QUERIES = {
         'answer',
         'map',
         'feature_level, used, config_digest, old_clients, old_client_names, http_port, ' +
-          'grace_ms_needed, grace_ms_left, detour_ms_left',
+          'grace_ms_needed, grace_ms_left, detour_ms_left, restored_changes',
       ),
     ],
   },
@@ -142,7 +142,7 @@ export const SHARD_QUERIES = {
     verb: 'auth',
     meaning: 'Returns a page of the configuration that all shards share, with the token hashes.',
     fields: [POSITION],
-    replyFields: [needed('answer', 'map', 'digest, records, next_position')],
+    replyFields: [needed('answer', 'map', 'digest, records, next_position, revoked')],
   },
   Top: {
     number: 115,

@@ -8,6 +8,8 @@ import { ADDRESS_BYTES_MAX, MEMBERS_MAX, RESTORED_REVISION_MAX } from '../../lim
 import { type Table, tableOf } from './table.js';
 
 export const FEATURE_LEVEL_SHARDS = 9;
+/** From this level on, shards pass changes of the configuration to each other. */
+export const FEATURE_LEVEL_SYNC = 10;
 /** Replicated behaviour (I11). Removed shards count, and so does the empty prefix. */
 export const SHARDS_MAX = 64;
 export const PREFIXES_MAX = 256;

@@ -4,8 +4,9 @@ import type { AccessGate } from '../../replica/access/gate.js';
 import type { Connection } from '../../replica/connections/connection.js';
 import type { WaitWatchers } from '../../replica/connections/wait-watchers.js';
 import type { LogPort } from '../../replica/ports.js';
-import type { Health } from '../../replica/read/status.js';
+import type { Health, Summary } from '../../replica/read/status.js';
 import type { Replica } from '../../replica/replica.js';
+import type { SyncStatus } from '../../views/sync-status.js';
 import type { StatusReply } from '../../wire/client/query-reply.js';
 import type { TracedRequests } from './traced-requests.js';
 
@@ -37,6 +38,14 @@ export class TracedReplica implements GatewayReplica {
 
   status(): StatusReply {
     return this.replica.status();
+  }
+
+  summary(): Summary {
+    return this.replica.summary();
+  }
+
+  syncStatus(): SyncStatus {
+    return this.replica.syncStatus();
   }
 
   tryFlushDigest(): boolean {

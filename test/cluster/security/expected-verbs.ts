@@ -3,10 +3,11 @@
  * or route that is missing here, so a new one cannot go untested.
  */
 
-/** `-` stands for what only nodes may write. */
+/** `-` stands for what only nodes may write, and `link` for what only another shard may ask. */
 const BY_VERB = {
   self: `hello ping members session_attach lookup unwatch abandon who_am_i session_close release
-    cancel resign openapi downgrade session_leases shard_map shards session_watch cancel_many`,
+    cancel resign openapi downgrade session_leases shard_map shards session_watch cancel_many
+    shard_sync_status`,
   lock: 'session_open session_renew session_take_over acquire renew upgrade campaign proclaim',
   read: 'get check explain election explain_request explain_lease',
   list: 'list search',
@@ -25,9 +26,11 @@ const BY_VERB = {
   auth: `principal_set principal_remove token_add token_revoke role_grant role_revoke role_remove
     auth_enable auth_disable auth_status principals roles issuer_set issuer_remove issuers
     binding_set binding_remove bindings shard_config`,
-  shards: 'shard_layout shard_give shard_copy shard_attach shard_status',
+  shards: 'shard_layout shard_give shard_copy shard_attach shard_status shard_rotate',
   probe: 'livez readyz',
-  '-': 'keep_waits settings change_members restored note auth_init tokens_used sender',
+  link: 'shard_exchange',
+  '-': `keep_waits settings change_members restored note auth_init tokens_used sender shard_change
+    shard_report`,
 };
 
 /** The verbs that are granted under a prefix. */

@@ -47,7 +47,7 @@ export type Verdict = 'allowed' | 'forbidden' | 'unauthenticated';
 export function expectedVerdict(caller: MatrixCaller, verb: string, place: Place | null): Verdict {
   const { verbs, isAdmin } = caller;
   if (verb === 'probe') return 'allowed';
-  if (verbs === null) return 'unauthenticated';
+  if (verbs === null || verb === 'link') return 'unauthenticated';
   if (verb === '-') return 'forbidden';
   if (verb === 'self' || isAdmin) return 'allowed';
   const grants = (own: string): boolean =>

@@ -154,7 +154,8 @@ export class NoisyTenant {
   }
 }
 
-export function isGranted({ verb, isInternal }: CommandRow): boolean {
+export function isGranted({ number, verb, isInternal }: CommandRow): boolean {
+  if (number === Commands.ShardExchange.number) return false;
   return !isInternal && VERB_ROWS[verb].scope !== 'cluster';
 }
 
@@ -204,6 +205,7 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
   Members: fixed(Commands.Members, {}),
   WhoAmI: fixed(Commands.WhoAmI, {}),
   ShardMap: fixed(Commands.ShardMap, {}),
+  ShardSyncStatus: fixed(Commands.ShardSyncStatus, {}),
   Get: fixed(Commands.Get, CROWDED),
   Check: fixed(Commands.Check, { ...CROWDED, token: 1 }),
   Explain: fixed(Commands.Explain, { ...CROWDED, request: 'first' }),

@@ -50,26 +50,6 @@ t.test('a cluster that has its own administrator gets the whole configuration', 
   }
 });
 
-t.test('shards that differ refuse a move until one configuration is chosen', async (t) => {
-  await root.shards();
-  const only = root.shard('s1');
-  await only.auth.grant('app', { verbs: ['force'] }, WHY);
-  await only.auth.grant('extra', { verbs: ['lock'] }, WHY);
-  await only.auth.setPrincipal('extra', { roles: ['extra'] }, WHY);
-  await only.quotas.set({ scope: 'tenant', subject: 'a' }, { leases: 1 }, WHY);
-  await only.policies.set('b/', { waitersMax: 1 }, WHY);
-  await only.admin.disable({ name: 'ä/1' }, WHY);
-  await only.auth.grant('app', { verbs: ['watch'], prefix: 'ä/' }, WHY);
-  await t.rejects(root.auth.revoke('app', { verbs: ['list', 'watch'], prefix: 'ä/' }, WHY), {
-    message: /the shard main did not confirm/,
-  });
-  const refusal = { status: 1, err: /--config-from/ };
-  matchExactly(t, await shards.run('shard', 'move', 'ä/', '--to', 'main'), refusal);
-  matchExactly(t, await shards.run('shard', 'sync'), refusal);
-  t.same((await shards.json('shard', 'sync', '--config-from', 'main')).config_changes, { s1: 7 });
-  t.equal((await shards.run('shard', 'sync')).status, 0);
-});
-
 t.test('a backup from before shards rejoins, and a revoked token stays revoked', async (t) => {
   await root.auth.revokeToken(app.id, WHY);
   await t.rejects(as(app.token, 's1'), { code: 'UNAUTHENTICATED' }, 'the change reached both');

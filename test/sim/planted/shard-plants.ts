@@ -1,6 +1,6 @@
 /**
- * Bugs in moves, routing and restores of shards. Each removes one rule. Where a second rule would
- * make that harmless, it removes both.
+ * Bugs in moves, routing, restores and the exchange of changes between shards. Each removes one
+ * rule. Where a second rule would make that harmless, it removes both.
  */
 import type { Plant } from './plants.js';
 
@@ -10,6 +10,8 @@ const ROUTING = 'core/locks/shards/routing.ts';
 const RESTORE = 'core/locks/snapshot/restored-state.ts';
 const LAYOUT = 'schema/shards/layout.ts';
 const REJOIN = 'ops/shards/rejoin.ts';
+const MERGE = 'core/locks/sync/merge.ts';
+const JOURNAL = 'core/locks/sync/apply-journal.ts';
 const STORE_REFUSAL =
   'if (command.requestKind === RequestKind.Sequence) storeResult(state, command, outcome);';
 const KEEP_ROWS = {
@@ -244,6 +246,73 @@ const BUGS: readonly Plant[] = [
     file: 'client/shards/map-cache.ts',
     find: 'if (nowMs < this.#nextSurveyMs) return;',
     replace: 'if (nowMs > 0) return;',
+  },
+  {
+    name: 'a shard asks the others too seldom',
+    theme: 'access',
+    checker: 'made once',
+    file: 'replica/sync/peer-link.ts',
+    find: 'Math.min(SYNC_POLL_MS, 1.5 * this.pauseMs)',
+    replace: '40 * SYNC_POLL_MS',
+  },
+  {
+    name: 'a caller is not told of a shard that is silent',
+    theme: 'access',
+    checker: 'caller knows',
+    file: 'client/shards/pending-shards.ts',
+    find: 'return { status, pending };',
+    replace: 'return { status, pending: pending.filter(({ answers }) => answers) };',
+  },
+  {
+    name: 'the later of two concurrent writes wins',
+    theme: 'access',
+    checker: 'nothing comes back',
+    file: MERGE,
+    find: 'newest.findLast((entry) => entry.isNarrowing) ?? ',
+    replace: '',
+  },
+  {
+    name: 'a restore drops the narrowings that only its backup has',
+    theme: 'restored access',
+    checker: 'nothing comes back',
+    file: JOURNAL,
+    find: 'if (!isNarrowing(write) || ',
+    replace: 'if (isNarrowing(write) || write.length > 0 || ',
+  },
+  {
+    name: 'what a revoked token has granted is kept',
+    theme: 'access',
+    checker: 'spreads nothing',
+    file: MERGE,
+    find: '!isAuthorised || !hasParents',
+    replace: '!isAuthorised && !hasParents',
+  },
+  {
+    name: 'a restored shard passes on the grants of its backup',
+    theme: 'restored access',
+    checker: 'spreads nothing',
+    file: JOURNAL,
+    find: 'if (!isNarrowing(write) || ',
+    replace: 'if ((isNarrowing(write) && write.length < 0) || ',
+  },
+  {
+    name: 'changes are taken only from main',
+    theme: 'access',
+    checker: 'no shard is special',
+    file: 'replica/sync/shard-sync.ts',
+    find: 'if (nowMs >= link.dueMs) this.poll',
+    replace:
+      'const isViaMain = shard.number * machine.shards.self === 0 ||' +
+      ' !syncOf(machine.access).isOn;' +
+      ' if (isViaMain && nowMs >= link.dueMs) this.poll',
+  },
+  {
+    name: 'copies of one request count as concurrent changes',
+    theme: 'access',
+    checker: 'made once',
+    file: MERGE,
+    find: 'left.request === right.request && ',
+    replace: 'left.request === right.content && ',
   },
 ];
 

@@ -71,7 +71,7 @@ export class ShardCommand {
   }
 
   private readonly dial: Dial = (endpoint, events) => {
-    const socket = this.scene.dial(this.process, endpoint, events);
+    const socket = this.scene.dialAs(this.process, this.scene.operatorToken)(endpoint, events);
     this.sockets.push(socket);
     const write = (bytes: Uint8Array): boolean => {
       const hasRoom = this.write(socket, bytes);

@@ -14,7 +14,7 @@ export async function injectFaults(scene: ShardsScene, users: readonly User[]): 
     const site = pick(world, [...scene.shards.values()]);
     const { cluster } = site;
     const leader = cluster.serving() ?? pick(world, cluster.nodes);
-    const { process } = pick(world, users);
+    const { process } = users.length > 0 ? pick(world, users) : { process: scene.newProcess() };
     const [kind, forMs] = [pick(world, KINDS), world.between(20, FAULT_MS_MAX)];
     scene.fault(kind, `${kind === 'client pause' ? `p${process.id}` : site.name} for ${forMs} ms`);
     healedUs = Math.max(healedUs, world.nowUs + forMs * 1_000);

@@ -12,6 +12,8 @@ export const SHARD_THEMES = [
   'restores',
   'late rows',
   'lost gives',
+  'access',
+  'restored access',
 ] as const;
 export type ShardTheme = (typeof SHARD_THEMES)[number];
 
@@ -29,6 +31,8 @@ export const DEADLINE_MS = 1_500;
 
 export interface ShardsPlan {
   readonly theme: ShardTheme;
+  /** Authentication is on, and changes of access take the place of the workload of locks. */
+  readonly hasAccess: boolean;
   /** The shards that are added to `main` at the start. */
   readonly added: readonly string[];
   readonly settings: Settings;
@@ -52,6 +56,7 @@ export function drawShardsPlan(seed: number, world: World): ShardsPlan {
   const hasThree = theme === 'retries' || theme === 'layouts' || world.chance(0.5);
   return {
     theme,
+    hasAccess: theme.endsWith('access'),
     added: hasThree ? ['s1', 's2'] : ['s1'],
     settings: {
       ...defaultSettings(),

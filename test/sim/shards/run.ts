@@ -10,6 +10,7 @@ import { checkPrimitives } from '../checkers/primitives.js';
 import { pick } from '../client/plan.js';
 import type { SeedResult } from '../sweep.js';
 import { forbidWallClock } from '../wall-clock.js';
+import { AccessScripts } from './access/scripts.js';
 import {
   checkBeliefs,
   checkCalls,
@@ -55,7 +56,7 @@ async function play(scene: ShardsScene): Promise<void> {
   const joiners = plan.added.map((name) => operator.startCluster(name));
   scene.shards.set('main', main);
   await scene.until(RECOVERY_MS_MAX, () => main.machine.featureLevel >= FEATURE_LEVEL_SHARDS);
-  await workload.start();
+  await (plan.hasAccess ? new AccessScripts(scene, operator).secure() : workload.start());
   const users = [...workload.users];
   const faults = plan.hasFaults && injectFaults(scene, workload.users);
   if (plan.theme === 'layouts') await Promise.all(joiners.map((site) => operator.add(site)));
@@ -72,7 +73,7 @@ async function play(scene: ShardsScene): Promise<void> {
   const slots = HASH_SLOTS * scene.shard('main').machine.shards.tables.length;
   const { slotsOwned } = scene.ownership;
   progress.demand(slotsOwned === slots, () => `${slotsOwned} of ${slots} slots have an owner`);
-  await demandService(scene, users);
+  if (!plan.hasAccess) await demandService(scene, users);
 }
 
 /** Every name is granted to one of the clients, and every watch catches up. */
@@ -108,7 +109,7 @@ function judge(scene: ShardsScene, deaths: readonly string[]): SeedResult {
     checkReads(history.reads, names),
     checkStreams(history.watches, names),
     ...checkCalls(history.calls, plan.isCalm, history.outage),
-    ...[scene.forecasts, scene.watchEnds, scene.progress],
+    ...[scene.forecasts, scene.watchEnds, scene.progress, ...scene.access.verdicts],
   ];
   const counts = [
     ...verdicts.map((verdict) => [verdict.checker, verdict.seen] as const),

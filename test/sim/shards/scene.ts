@@ -8,10 +8,12 @@ import { SimProcess } from '../client/process.js';
 import type { SimNode } from '../sim-cluster.js';
 import type { TraceNote } from '../trace.js';
 import { World } from '../world.js';
+import { AccessLedger } from './access/ledger.js';
 import { Names } from './checkers/names.js';
 import { Ownership } from './checkers/ownership.js';
 import { Requests } from './checkers/requests.js';
 import { ShardsHistory } from './history.js';
+import { linksOf } from './links.js';
 import { drawShardsPlan, type ShardsPlan } from './plan.js';
 import { type Origin, Site } from './site.js';
 
@@ -32,6 +34,7 @@ export class ShardsScene {
   readonly ownership = new Ownership();
   readonly names = new Names();
   readonly requests = new Requests(this.names);
+  readonly access = new AccessLedger(this);
   readonly progress = new Verdict('progress');
   readonly forecasts = new Verdict('safe deadline');
   readonly watchEnds = new Verdict('watch ends');
@@ -41,6 +44,8 @@ export class ShardsScene {
   /** False once callers are to begin no new work, and no further fault is to come. */
   isWorkloadOn = true;
   commandsRunning = 0;
+  /** The token with which the operator's commands log in; '' for none. */
+  operatorToken = '';
   /** When the last change that a command has sent arrives. */
   lastLateChangeUs = 0;
   private readonly networks: ProcessNetwork[] = [];
@@ -99,12 +104,16 @@ export class ShardsScene {
   startSite(name: string, origin: Origin, replaced?: Site): Site {
     const { world, sites } = this;
     const nodes = replaced?.addresses.length ?? (world.chance(0.25) ? 3 : 1);
-    const site = new Site(world, name, replaced?.host ?? `${name}-${sites.length}`, nodes, origin);
+    const host = replaced?.host ?? `${name}-${sites.length}`;
+    const site = new Site(world, name, host, nodes, origin, (own, node) =>
+      linksOf(this, own, node),
+    );
     if (this.plan.hasFaults && this.isWorkloadOn) {
       Object.assign(site.cluster.network, { loss: 0.01, duplication: 0.02, delayUs: [50, 2_000] });
     }
     site.onEntry = (entry) => {
       for (const each of [this.ownership, this.requests, this.names]) each.onEntry(site, entry);
+      if (this.plan.hasAccess) this.access.onEntry(site);
     };
     sites.push(site);
     this.note(`${name} starts at ${site.addresses} as ${site.clusterId}`);
@@ -120,9 +129,23 @@ export class ShardsScene {
     return network.dial(endpoint, events);
   }
 
-  /** No bytes pass between the cluster and any process for `forMs`. They arrive afterwards. */
+  /** As `dial`, for a process that presents this token. */
+  dialAs(process: SimProcess, token: string) {
+    return (endpoint: Endpoint, events: TransportEvents): SimSocket => {
+      const onOpen = (): void => events.onOpen(token === '' ? undefined : Buffer.from(token));
+      return this.dial(process, endpoint, {
+        onOpen,
+        onBytes: (bytes) => events.onBytes(bytes),
+        onDrain: () => events.onDrain(),
+        onClose: (error) => events.onClose(error),
+      });
+    };
+  }
+
+  /** The cluster reaches nobody for `forMs`. The bytes of a process arrive afterwards. */
   cutOff(site: Site, forMs: number): void {
     site.cutUntilUs = Math.max(site.cutUntilUs, this.world.nowUs + forMs * 1_000);
+    site.isolatedUntilUs = Math.max(site.isolatedUntilUs, site.cutUntilUs);
     for (const each of this.networks) if (each.cluster === site.cluster) holdBack(each, site);
   }
 
@@ -130,9 +153,22 @@ export class ShardsScene {
   crash(site: Site, nodes: readonly SimNode[], forMs: number): void {
     for (const node of nodes) {
       site.cluster.crash(node);
-      this.world.after(forMs * 1_000, () => site.isLost || site.cluster.start(node));
+      this.world.after(
+        forMs * 1_000,
+        () => site.isLost || site.isStopped || site.cluster.start(node),
+      );
     }
     for (const socket of this.sockets) if (nodes.includes(socket.node)) socket.reset();
+  }
+
+  /** Stops all nodes until the returned function is called. */
+  stop(site: Site): () => void {
+    site.isStopped = true;
+    this.crash(site, site.cluster.nodes, 0);
+    return () => {
+      site.isStopped = false;
+      this.crash(site, site.cluster.nodes, 0);
+    };
   }
 
   lose(site: Site): void {

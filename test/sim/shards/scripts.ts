@@ -1,6 +1,7 @@
 /** What the operator does in each theme, once the shards are added. */
 import { summaryOf } from '../../../src/schema/shards/table.js';
 import { pick } from '../client/plan.js';
+import { AccessScripts } from './access/scripts.js';
 import type { Backup, ShardOperator } from './operator.js';
 import {
   DEADLINE_MS,
@@ -187,6 +188,8 @@ const lostGives: Script = async (scene, operator) => {
 };
 
 export const SCRIPTS: Record<ShardTheme, Script> = {
+  access: (scene, operator) => new AccessScripts(scene, operator).play(false),
+  'restored access': (scene, operator) => new AccessScripts(scene, operator).play(true),
   moves,
   'cut-off': cutOff,
   retries,

@@ -7,7 +7,9 @@ const EXPECTED = [
   ...['shard add', 'shard move', 'shard sync', 'shard rejoin', 'shard remove'],
   ...['one owner', 'claims at the owner', 'tokens', 'one effect', 'safe deadline', 'reads'],
   ...['streams', 'isolation', 'grants after a move', 'replays after a move'],
+  ...['made once', 'caller knows', 'nothing comes back', 'spreads nothing'],
 ];
+const ROUNDS_MAX = 100;
 
 t.setTimeout(0);
 
@@ -22,12 +24,17 @@ t.test('a seed of each theme passes, and gives the checkers work', async (t) => 
 });
 
 t.test('a watch ends when a restore takes back slots that were on their way', async (t) => {
-  const { problems, trace } = await runShardsSeed(1000);
-  t.strictSame(problems, []);
-  t.match(
-    trace().join('\n'),
-    /move killed at shard_copy.*restore: main.*p3 watches ''.*rejoin: done.*p3 watches ''/s,
-  );
+  const course =
+    /move killed at shard_copy.*restore: main.*(p\d+) watches ''.*rejoin: done.*\1 watches ''/s;
+  let isReached = false;
+  // Any change of the client alters what a seed does, so the test looks for one with this course.
+  for (let round = 0; round < ROUNDS_MAX && !isReached; round += 1) {
+    const seed = round * SHARD_THEMES.length + SHARD_THEMES.indexOf('lost gives');
+    const { problems, trace } = await runShardsSeed(seed);
+    t.strictSame(problems, [], `seed ${seed}`);
+    isReached = course.test(trace().join('\n'));
+  }
+  t.ok(isReached);
 });
 
 t.test('a seed determines its run', async (t) => {

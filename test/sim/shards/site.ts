@@ -2,10 +2,11 @@
 import { hexOf, wordsOf } from '../../../src/collections/bytes.js';
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { MachineState } from '../../../src/core/locks/machine-state.js';
+import type { ShardLinkPort } from '../../../src/replica/ports.js';
 import type { Settings } from '../../../src/schema/settings.js';
 import { drawClockRate, pick } from '../client/plan.js';
 import type { LedgerEntry } from '../ledger.js';
-import { SimCluster } from '../sim-cluster.js';
+import { SimCluster, type SimNode } from '../sim-cluster.js';
 import type { World } from '../world.js';
 
 /** Makes the first state of a cluster, from the words of its id. */
@@ -31,8 +32,12 @@ export class Site {
   grantsFromMs = 0;
   /** Its nodes have stopped for good. */
   isLost = false;
+  /** Its nodes stay down until a script starts them. */
+  isStopped = false;
   /** Until this true time, no client reaches it. */
   cutUntilUs = 0;
+  /** Until this true time, it neither reaches another shard nor is reached by one. */
+  isolatedUntilUs = 0;
   onEntry: (entry: LedgerEntry) => void = () => undefined;
 
   constructor(
@@ -41,6 +46,7 @@ export class Site {
     readonly host: string,
     nodes: number,
     origin: Origin,
+    linksOf: (site: Site, node: SimNode) => ShardLinkPort,
   ) {
     const clusterId = Uint8Array.from({ length: 16 }, () => world.prng.below(256));
     this.clusterId = hexOf(clusterId);
@@ -52,6 +58,7 @@ export class Site {
       origin: this.machine,
       settings: this.machine.settings,
       compaction: { entries: pick(world, [60, 150, 1e6]), logBytes: 1 << 24, tailEntries: 4 },
+      shardLinks: (node) => linksOf(this, node),
       chunkBytes: 10_000,
       applyStepsMax: world.chance(0.15) ? 1 : Number.POSITIVE_INFINITY,
     });

@@ -240,7 +240,8 @@ t.test('without TLS, a token may go only to loopback', async (t) => {
 
 t.test('a detached shard owns nothing, and asks another one about names', async (t) => {
   const map = Object.assign(shardsOf({}), { isAttached: false });
-  const placeOf = (path: string) => place(arrive('GET', path).request, map, OPEN.rights);
+  const placeOf = (path: string) =>
+    place(arrive('GET', path).request, map, OPEN.rights, () => false);
   t.strictSame(placeOf('/v1/locks/a'), { shard: 1, isFixed: false });
   matchExactly(t, placeOf('/v1/locks'), { code: ErrorCode.ShardMoving });
   t.strictSame(

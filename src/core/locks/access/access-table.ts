@@ -24,15 +24,25 @@ const UNCONFIGURED: ClusterRecord = {
   lastPrincipal: PRINCIPAL_BUILT_IN,
 };
 
+/** No bound counts the records of these kinds, and no caller's rights depend on them. */
+const BOOKKEEPING = /^(use|sync|peer|change|pending|revoked)\//;
+
+/** A record as it was before a change. */
+export interface Touched {
+  readonly kind: RecordKind;
+  readonly name: string;
+  readonly record: unknown;
+}
+
 type RecordMaps = { readonly [Kind in RecordKind]: Map<string, AccessRecords[Kind]> };
 
 export class AccessTable {
   /** Each record's JSON by `kind/name`. A plain object, so that a state image copies it. */
   readonly texts: Record<string, string> = {};
+  /** These three leave out the records that are only bookkeeping. */
   count = 0;
-  /** Without the last uses of tokens, which no bound counts. */
   bytes = 0;
-  /** Rises with each change, except of a token's last use. It is not replicated. */
+  /** Rises with each change. It is not replicated. */
   version = 0;
   cluster = UNCONFIGURED;
   /** The prefixes that have a policy, the longest first. */
@@ -48,9 +58,15 @@ export class AccessTable {
     binding: new Map(),
     use: new Map(),
     switch: new Map(),
+    sync: new Map(),
+    peer: new Map(),
+    change: new Map(),
+    pending: new Map(),
+    revoked: new Map(),
   };
   private readonly namesByNumber = new Map<number, string>();
   private readonly namesByToken = new Map<string, string>();
+  private touched: Map<string, Touched> | null = null;
   private readonly sum = new StateDigest();
 
   constructor(private readonly hash: RecordHash) {}
@@ -102,6 +118,9 @@ export class AccessTable {
     const text = record === undefined ? undefined : JSON.stringify(record);
     const before = this.texts[key];
     if (text === before) return false;
+    if (this.touched?.has(key) === false) {
+      this.touched.set(key, { kind, name, record: this.get(kind, name) });
+    }
     if (before !== undefined) this.countText(key, before, -1);
     if (text !== undefined) this.countText(key, text, 1);
     if (text === undefined) delete this.texts[key];
@@ -114,8 +133,20 @@ export class AccessTable {
       this.policyPrefixes = [...this.maps.policy.keys()].sort((a, b) => b.length - a.length);
     }
     this.cluster = this.get('cluster', '') ?? UNCONFIGURED;
-    if (kind !== 'use') this.version += 1;
+    if (!BOOKKEEPING.test(key)) this.version += 1;
     return true;
+  }
+
+  /** Runs `change`, and returns the records that it has replaced. */
+  track(change: () => void): Touched[] {
+    const touched = new Map<string, Touched>();
+    this.touched = touched;
+    try {
+      change();
+    } finally {
+      this.touched = null;
+    }
+    return [...touched.values()];
   }
 
   /** Adds a record of a snapshot. Returns false if it is malformed or is there already. */
@@ -137,8 +168,10 @@ export class AccessTable {
 
   private countText(key: string, text: string, sign: 1 | -1): void {
     const { hash, sum } = this;
-    this.count += sign;
-    if (!key.startsWith('use/')) this.bytes += sign * (key.length + text.length);
+    if (!BOOKKEEPING.test(key)) {
+      this.count += sign;
+      this.bytes += sign * (key.length + text.length);
+    }
     hash.begin(TAG_ACCESS);
     hash.bytes(textBytes(key), 0, key.length);
     hash.bytes(textBytes(text), 0, text.length);

@@ -118,8 +118,7 @@ export class Change {
     const { access } = this;
     if (this.tooLarge === 'issuer') return tooMany('jwks', 'the key set is too large; give a URL');
     if (this.tooLarge) return tooMany('rules', 'the role has too many rules; use a second role');
-    const count = access.count - access.all('use').size;
-    const isFull = count > ACCESS_RECORDS_MAX || access.bytes > ACCESS_BYTES_MAX;
+    const isFull = access.count > ACCESS_RECORDS_MAX || access.bytes > ACCESS_BYTES_MAX;
     if (isFull && access.bytes > this.bytesBefore) {
       return tooMany('records', 'there are too many principals, roles and quotas; remove some');
     }

@@ -32,8 +32,9 @@ export function setIssuer(change: Change, command: Command): RuleViolation | nul
   const jwksUrl = byteText(bytes, command.jwksUrlOffset, command.jwksUrlBytes);
   const jwks = byteText(bytes, command.jwksOffset, command.jwksBytes);
   if ((jwksUrl === '') === (jwks === '')) return invalid('jwks', 'give either jwks_url or jwks');
+  const isKnown = change.access.all('issuer').has(name);
   change.put('issuer', name, { issuer, audience, jwksUrl, jwks });
-  if (change.access.all('issuer').size <= ISSUERS_MAX) return null;
+  if (isKnown || change.access.all('issuer').size <= ISSUERS_MAX) return null;
   return tooMany('issuers', `there are ${ISSUERS_MAX} issuers already; remove one`);
 }
 

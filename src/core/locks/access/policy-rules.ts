@@ -41,7 +41,7 @@ export function setPolicy(
   const before = change.access.get('policy', prefix);
   if (before && JSON.stringify({ ...before, revision }) === JSON.stringify(policy)) return null;
   change.put('policy', prefix, given.length === 0 ? undefined : policy);
-  if (change.access.all('policy').size <= POLICIES_MAX) return null;
+  if (before || change.access.all('policy').size <= POLICIES_MAX || given.length === 0) return null;
   return tooMany('policies', `there are ${POLICIES_MAX} policies already; remove one`);
 }
 

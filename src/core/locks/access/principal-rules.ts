@@ -102,19 +102,46 @@ function removeLogins(change: Change, name: string): void {
   }
 }
 
-export function removePrincipal(change: Change, command: Command): RuleViolation | null {
-  const { access } = change;
-  const name = subjectOf(command);
-  const known = access.get('principal', name);
-  if (known === undefined) return noPrincipal(name);
-  removeLogins(change, name);
-  change.put('principal', name);
-  change.put('former', String(known.number), { name });
-  const former = access.all('former');
+function keepFormerName(change: Change, name: string, number: number): void {
+  change.put('former', String(number), { name });
+  const former = change.access.all('former');
   if (former.size > FORMER_NAMES_MAX) {
     change.put('former', String(Math.min(...[...former.keys()].map(Number))));
   }
-  return null;
+}
+
+export function createPrincipal(change: Change, name: string): void {
+  if (change.access.all('principal').has(name)) return;
+  change.put('principal', name, {
+    number: numberFor(change, name),
+    tenant: '',
+    roles: [],
+    tokens: [],
+  });
+}
+
+/** Returns false if there is no such principal. */
+export function dropPrincipal(change: Change, name: string): boolean {
+  const known = change.access.get('principal', name);
+  if (known === undefined) return false;
+  removeLogins(change, name);
+  change.put('principal', name);
+  keepFormerName(change, name, known.number);
+  return true;
+}
+
+/** With its new number, the principal owns nothing. */
+export function renumberPrincipal(change: Change, name: string): void {
+  const known = change.access.get('principal', name);
+  if (known === undefined) return;
+  change.put('principal', name);
+  change.put('principal', name, { ...known, number: numberFor(change, name) });
+  keepFormerName(change, name, known.number);
+}
+
+export function removePrincipal(change: Change, command: Command): RuleViolation | null {
+  const name = subjectOf(command);
+  return dropPrincipal(change, name) ? null : noPrincipal(name);
 }
 
 export function addToken(change: Change, command: Command): RuleViolation | null {
@@ -125,7 +152,11 @@ export function addToken(change: Change, command: Command): RuleViolation | null
   if (known === undefined) return noPrincipal(name);
   const hash = hexOf(bytes.subarray(tokenHashOffset, tokenHashOffset + tokenHashBytes));
   if (known.tokens.some((token) => token.hash === hash)) return null;
-  if (access.ownerOfToken(hash.slice(0, TOKEN_ID_DIGITS)) !== undefined) {
+  const id = hash.slice(0, TOKEN_ID_DIGITS);
+  if (access.get('revoked', id) !== undefined) {
+    return invalid('token_hash', `the token ${id} was revoked; make a new token`);
+  }
+  if (access.ownerOfToken(id) !== undefined) {
     return invalid('token_hash', 'another token has the same id; make a new token');
   }
   if (known.tokens.length >= TOKENS_PER_PRINCIPAL_MAX) {

@@ -3,6 +3,7 @@
  * characters are bytes, so property names and their order are on disk and must never change.
  */
 import type { Verb } from '../../../schema/verbs.js';
+import type { SyncRecords } from '../sync/records.js';
 
 /** Replicated behaviour: changing one of these needs a new feature level (I11). */
 export const ACCESS_RECORDS_MAX = 16_384;
@@ -133,7 +134,7 @@ export const Switch = {
   Initialized: 'initialized',
 } as const;
 
-export interface AccessRecords {
+export interface AccessRecords extends SyncRecords {
   readonly cluster: ClusterRecord;
   readonly principal: PrincipalRecord;
   /** A removed principal, by its number. */

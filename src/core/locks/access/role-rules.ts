@@ -41,14 +41,19 @@ function ruleOf({ featureLevel }: Roles, command: Command): Rule | RuleViolation
 }
 
 /** Replaces the role's rule for a prefix. A rule without verbs is dropped. */
-function putRule(change: Change, name: string, prefix: string, verbs: readonly Verb[]): void {
+export function putRule(
+  change: Change,
+  name: string,
+  prefix: string,
+  verbs: readonly Verb[],
+): void {
   const others = change.access.get('role', name)?.rules.filter((rule) => rule.prefix !== prefix);
   const rules = [...(others ?? []), ...(verbs.length === 0 ? [] : [{ prefix, verbs }])];
   rules.sort((left, right) => (left.prefix < right.prefix ? -1 : 1));
   change.put('role', name, { rules });
 }
 
-function verbsAt({ access }: Roles, name: string, prefix: string): readonly Verb[] {
+export function verbsAt({ access }: Roles, name: string, prefix: string): readonly Verb[] {
   return access.get('role', name)?.rules.find((rule) => rule.prefix === prefix)?.verbs ?? [];
 }
 

@@ -3,6 +3,7 @@
  * Their events have no lock name, so only a reader of every lock sees them.
  */
 
+import { byteText } from '../../../collections/byte-text.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind } from '../../../schema/events.js';
 import { type AccessRule, Change, listOf, type RuleViolation } from '../access/change.js';
@@ -24,7 +25,7 @@ import { refuseField } from '../dedup/requests.js';
 import { endRevokedWaits } from '../grants/revoked-names.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
-import { namedEvent, once } from './admin.js';
+import { namedEvent, onceShared } from './admin.js';
 import type { Handler } from './handler.js';
 
 /** Runs `rule` and keeps its writes. Returns the change, or null after it has refused. */
@@ -45,7 +46,7 @@ function tryChange(
 }
 
 function changeBy(rule: AccessRule, kind: EventKind = EventKind.Access): Handler {
-  return once((state, command, outcome) => {
+  return onceShared((state, command, outcome) => {
     const change = tryChange(state, command, outcome, rule);
     if (change?.isEmpty === false) outcome.revision = namedEvent(state, command, kind).revision;
   });
@@ -53,18 +54,24 @@ function changeBy(rule: AccessRule, kind: EventKind = EventKind.Access): Handler
 
 /** For a change that can take the verb `lock` away. */
 function narrowBy(rule: AccessRule): Handler {
-  return once((state, command, outcome) => {
+  return onceShared((state, command, outcome) => {
     if (tryChange(state, command, outcome, rule)?.isEmpty !== false) return;
     outcome.revision = namedEvent(state, command, EventKind.Access).revision;
     state.jobs.after(endRevokedWaits(state));
   });
 }
 
-function ofCluster(rule: Handler): Handler {
+export function ofCluster(rule: Handler): Handler {
   return (state, command, outcome) => {
     if (command.principal === PRINCIPAL_CLUSTER) rule(state, command, outcome);
     else outcome.code = OutcomeCode.Forbidden;
   };
+}
+
+function applySender(state: MachineState, command: Command): void {
+  const tokenId = byteText(command.bytes, command.byTokenIdOffset, command.byTokenIdBytes);
+  const place = { index: state.appliedIndex, position: state.events.position };
+  state.sender = { ...place, tokenId, isSentOnce: command.sentOnce };
 }
 
 function applyTokensUsed({ access, jobs }: MachineState, command: Command): void {
@@ -111,14 +118,14 @@ export const ACCESS_HANDLERS = {
   AuthEnable: narrowBy(enableAuth),
   AuthDisable: changeBy(disableAuth),
   QuotaSet: changeBy(setQuota, EventKind.Settings),
-  PolicySet: once(applyPolicySet),
-  SettingsSet: once(applySettingsSet),
+  PolicySet: onceShared(applyPolicySet),
+  SettingsSet: onceShared(applySettingsSet),
   IssuerSet: changeBy(setIssuer),
   IssuerRemove: changeBy(removeIssuer),
   BindingSet: changeBy(setBinding),
   BindingRemove: changeBy(removeBinding),
   AuthInit: ofCluster(narrowBy(initializeAuth)),
   TokensUsed: ofCluster(applyTokensUsed),
-  Sender: ofCluster(() => undefined),
+  Sender: ofCluster(applySender),
   Note: ofCluster(applyNote),
 };

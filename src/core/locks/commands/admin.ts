@@ -13,6 +13,7 @@ import { expireLockIfDue } from '../grants/hand-over.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { redirectsCommand } from '../shards/routing.js';
+import { shared } from '../sync/own-changes.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
 import { forceRelease } from './force-release.js';
@@ -40,10 +41,15 @@ export function once(rule: Handler, { needsOwner = false } = {}): Handler {
   };
 }
 
+/** As `once`, for a change of the configuration that all shards share. */
+export function onceShared(rule: Handler): Handler {
+  return once(shared(rule));
+}
+
 export const ADMIN_HANDLERS = {
   ForceRelease: once(forceRelease, { needsOwner: true }),
-  Disable: once(disable),
-  Enable: once(enable),
+  Disable: onceShared(disable),
+  Enable: onceShared(enable),
   ExpireSession: once(expireSession),
   ReportRefusal: once(reportRefusal, { needsOwner: true }),
   ShortenGrace: once(shortenGrace),
@@ -142,7 +148,7 @@ export function namedEvent(state: MachineState, command: Command, kind: EventKin
   return adminEvent(state, command, kind, name === 0 ? 0 : state.letPass(name));
 }
 
-function adminEvent(
+export function adminEvent(
   state: MachineState,
   command: Command,
   kind: EventKind,

@@ -20,6 +20,7 @@ import { applyRelease, applyRenew } from './lease.js';
 import { applyMembers } from './members.js';
 import { applySessionClose, applySessionOpen, applySessionRenew } from './sessions.js';
 import { SHARD_HANDLERS } from './shards.js';
+import { SYNC_HANDLERS } from './sync.js';
 import { applyTakeOver } from './take-over.js';
 
 function reject(_state: MachineState, _command: Command, outcome: Outcome): void {
@@ -44,6 +45,7 @@ const HANDLERS: Record<keyof LoggedCommands, Handler> = {
   ...ADMIN_HANDLERS,
   ...ACCESS_HANDLERS,
   ...SHARD_HANDLERS,
+  ...SYNC_HANDLERS,
 };
 
 const BY_NUMBER: (Handler | undefined)[] = [];

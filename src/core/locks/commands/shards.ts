@@ -55,7 +55,7 @@ function changeBy(rule: Rule): Handler {
 }
 
 /** Emits the event of a change, with a revision above `floor`. Revisions jump nowhere else. */
-function announce(state: MachineState, command: Command, action: number, floor = 0): number {
+export function announce(state: MachineState, command: Command, action: number, floor = 0): number {
   const before = state.revision;
   state.revision = Math.max(before, floor);
   const event = namedEvent(state, command, EventKind.Shards);

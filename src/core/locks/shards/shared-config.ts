@@ -9,6 +9,7 @@ import {
   type PolicyRecord,
   type PrincipalRecord,
   Switch,
+  TOKEN_ID_DIGITS,
 } from '../access/records.js';
 import type { MachineState } from '../machine-state.js';
 
@@ -56,4 +57,22 @@ export function sharedConfig(state: MachineState, unixMs: number): string[] {
     add('disabled', `${isPrefix ? 'prefix' : 'name'} ${name}`, { name, isPrefix });
   }
   return texts.sort();
+}
+
+/** One entry for each setting, token and other record, named `kind/name`. */
+function entriesOf(texts: readonly string[]): [string, string][] {
+  return texts.flatMap((text): [string, string][] => {
+    const [kind, name, record] = JSON.parse(text) as [string, string, object];
+    if (kind === 'auth') return [['open/', text]];
+    if (kind === 'token') return [[`token/${name.slice(0, TOKEN_ID_DIGITS)}`, text]];
+    if (kind !== 'settings') return [[`${kind}/${name}`, text]];
+    return Object.entries(record).map(([setting, value]) => [`setting/${setting}`, `${value}`]);
+  });
+}
+
+/** The names of the records in which two results of `sharedConfig` differ, sorted. */
+export function differingRecords(left: readonly string[], right: readonly string[]): string[] {
+  const [one, other] = [new Map(entriesOf(left)), new Map(entriesOf(right))];
+  const names = new Set([...one.keys(), ...other.keys()]);
+  return [...names].filter((name) => one.get(name) !== other.get(name)).sort();
 }

@@ -16,6 +16,7 @@ import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
 import { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { restartSync } from '../sync/apply-journal.js';
 
 const TAG_GRACE = 12;
 
@@ -108,6 +109,7 @@ export function restoredState(
   copyEnded(source, state);
   copyDisabled(source, state);
   for (const [key, text] of Object.entries(source.access.texts)) state.access.load(key, text);
+  restartSync(state.access);
   const placement = inputs.placement ?? source.shards;
   if (placement.shards.length > 0) detach(state, placement, inputs.graceMs);
   return state;

@@ -33,6 +33,7 @@ export class MachineRestorer {
   private state: MachineState | null = null;
   private input = NO_CHUNK;
   private readonly claims = new ClaimReader();
+  private readonly access = new AccessReader();
   private readonly shards = new ShardReader();
   private rows = 0;
   private lastKind = 0;
@@ -142,7 +143,8 @@ export class MachineRestorer {
         if (!readDisabled(state, this.input)) this.refuse('a disabled name that is no name');
         return;
       case RowKind.Access:
-        if (!readAccess(state, this.input)) this.refuse('an access record twice, or malformed');
+        if (!this.access.read(state, this.input))
+          this.refuse('an access record twice, or malformed');
         return;
       case RowKind.Shards:
         if (!this.shards.read(state.shards, this.input)) this.refuse('a malformed shard map');
@@ -332,8 +334,16 @@ function readDisabled(state: MachineState, input: RowReader): boolean {
   return true;
 }
 
-function readAccess(state: MachineState, input: RowReader): boolean {
-  const [key, text] = [input.block(), input.block()];
-  if (Math.max(key.length, text.length) > RECORD_BYTES_MAX) return false;
-  return state.access.load(byteText(key, 0, key.length), byteText(text, 0, text.length));
+class AccessReader {
+  /** The first parts of a long record. */
+  private start = '';
+
+  read(state: MachineState, input: RowReader): boolean {
+    const [key, part] = [input.block(), input.block()];
+    if (Math.max(key.length, part.length) > RECORD_BYTES_MAX) return false;
+    const text = this.start + byteText(part, 0, part.length);
+    this.start = key.length === 0 ? text : '';
+    if (key.length === 0) return part.length === RECORD_BYTES_MAX;
+    return state.access.load(byteText(key, 0, key.length), text);
+  }
 }

@@ -6,6 +6,7 @@
 
 import { RowWriter } from '../../../collections/row-bytes.js';
 import { FEATURE_LEVEL_FIRST } from '../../../schema/define.js';
+import { RECORD_BYTES_MAX } from '../access/records.js';
 import type { MachineState } from '../machine-state.js';
 import type { ClaimTable } from '../tables/claim-table.js';
 import { NONE, type Table } from '../tables/table.js';
@@ -103,8 +104,13 @@ export function writeSnapshot(
   }
   const { texts } = state.access;
   for (const key of Object.keys(texts).sort()) {
-    writeAccess(key, texts[key] as string, out);
-    chunks.endRow();
+    // From level 10, a record can be too long for a row. Its first parts have no key.
+    const text = texts[key] as string;
+    for (let at = 0; at < text.length; at += RECORD_BYTES_MAX) {
+      const end = at + RECORD_BYTES_MAX;
+      writeAccess(end < text.length ? '' : key, text.slice(at, end), out);
+      chunks.endRow();
+    }
   }
   writeShards(state.shards, out, () => chunks.endRow());
   writeEnd(chunks.rows, out);

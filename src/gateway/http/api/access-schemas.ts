@@ -112,6 +112,29 @@ export const ACCESS_SCHEMAS: Properties = {
       }),
     ),
   }),
+  ShardSyncStatus: object({
+    shard: TEXT,
+    syncing: { ...FLAG, description: 'true once this shard passes its changes on' },
+    position: { ...COUNT, description: 'that of the newest change which this shard has' },
+    peers: list(
+      object({
+        shard: TEXT,
+        ...each(['answers', 'syncing', 'needs_choice'], FLAG),
+        ...each(['has_position', 'differs_ms', 'differing'], COUNT),
+        fault: nullable(TEXT),
+        records: list(TEXT),
+      }),
+    ),
+    conflicts: list(
+      object({
+        cause: openEnum(['discarded', 'overridden']),
+        made_in: TEXT,
+        made_by: nullable(TEXT),
+        records: list(TEXT),
+        age_ms: COUNT,
+      }),
+    ),
+  }),
   Settings: object({
     settings: object({
       tls: TLS,

@@ -258,6 +258,10 @@ const SUMMED_SHARDS = {
   missing_shards: { ...listOf(TEXT), description: 'with shards: those that could not be asked' },
 };
 
+const PENDING_SHARDS = {
+  pending_shards: { ...listOf(TEXT), description: 'with shards: those that lack the change yet' },
+};
+
 /** Adds the optional members by which an answer says what it covers. */
 function withScopes(given: Properties): Properties {
   const schemas = { ...given };
@@ -266,6 +270,7 @@ function withScopes(given: Properties): Properties {
     schemas[name] = { ...schema, properties: { ...schema.properties, ...more } };
   };
   for (const name of ['Event', 'Queued']) add(name, ANSWERING_SHARD);
+  for (const route of ROUTES) if (scopeOf(route) === 'change') add(route.answer, PENDING_SHARDS);
   for (const route of ROUTES.filter((each) => each.answer !== '' && namesShard(each))) {
     add(route.answer, { ...ANSWERING_SHARD, ...(scopeOf(route) === 'sum' && SUMMED_SHARDS) });
   }

@@ -35,7 +35,7 @@ export const ROUTES_BY_SCOPE: Readonly<Record<RouteScope, readonly string[]>> = 
   sum: ['principals', 'auth-status'],
   shard: [
     ...['session-open', 'cancel-many', 'audit', 'sessions', 'waits'],
-    ...['health', 'traffic', 'transfer', 'shorten-grace', 'shards'],
+    ...['health', 'traffic', 'transfer', 'shorten-grace', 'shards', 'shard-sync-status'],
     ...['who-am-i', 'roles', 'issuers', 'bindings'],
     ...['quotas', 'policies', 'settings-get', 'disabled-names'],
   ],
@@ -60,5 +60,9 @@ export function scopeOf({ id }: Route): RouteScope {
 /** True if the router adds `shard` to the answer, or to each message of the stream. */
 export function namesShard(route: Route): boolean {
   // The map names its shard itself.
-  return route.path.startsWith('/v1/') && route.id !== 'shards' && scopeOf(route) !== 'change';
+  return (
+    route.path.startsWith('/v1/') &&
+    !route.path.startsWith('/v1/shards') &&
+    scopeOf(route) !== 'change'
+  );
 }

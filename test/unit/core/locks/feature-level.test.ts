@@ -70,7 +70,7 @@ t.test('a snapshot of an unknown feature level is refused with a message', async
   const row = chunks[1] as Uint8Array;
   const withLevel = (level: number) => chunks.with(1, Uint8Array.from(row).fill(level, -1));
   t.equal(restorerOf(withLevel(2)).fault, '');
-  t.equal(restorerOf(withLevel(10)).fault, 'is of feature level 10; this build knows up to 9');
+  t.equal(restorerOf(withLevel(11)).fault, 'is of feature level 11; this build knows up to 10');
   t.match(restorerOf(withLevel(1)).fault, /twice, or the first/);
 });
 

@@ -3,7 +3,7 @@ import type { Entry } from '../../../../src/core/raft/message.js';
 import { hashToken, newToken } from '../../../../src/net/bearer-token.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../../../../src/replica/base/origin.js';
 import { Connection } from '../../../../src/replica/connections/connection.js';
-import type { HistoryPort, SecurityPort } from '../../../../src/replica/ports.js';
+import type { HistoryPort, SecurityPort, ShardLinkPort } from '../../../../src/replica/ports.js';
 import { Replica } from '../../../../src/replica/replica.js';
 import { Commands, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
@@ -121,6 +121,8 @@ export class LoneLeader {
   /** These two apply from the next `start` on. */
   featureLevel = FEATURE_LEVEL_MAX;
   port: Partial<SecurityPort> = {};
+  /** Its way to the other shards. */
+  links: ShardLinkPort | undefined;
   root!: Caller;
   rootToken: string | null = null;
   readonly log: Entry[] = [];
@@ -145,7 +147,11 @@ export class LoneLeader {
     const diskId = new Uint8Array(16).fill(this.idByte);
     const { log } = this;
     const termStarts = log.filter(({ term }, at) => term !== log[at - 1]?.term);
+    const links = (): ShardLinkPort | undefined => this.links;
     this.replica = new Replica({
+      get shardLinks() {
+        return links();
+      },
       shard: 0,
       nodeId: 1,
       clusterId: diskId,

@@ -135,6 +135,7 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
     case CommandKind.ShardLayout:
     case CommandKind.ShardCopy:
     case CommandKind.ShardAttach:
+    case CommandKind.ShardRotate:
       return [revision];
     case CommandKind.ShardGive:
       return [revision, token, ttlMs];

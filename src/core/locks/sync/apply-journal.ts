@@ -1,0 +1,109 @@
+/** Brings a shard's configuration into line with its journal, and reports the writes that lost. */
+import { OutcomeCode } from '../../../schema/errors.js';
+import { EventKind } from '../../../schema/events.js';
+import type { AccessTable } from '../access/access-table.js';
+import type { Command } from '../command.js';
+import { namedEvent } from '../commands/admin.js';
+import { endRevokedWaits } from '../grants/revoked-names.js';
+import type { MachineState } from '../machine-state.js';
+import { type Facts, isNarrowing, isSameValue, type Write, writesBetween } from './facts.js';
+import { covers, idOf, numberOf, type SharedChange, sizeOf } from './journal.js';
+import { type Merged, merge } from './merge.js';
+import { addOwnChange, markRevocations } from './own-changes.js';
+import { observe, settingFacts } from './read-facts.js';
+import { CONFLICTS_MAX, type Conflict, FIRST_SYNC_RECORD, type JournalRecord } from './records.js';
+import { storeFacts } from './store-facts.js';
+import { journalOf, putSync, syncOf } from './sync-state.js';
+
+const CONFLICT_KEYS_MAX = 4;
+const CONFLICT_KEY_BYTES_MAX = 128;
+const OWN_HEADING = { content: '', authority: {}, principal: 'cluster', isSentOnce: true };
+
+/** Returns the writes that had an effect. */
+function store(state: MachineState, command: Command, facts: Facts): Write[] {
+  const attributionOf = (key: string): SharedChange['attribution'] =>
+    journalOf(state.access).findLast(
+      ({ attribution, writes }) => attribution && writes[0]?.[0] === key,
+    )?.attribution;
+  return writesBetween(...observe(state, () => storeFacts(state, command, facts, attributionOf)));
+}
+
+function reportConflicts(state: MachineState, command: Command, merged: Merged): void {
+  const { access, now: at } = state;
+  for (const change of new Set([...merged.discarded.keys(), ...merged.overridden.keys()])) {
+    const record = access.get('change', idOf(change)) as JournalRecord;
+    const [discarded = [], overridden = []] = [merged.discarded, merged.overridden].map((each) =>
+      each.get(change),
+    );
+    const all = [...discarded, ...overridden];
+    if (all.length <= record.reported) continue;
+    access.put('change', idOf(change), { ...record, reported: all.length });
+    const keys = all.slice(0, CONFLICT_KEYS_MAX).map((key) => key.slice(0, CONFLICT_KEY_BYTES_MAX));
+    const cause = discarded.length > 0 ? 'discarded' : 'overridden';
+    const conflict: Conflict = {
+      cause,
+      shard: change.shard,
+      principal: change.principal,
+      keys,
+      at,
+    };
+    putSync(access, { conflicts: [...syncOf(access).conflicts, conflict].slice(-CONFLICTS_MAX) });
+    const code = cause === 'discarded' ? OutcomeCode.Forbidden : OutcomeCode.Conflict;
+    namedEvent(state, command, EventKind.Refused).cause = code;
+  }
+}
+
+export function applyJournal(state: MachineState, command: Command): void {
+  const { access } = state;
+  const journal = journalOf(access);
+  const merged = merge(journal);
+  const present = settingFacts(state);
+  const held = syncOf(access).unsafe.filter(
+    (key) =>
+      merged.facts.has(key) &&
+      !isSameValue(merged.facts.get(key) ?? null, present.get(key) ?? null),
+  );
+  for (const key of held) merged.facts.delete(key);
+  const writes = store(state, command, merged.facts);
+  putSync(access, { isBehind: false, held });
+  reportConflicts(state, command, merged);
+  state.jobs.stepsLeft -= merged.facts.size + journal.length;
+  if (writes.length > 0) state.jobs.after(endRevokedWaits(state));
+}
+
+/** Passes on the narrowings that the other shards may not have. Call it after `applyJournal`. */
+export function turnOn(state: MachineState, command: Command): void {
+  const { access } = state;
+  const { seen } = syncOf(access);
+  const pending = [...access.all('pending')].sort(([a], [b]) => (a < b ? -1 : 1));
+  const writes = pending.flatMap(([, { write, of }]) => (of && covers(seen, of) ? [] : [write]));
+  for (const [key] of pending) access.put('pending', key, undefined);
+  putSync(access, { isOn: true });
+  const facts: Facts = new Map(writes.map(([key, value]) => [key, value]));
+  // The removal of a principal also ends what it has been given since.
+  writes.push(...store(state, command, facts).filter(([key]) => !facts.has(key)));
+  markRevocations(state, writes);
+  addOwnChange(state, { ...OWN_HEADING, request: state.clusterId }, writes);
+  if (writes.length > 0) state.jobs.after(endRevokedWaits(state));
+}
+
+/**
+ * A restored shard starts the exchange anew, as another origin. Of its backup's changes it keeps
+ * only the narrowings, in case no other shard has them.
+ */
+export function restartSync(access: AccessTable): void {
+  const saved = access.get('sync', '');
+  if (saved === undefined) return;
+  const journal = journalOf(access);
+  const { facts } = merge(journal);
+  for (const change of journal) {
+    for (const write of change.writes) {
+      if (!isNarrowing(write) || !isSameValue(write[1], facts.get(write[0]) ?? null)) continue;
+      access.put('pending', write[0], { write, of: { [change.origin]: numberOf(change) } });
+    }
+    access.put('change', idOf(change), undefined);
+  }
+  for (const number of [...access.all('peer').keys()]) access.put('peer', number, undefined);
+  const restoredChanges = Math.max(saved.restoredChanges, sizeOf(saved.seen));
+  access.put('sync', '', { ...FIRST_SYNC_RECORD, restoredChanges });
+}

@@ -1,0 +1,105 @@
+/** Reads and changes a shard's records of the exchange. */
+import {
+  digestOfTexts,
+  FEATURE_LEVEL_SYNC,
+  liveShards,
+  type ShardRecord,
+  shardNumbered,
+} from '../../../schema/shards/layout.js';
+import type { AccessTable } from '../access/access-table.js';
+import type { MachineState } from '../machine-state.js';
+import {
+  covers,
+  idOf,
+  includes,
+  inOrder,
+  type SharedChange,
+  settledCount,
+  union,
+} from './journal.js';
+import {
+  CHANGE_KEPT_MS,
+  FIRST_SYNC_RECORD,
+  type PeerRecord,
+  REVOKED_TOKENS_MAX,
+  SHORT_JOURNAL_CHANGES,
+  type SyncRecord,
+} from './records.js';
+
+export type SyncView = Pick<MachineState, 'access' | 'shards' | 'featureLevel' | 'now'>;
+
+/** True in a shard that may exchange changes: it is neither removed nor waiting to rejoin. */
+export function takesPart({ featureLevel, shards }: SyncView): boolean {
+  if (featureLevel < FEATURE_LEVEL_SYNC || !shards.isSharded || !shards.isAttached) return false;
+  return shardNumbered(shards, shards.self)?.state !== 'removed';
+}
+
+export function syncOf(access: AccessTable): SyncRecord {
+  return access.get('sync', '') ?? FIRST_SYNC_RECORD;
+}
+
+export function putSync(access: AccessTable, changed: Partial<SyncRecord>): void {
+  access.put('sync', '', { ...syncOf(access), ...changed });
+}
+
+export function otherShards({ shards }: SyncView): ShardRecord[] {
+  return liveShards(shards).filter(({ number }) => number !== shards.self);
+}
+
+/** Undefined until the cluster that is now this shard has been asked. */
+export function peerOf({ access }: SyncView, shard: ShardRecord): PeerRecord | undefined {
+  const peer = access.get('peer', String(shard.number));
+  return peer?.clusterId === shard.cluster_id ? peer : undefined;
+}
+
+export function rosterOf({ shards }: SyncView): string {
+  return digestOfTexts(liveShards(shards).map(({ cluster_id }) => cluster_id));
+}
+
+/** True if this shard has every change that any other had when it last reported. */
+export function isAbreast(state: SyncView): boolean {
+  const [{ seen }, roster] = [syncOf(state.access), rosterOf(state)];
+  return otherShards(state).every((shard) => {
+    const its = peerOf(state, shard)?.state;
+    return its?.roster === roster && covers(seen, its.seen);
+  });
+}
+
+export function journalOf(access: AccessTable): SharedChange[] {
+  return inOrder([...access.all('change').values()].map(({ change }) => change));
+}
+
+export function addToJournal({ access, now }: SyncView, change: SharedChange): void {
+  const { seen, position: last } = syncOf(access);
+  const position = last + 1;
+  access.put('change', idOf(change), { change, position, at: now, reported: 0 });
+  putSync(access, { seen: union(seen, change.seen), position });
+}
+
+/** The first changes of the journal, which no merge needs any more. */
+export function settledChanges(state: SyncView, now = state.now): SharedChange[] {
+  const { access } = state;
+  const { isOn, isBehind, held } = syncOf(access);
+  const records = access.all('change');
+  if (records.size === 0 || !isOn || isBehind || held.length > 0 || !isAbreast(state)) return [];
+  const peers = otherShards(state).map((shard) => peerOf(state, shard)?.state);
+  const newestAt = records.size > SHORT_JOURNAL_CHANGES ? now : now - CHANGE_KEPT_MS;
+  const isEverywhere = (change: SharedChange): boolean =>
+    (records.get(idOf(change))?.at ?? now) <= newestAt &&
+    peers.every((peer) => peer?.isOn === true && includes(peer.seen, change));
+  const journal = journalOf(access);
+  return journal.slice(0, settledCount(journal, isEverywhere));
+}
+
+/** No command and no other shard can add a token with this id again. */
+export function markRevoked(access: AccessTable, id: string): void {
+  const revoked = access.all('revoked');
+  if (revoked.has(id)) return;
+  let [newest, oldest, oldestId] = [0, Number.POSITIVE_INFINITY, ''];
+  for (const [each, number] of revoked) {
+    newest = Math.max(newest, number);
+    if (number < oldest) [oldest, oldestId] = [number, each];
+  }
+  if (revoked.size >= REVOKED_TOKENS_MAX) access.put('revoked', oldestId, undefined);
+  access.put('revoked', id, newest + 1);
+}

@@ -1,0 +1,135 @@
+/**
+ * Answers the leader of another shard. A shard only ever takes changes from a node that it has
+ * dialled itself, so the token of this exchange allows reading and nothing else.
+ *
+ * Each shard derives one token for each other shard from its secret. It learns the hash of the
+ * other's token by asking it, at the addresses in the layout.
+ */
+import { textBytes } from '../../collections/byte-text.js';
+import {
+  includes,
+  originOf,
+  type SharedChange,
+  type Vector,
+} from '../../core/locks/sync/journal.js';
+import {
+  otherShards,
+  peerOf,
+  rosterOf,
+  syncOf,
+  takesPart,
+} from '../../core/locks/sync/sync-state.js';
+import { Commands } from '../../schema/commands.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { mergeRecords, type ShardRecord, shardNumbered } from '../../schema/shards/layout.js';
+import { operationOf } from '../../wire/client/encode.js';
+import { encodeFields } from '../../wire/client/reply.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
+import { isServing } from '../base/context.js';
+import type { PendingRead } from '../connections/connection.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
+import { SYNC_AGE_MS_MAX, SYNC_HOLD_MS, SYNC_PAGE_BYTES } from '../limits.js';
+import type { ReadContext } from './context.js';
+import { estimatedClockMs } from './node-report.js';
+import { configPage } from './shard-reads.js';
+import {
+  decodeRequest,
+  type ExchangeAnswer,
+  type ExchangeContent,
+  type ExchangeRequest,
+  encodeMessage,
+} from './sync-messages.js';
+
+export const SEND_HELLO_FIRST = 'send hello first';
+
+/** The token with which this shard asks that cluster. No other cluster accepts it. */
+export function tokenFor({ machine, access }: ReadContext, clusterId: string): string {
+  return access.port.hashToken(textBytes(`${syncOf(machine.access).secret} ${clusterId}`));
+}
+
+/**
+ * Returns the operation that stores newer addresses of a shard, or null. Only the operator's
+ * commands change anything else in the layout, because moves depend on its digest.
+ */
+export function addressUpdate({ machine }: ReadContext, record: ShardRecord): PackValue[] | null {
+  const known = shardNumbered(machine.shards, record.number);
+  const isSame = known?.cluster_id === record.cluster_id && known.base === record.base;
+  const merged = isSame ? mergeRecords(known, { ...record, state: known.state }) : null;
+  const shardRecord = JSON.stringify(merged);
+  if (merged === null || shardRecord === JSON.stringify(known)) return null;
+  const fields = { shardRecord, actor: 'cluster', reason: `new addresses of ${record.name}` };
+  const request = `addresses-${record.number}-${record.version}-${machine.revision}`;
+  return operationOf(Commands.ShardLayout, fields, { request });
+}
+
+/**
+ * A client that sends a change to every shard gets a head start. If the change arrived first and
+ * revoked that client's token, the client would be refused.
+ */
+function changesAfter(state: ReadContext, seen: Vector): SharedChange[] {
+  const { machine } = state;
+  const [own, nowMs] = [originOf(machine.clusterId), estimatedClockMs(state)];
+  const lacking = [...machine.access.all('change').values()]
+    .filter(({ change }) => !includes(seen, change))
+    .sort((left, right) => left.position - right.position);
+  const changes: SharedChange[] = [];
+  let bytes = 0;
+  for (const { change, at } of lacking) {
+    const isEarly = change.origin === own && !change.isSentOnce && nowMs - at < SYNC_HOLD_MS;
+    if (isEarly || bytes >= SYNC_PAGE_BYTES) break;
+    changes.push(change);
+    bytes += JSON.stringify(change).length;
+  }
+  return changes;
+}
+
+function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeContent {
+  const { machine, access, sharedConfig } = state;
+  const { isOn, seen, held, settled } = syncOf(machine.access);
+  const { record, from, position } = request;
+  const update = record?.cluster_id === from ? addressUpdate(state, record) : null;
+  if (update !== null) access.port.submit(update);
+  return {
+    state: { isOn, seen, roster: rosterOf(machine), held },
+    settled,
+    shards: machine.shards.shards,
+    changes: changesAfter(state, request.seen),
+    digest: sharedConfig.of(state).digest,
+    revocations: machine.access.all('revoked').size,
+    page: position === null ? null : configPage(state, position),
+  };
+}
+
+/** Returns an error code if there is no answer. A stranger gets that of any early request. */
+export function answerOf(state: ReadContext, bytes: Uint8Array): ExchangeAnswer | number {
+  const { machine, access, options } = state;
+  const request = decodeRequest(bytes);
+  if (request?.to !== machine.clusterId || !takesPart(machine)) return ErrorCode.Unauthenticated;
+  const httpPort = options.httpPort ?? null;
+  if (request.from === request.to) return { key: '', httpPort, content: null };
+  const asker = otherShards(machine).find(({ cluster_id }) => cluster_id === request.from);
+  if (asker === undefined) return ErrorCode.Unauthenticated;
+  const ageMs = state.freshness.ageMs(state.appliedIndex, options.clock.nowUs());
+  const isCurrent = isServing(state) || ageMs <= SYNC_AGE_MS_MAX;
+  if (!isCurrent || syncOf(machine.access).secret === '') return ErrorCode.NoQuorum;
+  const hashOf = (token: string): string => access.port.hashToken(textBytes(token));
+  const isKnown = hashOf(request.token) === peerOf(machine, asker)?.key;
+  // Within an entry, the journal may be ahead of the configuration.
+  const isSteady = !state.applying.isInEntry;
+  const content = isKnown && isSteady ? contentFor(state, request) : null;
+  return { key: hashOf(tokenFor(state, request.from)), httpPort, content };
+}
+
+export function answerExchange(state: ReadContext, read: PendingRead): void {
+  const { connection, correlation, query } = read;
+  const answer = answerOf(state, query.syncText);
+  if (typeof answer === 'number') {
+    const message = answer === ErrorCode.Unauthenticated ? SEND_HELLO_FIRST : null;
+    replyRefusal(state, connection, correlation, answer, message);
+    return;
+  }
+  connection.isShardLink ||= answer.content !== null;
+  const fields = [encodeMessage(answer)];
+  encodeFields(connection.beginItem(), correlation, ErrorCode.Ok, state.machine.now, fields);
+  finishReply(state, connection);
+}

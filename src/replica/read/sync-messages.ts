@@ -1,0 +1,114 @@
+/** What the leader of one shard asks a node of another with `shard_exchange`, and the answer. */
+import { textBytes } from '../../collections/byte-text.js';
+import type { SharedChange, Vector } from '../../core/locks/sync/journal.js';
+import { isSharedChange, isText, isVector } from '../../core/locks/sync/parse.js';
+import type { PeerState } from '../../core/locks/sync/records.js';
+import { type ShardRecord, shardRecordOf } from '../../schema/shards/layout.js';
+import { SYNC_TEXT_BYTES_MAX } from '../../schema/shards/sync-commands.js';
+import type { ShardConfigPage } from './shard-reads.js';
+
+export interface ExchangeRequest {
+  /** The ids of the cluster that is asked, and of the one that asks. */
+  readonly to: string;
+  readonly from: string;
+  readonly token: string;
+  readonly seen: Vector;
+  /** The asker's own record, in case all its addresses have changed. */
+  readonly record: ShardRecord | null;
+  /** Asks for the page of the configuration that begins here. */
+  readonly position: number | null;
+}
+
+export interface ExchangeContent {
+  readonly state: PeerState;
+  readonly settled: Vector;
+  readonly shards: readonly ShardRecord[];
+  /** The first changes that the asker lacks, each after those that it saw. */
+  readonly changes: readonly SharedChange[];
+  /** The digest of the configuration, and the number of revoked tokens. */
+  readonly digest: string;
+  readonly revocations: number;
+  readonly page: ShardConfigPage | null;
+}
+
+export interface ExchangeAnswer {
+  /** The hash of the token with which the answering shard asks the other one. */
+  readonly key: string;
+  readonly httpPort: number | null;
+  /** Null unless the request had the right token. */
+  readonly content: ExchangeContent | null;
+}
+
+const TEXT_CHUNK_BYTES = 8_192;
+
+/** The texts in a message have one character for each byte. */
+export function encodeMessage(message: object): Uint8Array {
+  return textBytes(JSON.stringify(message));
+}
+
+function decodeMessage(bytes: Uint8Array): Record<string, unknown> {
+  let text = '';
+  for (let at = 0; at < bytes.length; at += TEXT_CHUNK_BYTES) {
+    text += String.fromCharCode(...bytes.subarray(at, at + TEXT_CHUNK_BYTES));
+  }
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}
+
+function isListOf(value: unknown, isItem: (item: unknown) => boolean): boolean {
+  return Array.isArray(value) && value.every(isItem);
+}
+
+function isShort(value: unknown): boolean {
+  return isText(value) && value.length <= 64;
+}
+
+export function decodeRequest(bytes: Uint8Array): ExchangeRequest | null {
+  const { to, from, token, seen, record, position } = decodeMessage(bytes);
+  if (!isText(to) || !isText(from) || !isText(token) || !isVector(seen)) return null;
+  const start = Number.isSafeInteger(position) ? Number(position) : null;
+  return { to, from, token, seen, record: shardRecordOf(record), position: start };
+}
+
+function isRecord(text: unknown): boolean {
+  const [kind, name, record] = isText(text) ? Object.values(decodeMessage(textBytes(text))) : [];
+  return isText(kind) && isText(name) && typeof record === 'object' && record !== null;
+}
+
+function isPage(page: unknown): boolean {
+  const { digest, records, revoked = [], next_position: next } = Object(page);
+  const isTokenId = (id: unknown): boolean => isText(id) && /^[0-9a-f]{16}$/.test(id);
+  const hasEnd = next === null || Number.isSafeInteger(next);
+  return isShort(digest) && isListOf(records, isRecord) && isListOf(revoked, isTokenId) && hasEnd;
+}
+
+function isChange(change: unknown): boolean {
+  return isSharedChange(change) && JSON.stringify(change).length <= SYNC_TEXT_BYTES_MAX;
+}
+
+function isContent(content: unknown): boolean {
+  const { state, settled, shards, changes, digest, page } = Object(content);
+  const { isOn, seen, roster, held } = Object(state);
+  return (
+    typeof isOn === 'boolean' &&
+    [seen, settled].every(isVector) &&
+    [roster, digest].every(isShort) &&
+    isListOf(held, isShort) &&
+    JSON.stringify([state, settled]).length <= SYNC_TEXT_BYTES_MAX / 2 &&
+    isListOf(shards, (shard) => shardRecordOf(shard) !== null) &&
+    isListOf(changes, isChange) &&
+    (page === null || isPage(page))
+  );
+}
+
+/** Null if the answer is malformed. */
+export function decodeAnswer(bytes: Uint8Array): ExchangeAnswer | null {
+  const answer = decodeMessage(bytes);
+  const { key, httpPort, content } = answer;
+  const hasPort = httpPort === null || Number.isSafeInteger(httpPort);
+  const isValid = isShort(key) && hasPort && (content === null || isContent(content));
+  return isValid ? (answer as unknown as ExchangeAnswer) : null;
+}

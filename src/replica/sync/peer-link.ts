@@ -1,0 +1,158 @@
+/**
+ * The leader's link to one other shard. It asks that shard for the changes that this one lacks, and
+ * logs them with a report of what the other has. Nothing is logged while nothing changes.
+ */
+import { covers, isNext, type SharedChange, union } from '../../core/locks/sync/journal.js';
+import type { PeerReport, SyncReport } from '../../core/locks/sync/records.js';
+import { peerOf, syncOf } from '../../core/locks/sync/sync-state.js';
+import { Commands } from '../../schema/commands.js';
+import { type ShardRecord, shardNumbered } from '../../schema/shards/layout.js';
+import { SYNC_SUMMARY_BYTES_MAX } from '../../schema/shards/sync-commands.js';
+import { operationOf } from '../../wire/client/encode.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
+import { SYNC_POLL_MS, SYNC_POLL_MS_LEAST } from '../limits.js';
+import type { ReadContext } from '../read/context.js';
+import { addressUpdate, tokenFor } from '../read/sync-answers.js';
+import {
+  type ExchangeAnswer,
+  type ExchangeContent,
+  type ExchangeRequest,
+  encodeMessage,
+} from '../read/sync-messages.js';
+import { recordName } from '../read/sync-status.js';
+import { Comparison } from './comparison.js';
+
+export interface LinkFailure {
+  readonly contact: 'silent' | 'refused';
+  readonly fault: string;
+}
+
+/** The operations to log, which a report must follow in the same entry. */
+export interface Findings {
+  readonly operations: readonly PackValue[][];
+  readonly report: Omit<SyncReport, 'unsafe'>;
+}
+
+const ONE_WAY = 'it cannot reach this shard, or has not tried yet';
+
+/** Every node must be able to decode the operation, whatever a name contains. */
+export function summary(text: string): string {
+  return text.slice(0, SYNC_SUMMARY_BYTES_MAX).replace(/[^ -~]/g, '?');
+}
+
+function changeOperation(change: SharedChange, viaCluster: string): PackValue[] {
+  return operationOf(Commands.ShardChange, {
+    syncText: encodeMessage(change),
+    viaCluster,
+    madeIn: summary(change.shard),
+    madeBy: summary(change.principal),
+    records: summary(change.writes.map(([key]) => recordName(key)).join(', ')),
+  });
+}
+
+export class PeerLink {
+  /** ClockPort ms; Infinity while a request is under way. */
+  dueMs = 0;
+  private pauseMs = SYNC_POLL_MS_LEAST;
+  private turn = 0;
+  /** The failures since the last answer, up to one for each address. */
+  private failures: LinkFailure[] = [];
+  private readonly comparison = new Comparison();
+
+  /** This shard has a new change, so the other one's report is wanted soon. */
+  hurry(nowMs: number): void {
+    this.pauseMs = SYNC_POLL_MS_LEAST;
+    if (Number.isFinite(this.dueMs)) this.dueMs = Math.min(this.dueMs, nowMs + this.pauseMs);
+  }
+
+  begin(state: ReadContext, shard: ShardRecord): [address: string, request: ExchangeRequest] {
+    const { access, shards, clusterId } = state.machine;
+    this.dueMs = Number.POSITIVE_INFINITY;
+    const request = {
+      to: shard.cluster_id,
+      from: clusterId,
+      token: tokenFor(state, shard.cluster_id),
+      seen: syncOf(access).seen,
+      record: shardNumbered(shards, shards.self) ?? null,
+      position: this.comparison.position,
+    };
+    return [shard.addresses[this.turn % shard.addresses.length] as string, request];
+  }
+
+  /** Returns null if there is nothing to log. */
+  finish(
+    state: ReadContext,
+    shard: ShardRecord,
+    result: ExchangeAnswer | LinkFailure,
+    nowMs: number,
+  ): Findings | null {
+    const { differingSince: _, ...known } = peerOf(state.machine, shard) ?? firstReport(shard);
+    const findings =
+      'contact' in result
+        ? this.onFailure(shard, known, result)
+        : this.onAnswer(state, known, result);
+    const { operations, report } = findings;
+    const hasMore = operations.length > 0 || report.settled || report.revoked;
+    const isNews = hasMore || JSON.stringify(report.peer) !== JSON.stringify(known);
+    this.pauseMs = isNews ? SYNC_POLL_MS_LEAST : Math.min(SYNC_POLL_MS, 1.5 * this.pauseMs);
+    const isAtOnce =
+      'contact' in result ? this.failures.length > 0 : this.comparison.position !== null;
+    this.dueMs = nowMs + (isAtOnce ? 0 : this.pauseMs);
+    return isNews ? findings : null;
+  }
+
+  /** The shard counts as silent only when each of its addresses has failed. */
+  private onFailure(shard: ShardRecord, known: PeerReport, failure: LinkFailure): Findings {
+    this.turn += 1;
+    this.failures.push(failure);
+    const isOver = this.failures.length >= shard.addresses.length;
+    const { contact, fault } = this.failures.find((each) => each.contact === 'refused') ?? failure;
+    if (isOver) this.failures = [];
+    const isNews = isOver && contact !== known.contact;
+    const peer = isNews ? { ...known, contact, fault: summary(fault) } : known;
+    return { operations: [], report: { peer } };
+  }
+
+  private onAnswer(state: ReadContext, known: PeerReport, answer: ExchangeAnswer): Findings {
+    const { key, content } = answer;
+    this.failures = [];
+    const peer: PeerReport = { ...known, contact: 'ok', key, fault: known.state ? '' : ONE_WAY };
+    if (content === null) return { operations: [], report: { peer } };
+    const { seen: own } = syncOf(state.machine.access);
+    const settled = covers(own, content.settled) ? {} : { settled: content.settled };
+    const changes = newChanges(union(own, content.settled), content);
+    const { operations, revoked, ...differences } = this.comparison.advance(state, content);
+    const { isOn, seen, roster, held } = content.state;
+    const fault =
+      held.length > 0
+        ? summary(`it cannot safely change ${held.map((each) => recordName(each))}`)
+        : '';
+    const report = { ...peer, fault, state: { isOn, seen, roster, held }, ...differences };
+    return {
+      operations: [
+        ...content.shards.map((each) => addressUpdate(state, each)).filter((each) => each !== null),
+        // The changes follow on what the other shard has forgotten, so that is stored first.
+        ...('settled' in settled
+          ? []
+          : changes.map((each) => changeOperation(each, known.clusterId))),
+        ...operations,
+      ],
+      report: { peer: report, ...settled, ...(revoked.length > 0 && { revoked }) },
+    };
+  }
+}
+
+function firstReport({ cluster_id: clusterId }: ShardRecord): PeerReport & { differingSince: 0 } {
+  const unknown = { key: '', state: null, differing: [], differingCount: 0 };
+  return { clusterId, contact: 'ok', fault: '', ...unknown, differingSince: 0 };
+}
+
+/** Another link may have brought some of them meanwhile. */
+function newChanges(own: SharedChange['seen'], { changes }: ExchangeContent): SharedChange[] {
+  let seen = own;
+  return changes.filter((change) => {
+    const isNew = isNext(seen, change);
+    if (isNew) seen = union(seen, change.seen);
+    return isNew;
+  });
+}

@@ -1,0 +1,67 @@
+/** Visits every state of a scene. From each, the shards must come to agree on the right facts. */
+import { createHash } from 'node:crypto';
+import type { Scene } from './scenes.js';
+import { backUp, firstWorld, type PlantedError, pull, restore, run, type World } from './world.js';
+
+type Step = readonly [label: string, take: (world: World) => unknown];
+
+function pairsOf({ shards }: Scene): [to: number, from: number][] {
+  const all = Array.from({ length: shards }, (_, at) => at);
+  return all.flatMap((to) => all.flatMap((from) => (to === from ? [] : [[to, from]]))) as never;
+}
+
+function stepsFrom(scene: Scene, world: World, error?: PlantedError): Step[] {
+  const isAnswered = (name: string): boolean =>
+    world.runs[name]?.length ===
+    (scene.requests.find((each) => each.name === name)?.to?.length ?? 1);
+  const steps = scene.requests.flatMap((request) => {
+    const { name, after, to = [...world.shards.keys()] } = request;
+    if (isAnswered(name) || (after !== undefined && !isAnswered(after))) return [];
+    const left = to.filter((at) => !world.runs[name]?.some((each) => each.at === at));
+    return left.map((at): Step => [`${name} at ${at}`, (next) => run(next, at, request, error)]);
+  });
+  for (const [to, from] of pairsOf(scene)) {
+    steps.push([`${to} asks ${from}`, (next) => pull(next, to, from, 1, error)]);
+  }
+  if (!scene.hasRestore || world.isRestored) return steps;
+  if (world.backup === null) return [...steps, ['backup', (next) => backUp(next, 1)]];
+  return [...steps, ['restore', (next) => restore(next, 1, error)]];
+}
+
+/** Steps replace what they change, except in the shards and these two lists. */
+function fork(world: World): World {
+  const { shards, runs, knowledge } = world;
+  const copies = shards.map((each) => ({ ...each }));
+  return { ...world, shards: copies, runs: { ...runs }, knowledge: [...knowledge] };
+}
+
+function violationIn(scene: Scene, world: World, error?: PlantedError): string | false {
+  const isSettled = (): boolean => world.shards.every((each) => each.isOn && !each.journal.length);
+  for (let round = 0; round < 2 || (round < 6 && !isSettled()); round += 1) {
+    for (const [to, from] of pairsOf(scene)) pull(world, to, from, Infinity, error);
+  }
+  const [first, ...others] = world.shards.map(({ config }) => JSON.stringify(config));
+  if (others.some((each) => each !== first)) return 'the shards differ';
+  if (!isSettled()) return 'a change is never forgotten';
+  return scene.judge(world.shards[0]?.config ?? {}, world);
+}
+
+export function explore(
+  scene: Scene,
+  error?: PlantedError,
+): { states: number; violation: string | null; trace: string[] } {
+  const seen = new Set<string>();
+  const queue: [World, string[]][] = [[firstWorld(scene.shards, scene.config), []]];
+  for (const [world, trace] of queue) {
+    const violation = violationIn(scene, fork(world), error);
+    if (violation) return { states: seen.size, violation, trace };
+    for (const [label, take] of stepsFrom(scene, world, error)) {
+      const next = fork(world);
+      take(next);
+      const key = createHash('sha1').update(JSON.stringify(next)).digest('base64');
+      if (!seen.has(key)) queue.push([next, [...trace, label]]);
+      seen.add(key);
+    }
+  }
+  return { states: seen.size, violation: null, trace: [] };
+}
