@@ -56,14 +56,19 @@ export async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]>
   return all;
 }
 
-/** True if a shard that answers lacks a record, as after an `add` that did not reach it. */
-export async function isMissingInAShard(
+/**
+ * True if an `add` of an existing record completes an earlier one: a shard that answers lacks the
+ * record, or a script sends the command to each shard in turn.
+ */
+export async function completesAdd(
+  input: CommandInput,
   client: Client,
   deadline: Deadline,
   name: string,
   list: (shard: Client) => AsyncIterable<{ readonly name: string }>,
 ): Promise<boolean> {
   const shards = await client.shards(deadline);
+  if (input.text('shard') !== undefined) return shards.length > 1;
   const lists = await Promise.allSettled(
     shards.map((each) => collect(list(client.shard(each.name)))),
   );

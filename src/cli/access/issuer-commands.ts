@@ -16,7 +16,7 @@ import {
   CHANGE_OPTIONS,
   changing,
   collect,
-  isMissingInAShard,
+  completesAdd,
   printChange,
   printList,
   reading,
@@ -45,7 +45,7 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
     const isRepeat = async (): Promise<boolean> =>
       known?.issuer === input.text('issuer') &&
       known?.audience === input.text('audience') &&
-      isMissingInAShard(client, deadline, name, (shard) => shard.auth.issuers(deadline));
+      completesAdd(input, client, deadline, name, (shard) => shard.auth.issuers(deadline));
     if (mustBeNew && known !== undefined && !(await isRepeat())) {
       const command = holdfastCommand('auth issuer set', name);
       throw new CliError('ISSUER_EXISTS', `${name} exists; change it with ${command}`);

@@ -15,7 +15,7 @@ import {
   CHANGE_OPTIONS,
   changing,
   collect,
-  isMissingInAShard,
+  completesAdd,
   printChange,
   printList,
   reading,
@@ -43,7 +43,7 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
     const known = all.find((principal) => principal.name === name);
     const isRepeat = async (): Promise<boolean> =>
       `${known?.roles} ${known?.tenant}` === `${change.roles ?? []} ${change.tenant ?? null}` &&
-      isMissingInAShard(client, deadline, name, (shard) => shard.auth.principals(deadline));
+      completesAdd(input, client, deadline, name, (shard) => shard.auth.principals(deadline));
     if (mustBeNew && known !== undefined && !(await isRepeat())) {
       const command = holdfastCommand('auth principal set', name);
       throw new CliError('PRINCIPAL_EXISTS', `${name} exists; change it with ${command}`);

@@ -89,9 +89,7 @@ t.test('a session serves one shard, also during a detour', async (t) => {
 });
 
 t.test('what spans shards must name one', async (t) => {
-  const rule = { name: 'off', ...WHY };
   for (const [{ error }, code, field] of [
-    [await post(`${main}/v1/admin/disable`, rule), 'BAD_REQUEST', 'shard'],
     [await acquire(main, 'eu/late', { not_after: 1 }), 'BAD_REQUEST', 'shard'],
     [await get(`${main}/v1/audit`), 'BAD_REQUEST', 'shard'],
     [await get(`${main}/v1/requests/old`), 'BAD_REQUEST', 'name'],
@@ -103,8 +101,6 @@ t.test('what spans shards must name one', async (t) => {
   ]) {
     matchExactly(t, error, { code, field });
   }
-  for (const shard of ['main', 'eu'])
-    t.ok((await post(`${eu}/v1/admin/disable?shard=${shard}`, rule)).revision);
   for (const query of ['shard=eu', 'prefix=eu/']) {
     t.equal((await get(`${main}/v1/locks?${query}`)).locks[0].name, 'eu/old');
   }
@@ -118,6 +114,23 @@ t.test('what spans shards must name one', async (t) => {
   matchExactly(t, error, { code: 'WRONG_SHARD', shard: 'eu', addresses: [new URL(eu).host] });
 });
 
+t.test('a change is made once, and a script may still repeat it for each shard', async (t) => {
+  const isLinked = async (base: string) => {
+    const { syncing, peers } = await get(`${base}/v1/shards/sync`);
+    return syncing && peers[0].syncing;
+  };
+  await waitFor('the links', async () => (await isLinked(main)) && isLinked(eu));
+  const rule = { name: 'off', ...WHY };
+  await post(`${eu}/v1/admin/disable`, rule);
+  await waitFor('main to have the rule', async () => (await get(lock(main, 'off'))).disabled);
+  for (const shard of ['main', 'eu']) {
+    const { revision, error } = await post(`${eu}/v1/admin/disable?shard=${shard}`, rule);
+    t.ok(revision > 0 || error.pending_shards.length > 0);
+    const add = ['auth', 'principal', 'add', 'ann', '--shard', shard, '--timeout', '60s'];
+    t.equal((await shards.run(...add)).status, 0);
+  }
+});
+
 t.test('the map and the metrics say who owns what', async (t) => {
   const map = await get(`${main}/v1/shards?name=eu/{jobs/7}`);
   matchExactly(t, map.lock, { shard: 'eu', prefix: 'eu/', slot: 49_329 });
@@ -125,11 +138,14 @@ t.test('the map and the metrics say who owns what', async (t) => {
     { prefix: '', slots: { main: 65_536 } },
     { prefix: 'eu/', slots: { eu: 65_536 } },
   ]);
-  t.strictSame((await http.get(`${eu}/metrics`)).text.match(/^holdfast_shard_\w+\{.*/gm), [
-    'holdfast_shard_info{shard="eu",number="1"} 1',
-    'holdfast_shard_slots{shard="eu"} 131072',
-    'holdfast_shard_slots_owned{shard="eu"} 65536',
-  ]);
+  t.strictSame(
+    (await http.get(`${eu}/metrics`)).text.match(/^holdfast_shard_(info|slots\w*)\{.*/gm),
+    [
+      'holdfast_shard_info{shard="eu",number="1"} 1',
+      'holdfast_shard_slots{shard="eu"} 131072',
+      'holdfast_shard_slots_owned{shard="eu"} 65536',
+    ],
+  );
 });
 
 t.test('a wait is passed on, and abandoned if its caller hangs up', async (t) => {

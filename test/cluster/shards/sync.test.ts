@@ -134,15 +134,7 @@ t.test('a recovery token from one shard makes a token for all', async (t) => {
     '--auth-token-file',
     file,
   ];
-  const made = await runInProcess([
-    'auth',
-    'token',
-    'create',
-    'root',
-    ...flags,
-    '--timeout',
-    '60s',
-  ]);
+  const made = await runInProcess(['auth', 'token', 'create', 'ann', ...flags, '--timeout', '60s']);
   t.equal(made.status, 0, made.err);
   await waitFor('main has the token', () => accepts('main', made.out.trim()));
 });
