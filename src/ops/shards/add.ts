@@ -4,6 +4,7 @@ import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { REVISIONS_PER_SECOND } from '../../core/locks/snapshot/restored-state.js';
 import {
   FEATURE_LEVEL_SHARDS,
+  FEATURE_LEVEL_SYNC,
   liveShards,
   MAIN,
   SHARD_NAME,
@@ -45,9 +46,9 @@ export interface Added {
   readonly linkFaults: readonly string[];
 }
 
-async function demandLevel(set: ShardSet, { link }: Shard): Promise<void> {
-  for (let poll = 0; (await link.readStatus()).feature_level < FEATURE_LEVEL_SHARDS; poll += 1) {
-    const message = `shards need feature level ${FEATURE_LEVEL_SHARDS}; upgrade every node of`;
+async function demandLevel(set: ShardSet, { link }: Shard, level: number): Promise<void> {
+  for (let poll = 0; (await link.readStatus()).feature_level < level; poll += 1) {
+    const message = `shards need feature level ${level}; upgrade every node of`;
     if (poll === LEVEL_POLLS) {
       throw new HoldfastError(ErrorCode.UnsupportedVersion, {
         message: `${message} ${link.addresses.join()}`,
@@ -123,8 +124,10 @@ export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
     .reach(at)
     .catch((error) => Promise.reject(within('the new shard', error)));
   const number = await numberFor(set, main, joiner, name);
-  await demandLevel(set, main);
-  await demandLevel(set, joiner);
+  await demandLevel(set, main, FEATURE_LEVEL_SHARDS);
+  // Shards that exchange changes would wait for ever for one that cannot.
+  const isSyncing = (await main.link.readSyncStatus())?.syncing;
+  await demandLevel(set, joiner, isSyncing ? FEATURE_LEVEL_SYNC : FEATURE_LEVEL_SHARDS);
   const configChanges = await copyConfig(set, main, joiner, isDryRun);
   const record = shardNumbered(set, number) ?? (await newRecord(joiner, number, plan));
   if (isDryRun) return { record, configChanges, linkFaults: [] };

@@ -61,7 +61,7 @@ function applyChange(state: MachineState, command: Command): void {
   markRevocations(state, change.writes);
   putSync(access, { isBehind: true });
   state.jobs.stepsLeft -= access.all('change').size >> 4;
-  if (isKnown) return;
+  if (isKnown || change.writes.length === 0) return;
   namedEvent(state, command, EventKind.Access);
   // A principal that is created again before the next merge must not own the old one's leases.
   for (const [key, value] of isOn ? change.writes : []) {

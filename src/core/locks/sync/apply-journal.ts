@@ -82,9 +82,10 @@ export function turnOn(state: MachineState, command: Command): void {
   const facts: Facts = new Map(writes.map(([key, value]) => [key, value]));
   // The removal of a principal also ends what it has been given since.
   writes.push(...store(state, command, facts).filter(([key]) => !facts.has(key)));
+  if (writes.length === 0) return;
   markRevocations(state, writes);
   addOwnChange(state, { ...OWN_HEADING, request: state.clusterId }, writes);
-  if (writes.length > 0) state.jobs.after(endRevokedWaits(state));
+  state.jobs.after(endRevokedWaits(state));
 }
 
 /**

@@ -32,11 +32,14 @@ export function addOwnChange(
   writes: readonly Write[],
 ): void {
   const { access, shards } = state;
-  const parts: Write[][] = [];
-  let bytes = Number.POSITIVE_INFINITY;
+  const parts: Write[][] = [[]];
+  let bytes = 0;
   for (const write of writes) {
     const { length } = JSON.stringify(write);
-    if (bytes + length > CHANGE_PART_BYTES) [bytes] = [0, parts.push([])];
+    if (bytes > 0 && bytes + length > CHANGE_PART_BYTES) {
+      parts.push([]);
+      bytes = 0;
+    }
     parts.at(-1)?.push(write);
     bytes += length;
   }
@@ -127,10 +130,14 @@ function runRecorded(rule: Handler, state: MachineState, command: Command, outco
       byteText(bytes, command.reasonOffset, command.reasonBytes),
     ] as const,
   };
-  const isSentOnce = sender.isSentOnce || command.principal === PRINCIPAL_CLUSTER;
+  const isOfNode = command.principal === PRINCIPAL_CLUSTER;
+  const isSentOnce = sender.isSentOnce || isOfNode;
   const heading = { request, content, authority, principal, isSentOnce, ...attribution };
-  if (isOn) addOwnChange(state, heading, writes);
-  else remember(state, writes);
+  // A recovery begins with a removal, which may find nothing. Another shard that recovers with the
+  // same token must still recognise it, or it would remove what the later steps have made.
+  const isRecovery = isOfNode && command.kind === CommandKind.PrincipalRemove;
+  if (!isOn) remember(state, writes);
+  else if (writes.length > 0 || isRecovery) addOwnChange(state, heading, writes);
 }
 
 /** Wraps the rule of a change of the configuration. Without shards it adds nothing. */

@@ -98,6 +98,8 @@ export class AccessScripts {
   ): Promise<boolean> {
     const isMade = (): boolean => this.ledger.has(site, change.item) === change.isPresent;
     for (let count = 0; count < ATTEMPTS_MAX && !isMade(); count += 1) {
+      // A node that replays its log refuses the tokens that it has not reached yet.
+      await this.scene.sleep(50 * count);
       await this.attempt(site, change, token, isPinned);
     }
     this.scene.progress.demand(isMade(), () => `${site.name} does not take ${change.item}`);

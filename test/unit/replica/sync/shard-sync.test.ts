@@ -315,3 +315,19 @@ t.test('while a shard is down for long, only changes that narrow access are take
   t.strictSame(s1.config, main.config);
   t.equal(outcomeOf(main.root.call(quota(1))), 'OK');
 });
+
+t.test(
+  'two shards recover with one token, although one hears of the other’s steps first',
+  async (t) => {
+    const { shards, main, s1 } = linked();
+    const { token, hash: tokenHash } = newToken();
+    const fields = { subject: 'recovery', roles: 'admin', tokenHash, ...WHY };
+    const steps = [Commands.PrincipalRemove, Commands.PrincipalSet, Commands.TokenAdd];
+    for (const shard of [main, s1]) {
+      const node = shard.connect(null, { isMember: true }, { versionMax: 2, asNode: true });
+      for (const step of steps) node.call(operationOf(step, fields, { request: step.name }));
+      shards.pass();
+    }
+    t.ok(main.accepts(token) && s1.accepts(token));
+  },
+);
