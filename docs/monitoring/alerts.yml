@@ -35,6 +35,16 @@ groups:
         annotations:
           summary: "Some slots have no owner, or two."
           runbook: docs/operations/runbooks.md#slots-have-no-owner-or-two
+      # The gauge is itself a duration, so the rule needs no `for`.
+      - alert: HoldfastShardConfigDiffers
+        expr: >-
+          max by (cluster, shard, peer) (holdfast_shard_config_differs_seconds) > 60
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Shard {{ $labels.peer }} has not had the access and settings of {{ $labels.shard }} for over a minute."
+          runbook: docs/operations/runbooks.md#shards-differ-in-access-or-settings
       - alert: HoldfastNodeDown
         expr: >-
           (up{job="holdfast"} == 0)

@@ -1,4 +1,5 @@
 /** Judges the health of a cluster. With shards, the verdict on all is that on the worst one. */
+import { isLasting, type SyncStatus } from '../views/sync-status.js';
 import type { Health } from './health.js';
 import type { Shard } from './shards/shard-map.js';
 
@@ -11,6 +12,8 @@ export interface ShardState extends Shard {
   readonly isDetached: boolean;
   /** Null unless it is reached and the caller has the verb `status`. */
   readonly health: Health | null;
+  /** Null as `health` is, and below the feature level at which shards compare their records. */
+  readonly sync: SyncStatus | null;
 }
 
 export interface Verdict {
@@ -32,6 +35,11 @@ export function upOf({ members_up: up, members }: Health): string {
   return `${up} of ${members.length} up`;
 }
 
+/** The shards whose access or settings have differed from this one's for too long. */
+export function differingFrom({ sync }: ShardState): string[] {
+  return sync?.peers.filter(isLasting).map(({ shard }) => shard) ?? [];
+}
+
 export function verdictOn(state: ShardState): Verdict {
   const { name: shard, contact, health } = state;
   if (contact === 'silent') return { shard, tone: 'critical', text: 'not reached' };
@@ -39,6 +47,10 @@ export function verdictOn(state: ShardState): Verdict {
   if (contact === 'asking') return { shard, tone: '', text: 'asking' };
   if (state.isDetached) return { shard, tone: 'critical', text: 'detached' };
   if (health === null) return { shard, tone: '', text: 'reached' };
+  const differing = differingFrom(state);
+  if (toneOf(health) === 'good' && differing.length > 0) {
+    return { shard, tone: 'warning', text: `configuration differs from ${differing.join(', ')}` };
+  }
   const text = health.leader_id === null ? `no leader, ${upOf(health)}` : upOf(health);
   return { shard, tone: toneOf(health), text };
 }

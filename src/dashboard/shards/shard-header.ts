@@ -5,7 +5,7 @@ import { browser, type Typed } from '../browser.js';
 import { WarningNotice } from '../health.js';
 import { html } from '../markup.js';
 import { NO_ANSWER } from '../node.js';
-import type { ShardState } from '../verdict.js';
+import { differingFrom, type ShardState } from '../verdict.js';
 import type { Scope } from './scope.js';
 
 function noticesOf(state: ShardState, isChosen: boolean) {
@@ -24,7 +24,12 @@ function noticesOf(state: ShardState, isChosen: boolean) {
   const warnings = health?.warnings.map(
     (warning) => html`<${WarningNotice} warning=${warning} health=${health} shard=${name} />`,
   );
-  return [isDetached && detached, warnings];
+  const differing = differingFrom(state).join(', ');
+  const differs = html`<p class="notice warning" data-code="differs">
+    <b>Shard ${name}:</b> Its access or settings differ from those of ${differing}.${' '}
+    <a href=${linkTo('shards')}>Show the records</a>
+  </p>`;
+  return [isDetached && detached, warnings, differing && differs];
 }
 
 export function ShardNotices({ scope: { states, shard, isAll } }: { scope: Scope }) {

@@ -1,5 +1,6 @@
 /** Follows the state of every shard, each by itself, so that a silent one delays no other. */
 import { useEffect, useState } from 'preact/hooks';
+import type { SyncStatus } from '../../views/sync-status.js';
 import type { Health } from '../health.js';
 import { problemOf, read } from '../node.js';
 import { pollRepeatedly } from '../poll.js';
@@ -8,14 +9,25 @@ import type { Shard, ShardMap } from './shard-map.js';
 
 type Reading = Omit<ShardState, keyof Shard>;
 
-const UNKNOWN: Reading = { contact: 'asking', problem: '', isDetached: false, health: null };
+const UNKNOWN: Reading = {
+  contact: 'asking',
+  problem: '',
+  isDetached: false,
+  health: null,
+  sync: null,
+};
+/** The feature level from which shards compare their access and settings. */
+const SYNC_LEVEL = 10;
 
 /** What a silent shard last said must not look like good news, so a failure keeps nothing. */
 async function readShard(shard: string, mayReadHealth: boolean): Promise<Reading> {
   try {
     const { attached } = await read<ShardMap>('v1/shards', { shard });
     const health = mayReadHealth ? await read<Health>('v1/cluster/health', { shard }) : null;
-    return { ...UNKNOWN, contact: 'reached', isDetached: !attached, health };
+    const compares = attached && health !== null && health.feature_level >= SYNC_LEVEL;
+    const readSync = () => read<SyncStatus>('v1/shards/sync', { shard, stale: 'true' });
+    const sync = compares ? await readSync().catch(() => null) : null;
+    return { ...UNKNOWN, contact: 'reached', isDetached: !attached, health, sync };
   } catch (error) {
     const problem = problemOf(error);
     return {

@@ -10,6 +10,7 @@ import { usePolled } from '../poll.js';
 import { allowsSome, Needs } from '../rights.js';
 import { type ShardState, upOf, verdictOn } from '../verdict.js';
 import type { ViewProps } from '../view.js';
+import { Differences } from './differences.js';
 import type { ShardMap } from './shard-map.js';
 
 const SHARES = new Intl.NumberFormat('en-US', { style: 'percent', maximumFractionDigits: 1 });
@@ -37,7 +38,7 @@ function stateOf(shard: ShardState): readonly [string, string] {
 }
 
 function ShardRow({ shard, caller }: { shard: ShardState; caller: Caller }) {
-  const { problem, health } = shard;
+  const { health } = shard;
   const rate = useRate(shard, caller);
   const [tone, state] = stateOf(shard);
   const count = (number?: number | null): string =>
@@ -45,7 +46,6 @@ function ShardRow({ shard, caller }: { shard: ShardState; caller: Caller }) {
   return html`<tr data-shard=${shard.name}>
     <td class="lead">
       <a class="name" href=${linkTo('', { shard: shard.name })}>${shard.name}</a>
-      ${problem !== '' && html`<div class="quiet"><${UserText} text=${problem} /></div>`}
     </td>
     <td data-label="State"><span class="badge ${tone}">${state}</span></td>
     <td data-label="Members">${health ? upOf(health) : NO_VALUE}</td>
@@ -71,7 +71,8 @@ function PrefixRows({ prefix, slots }: ShardMap['prefixes'][number]) {
   );
 }
 
-export function Shards({ caller, map, scope }: ViewProps) {
+export function Shards(shown: ViewProps) {
+  const { caller, map, scope } = shown;
   if (map === null) return null;
   const detached = html`<p class="empty">
     This shard was restored, and has no map until <code>holdfast shard rejoin</code>.
@@ -91,6 +92,7 @@ export function Shards({ caller, map, scope }: ViewProps) {
       ${!allowsSome(caller, 'status') && html`<${Needs} what="Showing members" verb="status" />`}
       ${!allowsSome(caller, 'metrics') && html`<${Needs} what="Showing load" verb="metrics" />`}
     <//>
+    <${Differences} ...${shown} />
     <${Card} title="Slots by prefix" note="as ${map.shard} knows them">
       <table id="prefixes" class="stacked">
         <thead><tr>

@@ -62,8 +62,8 @@ export function dashboardAssets(isAdmin: boolean): ReadonlyMap<string, Asset> {
     const type = TYPES[path.extname(file)];
     if (type) assets.set(`/ui/${file.replaceAll(path.sep, '/')}`, asset(type, own(file)));
   }
-  for (const view of ['/views/shell-quote.js', '/views/released-messages.js']) {
-    assets.set(view, asset(SCRIPT, own(`..${view}`)));
+  for (const view of ['shell-quote', 'released-messages', 'sync-status']) {
+    assets.set(`/views/${view}.js`, asset(SCRIPT, own(`../views/${view}.js`)));
   }
   assets.set('/ui/preact.js', asset(SCRIPT, packageFile('preact', 'preact.mjs')));
   assets.set('/ui/hooks.js', asset(SCRIPT, packageFile('preact/hooks', 'hooks.mjs')));

@@ -145,3 +145,14 @@ t.test('the header names the worst shard whichever is chosen', async (t) => {
   await page.locator('#shard').selectOption('eu');
   t.match(await textOf(page.locator('#stale')), 'The shard eu cannot be read');
 });
+
+t.test('a record that a shard lacks is named, until the shard has it', async (t) => {
+  await page.locator('#shard').selectOption('');
+  await shards.json('auth', 'role', 'grant', 'late', 'read', '--prefix', '<i>jobs/');
+  await page.locator('#differences li', { hasText: /eu lacks changes .*<i>jobs/ }).waitFor();
+  await page.locator('[data-code=differs]', { hasText: 'from those of eu' }).waitFor();
+  t.equal(await page.locator('#differences i').count(), 0, 'a prefix stays text');
+  await shards.at('eu').restart(1);
+  await page.getByText('The shards agree').waitFor();
+  await page.locator('#up.good').waitFor();
+});

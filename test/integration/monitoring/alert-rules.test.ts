@@ -9,6 +9,7 @@ import { metricsText } from '../../unit/observe/metrics-text.js';
 const RULES = projectFile('docs/monitoring/alerts.yml');
 const MINUTES = 30;
 const DAY_S = 86_400;
+const DIFFERS = 'holdfast_shard_config_differs_seconds{shard="us",peer="eu"}';
 
 /** A series, and its start + what each minute adds: while all is well, and in trouble. */
 type Series = readonly [string, string, string];
@@ -47,6 +48,7 @@ const owning = (ill: number): Series[] => [
 const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastNoLeader: stands('holdfast_leader', 1, 0),
   HoldfastShardOwnership: owning(99),
+  HoldfastShardConfigDiffers: stands(DIFFERS, 60, 61),
   HoldfastNodeDown: stands('up{job="holdfast"}', 1, 0),
   HoldfastNodeNotReady: stands('holdfast_ready', 1, 0),
   HoldfastNothingGranted: stands('holdfast_restore_grace_seconds', 0, 3_000),
@@ -161,8 +163,9 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
   judge(t, tests);
 });
 
-/** These are about the whole cluster, or about the exporter. */
-const OF_ALL_SHARDS = /ShardOwnership|AuditNotDelivered|AuditSenderStopped|AuditShardNotRead/;
+/** These are about several shards, or about the exporter. */
+const OF_ALL_SHARDS =
+  /ShardOwnership|ShardConfigDiffers|AuditNotDelivered|AuditSenderStopped|AuditShardNotRead/;
 /** These judge the total, so a shard with a little of such traffic is named too. */
 const OF_THE_TOTAL = /NamesListed|NamesGuessed|Forbidden|AuthenticationFails/;
 
@@ -220,7 +223,8 @@ t.test('each Grafana panel has lines for each shard, and also without shards', a
     [],
   );
   const used = new Set(board.match(/\w+/g));
-  const samples = [...(await metricsText()).matchAll(/^(\w+)(?:\{(.*)\})? /gm)];
+  const text = `${await metricsText()}\n${DIFFERS} 1`;
+  const samples = [...text.matchAll(/^(\w+)(?:\{(.*)\})? /gm)];
   const inputOf = (shard: string): object[] =>
     samples.flatMap(([, name = '', labels = '']) => {
       if (!used.has(name) || (shard === '' && name.startsWith('holdfast_shard_'))) return [];

@@ -5,6 +5,7 @@ import { cursorAt, mergePages, type Order } from '../../../src/dashboard/locks/m
 import type { Lock, LockPage } from '../../../src/dashboard/locks/requests.js';
 import { type ShardState, summaryOf, worstOf } from '../../../src/dashboard/verdict.js';
 import { groupsOf } from '../../../src/dashboard/waits/graph.js';
+import type { SyncStatus } from '../../../src/views/sync-status.js';
 import { loneGateways } from '../gateway/lone-gateways.js';
 
 t.test('merged pages have every lock once and in order, forwards and backwards', async (t) => {
@@ -60,16 +61,20 @@ t.test('a cursor of one node is given to every shard as it is', async (t) => {
 t.test('the verdict is that on the worst shard, and never good while one is unknown', async (t) => {
   const state = (name: string, more: Partial<ShardState>): ShardState => {
     const plain = { state: 'active', addresses: [], problem: '', isDetached: false } as const;
-    return { ...plain, name, contact: 'reached', health: null, ...more };
+    return { ...plain, name, contact: 'reached', health: null, sync: null, ...more };
   };
   const up = (count: number, severity?: string) => {
     const warnings = severity ? [{ severity }] : [];
     const health = { leader_id: count > 2 ? 1 : null, members_up: count, warnings };
     return { health: { ...health, members: Array(5) } as unknown as Health };
   };
+  const differs = (ms: number) => {
+    return { sync: { peers: [{ shard: 'eu', differs_ms: ms }] } as unknown as SyncStatus };
+  };
   const bestFirst = [
-    [state('a', up(5)), 'all 2 shards healthy'],
+    [state('a', { ...up(5), ...differs(500) }), 'all 2 shards healthy'],
     [state('b', { contact: 'hidden' }), 'b: not visible'],
+    [state('x', { ...up(5), ...differs(60_000) }), 'x: configuration differs from eu'],
     [state('c', up(4, 'warning')), 'c: 4 of 5 up'],
     [state('d', up(3, 'warning')), 'd: 3 of 5 up'],
     [state('e', { ...up(5), isDetached: true }), 'e: detached'],
