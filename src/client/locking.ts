@@ -226,12 +226,13 @@ export class Locking {
 
   /** `workScope` is that of the work of a withLock. Throws if the client is closed. */
   #own(
-    plan: AcquirePlan,
+    given: AcquirePlan,
     { owner, session }: AcquireOptions,
     workScope: OwnerScope | undefined,
     result: Resolver<OwnedLease>,
   ): void {
     this.#mapCache.checkOpen();
+    const plan = this.#reentrancy.withEnclosing(given);
     checkNotAfter(this.#router, plan);
     const ownerEntry = this.#owners.enter(plan, owner, workScope);
     if (ownerEntry === undefined) {

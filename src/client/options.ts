@@ -105,6 +105,8 @@ export interface AcquirePlan {
   readonly traceId: Uint8Array | null;
   readonly signal: AbortSignal | undefined;
   readonly isReentrant: boolean;
+  /** The locks that the caller keeps until this acquire has ended, as far as they are known. */
+  readonly enclosing?: readonly string[];
 }
 
 const ENCODER = new TextEncoder();
@@ -113,7 +115,8 @@ const CONTROL = /\p{Cc}/u;
 
 /** The fields of an acquire that are options. The client fills in the others. */
 const OPTION_FIELDS: readonly FieldRow[] = Commands.Acquire.fields.filter(
-  ({ name }) => !['name', 'more_names', 'accepts_hold_max', 'checked_epoch'].includes(name),
+  ({ name }) =>
+    !['name', 'more_names', 'accepts_hold_max', 'checked_epoch', 'within'].includes(name),
 );
 
 const FIELD_BY_OPTION = new Map(OPTION_FIELDS.map((field) => [field.option, field]));

@@ -4,7 +4,7 @@ import { CAPACITY_MAX, METADATA_BYTES_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from 
 import { type CommandDeclaration, type FieldAttributes, needed, optional } from './define.js';
 import { EXPIRY, NAME, REQUEST_BYTES, revisionField, tokenField } from './fields.js';
 import { FEATURE_LEVEL_PRIMITIVES, FEATURE_LEVEL_UNFINISHED, MODE_NAMES } from './primitives.js';
-import { CHECKED_EPOCH, LOCK_NAME } from './shards/commands.js';
+import { CHECKED_EPOCH, LOCK_NAME, PART, WITHIN } from './shards/commands.js';
 
 const PRIMITIVE = { level: FEATURE_LEVEL_PRIMITIVES } as const;
 /** Every version knows these positions. */
@@ -92,7 +92,7 @@ export const LOCK_COMMANDS = {
     session: 'needed',
     priority: 'high',
     isRepeatable: true,
-    fields: [SESSION_TTL],
+    fields: [SESSION_TTL, PART],
     replyFields: EXPIRY,
     http: {
       method: 'POST',
@@ -199,6 +199,7 @@ export const LOCK_COMMANDS = {
         max: NAME_SET_MAX - 1,
       }),
       CHECKED_EPOCH,
+      WITHIN,
     ],
     replyFields: GRANT,
     http: { method: 'POST', path: '/v1/locks/{name}/acquire', answer: 'Grant', echoesPath: true },

@@ -410,6 +410,7 @@ export const QUERY_COMMANDS = {
     replyFields: [
       needed('leases', 'array', 'rows of [lease, names, ttl_ms, holder row]'),
       optional('next_token', 'uint', 'nil on the last page'),
+      optional('parts', 'bytes', 'shards: each `part` that session_renew was given, if any'),
     ],
     http: { method: 'GET', path: '/v1/sessions/{session_id}/leases', answer: 'SessionLeases' },
   },

@@ -14,6 +14,7 @@ export const ErrorReason = {
   TlsRequired: 'tls_required',
   AwaitingAuth: 'awaiting_auth',
   TokenRefused: 'token_refused',
+  Paused: 'paused',
 } as const;
 export type ErrorReason = (typeof ErrorReason)[keyof typeof ErrorReason];
 
@@ -63,6 +64,10 @@ export const REASON_ROWS: Readonly<Record<ErrorReason, ReasonRow>> = {
   token_refused: {
     codes: [Unauthenticated, Overloaded],
     meaning: 'A signed token is not valid, or cannot be checked now.',
+  },
+  paused: {
+    codes: [ErrorCode.ShardMoving],
+    meaning: 'A move holds back new acquires. One with a paused lock in `within` would pass.',
   },
 };
 

@@ -160,7 +160,8 @@ class Attempt {
   async #acquire(at: number, owner: string | null): Promise<void> {
     const options = { ...this.options, owner, signal: this.#controller.signal };
     const plan = planWithin(this.names[at] as string, options, this.timeLeft.ms);
-    const [lease, ownedLease] = await this.acquirer.acquire(plan, options);
+    const enclosing = this.#owned.map(({ name }) => name);
+    const [lease, ownedLease] = await this.acquirer.acquire({ ...plan, enclosing }, options);
     ownedLease.isUnused = true;
     this.#owned.push(ownedLease);
     this.#leases[at] = lease;

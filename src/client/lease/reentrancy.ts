@@ -36,6 +36,14 @@ export class Reentrancy {
       ?.handle;
   }
 
+  /** Returns `plan` with the names of all running withLocks that enclose it. */
+  withEnclosing(plan: AcquirePlan): AcquirePlan {
+    const found = storage.getStore();
+    if (found === undefined) return plan;
+    const names = found.filter(isOpen).flatMap(({ handle }) => handle.ownedLease.names);
+    return { ...plan, enclosing: [...(plan.enclosing ?? []), ...names] };
+  }
+
   /** Runs `work` in a context that has `handle` too. */
   run<Result>(handle: Handle, work: () => Result): Result {
     if (this.#state === 'closed') return work();

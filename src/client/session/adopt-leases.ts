@@ -1,6 +1,7 @@
 /** Reads the leases that a session has taken over, and makes this client keep them alive. */
 import { Commands } from '../../schema/commands.js';
 import { HOLDER_ROW } from '../../schema/rows/lock-rows.js';
+import { type PartEntry, unpackParts } from '../../schema/shards/session-parts.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { bytesAt, listAt, numberAt, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
@@ -13,14 +14,18 @@ import type { HolderView } from '../row-views.js';
 import type { TimeLeft } from '../time/time-left.js';
 import type { SessionCore } from './session-core.js';
 
-/** Resolves with the leases by token. One that is lost meanwhile is among them, and says so. */
+/**
+ * Resolves with the leases by token, and with the parts that the session has recorded. A lease that
+ * is lost meanwhile is among them, and says so.
+ */
 export async function adoptLeases(
   dependencies: ClientDependencies,
   leaseSession: SessionCore,
   timeLeft: TimeLeft,
-): Promise<OwnedLease[]> {
+): Promise<{ leases: OwnedLease[]; parts: PartEntry[] }> {
   const { context, leader } = dependencies;
   const leases: OwnedLease[] = [];
+  let parts: PartEntry[] = [];
   let afterToken: number | null = null;
   do {
     const operation = operationOf(Commands.SessionLeases, {
@@ -39,9 +44,10 @@ export async function adoptLeases(
       leaseSession.add(lease);
       leases.push(lease);
     }
+    if (page.parts !== null) parts = unpackParts(page.parts);
     afterToken = page.nextToken as number | null;
   } while (afterToken !== null);
-  return leases;
+  return { leases, parts };
 }
 
 /** Reads lease id, names, TTL and holder. */

@@ -8,6 +8,7 @@ import { hexOf } from '../../collections/bytes.js';
 import { type Link, LinkedList } from '../../collections/linked-list.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
+import { packPart } from '../../schema/shards/session-parts.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -17,7 +18,7 @@ import { isOpen } from '../connection/cleanup-queue.js';
 import { resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { ErrorCode, HoldfastError, isAboveLevel } from '../errors.js';
+import { ErrorCode, HoldfastError, isAboveLevel, isHoldfastError } from '../errors.js';
 import { Hold, type HoldOwner } from '../lease/hold.js';
 import { LeaseChecks } from '../lease/lease-checks.js';
 import type { LeaseSession, OwnedLease } from '../lease/owned-lease.js';
@@ -171,6 +172,18 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
       throw error;
     }
     this.#onRenewed(call.provenSample, reply);
+  }
+
+  /** Has the cluster keep the credentials of `other`, a part of this session in another shard. */
+  async keepPart({ shard, idBytes, secret }: SessionCore, deadlineMs: number): Promise<void> {
+    const part = packPart({ shard: shard.number, session: idBytes, secret });
+    const operation = operationOf(Commands.SessionRenew, { part }, { session: this.#idBytes });
+    const spec = { operation, deadlineMs, isLogged: true, binding: this };
+    await this.#dependencies.leader.call(spec).result.catch((error: unknown) => {
+      if (isHoldfastError(error, 'SESSION_EXPIRED')) this.onGone(error);
+      // Below that feature level, only what detach() returns has the parts.
+      if (!isAboveLevel(error)) throw error;
+    });
   }
 
   ensureTtl(ttlMs: number, deadlineMs: number): Promise<void> | undefined {

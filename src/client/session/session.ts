@@ -30,7 +30,7 @@ export interface SessionOptions {
 export interface SessionCredentials {
   readonly id: string;
   readonly secret: string;
-  /** detach() adds these if the session has used several shards. */
+  /** detach() adds these if there are several. They are needed only below feature level 10. */
   readonly parts?: readonly SessionPart[];
 }
 

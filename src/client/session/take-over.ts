@@ -5,8 +5,10 @@
 import { hexOf } from '../../collections/bytes.js';
 import { Commands } from '../../schema/commands.js';
 import { shardNumbered } from '../../schema/shards/layout.js';
+import { unpackParts } from '../../schema/shards/session-parts.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { arrayOf, propertyOf, shown } from '../arguments.js';
+import { resultOf } from '../connection/reply.js';
 import { asHoldfastError, badRequest, HoldfastError, isHoldfastError } from '../errors.js';
 import type { OwnedLease } from '../lease/owned-lease.js';
 import { bytesOfId } from '../reads.js';
@@ -31,6 +33,8 @@ export interface NamedSession {
   /** The further parts that the caller knows of. Null asks for the first part alone. */
   readonly others: readonly PartKey[] | null;
 }
+
+type Reached = readonly [Shard, PartKey];
 
 interface Taken {
   readonly session: Session;
@@ -57,13 +61,13 @@ function unlessEnded(error: unknown): undefined {
   if (!isHoldfastError(error, 'SESSION_EXPIRED')) throw error;
 }
 
-function readPart(
-  shard: Shard,
-  { session, secret }: PartKey,
-  timeLeft: TimeLeft,
-): Promise<unknown> {
-  const fields = { session, secret, afterToken: Number.MAX_SAFE_INTEGER };
-  return shard.read(operationOf(Commands.SessionLeases, fields), timeLeft.ms).catch(unlessEnded);
+/** The other parts that a part knows of. */
+async function readParts(shard: Shard, key: PartKey, timeLeft: TimeLeft): Promise<PartKey[]> {
+  const { SessionLeases } = Commands;
+  const operation = operationOf(SessionLeases, { ...key, afterToken: Number.MAX_SAFE_INTEGER });
+  const reply = await shard.read(operation, timeLeft.ms).catch(unlessEnded);
+  const parts = reply && resultOf(SessionLeases, reply).parts;
+  return parts ? unpackParts(parts) : [];
 }
 
 /** The parts outside `home`, one for each shard. Resolves when all these shards have answered. */
@@ -72,15 +76,15 @@ async function reachParts(
   home: Shard,
   keys: readonly PartKey[],
   timeLeft: TimeLeft,
-): Promise<[Shard, PartKey][]> {
+): Promise<Reached[]> {
   const { mapCache } = router;
   const byNumber = new Map(keys.map((key) => [key.shard ?? 0, key]));
   byNumber.delete(home.number);
-  const reached = [...byNumber].map(async ([number, key]): Promise<[Shard, PartKey][]> => {
+  const reached = [...byNumber].map(async ([number, key]): Promise<Reached[]> => {
     if (shardNumbered(mapCache.layout, number) === undefined) await router.refresh(timeLeft);
     if (shardNumbered(mapCache.layout, number)?.state === 'removed') return [];
     const shard = await new Router(mapCache).ofId('parts', number, timeLeft);
-    await readPart(shard, key, timeLeft);
+    await readParts(shard, key, timeLeft);
     return [[shard, key]];
   });
   return (await Promise.all(reached)).flat();
@@ -94,16 +98,32 @@ function textOf({ number }: Shard, { session, secret }: PartKey): string {
 class TakeOver {
   /** The credentials that have come along with the first part's. */
   readonly included = new Set<string>();
-  readonly result: Promise<Taken>;
 
   constructor(
     readonly parts: SessionParts,
-    home: Shard,
-    others: readonly [Shard, PartKey][],
     private readonly timeLeft: TimeLeft,
-  ) {
+  ) {}
+
+  async run(router: Router, home: Shard, others: readonly Reached[] | null): Promise<Taken> {
+    const { parts, timeLeft } = this;
     const first = adoptLeases(home, parts.first, timeLeft);
-    this.result = this.#finish([first, ...others.map((other) => this.#take(...other))]);
+    // The former process may have opened a part since `others` were read.
+    const late = first.then(async ({ parts: recorded }) => {
+      const isNew = ({ shard }: PartKey) => others?.every(([{ number }]) => number !== shard);
+      return this.#takeAll(await reachParts(router, home, recorded.filter(isNew), timeLeft));
+    });
+    const steps = [first.then(({ leases }) => leases), this.#takeAll(others ?? []), late];
+    try {
+      const leases = (await allOf(steps)).sort((a, b) => a.token - b.token);
+      if (!parts.first.isLive) throw parts.first.hold.error;
+      return { session: new Session(parts), leases };
+    } catch (thrown) {
+      throw giveUp(parts.all, thrown);
+    }
+  }
+
+  #takeAll(reached: readonly Reached[]): Promise<OwnedLease[]> {
+    return allOf(reached.map((each) => this.#take(...each)));
   }
 
   async #take(shard: Shard, key: PartKey): Promise<OwnedLease[]> {
@@ -111,22 +131,20 @@ class TakeOver {
     included.add(textOf(shard, key));
     const taking = shard.sessions.takeOver(key.session, key.secret, timeLeft.ms);
     const part = await taking.catch(unlessEnded);
-    if (part !== undefined) return adoptLeases(shard, parts.add(shard, part), timeLeft);
-    included.delete(textOf(shard, key));
-    return [];
-  }
-
-  async #finish(steps: readonly Promise<OwnedLease[]>[]): Promise<Taken> {
-    const { parts } = this;
-    try {
-      await Promise.allSettled(steps);
-      const leases = (await Promise.all(steps)).flat().sort((a, b) => a.token - b.token);
-      if (!parts.first.isLive) throw parts.first.hold.error;
-      return { session: new Session(parts), leases };
-    } catch (thrown) {
-      throw giveUp(parts.all, thrown);
+    if (part === undefined) {
+      included.delete(textOf(shard, key));
+      return [];
     }
+    const { leases } = await adoptLeases(shard, parts.add(shard, part), timeLeft);
+    await parts.record(part, timeLeft.ms);
+    return leases;
   }
+}
+
+/** Rejects only when all steps have ended, so that none adds a part to a session given up. */
+async function allOf(steps: readonly Promise<OwnedLease[]>[]): Promise<OwnedLease[]> {
+  await Promise.allSettled(steps);
+  return (await Promise.all(steps)).flat();
 }
 
 /**
@@ -134,24 +152,27 @@ class TakeOver {
  * first then gives the same session again, and no lease twice.
  */
 export class TakeOvers {
-  #earlier: TakeOver[] = [];
+  readonly #earlier = new Set<Pick<TakeOver, 'parts' | 'included'> & { result: Promise<Taken> }>();
 
   async run(router: Router, { first, others }: NamedSession, timeLeft: TimeLeft): Promise<Taken> {
     const { mapCache } = router;
     mapCache.checkOpen();
     const home = await router.ofId('id', first.shard, timeLeft);
-    this.#earlier = this.#earlier.filter(({ parts }) => parts.first.isLive);
-    const earlier = this.#earlier.find(({ included }) => included.has(textOf(home, first)));
+    for (const each of this.#earlier) if (!each.parts.first.isLive) this.#earlier.delete(each);
+    const earlier = [...this.#earlier].find(({ included }) => included.has(textOf(home, first)));
     if (earlier !== undefined) {
       const { session } = await earlier.result;
       if (earlier.included.delete(textOf(home, first))) return { session, leases: [] };
     }
-    const reached = await reachParts(router, home, others ?? [], timeLeft);
+    const recorded = others && mapCache.isSharded ? await readParts(home, first, timeLeft) : [];
+    const reached = others && (await reachParts(router, home, [...others, ...recorded], timeLeft));
     mapCache.checkOpen();
     const core = await home.sessions.takeOver(first.session, first.secret, timeLeft.ms);
-    const takeOver = new TakeOver(new SessionParts(mapCache, home, core), home, reached, timeLeft);
-    if (reached.length > 0) this.#earlier.push(takeOver);
-    return takeOver.result;
+    const takeOver = new TakeOver(new SessionParts(mapCache, home, core), timeLeft);
+    const result = takeOver.run(router, home, reached);
+    const entry = { ...takeOver, result };
+    this.#earlier.add(entry);
+    return result.finally(() => entry.included.size === 0 && this.#earlier.delete(entry));
   }
 }
 

@@ -7,6 +7,7 @@
  */
 import { assert } from '../../collections/assert.js';
 import { Commands } from '../../schema/commands.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { withWait } from '../connection/reply.js';
@@ -21,6 +22,7 @@ import type { OwnedLease } from '../lease/owned-lease.js';
 import type { SessionCore } from '../session/session-core.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
+import { closestName } from './enclosing-lock.js';
 import { Route } from './route.js';
 import { needsOneShard, type Router } from './router.js';
 import type { SessionParts } from './session-parts.js';
@@ -148,9 +150,13 @@ export class RoutedAcquire {
     const { shard } = this.#route;
     const { leader, context } = shard;
     const timeLeft = this.#stepTime();
-    const within = <Value>(step: Promise<Value>, deadlineMs = timeLeft.ms): Promise<Value> =>
+    const within = <Value>(
+      what: string,
+      step: Promise<Value>,
+      deadlineMs: number,
+    ): Promise<Value> =>
       withinDeadline(context, step, {
-        what: `the connection to the shard ${shard.name}`,
+        what: `${what} to the shard ${shard.name}`,
         deadlineMs,
         signal: plan.signal,
         codeAtDeadline: () => (leader.hasLeader ? ErrorCode.DeadlinePassed : ErrorCode.NoQuorum),
@@ -158,12 +164,28 @@ export class RoutedAcquire {
     this.#checkWanted();
     checkNotAfter(router, plan);
     // The ping fails by its own deadline, and says why.
-    if (!leader.hasLeader) await within(leader.reach(timeLeft.ms, false), Infinity);
+    if (!leader.hasLeader)
+      await within('the connection', leader.reach(timeLeft.ms, false), Infinity);
     // A step that was abandoned must not add a part to the session.
     if (session === null || shard !== this.#route.shard) return null;
     if (session === undefined) return shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal);
     if (session === 'short') return shard.sessions.short(plan.ttlMs, timeLeft, plan.signal);
-    return session.partAt(shard) ?? within(session.open(shard, timeLeft.ms));
+    return (
+      session.partAt(shard) ??
+      within('the extension of the session', session.open(shard, timeLeft.ms), timeLeft.ms)
+    );
+  }
+
+  /** After a pause at `shard` has refused the acquire, names a lock that may get it through. */
+  #within(shard: Shard): string | undefined {
+    const { error, shard: refuser } = this.#refused ?? {};
+    const isPaused = isHoldfastError(error) && error.details.reason === ErrorReason.Paused;
+    if (!isPaused || refuser !== shard) return undefined;
+    const { name, enclosing = [] } = this.plan;
+    return closestName(
+      name,
+      enclosing.filter((each) => this.router.ownerOf(each) === shard),
+    );
   }
 
   #attempt(sessionCore: SessionCore | null): Promise<OwnedLease | Refused> {
@@ -186,6 +208,7 @@ export class RoutedAcquire {
         ...plan.fields,
         waitMs: earlier?.mayHaveEffect ? earlier.waitMs : waitMs,
         checkedEpoch: sessionCore === null ? checkedEpoch : null,
+        within: this.#within(shard),
       },
     };
     return new Promise((resolve, reject) => {

@@ -3,8 +3,9 @@ import { assert } from '../../collections/assert.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
+import { ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { SessionCore } from '../session/session-core.js';
+import { TimeLeft } from '../time/time-left.js';
 
 /** A session uses only this part of a shard. */
 interface Shard extends ClientDependencies {
@@ -14,6 +15,8 @@ interface Shard extends ClientDependencies {
 export class SessionParts {
   readonly #parts = new Map<Shard, SessionCore>();
   readonly #opening = new Map<Shard, Promise<SessionCore>>();
+  /** No acquire uses these yet, because a take-over would miss its lease. */
+  readonly #unrecorded = new Set<SessionCore>();
   #isLost = false;
 
   constructor(
@@ -31,7 +34,8 @@ export class SessionParts {
   }
 
   partAt(shard: Shard): SessionCore | undefined {
-    return this.#parts.get(shard);
+    const part = this.#parts.get(shard);
+    return part === undefined || this.#unrecorded.has(part) ? undefined : part;
   }
 
   /** Concurrent acquires share one opening. Rejects SESSION_EXPIRED once the session is over. */
@@ -48,6 +52,7 @@ export class SessionParts {
   add(shard: Shard, part: SessionCore): SessionCore {
     assert(!this.#parts.has(shard), 'a session has one part in each shard');
     this.#parts.set(shard, part);
+    if (part !== this.first) this.#unrecorded.add(part);
     // The part may have been taken over, and then the successor is about to take the others.
     part.beforeGone = () => {
       for (const other of this.all) other.isLeft ||= other !== part && !other.hold.hasEnded;
@@ -65,17 +70,32 @@ export class SessionParts {
     for (const part of all) part.detach();
   }
 
+  /** Tells the first part of another one, so that a take-over of the first finds it. */
+  async record(part: SessionCore, deadlineMs: number): Promise<SessionCore> {
+    await this.first.keepPart(part, deadlineMs);
+    this.#unrecorded.delete(part);
+    return part;
+  }
+
   async #openPart(shard: Shard, deadlineMs: number): Promise<SessionCore> {
     const { first, metadata } = this;
+    const timeLeft = new TimeLeft(shard.context.clock, deadlineMs);
+    const tooLate = (what: string) => (error: unknown) => {
+      if (!isHoldfastError(error, 'UNKNOWN_OUTCOME')) throw error;
+      // The acquire was not sent, and a part that nobody knows expires by itself.
+      const message = `the shard ${what} of the session in time`;
+      throw new HoldfastError(ErrorCode.DeadlinePassed, { message, retryable: true });
+    };
     if (first.isLive) {
       const options = { ttlMs: first.ttlMs, deadlineMs, ...(metadata && { metadata }) };
-      const part = await shard.sessions.open(options).catch((error: unknown) => {
-        if (!(error instanceof HoldfastError) || error.code !== 'UNKNOWN_OUTCOME') throw error;
-        // The acquire was not sent, and a part that nobody knows expires by itself.
-        const message = `the shard ${shard.name} did not open its part of the session in time`;
-        throw new HoldfastError(ErrorCode.DeadlinePassed, { message, retryable: true });
-      });
-      if (first.isLive) return this.add(shard, part);
+      const part =
+        this.#parts.get(shard) ??
+        (await shard.sessions.open(options).catch(tooLate(`${shard.name} did not open its part`)));
+      if (first.isLive) {
+        if (!this.#parts.has(shard)) this.add(shard, part);
+        const recording = this.record(part, timeLeft.ms);
+        return recording.catch(tooLate(`${first.shard.name} did not record a new part`));
+      }
       void part.close(CLOSE_DEADLINE_DEFAULT_MS);
     }
     const message = 'the session of this acquire is over';

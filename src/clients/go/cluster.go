@@ -48,7 +48,7 @@ func mapRequest(found *shardMap) *request {
 	return &request{method: "GET", path: "/v1/shards", expects: "shards", answer: found, shard: mainShard}
 }
 
-// Shards returns the names of the cluster's shards.
+// Shards returns the names of all shards. A call about a lock goes to the one that owns it.
 func (c *Client) Shards(ctx context.Context) ([]string, error) {
 	var found shardMap
 	if err := c.call(ctx, mapRequest(&found)); err != nil {

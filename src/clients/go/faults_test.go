@@ -100,3 +100,23 @@ func TestAWatchOfAPrefixInSeveralShardsIsMerged(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestAPausedAcquireNamesTheClosestEnclosingLock(t *testing.T) {
+	node, client := start(t)
+	var sent []any
+	node.scripts.Store("inner/acquire", func(r *http.Request) object {
+		if sent = append(sent, bodyOf(r)["within"]); len(sent) > 1 {
+			return nil
+		}
+		return object{"error": object{"code": "SHARD_MOVING", "reason": "paused", "outcome": "none"}}
+	})
+	err := client.WithLock(background, "eu-outer", func(ctx context.Context, _ *Lease) error {
+		return client.WithLock(ctx, "other", func(ctx context.Context, _ *Lease) error {
+			_, err := client.Acquire(ctx, "eu-inner")
+			return err
+		})
+	})
+	if err != nil || sent[0] != nil || sent[1] != "eu-outer" {
+		t.Fatal(err, sent)
+	}
+}

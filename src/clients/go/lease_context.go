@@ -52,6 +52,24 @@ func (c *leaseContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
+// closestName returns the lock of an enclosing context that a move of name most likely pauses too,
+// or "". It gets an acquire through that pause.
+func closestName(ctx context.Context, name string) (closest string) {
+	longest := -1
+	for each, _ := ctx.Value(leaseKey{}).(*leaseContext); each != nil; each = each.outer {
+		for _, held := range each.lease.claim.names {
+			length := 0
+			for length < len(held) && length < len(name) && held[length] == name[length] {
+				length++
+			}
+			if length > longest && each.lease.Err() == nil {
+				closest, longest = held, length
+			}
+		}
+	}
+	return closest
+}
+
 // run does work under the lease, and then releases it.
 func (l *Lease) run(ctx context.Context, work func(context.Context, *Lease) error) (err error) {
 	ctx, cancel := l.Context(ctx)

@@ -33,6 +33,7 @@ type terms struct {
 	Metadata       string   `json:"metadata,omitempty"`
 	Owner          string   `json:"owner,omitempty"`
 	MoreNames      []string `json:"more_names,omitempty"`
+	Within         string   `json:"within,omitempty"`
 }
 
 // Option changes an acquire.

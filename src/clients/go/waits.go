@@ -53,6 +53,11 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 	body := p.terms
 	// The time without a lane counts toward the wait. After this, every attempt must have the same wait.
 	r.body, r.onFirstSend = &body, func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
+	r.onFault = func(_ string, fault *Error) {
+		if fault.refusal.Reason == "paused" {
+			body.Within = closestName(ctx, p.claim.names[0])
+		}
+	}
 	for wasQueued := false; ; wasQueued = wasQueued || r.isQueued {
 		s.mu.Lock()
 		result := p.result

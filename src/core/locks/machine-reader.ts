@@ -236,6 +236,10 @@ export class MachineReader {
     return this.state.sessions.number[slot] as number;
   }
 
+  sessionPartsAt(slot: number): Uint8Array {
+    return this.state.sessions.partsOf(slot);
+  }
+
   isSecretOf(
     slot: number,
     secret0: number,

@@ -55,6 +55,9 @@ export interface HashSlotScan {
   /** The slots in which a lock has a holder, a waiter or a delay. */
   readonly busy: HashSlotSet;
   readonly detourMs: number;
+  /** These slots have results that `not_after` keeps, and so need a detour of `keptMs` too. */
+  readonly kept: HashSlotSet;
+  readonly keptMs: number;
 }
 
 interface Sender {

@@ -6,6 +6,7 @@
 import type { Outcome } from '../../core/locks/outcome.js';
 import { NO_DETOUR, redirects } from '../../core/locks/shards/routing.js';
 import { ErrorCode } from '../../schema/errors.js';
+import type { ErrorReason } from '../../schema/reasons.js';
 import { shardName } from '../../schema/shards/layout.js';
 import { summaryUnder } from '../../schema/shards/table.js';
 import type { Connection, PendingRead } from './connection.js';
@@ -24,9 +25,11 @@ export function replyMoving(
   connection: Connection,
   correlation: number,
   message: string,
+  reason: ErrorReason | null = null,
 ): void {
   const code = connection.knowsShards ? ErrorCode.ShardMoving : ErrorCode.Overloaded;
-  replyRefusal(state, connection, correlation, code, message, RETRY_MOVING_MS);
+  const given = connection.knowsShards ? reason : null;
+  replyRefusal(state, connection, correlation, code, message, RETRY_MOVING_MS, null, given);
 }
 
 /** Sends the WRONG_SHARD that is in `state.outcome`. */

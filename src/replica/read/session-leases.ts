@@ -22,6 +22,8 @@ export function answerSessionLeases(state: ReadContext, read: PendingRead): void
   const rows = leases.map(({ id, names, ttlMs, holder }) => {
     return [idOf(...id), names.map((name) => decodeText(name)), ttlMs, packRow(HOLDER_ROW, holder)];
   });
-  encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, [rows, nextToken]);
+  const parts = machine.sessionPartsAt(session.slot);
+  const fields = [rows, nextToken, ...(parts.length === 0 ? [] : [parts])];
+  encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, fields);
   finishReply(state, connection);
 }

@@ -5,6 +5,8 @@
 import { CommandKind, isConfigChange, mayNarrow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { ErrorReason } from '../../schema/reasons.js';
+import { WITHIN } from '../../schema/shards/commands.js';
 import { liveShards } from '../../schema/shards/layout.js';
 import { Cell } from '../../schema/shards/table.js';
 import type { Connection } from '../connections/connection.js';
@@ -16,11 +18,15 @@ import type { ReadContext } from '../read/context.js';
 
 const PAUSED = 'new acquires of this lock are paused, so that it can move to another shard';
 
+/** The pause waits for the holders of paused locks, so it must let them finish their work. */
 function isPaused({ machine: { shards, now }, command }: ReadContext): boolean {
   if (now >= shards.pausedUntil) return false;
+  const hasPause = (offset: number, length: number): boolean =>
+    now < shards.cellOf(Cell.PausedUntil, command.bytes, offset, length);
+  if (command.withinOffset >= 0 && hasPause(command.withinOffset, command.withinBytes))
+    return false;
   for (let at = 0; at < command.nameCount; at += 1) {
-    const [offset, length] = [command.nameOffsetAt(at), command.nameBytesAt(at)];
-    if (now < shards.cellOf(Cell.PausedUntil, command.bytes, offset, length)) return true;
+    if (hasPause(command.nameOffsetAt(at), command.nameBytesAt(at))) return true;
   }
   return false;
 }
@@ -44,7 +50,10 @@ export function refuseInShard(
   const { shards } = machine;
   if (command.kind === CommandKind.Acquire) {
     if ((shards.isAttached && !isPaused(state)) || isDecided(state, command)) return false;
-    replyMoving(state, connection, correlation, shards.isAttached ? PAUSED : DETACHED);
+    // The reason invites a retry with `within`, which a lower level would refuse.
+    const isKnown = shards.isAttached && machine.featureLevel >= WITHIN.level;
+    const reason = isKnown ? ErrorReason.Paused : null;
+    replyMoving(state, connection, correlation, shards.isAttached ? PAUSED : DETACHED, reason);
     return true;
   }
   if (!isConfigChange(row) || row.isInternal || isDecided(state, command)) return false;

@@ -3,7 +3,8 @@ import { NAME_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
 import { type CommandDeclaration, needed, optional } from '../define.js';
 import { ATTRIBUTION, revisionField } from '../fields.js';
 import { HASH_SLOT_SET_BYTES, HASH_SLOTS } from './hash-slot.js';
-import { FEATURE_LEVEL_SHARDS, PAUSE_MS_MAX, SHARDS_MAX } from './layout.js';
+import { FEATURE_LEVEL_SHARDS, FEATURE_LEVEL_SYNC, PAUSE_MS_MAX, SHARDS_MAX } from './layout.js';
+import { PART_BYTES } from './session-parts.js';
 
 const ROUTING = { level: FEATURE_LEVEL_SHARDS, json: null } as const;
 export const CHECKED_EPOCH = optional(
@@ -17,6 +18,18 @@ export const LOCK_NAME = optional('lock_name', 'text', 'shards: the lock of a fr
   min: 1,
   max: NAME_BYTES_MAX,
 });
+export const WITHIN = optional(
+  'within',
+  'text',
+  'shards: after the reason `paused`, a lock that the caller holds and needs this one for',
+  { level: FEATURE_LEVEL_SYNC, min: 1, max: NAME_BYTES_MAX },
+);
+export const PART = optional(
+  'part',
+  'bytes',
+  'shards: keep the number, session id and secret of the part in another shard',
+  { level: FEATURE_LEVEL_SYNC, json: null, min: PART_BYTES, max: PART_BYTES },
+);
 export const PARTIAL = optional('partial', 'bool', 'shards: accept this shard’s part', ROUTING);
 
 export const TOP_ROWS_MAX = 100;

@@ -14,6 +14,7 @@ import {
   noHashSlots,
 } from '../../../src/schema/shards/hash-slot.js';
 import { layoutDigest } from '../../../src/schema/shards/layout.js';
+import { PART_BYTES } from '../../../src/schema/shards/session-parts.js';
 import { summaryOf } from '../../../src/schema/shards/table.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import { readShardMap } from '../../../src/wire/client/shard-map.js';
@@ -138,11 +139,7 @@ t.test('revisions jump under unrelated watches, and a move ends only its own', a
   t.equal((node.ask(Commands.Explain, { name: 'us/0' }).fields[1] as unknown[]).length, 5);
 });
 
-t.test('a fragmented map is read in pages, and survives a snapshot', async (t) => {
-  const { node, give } = shard();
-  give({ slotSet: noHashSlots().fill(1) });
-  const { tables } = await mapOf(node.root);
-  t.equal(summaryOf(tables).slots.get(1), HASH_SLOTS / 8);
+function throughSnapshot(node: LoneLeader) {
   const key = wordsOf(new Uint8Array(16).fill(1));
   const machine = new LockMachine(defaultSettings(), key);
   const replayer = new Replayer(machine);
@@ -152,9 +149,36 @@ t.test('a fragmented map is read in pages, and survives a snapshot', async (t) =
     restorer.add(chunk);
     restorer.step(Infinity);
   });
-  const restored = restorer.finish()!;
+  return { machine, restored: restorer.finish()! };
+}
+
+t.test('a fragmented map is read in pages, and survives a snapshot', async (t) => {
+  const { node, give } = shard();
+  give({ slotSet: noHashSlots().fill(1) });
+  const { tables } = await mapOf(node.root);
+  t.equal(summaryOf(tables).slots.get(1), HASH_SLOTS / 8);
+  const { machine, restored } = throughSnapshot(node);
   t.equal(restored.digest(), machine.digest());
   t.equal(restored.shards.tables[1]!.cells.join(), node.replica.shards.tables[1]!.cells.join());
+});
+
+t.test('the parts of a session and the slot of a result are in digest and snapshot', async (t) => {
+  const { node, acquire } = shard();
+  const named = node.root.openSession();
+  const entryOf = (shard: number, fill: number) =>
+    new Uint8Array(PART_BYTES).fill(fill).fill(shard, 0, 1);
+  const keep = (part: Uint8Array) =>
+    node.root.call(operationOf(Commands.SessionRenew, { part }, named));
+  for (const part of [entryOf(1, 7), entryOf(2, 8), entryOf(1, 9)]) keep(part);
+  const [, , parts] = node.root.call(operationOf(Commands.SessionLeases, named)).fields;
+  t.strictSame([...(parts as Uint8Array)], [...entryOf(2, 8), ...entryOf(1, 9)]);
+  t.equal(outcomeOf(keep(new Uint8Array(PART_BYTES - 1))), 'BAD_REQUEST part');
+  const outcomes = times(61, (at) => outcomeOf(keep(entryOf(at + 3, 1))));
+  t.strictSame(outcomes.slice(-2), ['OK', 'LIMIT part']);
+  acquire('eu/late', { notAfter: 600_000 });
+  const { machine, restored } = throughSnapshot(node);
+  t.equal(restored.digest(), machine.digest());
+  t.equal(restored.sessionPartsAt(0).length, 62 * PART_BYTES);
 });
 
 t.test('a tenant learns nothing about the placement of another’s names', async (t) => {

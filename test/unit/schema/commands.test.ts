@@ -53,7 +53,9 @@ t.test('every field of a request changes its digest', async (t) => {
       );
       digests.push(digestOf(smallest(row)));
       // False is the same as absent, and some fields may be added to a request that is resent.
-      const isAdded = ['accepts_hold_max', 'checked_epoch', 'lock_name'].includes(field.name);
+      const isAdded = ['accepts_hold_max', 'checked_epoch', 'lock_name', 'within'].includes(
+        field.name,
+      );
       const distinct = isAdded ? 1 : field.type === 'bool' ? 2 : 3;
       t.equal(new Set(digests).size, distinct, `${row.name} ${field.name}`);
     }

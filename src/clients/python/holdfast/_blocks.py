@@ -11,6 +11,7 @@ import inspect
 import sys
 from contextvars import ContextVar
 from dataclasses import dataclass
+from os.path import commonprefix
 from types import FrameType
 from typing import TYPE_CHECKING
 
@@ -74,6 +75,13 @@ def _enclosing(claims: Claims, names: tuple[str, ...]) -> list[BaseLease]:
             if frame and block.task is current_task():
                 found.append(lease)
     return found
+
+
+def closest_name(name: str) -> str:
+    """Return the lock of an open block that a move of `name` most likely pauses too, or ""."""
+    blocks = _blocks.get()
+    held = [n for each in blocks if (lease := each.lease) and each.is_open() for n in lease.names]
+    return max(held, key=lambda each: len(commonprefix([name, each])), default="")
 
 
 def reentered(claims: Claims, names: tuple[str, ...], body: Json) -> BaseLease | None:

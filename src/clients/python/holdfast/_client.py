@@ -199,7 +199,7 @@ class Client:
         return block(core.get(Scope(core.scope), name))
 
     def shards(self) -> list[str]:
-        """Return the names of the cluster's shards."""
+        """Return the names of all shards. A call about a lock goes to the one that owns it."""
         core = self._core
         return block(core.shards(Scope(core.scope)))
 

@@ -161,6 +161,7 @@ class Core:
         path = f"/v1/locks/{segment(pending.claim.names[0])}/acquire"
         request = session.request("POST", path, "held")
         request.wait_until = sent_at + asked["wait_ms"] / 1000
+        request.within = _blocks.closest_name(pending.claim.names[0])
         with session.lock:
             session.pending[asked["request_id"]] = pending
         try:

@@ -43,6 +43,8 @@ class Request:
     """This runs once, after the wait for the first lane."""
     start_by: float = math.inf
     """A request that has had no lane by this time fails with `WaitTimeout`."""
+    within: str = ""
+    """A lock under which the caller works. It gets an acquire through the pause of a move."""
     wait_until: float = 0
     blocks: bool = False
     """True if the node answers only when the wait ends."""

@@ -93,6 +93,8 @@ class Transport:
             log.debug("%s: %s", endpoint, fault)
             attempts += 1
             pause = fault.details.get("retry_after_ms", 0) / 1000
+            if fault.details.get("reason") == "paused" and request.within and request.body:
+                request.body["within"] = request.within
             if fault.code == "WRONG_SHARD":
                 route = self._redirect(request, fault, endpoint.scheme)
                 following = route.preferred

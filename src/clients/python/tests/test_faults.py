@@ -150,3 +150,15 @@ class Faults(NodeTest):
                 self.client.watch_prefix("jobs/", revision=7)
             self.assertEqual(caught.exception.code, raised)
             answers.pop(0)
+
+    def test_a_paused_acquire_names_the_closest_enclosing_lock(self):
+        sent = []
+
+        def pause_once():
+            sent.append(self.node.last_body.get("within"))
+            return refusal("SHARD_MOVING", reason="paused") if len(sent) == 1 else None
+
+        self.node.scripts["inner/acquire"] = pause_once
+        with self.client.lock("eu-outer"), self.client.lock("other"):
+            self.client.acquire("eu-inner")
+        self.assertEqual(sent, [None, "eu-outer"])

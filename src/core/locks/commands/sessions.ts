@@ -4,9 +4,11 @@
  */
 
 import { assert } from '../../../collections/assert.js';
+import { STRING_BYTES_MAX } from '../../../collections/byte-store.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';
 import { RequestKind } from '../../../schema/flat-fields.js';
+import { withPart } from '../../../schema/shards/session-parts.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, sessionOf, storeResult } from '../dedup/requests.js';
 import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
@@ -165,6 +167,10 @@ export function applySessionRenew(state: MachineState, command: Command, outcome
   if (!state.isDrained) expireLeasesOnce(state, session);
   if (refuseRevoked(state, session, outcome)) return;
   sessions.digest.touch(session);
+  if (command.partOffset >= 0 && !keepPart(state, session, command)) {
+    refuseField(outcome, OutcomeCode.Limit, 'part');
+    return;
+  }
   sessions.ttlMs[session] = ttlMs;
   sessions.renewedAt[session] = now;
   const deadline = Math.max(sessions.deadline[session] as number, now + ttlMs);
@@ -172,6 +178,16 @@ export function applySessionRenew(state: MachineState, command: Command, outcome
   sessions.deadlines.update(session, deadline);
   outcome.deadline = deadline;
   outcome.ttlMs = ttlMs;
+}
+
+/** Returns false, and changes nothing, if the session has too many parts. */
+function keepPart({ sessions }: MachineState, session: number, command: Command): boolean {
+  const { bytes, partOffset, partBytes } = command;
+  const entry = bytes.subarray(partOffset, partOffset + partBytes);
+  const parts = withPart(sessions.partsOf(session), entry);
+  if (parts.length > STRING_BYTES_MAX) return false;
+  sessions.setParts(session, parts);
+  return true;
 }
 
 /** Ends overdue leases first, so that a session renewal cannot revive them. */

@@ -164,7 +164,7 @@ function give(state: MachineState, command: Command, outcome: Outcome): RuleViol
   // A holder from before the restore may still be at work in a slot that looks idle.
   if (now < state.grantsFrom) return conflict('the grace period of a restore has not ended');
   if (state.hashSlotScan === null) state.jobs.before(scanHashSlots(state, before));
-  const { busy, detourMs } = state.hashSlotScan as HashSlotScan;
+  const { busy, detourMs, kept, keptMs } = state.hashSlotScan as HashSlotScan;
   state.hashSlotScan = null;
   const choice = choose(state, command, before, busy);
   outcome.token = choice.count;
@@ -174,6 +174,10 @@ function give(state: MachineState, command: Command, outcome: Outcome): RuleViol
     const epoch = announce(state, command, ShardsAction.Given);
     const ownership = localOwnership({ owner: toShard, previous: shards.self, epoch, detourMs });
     table = rewrite(table, choice.slots, () => ({ ...ownership, changedAt: epoch }));
+    if (keptMs > detourMs) {
+      const longer = kept.map((bits, at) => bits & (choice.slots[at] as number));
+      table = rewrite(table, longer, (given) => ({ ...given, detourMs: keptMs }));
+    }
     outcome.revision = epoch;
   }
   if (pauseMs >= 0) {

@@ -30,7 +30,9 @@ export function applyTakeOver(state: MachineState, command: Command, outcome: Ou
     const kept = sessions.metadata[old] as number;
     const metadata = kept === 0 ? 0 : state.keep(store.copyOf(kept), 0, store.lengthOf(kept));
     const [principal, ttlMs] = [sessions.principal[old] as number, sessions.ttlMs[old] as number];
-    state.jobs.after(moveAll(state, old, openSession(state, principal, ttlMs, metadata, outcome)));
+    const session = openSession(state, principal, ttlMs, metadata, outcome);
+    sessions.setParts(session, sessions.partsOf(old));
+    state.jobs.after(moveAll(state, old, session));
   }
   storeResult(state, command, outcome);
 }

@@ -32,7 +32,7 @@ const FIXED = new Set([
   ...['lease', 'name', 'prefix', 'ttl_ms', 'wait_ms', 'owner', 'metadata', 'target', 'mode'],
   ...['permits', 'capacity', 'expected_revision', 'not_after', 'lock_delay_ms', 'hold_ms_max'],
   // Not hashed: a request that was refused without one of these is sent again with it.
-  ...['accepts_hold_max', 'checked_epoch', 'lock_name'],
+  ...['accepts_hold_max', 'checked_epoch', 'lock_name', 'within'],
 ]);
 const FIXED_FOR_ADMIN = new Set(['actor', 'reason', 'guard', 'token', 'mark', 'refusals']);
 

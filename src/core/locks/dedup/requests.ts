@@ -7,6 +7,8 @@ import { assert } from '../../../collections/assert.js';
 import { textBytes } from '../../../collections/byte-text.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/flat-fields.js';
+import { hashSlotOf } from '../../../schema/shards/hash-slot.js';
+import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import type { Command } from '../command.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
@@ -204,6 +206,15 @@ export function storePending(state: MachineState, command: Command, wait: number
   return slot;
 }
 
+/** Returns -1 if the names of a set are in different hash slots. */
+function commonHashSlot(command: Command): number {
+  const slotAt = (at: number): number =>
+    hashSlotOf(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
+  const first = slotAt(0);
+  for (let at = 1; at < command.nameCount; at += 1) if (slotAt(at) !== first) return -1;
+  return first;
+}
+
 function createRecord(state: MachineState, command: Command): number {
   const results = state.results;
   let slot: number;
@@ -220,6 +231,9 @@ function createRecord(state: MachineState, command: Command): number {
       command.requestBytes,
     );
     results.notAfter[slot] = command.notAfter;
+    if (command.notAfter >= 0 && state.featureLevel >= FEATURE_LEVEL_SYNC) {
+      results.hashSlot[slot] = commonHashSlot(command);
+    }
   }
   results.digest0[slot] = state.parameters0;
   results.digest1[slot] = state.parameters1;

@@ -18,7 +18,7 @@ const ROUTED_KINDS: readonly number[] = [
   CommandKind.ReportRefusal,
 ];
 
-/** Sets `state.hashSlotScan`. A result does not record its lock, so those of all names count. */
+/** Sets `state.hashSlotScan`. A result that does not record its hash slot counts for all. */
 export function* scanHashSlots(state: MachineState, table: Table): Job {
   const { locks, results, store, shards, now } = state;
   const busy = noHashSlots();
@@ -29,12 +29,19 @@ export function* scanHashSlots(state: MachineState, table: Table): Job {
     const range = [store.pageOf(name), store.offsetOf(name), store.lengthOf(name)] as const;
     if (tableOf(shards.tables, ...range) === table) addHashSlots(busy, hashSlotOf(...range));
   }
-  let detourMs = 0;
+  const kept = noHashSlots();
+  let [detourMs, keptMs] = [0, 0];
   for (let result = 0; result <= results.slots.highest; result += 1) {
     if (result % RESULTS_PER_STEP === 0) yield;
     if (!results.isLive(result) || results.session[result] !== NONE) continue;
     if (!ROUTED_KINDS.includes(results.kind[result] as number)) continue;
-    detourMs = Math.max(detourMs, results.retentionOf(result) - now);
+    const leftMs = results.retentionOf(result) - now;
+    const hashSlot = results.hashSlot[result] as number;
+    if (hashSlot === -1) detourMs = Math.max(detourMs, leftMs);
+    else {
+      addHashSlots(kept, hashSlot);
+      keptMs = Math.max(keptMs, leftMs);
+    }
   }
-  state.hashSlotScan = { busy, detourMs };
+  state.hashSlotScan = { busy, detourMs, kept, keptMs };
 }

@@ -13,6 +13,8 @@ import {
   type SettingName,
   settingNameOf,
 } from '../../../schema/settings.js';
+import { HASH_SLOTS } from '../../../schema/shards/hash-slot.js';
+import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import { RECORD_BYTES_MAX } from '../access/records.js';
 import { enterLevel } from '../feature-levels.js';
 import { LockMachine } from '../lock-machine.js';
@@ -249,6 +251,7 @@ function readSession(state: MachineState, input: RowReader): void {
   sessions.cumulativeAck[slot] = input.number();
   const retention = input.number();
   sessions.metadata[slot] = readBytes(state, input);
+  if (state.featureLevel >= FEATURE_LEVEL_SYNC) sessions.parts[slot] = readBytes(state, input);
   if (sessions.state[slot] === SessionState.Live) {
     sessions.deadlines.push(slot, Math.max(0, deadline));
     state.countsOf(principal).sessions += 1;
@@ -279,6 +282,11 @@ function readResult(state: MachineState, input: RowReader): boolean {
   results.digest1[slot] = input.u32();
   results.anyParameters[slot] = input.u8();
   results.notAfter[slot] = input.number();
+  if (state.featureLevel >= FEATURE_LEVEL_SYNC && (results.notAfter[slot] as number) >= 0) {
+    const hashSlot = input.number();
+    if (!Number.isInteger(hashSlot) || hashSlot < -1 || hashSlot >= HASH_SLOTS) return false;
+    results.hashSlot[slot] = hashSlot;
+  }
   const retention = input.number();
   if (retention >= 0) results.retentions.push(slot, retention);
   const place = input.number();

@@ -8,6 +8,7 @@ import { textBytes } from '../../../collections/byte-text.js';
 import type { RowWriter } from '../../../collections/row-bytes.js';
 import { OPTION_COLUMNS } from '../../../schema/rows/lease-options.js';
 import { type SettingName, SettingNumber } from '../../../schema/settings.js';
+import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import type { MachineState, MembersReading } from '../machine-state.js';
 import type { ClaimTable } from '../tables/claim-table.js';
 import type { DisabledRule } from '../tables/disabled-names.js';
@@ -118,6 +119,8 @@ export function writeSession(state: MachineState, slot: number, out: RowWriter):
   // The retention is stored because the setting may have changed since it was computed.
   out.number(sessions.retentionOf(slot));
   writeBytes(state, sessions.metadata[slot] as number, out);
+  if (state.featureLevel >= FEATURE_LEVEL_SYNC)
+    writeBytes(state, sessions.parts[slot] as number, out);
 }
 
 export function writeLock(state: MachineState, slot: number, out: RowWriter): void {
@@ -218,6 +221,9 @@ export function writeResult(
   out.u32(results.digest1[slot] as number);
   out.u8(results.anyParameters[slot] as number);
   out.number(results.notAfter[slot] as number);
+  if (state.featureLevel >= FEATURE_LEVEL_SYNC && (results.notAfter[slot] as number) >= 0) {
+    out.number(results.hashSlot[slot] as number);
+  }
   out.number(results.retentionOf(slot));
   const wait = results.wait[slot] as number;
   out.number(wait === NONE ? -1 : (waits.place[wait] as number));

@@ -41,6 +41,8 @@ export class ResultTable extends Table {
   digest1 = new Int32Array(CAPACITY_INITIAL);
   anyParameters = new Uint8Array(CAPACITY_INITIAL);
   notAfter = new Float64Array(CAPACITY_INITIAL);
+  /** With `notAfter`, from feature level 10: the hash slot of all its names; otherwise -1. */
+  hashSlot = new Int32Array(CAPACITY_INITIAL);
   /** Wait slot while pending, else NONE. */
   wait = new Int32Array(CAPACITY_INITIAL);
   /** Rises with each record: breaks ties of retention. */
@@ -193,6 +195,7 @@ export class ResultTable extends Table {
     this.digest1[slot] = 0;
     this.anyParameters[slot] = 0;
     this.notAfter[slot] = -1;
+    this.hashSlot[slot] = -1;
     this.wait[slot] = NONE;
     this.previousInSession[slot] = NONE;
     this.nextInSession[slot] = NONE;
@@ -349,6 +352,7 @@ export class ResultTable extends Table {
     hash.word(this.digest1[slot] as number);
     hash.word(this.anyParameters[slot] as number);
     hash.numberAt(this.notAfter, slot);
+    if (this.hashSlot[slot] !== -1) hash.word(this.hashSlot[slot] as number);
     if (this.state[slot] !== ResultState.Acknowledged) this.hashAnswer(slot, hash);
     if (!this.isHashedWhole) return;
     hash.numberAt(this.ordinal, slot);

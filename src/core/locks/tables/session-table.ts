@@ -8,6 +8,7 @@ import { HashIndex } from '../../../collections/hash-index.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_SESSION = 3;
+const NO_PARTS = new Uint8Array(0);
 
 /** Live, or ended and kept only for its unacknowledged results. */
 export const SessionState = { Live: 0, Closed: 1, Expired: 2 } as const;
@@ -31,6 +32,8 @@ export class SessionTable extends Table {
   deadline = new Float64Array(CAPACITY_INITIAL);
   endedAt = new Float64Array(CAPACITY_INITIAL);
   metadata = new Uint32Array(CAPACITY_INITIAL);
+  /** Its parts in other shards (schema/shards/session-parts.ts); 0 for none. */
+  parts = new Uint32Array(CAPACITY_INITIAL);
   firstLease = new Int32Array(CAPACITY_INITIAL);
   lastLease = new Int32Array(CAPACITY_INITIAL);
   firstWait = new Int32Array(CAPACITY_INITIAL);
@@ -79,6 +82,7 @@ export class SessionTable extends Table {
     this.id3[slot] = id3;
     this.state[slot] = SessionState.Live;
     this.endedAt[slot] = 0;
+    this.parts[slot] = 0;
     this.firstLease[slot] = NONE;
     this.lastLease[slot] = NONE;
     this.firstWait[slot] = NONE;
@@ -102,7 +106,19 @@ export class SessionTable extends Table {
     this.retentions.remove(slot);
     const metadata = this.metadata[slot] as number;
     if (metadata !== 0) this.store.release(metadata);
+    this.setParts(slot, NO_PARTS);
     this.give(slot);
+  }
+
+  partsOf(slot: number): Uint8Array {
+    const handle = this.parts[slot] as number;
+    return handle === 0 ? NO_PARTS : this.store.copyOf(handle);
+  }
+
+  /** The caller touches the digest. */
+  setParts(slot: number, parts: Uint8Array): void {
+    if (this.parts[slot] !== 0) this.store.release(this.parts[slot] as number);
+    this.parts[slot] = parts.length === 0 ? 0 : this.store.store(parts, 0, parts.length);
   }
 
   /** Writes the session's id, or its absence, into the hash of a record that belongs to it. */
@@ -138,6 +154,7 @@ export class SessionTable extends Table {
     hash.numberAt(this.endedAt, slot);
     hash.numberAt(this.floor, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
+    if (this.parts[slot] !== 0) this.hashBytes(this.parts[slot] as number, hash);
     if (!this.isHashedWhole) return;
     hash.numberAt(this.cumulativeAck, slot);
     hash.number(this.retentionOf(slot));

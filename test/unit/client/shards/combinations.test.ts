@@ -60,6 +60,23 @@ t.test('an id with notAfterMs has one effect across a move', async (t) => {
   t.equal(lease.shard, 'a', 'a client of one shard can use a new id during the detour');
 });
 
+t.test('notAfterMs lengthens the detour of its own hash slot only', async (t) => {
+  const { main, a, all, run, fails, connect, join, clock } = loneShards();
+  join();
+  for (const { node } of all)
+    node.change(Commands.SettingsSet, { changes: 'resultRetentionMs=2000' });
+  const client = await connect();
+  const options = { session: null, requestId: 'k', notAfterMs: 600_000 };
+  await run(client.acquireAll(['a/{1}/x', 'a/{1}/y'], options).then((lease) => lease.release()));
+  main.move('a/', a);
+  await clock.advance(3_000);
+  main.stop();
+  const other = await connect({ endpoints: a.address });
+  const own = { session: null, requestId: 'new', deadlineMs: 500 };
+  t.equal((await run(other.acquire('a/2', own))).shard, 'a');
+  await fails(other.acquire('a/{1}/x', { ...own, requestId: 'k' }), 'NO_QUORUM');
+});
+
 t.test('a rejoin that is run again keeps the grace period', async (t) => {
   const world = loneShards();
   world.join();

@@ -6,7 +6,7 @@ import { Connection } from '../../../../src/replica/connections/connection.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { addHashSlots, HASH_SLOTS, noHashSlots } from '../../../../src/schema/shards/hash-slot.js';
 import { layoutDigest } from '../../../../src/schema/shards/layout.js';
-import { ownershipOf } from '../../../../src/schema/shards/table.js';
+import { runsOf, tableOf } from '../../../../src/schema/shards/table.js';
 import { beginFrame, endFrame } from '../../../../src/wire/client/frame.js';
 import { encodeRequest } from '../../../../src/wire/client/request.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
@@ -78,13 +78,14 @@ export class LoneShard implements FakeServer {
   }
 
   copy(tablePrefix: string, to: LoneShard): void {
-    const { owner, previous, epoch, detourMs } = ownershipOf(
-      this.node.replica.shards.tables,
-      Buffer.from(tablePrefix),
-    );
-    const row = { toShard: owner, fromShard: previous, epoch, detourMs };
+    const table = tableOf(this.node.replica.shards.tables, Buffer.from(tablePrefix));
     const digest = layoutDigest(to.node.replica.shards);
-    to.node.change(Commands.ShardCopy, { tablePrefix, slotSet: ALL, layoutDigest: digest, ...row });
+    for (const { start, end, ownership } of runsOf(table)) {
+      const { owner, previous, epoch, detourMs } = ownership;
+      const row = { toShard: owner, fromShard: previous, epoch, detourMs };
+      const slotSet = addHashSlots(noHashSlots(), start, end);
+      to.node.change(Commands.ShardCopy, { tablePrefix, slotSet, layoutDigest: digest, ...row });
+    }
   }
 
   /** The third shard does not hear of it. */

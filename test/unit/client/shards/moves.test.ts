@@ -83,6 +83,31 @@ t.test('a move that old clients could not follow names them', async (t) => {
   t.match((await fails(move({}), 'CONFLICT')).message, /billing-1 pid 7 at test/);
 });
 
+t.test('a pause lets only the work under a paused lock acquire more', async (t) => {
+  const { main, b, client, clock, run, fails } = await sharded();
+  const hasty = { deadlineMs: 500, waitMs: 0 };
+  const work = async (): Promise<string> => {
+    main.give('b/', b, { atomic: true, pauseMs: 60_000 });
+    return client.withLock('x/inner', () =>
+      client.withLock('b/inner', hasty, ({ shard }) => shard),
+    );
+  };
+  t.equal(await run(client.withLock('b/outer', work)), 'main');
+  await fails(client.acquire('b/inner', hasty), 'SHARD_MOVING');
+  await fails(
+    client.withLock('x', () => client.acquire('b/inner', hasty)),
+    'SHARD_MOVING',
+  );
+
+  main.give('b/', b, { slotsMax: 0, pauseMs: 0 });
+  const second = await run(client.acquire('b/2'));
+  const ordered = client.acquireInOrder(['b/1', 'b/2', 'b/3'], { deadlineMs: 2_000 });
+  await clock.advance(100);
+  main.give('b/', b, { atomic: true, pauseMs: 60_000 });
+  await run(second.release());
+  await t.resolves(run(ordered), 'acquireInOrder gets the rest of its locks');
+});
+
 t.test('a target may be named only once', async (t) => {
   const { main, run, move } = await movable();
   await t.rejects(run(move({ to: ['b', 'b'] })), /names the shard b twice/);

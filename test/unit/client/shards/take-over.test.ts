@@ -1,7 +1,9 @@
 /** A session is handed over whole, whichever shards its locks are in. */
 import t from 'tap';
 import type { SessionCredentials, TakenOver } from '../../../../src/client/index.js';
-import { sharded, WHO } from './lone-shards.js';
+import { CommandKind } from '../../../../src/schema/commands.js';
+import { FEATURE_LEVEL_SHARDS } from '../../../../src/schema/shards/layout.js';
+import { loneShards, sharded, WHO } from './lone-shards.js';
 
 const NAMES = ['a/1', 'b/1', 'x'];
 
@@ -46,6 +48,69 @@ t.test('what detach() returns delivers every lease, also through JSON', async (t
   await run(taken.session.close());
   await clock.advance(500);
   t.strictSame(stolen.sort(), NAMES, 'the new session has all the parts');
+});
+
+t.test('an id and a secret from before the move take over everything, and again', async (t) => {
+  const { saved, successor, stolen, run, connect, clock } = await contended();
+  const { session, leases } = await run(successor.takeOverSession(saved));
+  t.strictSame(namesOf({ session, leases }), NAMES);
+  const third = (await connect()).takeOverSession({ id: session.id, secret: session.secret });
+  t.strictSame(namesOf(await run(third)), NAMES);
+  await clock.advance(1_000);
+  t.strictSame(stolen, []);
+});
+
+t.test('they do so for a successor that has not heard of the shards', async (t) => {
+  const { main, a, run, connect, join } = loneShards();
+  const [old, successor] = [await connect(), await connect()];
+  const session = await run(old.openSession());
+  const saved = { id: session.id, secret: session.secret };
+  join();
+  main.move('a/', a);
+  await run(old.acquire('a/1', { session }));
+  t.strictSame(namesOf(await run(successor.takeOverSession(saved))), ['a/1']);
+});
+
+t.test('a shard in which the session has no part may be down', async (t) => {
+  const { b, client, run, connect } = await sharded();
+  const session = await run(client.openSession());
+  await run(client.acquire('a/1', { session }));
+  b.stop();
+  const taking = (await connect()).takeOverSession({ id: session.id, secret: session.secret });
+  t.strictSame(namesOf(await run(taking)), ['a/1']);
+});
+
+t.test('a part holds no lock until the first part knows of it', async (t) => {
+  const { main, a, client, network, run, fails, connect } = await sharded();
+  const session = await run(client.openSession());
+  main.stop();
+  const error = await fails(client.acquire('a/1', { session }), 'DEADLINE_PASSED');
+  t.strictSame([error.outcome, a.count(CommandKind.Acquire)], ['none', 0]);
+  network.down.clear();
+  await run(client.acquire('a/1', { session }));
+  t.equal(a.count(CommandKind.SessionOpen), 1);
+  const taking = (await connect()).takeOverSession({ id: session.id, secret: session.secret });
+  t.strictSame(namesOf(await run(taking)), ['a/1']);
+});
+
+for (const way of ['in turn', 'at once']) {
+  t.test(`the id and the secret of each part give each lease once: ${way}`, async (t) => {
+    const { session, successor, run } = await contended();
+    const takings: Promise<TakenOver>[] = [];
+    for (const { id, secret } of session.parts) {
+      takings.push(successor.takeOverSession({ id, secret }));
+      if (way === 'in turn') await run(Promise.all(takings));
+    }
+    t.strictSame(namesOf(...(await run(Promise.all(takings)))), NAMES);
+  });
+}
+
+t.test('below feature level 10, detach() has the parts', async (t) => {
+  const { main, client, run, connect } = await sharded();
+  Reflect.get(main.node.replica, 'state').machine.state.featureLevel = FEATURE_LEVEL_SHARDS;
+  const session = await run(client.openSession());
+  await run(client.acquire('a/1', { session }));
+  t.strictSame(namesOf(await run((await connect()).takeOverSession(session.detach()))), ['a/1']);
 });
 
 t.test('a listener that cleans up during detach() frees no lock', async (t) => {

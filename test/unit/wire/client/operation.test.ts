@@ -145,7 +145,7 @@ const HEAD_FAULTS: readonly (readonly [string, PackValue[]])[] = [
   ['acknowledged', acquireWith(3, -1)],
   ['trace', acquireWith(4, ID.slice(1))],
   ['trace', acquireWith(4, 'abc')],
-  ['fields', [...acquireWith(21, null), null]],
+  ['fields', [...acquireWith(22, null), null]],
   ['more_names', acquireWith(20, [])],
   ['more_names', acquireWith(20, ['a', ''])],
   ['more_names', acquireWith(20, ['a\n'])],
