@@ -254,6 +254,23 @@ t.test('a merged watch follows a prefix in all its shards, until a move', async 
   );
 });
 
+t.test('an acquire passes a pause if it is within a paused lock', async (t) => {
+  const shared = { mode: 'shared' };
+  const held = [await acquire(main, 'slow/outer'), await acquire(main, 'slow/inner', shared)];
+  const moving = shards.json('shard', 'move', 'slow/', '--to', 'eu', '--pause', '60s');
+  await waitFor('the pause', async () => {
+    return (await acquire(eu, 'slow/outer')).error.reason === 'paused';
+  });
+  t.equal(
+    (await acquire(eu, 'slow/inner', { ...shared, within: 'other' })).error.code,
+    'SHARD_MOVING',
+  );
+  held.push(await acquire(eu, 'slow/inner', { ...shared, within: 'slow/outer' }));
+  t.equal(held[2].held, true);
+  for (const { lease_id } of held) await http.delete(`${main}/v1/leases/${lease_id}`);
+  await moving;
+});
+
 t.test('a lost reply is UNKNOWN_OUTCOME, and a shard that is down has no effect', async (t) => {
   const waiting = acquire(main, 'eu/old', { wait_ms: waitMs });
   await queued('eu/old');
