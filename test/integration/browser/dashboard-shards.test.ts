@@ -120,6 +120,17 @@ t.test('every panel says which shards it covers', async (t) => {
   await page.setViewportSize(SIZES[0]!);
 });
 
+t.test('a shard that accepts connections and never answers hides no other', async (t) => {
+  await page.goto(`${base}/#/locks`);
+  await page.getByText('1–50 of 83').first().waitFor();
+  await shards.at('eu').stop(1);
+  await page.getByText('1–50 of 81').first().waitFor();
+  await page.locator('#up.critical').waitFor();
+  t.equal(await textOf(page.locator('#up')), 'eu: not reached');
+  await shards.at('eu').cont(1);
+  await page.getByText('1–50 of 83').first().waitFor();
+});
+
 t.test('a shard that is down is named in the header and in each panel that lacks it', async (t) => {
   await shards.at('eu').kill(1);
   await page.goto(`${base}/#/`);
