@@ -105,7 +105,8 @@ t.test('a node with a new disk keeps its id', async (t) => {
 });
 
 t.test('a new machine takes the place of an old one', async (t) => {
-  const members = await follow('Replace a machine');
+  t.match(await follow('Replace a machine'), /3 of 3 up/);
+  const members = await site.shell('holdfast member list');
   t.match(members, /node 2 +voter +holdfast-2:7401\nnode 4 +voter +holdfast-4:7401\n$/);
   const files = 'holdfast.yaml prometheus.yml nginx.conf haproxy.cfg holdfast-client.env';
   t.equal(await site.shell(`grep -l holdfast-3 ${files} || true`), '');

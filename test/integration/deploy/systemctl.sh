@@ -1,6 +1,7 @@
 #!/bin/bash
 # Stands in for systemctl and journalctl. It runs a service's command with its user, variables,
-# umask and state directory, but with no sandbox and no restarts. Timers are enabled, but never fire.
+# umask, state directory and temporary directory, but with no sandbox and no restarts. Timers are
+# enabled, but never fire.
 #
 # `systemctl manage` is the parent of all services, so that they end with the test.
 set -eu
@@ -17,6 +18,10 @@ run() {
   fi
   set -a
   HOME=/home/$user
+  if [ "$(value PrivateTmp)" = yes ]; then
+    TMPDIR=/run/tmp-$unit
+    install -d -o "$user" -m 700 "$TMPDIR"
+  fi
   if [ "${file:0:1}" != - ] || [ -f "${file#-}" ]; then . "${file#-}"; fi
   set +a
   umask "$(value UMask)"
@@ -56,8 +61,8 @@ case "$(basename "$0") $*" in
   'systemctl enable --now '*) /bin/systemctl --root=/ enable "$3" && start ;;
   'systemctl disable --now '*) stop && /bin/systemctl --root=/ disable "$3" ;;
   'systemctl link '*) /bin/systemctl --root=/ link "$2" ;;
-  'systemctl start '*) start ;;
-  'systemctl stop '*) stop ;;
+  'systemctl start '?* | 'systemctl stop '?*) for unit in "${@:2}"; do "$1"; done ;;
+  'systemctl restart '?*) for unit in "${@:2}"; do stop && start; done ;;
   'systemctl show -p InvocationID --value '*) cat "$state/$unit.invocation" ;;
   'journalctl -o cat -u '*) cat "$state/$unit".*.log ;;
   'journalctl -o cat _SYSTEMD_INVOCATION_ID='*) cat $state/*."${3#*=}".log ;;

@@ -24,7 +24,7 @@ export function serverNamed(site: Site, name: string): Machine {
   return server;
 }
 
-/** Gives the machines addresses, the operator ssh and scp, and the servers systemctl and npm. */
+/** Gives the machines addresses and npm, the operator ssh and scp, and the servers systemctl. */
 export async function installSystemd(site: Site): Promise<void> {
   const { operator, servers, directory } = site;
   await site.assign(1);
@@ -32,6 +32,7 @@ export async function installSystemd(site: Site): Promise<void> {
   const enter = 'exec nsenter -t$pid --net --uts --mount env -i -C $home HOME=$home PATH="$PATH"';
   const login = `home=${directory}/$1/home; shift; umask 022; ${enter} sh -c "$*"`;
   operator.install('ssh', `case $1 in ${hosts} *) exit 255;; esac; ${login}`);
+  operator.install('npm', `[ "$*" != "root -g" ] || exec echo /usr/local/lib/node_modules\n${NPM}`);
   operator.install('scp', 'ssh "$(tr -d : <<< "$2")" "cat > $1" < "$1"');
   const systemctl = fs.readFileSync(projectFile('test/integration/deploy/systemctl.sh'), 'utf8');
   for (const server of servers) {
