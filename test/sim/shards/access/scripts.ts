@@ -145,9 +145,12 @@ export class AccessScripts {
       });
     // An answer that the network loses costs the two seconds of its timeout.
     const limitMs = SPREAD_MS * (scene.conditions.lostAnswerShare > 0 ? 3 : 1);
+    const patientUntilUs = scene.world.nowUs + 3 * SPREAD_MS * 1_000;
     for (let talkedMs = 0; talkedMs < limitMs && ledger.faults(sites).length > 0; ) {
       await scene.sleep(50);
       talkedMs = canTalk() ? talkedMs + 50 : 0;
+      // Further faults would keep starting the count again.
+      if (scene.world.nowUs > patientUntilUs) scene.isWorkloadOn = false;
     }
     return ledger.faults(sites);
   }
