@@ -266,7 +266,10 @@ export class AccessScripts {
     const prefix = this.newName();
     await this.makeEverywhere(site, ruleOf(prefix, true));
     this.isolate(lost);
-    const unseen = tokenOf(this.newName(), 'root');
+    const unseen = pick(scene.world, [
+      tokenOf(this.newName(), 'root'),
+      ruleOf(this.newName(), true),
+    ]);
     await this.make(lost, unseen, ROOT, true);
     await this.takeAway(
       lost,
