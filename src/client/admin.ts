@@ -76,6 +76,8 @@ export interface AdminChange {
    * it. A change that can take access away rejects instead, with their names in `details.shards`.
    */
   readonly pendingShards?: readonly string[];
+  /** For a client of one shard that does not pass changes on yet: the other shards. */
+  readonly unchangedShards?: readonly string[];
 }
 
 /** The grace period of a restore after shortenGrace. */
@@ -361,6 +363,10 @@ function meantBy(target: ForceTarget): { lease: Uint8Array | null; token: number
   };
 }
 
-export function changeOf({ fields, pendingShards }: Spreading): AdminChange {
-  return { revision: numberAt(fields, 0), ...(pendingShards && { pendingShards }) };
+export function changeOf({ fields, pendingShards, unchangedShards }: Spreading): AdminChange {
+  const lacking = {
+    ...(pendingShards && { pendingShards }),
+    ...(unchangedShards && { unchangedShards }),
+  };
+  return { revision: numberAt(fields, 0), ...lacking };
 }

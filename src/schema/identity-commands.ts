@@ -112,6 +112,11 @@ export const IDENTITY_COMMANDS = {
         level: FEATURE_LEVEL_SYNC,
         json: null,
       }),
+      optional('by_binding', 'bytes', 'shards: the name of the binding that admitted the caller', {
+        level: FEATURE_LEVEL_SYNC,
+        max: 2 * CLAIM_BYTES_MAX,
+        json: null,
+      }),
     ],
   },
 } as const satisfies Record<string, CommandDeclaration>;

@@ -45,7 +45,16 @@ export function peersBefore({ peers }: SyncStatus, position: number): PeerSync[]
   return peers.filter((peer) => peer.has_position < position);
 }
 
-export function shardList(names: readonly string[]): string {
+/** If a narrowing changed nothing here, these shards may still allow what it would take away. */
+export function peersInDoubt({ peers }: SyncStatus): string[] {
+  return peers.filter((peer) => !peer.answers || peer.needs_choice).map(({ shard }) => shard);
+}
+
+export function unconfirmedText(names: readonly string[]): string {
+  return `${shardList(names)} did not confirm the change, so repeat it`;
+}
+
+function shardList(names: readonly string[]): string {
   return `the shard${names.length > 1 ? 's' : ''} ${names.join(', ')}`;
 }
 

@@ -83,7 +83,14 @@ export function splitNames(given: readonly string[]): string[] {
 }
 
 /** Tells the operator which shards lack a change. Returns the member for its JSON. */
-export function notePending({ output }: CommandInput, { pendingShards }: AdminChange): object {
+export function notePending({ output }: CommandInput, change: AdminChange): object {
+  const { pendingShards, unchangedShards } = change;
+  if (unchangedShards !== undefined) {
+    output.note(
+      `this shard does not pass changes on yet; repeat it for ${unchangedShards.join(', ')}`,
+    );
+    return { unchanged_shards: unchangedShards };
+  }
   if (pendingShards === undefined) return {};
   output.note(pendingText(pendingShards));
   return { pending_shards: pendingShards };

@@ -201,7 +201,7 @@ async function disable(input: CommandInput): Promise<number> {
   const which = target.name ?? `${target.prefix}*`;
   const { name = null, ...prefix } = target;
   const back = holdfastCommand('admin enable', name, { ...prefix, reason: PLACEHOLDER });
-  input.output.result(changeJson({ ...target }, change), [
+  input.output.result({ ...changeJson({ ...target }, change), ...notePending(input, change) }, [
     `${which}  disabled since revision ${change.revision}; holders and waiters are kept`,
     `back: ${back}`,
   ]);

@@ -8,7 +8,7 @@ import { commandRow, mayNarrow } from '../../schema/commands.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { isAbsentByMessage } from '../../views/released-messages.js';
-import { pendingText, shardList } from '../../views/sync-status.js';
+import { peersInDoubt, pendingText, unconfirmedText } from '../../views/sync-status.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import {
@@ -73,8 +73,11 @@ async function answersOf(
   return answers;
 }
 
-/** `pendingShards` will get the change from the others. */
-export type Spreading = Reply & { readonly pendingShards?: readonly string[] };
+/** See AdminChange for the two lists. */
+export type Spreading = Reply & {
+  readonly pendingShards?: readonly string[];
+  readonly unchangedShards?: readonly string[];
+};
 
 interface Refusal {
   readonly name: string;
@@ -114,7 +117,7 @@ function unconfirmed(hasReply: boolean, refusals: Refusal[], lacking: Refusal[])
   const shards = lacking.map(({ name }) => name);
   const why = `${shards[0]}: ${cause.message}`;
   return new HoldfastError(cause.number, {
-    message: `${shardList(shards)} did not confirm the change, so repeat it (${why})`,
+    message: `${unconfirmedText(shards)} (${why})`,
     outcome: isUntouched ? 'none' : 'unknown',
     retryable: cause.retryable,
     details: { shards },
@@ -161,9 +164,15 @@ export async function changeAt(
   const reply = await sending;
   if (mapCache.live.length === 1) return reply;
   const spread = await awaitSpread(mapCache, shard, timeLeft).catch(asHoldfastError);
-  if (!(spread instanceof HoldfastError))
-    return spread ? conclude(operation, reply, spread) : reply;
-  if (isBadRequest(spread) || isAboveLevel(spread)) return reply;
-  // The change may have cut this client off from that shard, but not yet from the others.
+  const isRefused = spread instanceof HoldfastError;
+  if (spread === null || (isRefused && (isBadRequest(spread) || isAboveLevel(spread)))) {
+    const others = mapCache.live.filter((each) => each !== shard);
+    return { ...reply, unchangedShards: others.map(({ name }) => name) };
+  }
+  const hasNothingToSpread = reply.fields[0] === 0 && mayNarrow(Number(operation[0]));
+  if (!isRefused && !(hasNothingToSpread && peersInDoubt(spread.status).length > 0)) {
+    return conclude(operation, reply, spread);
+  }
+  // That shard cannot vouch for the others, or the change has cut this client off from it.
   return broadcast(mapCache, operation, timeLeft, new Map([[shard, sending]]));
 }

@@ -60,10 +60,11 @@ export interface HashSlotScan {
   readonly keptMs: number;
 }
 
-interface Sender {
+export interface Sender {
   readonly index: number;
   readonly position: number;
   readonly tokenId: string;
+  readonly bindingName: string;
   readonly isSentOnce: boolean;
 }
 

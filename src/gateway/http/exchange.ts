@@ -9,11 +9,12 @@ import { ErrorCode } from '../../schema/errors.js';
 import { hexOf, type Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
 import { listAt, listedLockJson } from '../../views/lock-json.js';
-import { pendingText } from '../../views/sync-status.js';
+import { pendingText, unconfirmedText } from '../../views/sync-status.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { FORWARD_SLACK_MS } from '../limits.js';
+import type { Lacking } from '../shards/await-shards.js';
 import { type Caller, guarded, type Upstream } from '../upstream/upstream.js';
 import { answerError, answerJson, answerJsonText, answerRefusal, type NodeInfo } from './answer.js';
 import { fastResponse } from './api/fast-response.js';
@@ -37,7 +38,7 @@ export interface ForwardedRequest {
   /** The session that the operation names, with its secret; null for none. */
   readonly session: { readonly id: Uint8Array; readonly secret: Uint8Array } | null;
   /** For a change that shards pass on: resolves with those that do not have it yet. */
-  readonly awaitShards?: ((reply: Reply) => Promise<string[]>) | undefined;
+  readonly awaitShards?: ((reply: Reply) => Promise<Lacking>) | undefined;
 }
 
 /** The members of a grant that an explanation of its lease brings up to date. */
@@ -179,7 +180,7 @@ export class Exchange implements Caller {
     else if (forwarded.awaitShards) {
       forwarded
         .awaitShards(reply)
-        .then((shards) => this.concludeChange(body, shards))
+        .then((lacking) => this.concludeChange(body, lacking))
         .catch(call.onError);
     } else if (route.answer !== 'Grant') this.succeed(body);
     else if (reply.isReplay) this.checkHeld(body, reply.fields[0] as Uint8Array);
@@ -192,14 +193,15 @@ export class Exchange implements Caller {
   }
 
   /** A change that can take access away is not complete while a shard lacks it. */
-  private concludeChange(body: Json, shards: readonly string[]): void {
+  private concludeChange(body: Json, { shards, isPending }: Lacking): void {
     const { call, forwarded } = this;
     const pending = shards.length > 0 && { pending_shards: shards };
     if (call.isOver) this.done(0);
     else if (pending && mayNarrow(forwarded.route.command?.number ?? 0)) {
       const detail = { ...pending, request_id: forwarded.asked.key };
       const code = ErrorCode.UnknownOutcome;
-      this.done(answerError(call, this.nodeInfo(), code, pendingText(shards), detail));
+      const message = isPending ? pendingText(shards) : unconfirmedText(shards);
+      this.done(answerError(call, this.nodeInfo(), code, message, detail));
     } else this.succeed({ ...body, ...pending });
   }
 

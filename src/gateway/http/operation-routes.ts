@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { MS_PER_S } from '../../collections/units.js';
 import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
-import { Commands, isAccessChange, isConfigChange } from '../../schema/commands.js';
+import { Commands, isAccessChange, isConfigChange, mayNarrow } from '../../schema/commands.js';
 import type { ExplainSteps } from '../../views/explain/question.js';
 import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -187,7 +187,7 @@ export class OperationRoutes {
     const { replica } = this.options;
     if (!command?.isLogged || !isConfigChange(command) || !replica.syncStatus().syncing) return;
     const untilMs = performance.now() + deadlineMs;
-    return (reply) => awaitShards(replica, reply, untilMs);
+    return (reply) => awaitShards(replica, reply, untilMs, mayNarrow(command.number));
   }
 
   /** The operation's request id and session. Null if the call was rejected. */

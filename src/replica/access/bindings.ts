@@ -1,5 +1,5 @@
 /**
- * Finds the principal that a token's claims or a certificate's URI names are bound to. An exact
+ * Finds the binding that a token's claims or a certificate's URI names match. An exact
  * binding beats a prefix, a longer value beats a shorter one, and then their names decide.
  */
 import { Buffer } from 'node:buffer';
@@ -44,16 +44,18 @@ export class Bindings {
     }
   }
 
-  /** Returns the name of the bound principal, or '' if there is none. */
-  ofClaims(issuers: readonly string[], claims: Claims): string {
+  ofClaims(issuers: readonly string[], claims: Claims): BindingRecord | undefined {
     return this.best(issuers, (claim) => valuesOf(claims, Buffer.from(claim, 'latin1').toString()));
   }
 
-  ofUris(uris: string): string {
+  ofUris(uris: string): BindingRecord | undefined {
     return this.best([''], () => uris.split(' '));
   }
 
-  private best(issuers: readonly string[], valuesAt: (claim: string) => string[]): string {
+  private best(
+    issuers: readonly string[],
+    valuesAt: (claim: string) => string[],
+  ): BindingRecord | undefined {
     const found: BindingRecord[] = [];
     for (const issuer of issuers) {
       for (const [claim, lengths] of this.lengths.get(issuer) ?? []) {
@@ -61,7 +63,7 @@ export class Bindings {
           found.push(...this.matches(issuer, claim, text, lengths));
       }
     }
-    return found.sort(byPrecedence)[0]?.principal ?? '';
+    return found.sort(byPrecedence)[0];
   }
 
   private matches(

@@ -3,6 +3,7 @@
 import { assert } from '../../collections/assert.js';
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import {
+  type BindingRecord,
   type Rule,
   Switch,
   TOKEN_ID_DIGITS,
@@ -105,6 +106,13 @@ export class Identities {
     return this.table.get('principal', this.certified(credential)) !== undefined;
   }
 
+  /** The binding by which a valid credential logs in, if it uses one. */
+  bindingOf({ tokenHash, signed, certificateUris }: Credential): BindingRecord | undefined {
+    const binding = signed?.verified ? this.vouchedBinding(signed.verified) : undefined;
+    if (tokenHash !== null) return typeof binding === 'string' ? undefined : binding;
+    return certificateUris ? this.bindings.ofUris(certificateUris) : undefined;
+  }
+
   /** Returns the wall clock time in ms at which the credential expires, or Infinity. */
   expiryOf({ tokenHash, signed }: Credential): number {
     if (tokenHash === null || this.isOpen) return Number.POSITIVE_INFINITY;
@@ -157,8 +165,15 @@ export class Identities {
     return workload;
   }
 
+  private workloadOf(verified: Verified): Identity | TokenFault {
+    const binding = this.vouchedBinding(verified);
+    if (typeof binding === 'string') return binding;
+    const identity = this.admitted(binding.principal, 'token');
+    return identity === NOBODY ? 'unbound' : identity;
+  }
+
   /** The issuer and its keys may have changed since the token was verified. */
-  private workloadOf({ issuers, key, claims }: Verified): Identity | TokenFault {
+  private vouchedBinding({ issuers, key, claims }: Verified): BindingRecord | TokenFault {
     const vouching: string[] = [];
     let fault: TokenFault = 'issuer';
     for (const [name, { issuer, audience }] of issuers) {
@@ -169,13 +184,13 @@ export class Identities {
       else fault = 'unknown_key';
     }
     if (vouching.length === 0) return fault;
-    const identity = this.admitted(this.bindings.ofClaims(vouching, claims), 'token');
-    return identity === NOBODY ? 'unbound' : identity;
+    return this.bindings.ofClaims(vouching, claims) ?? 'unbound';
   }
 
   /** Returns a certificate's principal name, or ''. A bound URI beats the common name. */
   private certified({ certificateName, certificateUris }: Credential): string {
-    return (certificateUris && this.bindings.ofUris(certificateUris)) || (certificateName ?? '');
+    const binding = certificateUris ? this.bindings.ofUris(certificateUris) : undefined;
+    return binding?.principal ?? certificateName ?? '';
   }
 
   private admitted(name: string, login: 'token' | 'certificate'): Identity {

@@ -1,5 +1,6 @@
 /** Answers the queries about the shard map, and those that precede a change of it. */
 import { textBytes } from '../../collections/byte-text.js';
+import { sizeOf } from '../../core/locks/sync/journal.js';
 import { syncOf } from '../../core/locks/sync/sync-state.js';
 import { layoutDigest } from '../../schema/shards/layout.js';
 import { tablesUnder } from '../../schema/shards/table.js';
@@ -68,7 +69,7 @@ export function shardStatus(state: ReadContext): ShardStatus {
     grace_ms_needed: Math.max(machine.greatestTtlMs, shards.restoredGraceMs),
     grace_ms_left: Math.max(0, machine.grantsFrom - now),
     detour_ms_left: Math.max(0, shards.detourUntil - now),
-    restored_changes: syncOf(machine.access).restoredChanges,
+    restored_changes: sizeOf(syncOf(machine.access).restored),
   };
 }
 

@@ -85,12 +85,12 @@ function changesAfter(state: ReadContext, seen: Vector): SharedChange[] {
 
 function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeContent {
   const { machine, access, sharedConfig } = state;
-  const { isOn, seen, held, settled } = syncOf(machine.access);
+  const { isOn, seen, held, settled, restored } = syncOf(machine.access);
   const { record, from, position } = request;
   const update = record?.cluster_id === from ? addressUpdate(state, record) : null;
   if (update !== null) access.port.submit(update);
   return {
-    state: { isOn, seen, roster: rosterOf(machine), held },
+    state: { isOn, seen, roster: rosterOf(machine), held, restored },
     settled,
     shards: machine.shards.shards,
     changes: changesAfter(state, request.seen),

@@ -91,10 +91,10 @@ function isChange(change: unknown): boolean {
 
 function isContent(content: unknown): boolean {
   const { state, settled, shards, changes, digest, page } = Object(content);
-  const { isOn, seen, roster, held } = Object(state);
+  const { isOn, seen, roster, held, restored } = Object(state);
   return (
     typeof isOn === 'boolean' &&
-    [seen, settled].every(isVector) &&
+    [seen, settled, restored].every(isVector) &&
     [roster, digest].every(isShort) &&
     isListOf(held, isShort) &&
     JSON.stringify([state, settled]).length <= SYNC_TEXT_BYTES_MAX / 2 &&

@@ -1,8 +1,12 @@
 /** Says how far the other shards have this shard's configuration, from the replicated records. */
 import { textBytes } from '../../collections/byte-text.js';
-import { includes } from '../../core/locks/sync/journal.js';
-import type { JournalRecord, PeerRecord } from '../../core/locks/sync/records.js';
-import { otherShards, peerOf, syncOf, takesPart } from '../../core/locks/sync/sync-state.js';
+import {
+  isInEffect,
+  otherShards,
+  peerOf,
+  syncOf,
+  takesPart,
+} from '../../core/locks/sync/sync-state.js';
 import { shardName } from '../../schema/shards/layout.js';
 import type { PeerSync, SyncStatus } from '../../views/sync-status.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
@@ -16,17 +20,6 @@ export function recordName(key: string, showsNames = true): string {
   const kind = key.slice(0, key.indexOf('/'));
   const name = showsNames ? decodeText(textBytes(key.slice(kind.length + 1))) : '';
   return kind === 'open' ? 'authentication' : `${kind} ${name}`.trimEnd();
-}
-
-function lackedBy(
-  peer: PeerRecord | undefined,
-  journal: readonly JournalRecord[],
-): JournalRecord[] {
-  const { isOn = false, seen = {}, held = [] } = peer?.state ?? {};
-  const isHeld = ([key]: readonly unknown[]): boolean => held.includes(String(key));
-  return journal.filter(
-    ({ change }) => !isOn || !includes(seen, change) || change.writes.some(isHeld),
-  );
 }
 
 /** Without `status`, a caller learns only what it needs to wait for a change of its own. */
@@ -44,7 +37,7 @@ export function readSyncStatus(state: ReadContext, rights: Rights): SyncStatus {
   const journal = [...access.all('change').values()].sort((a, b) => a.position - b.position);
   const peers = (takesPart(machine) ? otherShards(machine) : []).map((shard): PeerSync => {
     const peer = peerOf(machine, shard);
-    const lacked = lackedBy(peer, journal);
+    const lacked = journal.filter(({ change }) => !isInEffect(change, peer?.state));
     const keys = [...new Set(lacked.flatMap(({ change }) => change.writes.map(([key]) => key)))];
     const sinceMs = Math.min(lacked[0]?.at ?? nowMs, peer?.differingSince || nowMs);
     const count = keys.length + (peer?.differingCount ?? 0);

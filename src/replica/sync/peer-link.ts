@@ -122,12 +122,17 @@ export class PeerLink {
     const settled = covers(own, content.settled) ? {} : { settled: content.settled };
     const changes = newChanges(union(own, content.settled), content);
     const { operations, revoked, ...differences } = this.comparison.advance(state, content);
-    const { isOn, seen, roster, held } = content.state;
+    const { isOn, seen, roster, held, restored } = content.state;
     const fault =
       held.length > 0
         ? summary(`it cannot safely change ${held.map((each) => recordName(each))}`)
         : '';
-    const report = { ...peer, fault, state: { isOn, seen, roster, held }, ...differences };
+    const report = {
+      ...peer,
+      fault,
+      state: { isOn, seen, roster, held, restored },
+      ...differences,
+    };
     return {
       operations: [
         ...content.shards.map((each) => addressUpdate(state, each)).filter((each) => each !== null),

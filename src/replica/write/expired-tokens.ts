@@ -4,6 +4,7 @@
  */
 import { subjectOf } from '../../core/locks/access/change.js';
 import { TOKEN_ID_DIGITS, TOKENS_PER_PRINCIPAL_MAX } from '../../core/locks/access/records.js';
+import { EXPIRY_REQUEST } from '../../core/locks/sync/own-changes.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { Tally } from '../connections/in-flight.js';
@@ -24,7 +25,7 @@ export function makeRoomForToken(state: ReadContext): void {
     const subject = hash.slice(0, TOKEN_ID_DIGITS);
     const fields = { subject, actor: 'cluster', reason: 'the token has expired' };
     // With this request id, a second revocation in flight is a retry and not a refusal.
-    const request = `expired-${subject}-${expiresAt}`;
+    const request = `${EXPIRY_REQUEST}${subject}-${expiresAt}`;
     addOwnOperation(state, operationOf(Commands.TokenRevoke, fields, { request }));
   }
 }

@@ -1,6 +1,7 @@
 /** Logs the credential and the address of a caller ahead of its change of the configuration. */
-import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
-import { takesPart } from '../../core/locks/sync/sync-state.js';
+import { textBytes } from '../../collections/byte-text.js';
+import { bindingName, TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
+import { isShared } from '../../core/locks/sync/sync-state.js';
 import { Commands, isAccessChange, isConfigChange } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { CLAIM_BYTES_MAX } from '../../schema/identity-commands.js';
@@ -21,16 +22,18 @@ function printable(text: string | null, lengthMax: number): string | null {
 
 export function addSender(state: ReadContext, connection: Connection, row: CommandRow): void {
   const { credential, identity, origin } = connection;
-  const isShared = takesPart(state.machine);
-  if (!(isShared ? isConfigChange(row) : isAccessChange(row))) return;
+  const isSharded = isShared(state.machine);
+  if (!(isSharded ? isConfigChange(row) : isAccessChange(row))) return;
   if (state.machine.featureLevel < FEATURE_LEVEL_ISOLATION || identity.kind === 'node') return;
   const isNamed = identity.kind === 'named';
   const address = credential.address ?? (origin.isMember ? '' : origin.address);
+  const binding = isSharded && isNamed && state.access.identities.bindingOf(credential);
   const fields = {
     byTokenId: isNamed ? credential.tokenHash?.slice(0, TOKEN_ID_DIGITS) : null,
     byAddress: printable(address, ADDRESS_BYTES_MAX),
     bySubject: isNamed ? printable(subjectOfCredential(credential), CLAIM_BYTES_MAX) : null,
-    sentOnce: (isShared && isGateway(connection)) || null,
+    sentOnce: (isSharded && isGateway(connection)) || null,
+    byBinding: binding ? textBytes(bindingName(binding)) : null,
   };
   addOwnOperation(state, operationOf(Commands.Sender, fields));
 }

@@ -11,7 +11,7 @@ const RESTORE = 'core/locks/snapshot/restored-state.ts';
 const LAYOUT = 'schema/shards/layout.ts';
 const REJOIN = 'ops/shards/rejoin.ts';
 const MERGE = 'core/locks/sync/merge.ts';
-const JOURNAL = 'core/locks/sync/apply-journal.ts';
+const START = 'core/locks/sync/start.ts';
 const STORE_REFUSAL =
   'if (command.requestKind === RequestKind.Sequence) storeResult(state, command, outcome);';
 const KEEP_ROWS = {
@@ -275,7 +275,7 @@ const BUGS: readonly Plant[] = [
     name: 'a restore drops the narrowings that only its backup has',
     theme: 'restored access',
     checker: 'nothing comes back',
-    file: JOURNAL,
+    file: START,
     find: 'if (!isNarrowing(write) || ',
     replace: 'if (isNarrowing(write) || write.length > 0 || ',
   },
@@ -291,7 +291,7 @@ const BUGS: readonly Plant[] = [
     name: 'a restored shard passes on the grants of its backup',
     theme: 'restored access',
     checker: 'spreads nothing',
-    file: JOURNAL,
+    file: START,
     find: 'if (!isNarrowing(write) || ',
     replace: 'if ((isNarrowing(write) && write.length < 0) || ',
   },

@@ -110,12 +110,12 @@ t.test('an exact binding wins, and then the longest prefix', async (t) => {
     { sub: 's://a' },
   ];
   t.strictSame(
-    claims.map((each) => bindings.ofClaims(['k'], each)),
+    claims.map((each) => bindings.ofClaims(['k'], each)?.principal ?? ''),
     ['wide', 'narrow', 'group', '', ''],
   );
-  t.equal(bindings.ofClaims(['other'], { sub: 'a:c' }), '');
+  t.equal(bindings.ofClaims(['other'], { sub: 'a:c' }), undefined);
   t.strictSame(
-    ['a:c s://a', 's://ab'].map((uris) => bindings.ofUris(uris)),
+    ['a:c s://a', 's://ab'].map((uris) => bindings.ofUris(uris)?.principal ?? ''),
     ['uri', ''],
   );
 });

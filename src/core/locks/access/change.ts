@@ -72,6 +72,7 @@ export function administratorsOf(access: AccessTable): string[] {
 function hasAdministrator(access: AccessTable): boolean {
   return administratorsOf(access).some((name) => {
     const { login, tokens = [] } = access.get('principal', name) ?? {};
+    if (login === 'none') return false;
     if (login !== 'token' && access.cluster.isTlsRequired) return true;
     return login !== 'certificate' && tokens.length > 0;
   });

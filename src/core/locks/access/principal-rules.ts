@@ -2,6 +2,7 @@
 
 import { byteText } from '../../../collections/byte-text.js';
 import { hexOf } from '../../../collections/bytes.js';
+import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import { ADMIN_ROLE, ANONYMOUS } from '../../../schema/verbs.js';
 import type { Command } from '../command.js';
 import type { AccessTable } from './access-table.js';
@@ -60,7 +61,8 @@ export function setPrincipal(change: Change, command: Command): RuleViolation | 
   const { loginOffset, loginBytes } = command;
   const login =
     loginOffset < 0 ? (known?.login ?? 'any') : byteText(bytes, loginOffset, loginBytes);
-  if (login !== 'any' && login !== 'token' && login !== 'certificate') {
+  const isNone = login === 'none' && change.featureLevel >= FEATURE_LEVEL_SYNC;
+  if (login !== 'any' && login !== 'token' && login !== 'certificate' && !isNone) {
     return invalid('login', `login is "${login}"; it must be token, certificate or any`);
   }
   const record = { number: numberFor(change, name), tenant, roles, tokens: known?.tokens ?? [] };
@@ -110,14 +112,11 @@ function keepFormerName(change: Change, name: string, number: number): void {
   }
 }
 
+/** The new principal can do nothing until its further facts are stored. */
 export function createPrincipal(change: Change, name: string): void {
   if (change.access.all('principal').has(name)) return;
-  change.put('principal', name, {
-    number: numberFor(change, name),
-    tenant: '',
-    roles: [],
-    tokens: [],
-  });
+  const number = numberFor(change, name);
+  change.put('principal', name, { number, tenant: '', roles: [], tokens: [], login: 'none' });
 }
 
 /** Returns false if there is no such principal. */
@@ -128,15 +127,6 @@ export function dropPrincipal(change: Change, name: string): boolean {
   change.put('principal', name);
   keepFormerName(change, name, known.number);
   return true;
-}
-
-/** With its new number, the principal owns nothing. */
-export function renumberPrincipal(change: Change, name: string): void {
-  const known = change.access.get('principal', name);
-  if (known === undefined) return;
-  change.put('principal', name);
-  change.put('principal', name, { ...known, number: numberFor(change, name) });
-  keepFormerName(change, name, known.number);
 }
 
 export function removePrincipal(change: Change, command: Command): RuleViolation | null {

@@ -25,6 +25,8 @@ export interface TokenRecord {
   readonly expiresAt: number;
 }
 
+export const LOGINS = ['certificate', 'token'] as const;
+
 export interface PrincipalRecord {
   /** From 2 up, never reused, so a new principal of the same name owns nothing. */
   readonly number: number;
@@ -32,8 +34,11 @@ export interface PrincipalRecord {
   readonly tenant: string;
   readonly roles: readonly string[];
   readonly tokens: readonly TokenRecord[];
-  /** The only kind of credential that it may log in with; absent for any. */
-  readonly login?: 'token' | 'certificate';
+  /**
+   * The only kind of credential that it may log in with; absent for any. It is `none` after two
+   * shards have each taken away one kind.
+   */
+  readonly login?: (typeof LOGINS)[number] | 'none';
 }
 
 /** An issuer of JSON Web Tokens. One of `jwksUrl` and `jwks` is ''. */

@@ -71,7 +71,8 @@ export function ofCluster(rule: Handler): Handler {
 function applySender(state: MachineState, command: Command): void {
   const tokenId = byteText(command.bytes, command.byTokenIdOffset, command.byTokenIdBytes);
   const place = { index: state.appliedIndex, position: state.events.position };
-  state.sender = { ...place, tokenId, isSentOnce: command.sentOnce };
+  const bindingName = byteText(command.bytes, command.byBindingOffset, command.byBindingBytes);
+  state.sender = { ...place, tokenId, bindingName, isSentOnce: command.sentOnce };
 }
 
 function applyTokensUsed({ access, jobs }: MachineState, command: Command): void {

@@ -8,11 +8,12 @@ import {
   withShard,
 } from '../../../schema/shards/layout.js';
 import { Change } from '../access/change.js';
-import { renumberPrincipal } from '../access/principal-rules.js';
+import { dropPrincipal } from '../access/principal-rules.js';
 import type { Command } from '../command.js';
+import { endRevokedWaits } from '../grants/revoked-names.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
-import { applyJournal, turnOn } from '../sync/apply-journal.js';
+import { applyJournal } from '../sync/apply-journal.js';
 import { kindOf, partsOf } from '../sync/facts.js';
 import { idOf, includes, isNext, type SharedChange, union, type Vector } from '../sync/journal.js';
 import { isCopy } from '../sync/merge.js';
@@ -23,6 +24,7 @@ import {
   REVOKED_TOKENS_MAX,
   type SyncReport,
 } from '../sync/records.js';
+import { turnOn } from '../sync/start.js';
 import {
   addToJournal,
   isAbreast,
@@ -63,10 +65,11 @@ function applyChange(state: MachineState, command: Command): void {
   state.jobs.stepsLeft -= access.all('change').size >> 4;
   if (isKnown || change.writes.length === 0) return;
   namedEvent(state, command, EventKind.Access);
-  // A principal that is created again before the next merge must not own the old one's leases.
+  // A principal that is created again before the next merge must have nothing of the old one.
   for (const [key, value] of isOn ? change.writes : []) {
     if (kindOf(key) !== 'principal' || value !== null) continue;
-    renumberPrincipal(new Change(access, state.featureLevel), partsOf(key)[0] as string);
+    dropPrincipal(new Change(access, state.featureLevel), partsOf(key)[0] as string);
+    state.jobs.after(endRevokedWaits(state));
   }
 }
 
@@ -141,9 +144,8 @@ function applyReport(state: MachineState, command: Command): void {
   putSync(access, { unsafe: report.unsafe });
   if (report.members !== undefined) storeMembers(state, command, report.members);
   if (report.peer !== undefined) storePeer(state, report.peer, report);
-  const isDue = before.isOn ? before.isBehind || before.held.length > 0 : isAbreast(state);
-  if (isDue) applyJournal(state, command);
-  if (isDue && !before.isOn) turnOn(state, command);
+  if (before.isOn && (before.isBehind || before.held.length > 0)) applyJournal(state, command);
+  if (!before.isOn && isAbreast(state)) turnOn(state, command);
   const settled = settledChanges(state);
   forget(
     state,

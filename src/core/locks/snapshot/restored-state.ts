@@ -16,7 +16,7 @@ import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
 import { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
-import { restartSync } from '../sync/apply-journal.js';
+import { restartSync } from '../sync/start.js';
 
 const TAG_GRACE = 12;
 

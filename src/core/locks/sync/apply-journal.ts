@@ -1,26 +1,23 @@
 /** Brings a shard's configuration into line with its journal, and reports the writes that lost. */
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind } from '../../../schema/events.js';
-import type { AccessTable } from '../access/access-table.js';
 import type { Command } from '../command.js';
 import { namedEvent } from '../commands/admin.js';
 import { endRevokedWaits } from '../grants/revoked-names.js';
 import type { MachineState } from '../machine-state.js';
-import { type Facts, isNarrowing, isSameValue, type Write, writesBetween } from './facts.js';
-import { covers, idOf, numberOf, type SharedChange, sizeOf } from './journal.js';
+import { type Facts, isSameValue, type Write, writesBetween } from './facts.js';
+import { idOf, type SharedChange } from './journal.js';
 import { type Merged, merge } from './merge.js';
-import { addOwnChange, markRevocations } from './own-changes.js';
 import { observe, settingFacts } from './read-facts.js';
-import { CONFLICTS_MAX, type Conflict, FIRST_SYNC_RECORD, type JournalRecord } from './records.js';
+import { CONFLICTS_MAX, type Conflict, type JournalRecord } from './records.js';
 import { storeFacts } from './store-facts.js';
 import { journalOf, putSync, syncOf } from './sync-state.js';
 
 const CONFLICT_KEYS_MAX = 4;
 const CONFLICT_KEY_BYTES_MAX = 128;
-const OWN_HEADING = { content: '', authority: {}, principal: 'cluster', isSentOnce: true };
 
 /** Returns the writes that had an effect. */
-function store(state: MachineState, command: Command, facts: Facts): Write[] {
+export function store(state: MachineState, command: Command, facts: Facts): Write[] {
   const attributionOf = (key: string): SharedChange['attribution'] =>
     journalOf(state.access).findLast(
       ({ attribution, writes }) => attribution && writes[0]?.[0] === key,
@@ -69,42 +66,4 @@ export function applyJournal(state: MachineState, command: Command): void {
   reportConflicts(state, command, merged);
   state.jobs.stepsLeft -= merged.facts.size + journal.length;
   if (writes.length > 0) state.jobs.after(endRevokedWaits(state));
-}
-
-/** Passes on the narrowings that the other shards may not have. Call it after `applyJournal`. */
-export function turnOn(state: MachineState, command: Command): void {
-  const { access } = state;
-  const { seen } = syncOf(access);
-  const pending = [...access.all('pending')].sort(([a], [b]) => (a < b ? -1 : 1));
-  const writes = pending.flatMap(([, { write, of }]) => (of && covers(seen, of) ? [] : [write]));
-  for (const [key] of pending) access.put('pending', key, undefined);
-  putSync(access, { isOn: true });
-  const facts: Facts = new Map(writes.map(([key, value]) => [key, value]));
-  // The removal of a principal also ends what it has been given since.
-  writes.push(...store(state, command, facts).filter(([key]) => !facts.has(key)));
-  if (writes.length === 0) return;
-  markRevocations(state, writes);
-  addOwnChange(state, { ...OWN_HEADING, request: state.clusterId }, writes);
-  state.jobs.after(endRevokedWaits(state));
-}
-
-/**
- * A restored shard starts the exchange anew, as another origin. Of its backup's changes it keeps
- * only the narrowings, in case no other shard has them.
- */
-export function restartSync(access: AccessTable): void {
-  const saved = access.get('sync', '');
-  if (saved === undefined) return;
-  const journal = journalOf(access);
-  const { facts } = merge(journal);
-  for (const change of journal) {
-    for (const write of change.writes) {
-      if (!isNarrowing(write) || !isSameValue(write[1], facts.get(write[0]) ?? null)) continue;
-      access.put('pending', write[0], { write, of: { [change.origin]: numberOf(change) } });
-    }
-    access.put('change', idOf(change), undefined);
-  }
-  for (const number of [...access.all('peer').keys()]) access.put('peer', number, undefined);
-  const restoredChanges = Math.max(saved.restoredChanges, sizeOf(saved.seen));
-  access.put('sync', '', { ...FIRST_SYNC_RECORD, restoredChanges });
 }

@@ -7,8 +7,11 @@ import { type Command, PRINCIPAL_BUILT_IN, PRINCIPAL_CLUSTER } from '../command.
 import { ANONYMOUS_ROLE, type Facts, fingerprintOf, OPEN } from './facts.js';
 import { recordFacts } from './read-facts.js';
 
-/** The bindings of a principal are recorded up to this many bytes of their keys. */
-const BINDING_KEY_BYTES_MAX = 1_024;
+/** What the leader has logged about the caller. Each is '' if the caller used none. */
+export interface Credential {
+  readonly tokenId: string;
+  readonly bindingName: string;
+}
 
 /** The first role that allows the command, with the key of its rule. */
 function grantOf(
@@ -27,40 +30,39 @@ function grantOf(
   return null;
 }
 
-/** The machine does not know which binding admitted the caller. The recently changed come first. */
-function addBindings(facts: Facts, access: AccessTable, principal: string): void {
-  const own = [...access.all('binding')].filter(([, each]) => each.principal === principal);
-  if (own.length === 0) return;
-  const changes = [...access.all('change').values()];
-  const recent = new Set(changes.flatMap(({ change }) => change.writes.map(([key]) => key)));
-  const rank = (name: string): number => Number(!recent.has(`binding/${name}`));
-  let bytes = 0;
-  for (const [name, binding] of own.sort(([a], [b]) => rank(a) - rank(b) || (a < b ? -1 : 1))) {
-    if (bytes > BINDING_KEY_BYTES_MAX) return;
-    bytes += JSON.stringify(name).length + binding.issuer.length + 64;
-    facts.set(`binding/${name}`, binding);
-    const issuer = access.get('issuer', binding.issuer);
-    if (issuer !== undefined) facts.set(`issuer/${binding.issuer}`, issuer);
+/** The token or the binding that admitted the caller. Null if that is gone. */
+function credentialFacts(access: AccessTable, name: string, sender: Credential): Facts | null {
+  const { tokenId, bindingName } = sender;
+  const own = new Map(recordFacts('principal', name, access.get('principal', name)));
+  const keys = [`login/${name}/${tokenId === '' ? 'certificate' : 'token'}`];
+  const binding = access.get('binding', bindingName);
+  if (binding?.principal === name) {
+    own.set(`binding/${bindingName}`, binding);
+    own.set(`issuer/${binding.issuer}`, access.get('issuer', binding.issuer) ?? null);
   }
+  if (bindingName !== '') keys.push(`binding/${bindingName}`);
+  else if (tokenId !== '') keys.push(`token/${tokenId}`);
+  if (binding?.issuer) keys.push(`issuer/${binding.issuer}`);
+  if (access.get('revoked', tokenId) || keys.some((key) => !own.get(key))) return null;
+  return new Map(keys.map((key) => [key, own.get(key) ?? null]));
 }
 
-function factsFor(access: AccessTable, command: Command, tokenId: string): Facts | null {
+function factsFor(access: AccessTable, command: Command, sender: Credential | null): Facts | null {
   const { isAuthEnabled, anonymousRole } = access.cluster;
   if (command.principal === PRINCIPAL_CLUSTER) return new Map();
   if (!isAuthEnabled) return new Map([[OPEN, true]]);
   const name = access.nameOf(command.principal) ?? '';
   const record = access.get('principal', name);
   const isAnonymous = command.principal === PRINCIPAL_BUILT_IN;
-  const isKnown = record?.number === command.principal && !access.get('revoked', tokenId);
   const grant = grantOf(access, isAnonymous ? [anonymousRole] : (record?.roles ?? []), command);
-  if (grant === null || !(isAnonymous || isKnown)) return null;
+  if (grant === null || !(isAnonymous || record?.number === command.principal)) return null;
   const [role, ...rule] = grant;
   const facts: Facts = new Map(rule.map((key) => [key, true]));
   if (isAnonymous) return facts.set(ANONYMOUS_ROLE, anonymousRole);
-  const token = new Map(recordFacts('principal', name, record)).get(`token/${tokenId}`);
-  if (token === undefined) addBindings(facts, access, name);
-  else facts.set(`token/${tokenId}`, token);
-  return facts.set(`principal/${name}`, true).set(`member/${name}/${role}`, true);
+  facts.set(`principal/${name}`, true).set(`member/${name}/${role}`, true);
+  // A command that was admitted just before the exchange could begin names no credential.
+  const credential = sender === null ? [] : credentialFacts(access, name, sender);
+  return credential && new Map([...facts, ...credential]);
 }
 
 /**
@@ -70,8 +72,8 @@ function factsFor(access: AccessTable, command: Command, tokenId: string): Facts
 export function authorityOf(
   access: AccessTable,
   command: Command,
-  tokenId: string,
+  sender: Credential | null,
 ): Record<string, string> | null {
-  const facts = factsFor(access, command, tokenId);
+  const facts = factsFor(access, command, sender);
   return facts && Object.fromEntries([...facts].map(([key, value]) => [key, fingerprintOf(value)]));
 }

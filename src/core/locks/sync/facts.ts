@@ -68,14 +68,12 @@ export function compareKeys(left: string, right: string): number {
 }
 
 /** True if the write takes access away. It then wins over the writes that did not see it. */
-export function isNarrowing([key, value, before]: Write): boolean {
+export function isNarrowing([key, value]: Write): boolean {
   switch (kindOf(key)) {
     case 'disabled':
       return value !== null;
     case 'setting':
       return value === 'required';
-    case 'login':
-      return value === null || before === 'any';
     case 'quota':
     case 'policy':
       return false;

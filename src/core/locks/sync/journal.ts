@@ -24,6 +24,8 @@ export interface SharedChange {
   /** True if the caller sends it to no other shard. */
   readonly isSentOnce: boolean;
   readonly writes: readonly Write[];
+  /** True if it only removes a token that had expired, and so was valid for all its changes. */
+  readonly isExpiry?: true;
   /** The actor and the reason, if it disables a name. */
   readonly attribution?: readonly [actor: string, reason: string];
 }
@@ -61,6 +63,10 @@ export function union(left: Vector, right: Vector): Vector {
   return combine(left, right, Math.max);
 }
 
+export function intersection(left: Vector, right: Vector): Vector {
+  return combine(left, right, Math.min);
+}
+
 export function sizeOf(vector: Vector): number {
   return Object.values(vector).reduce((sum, count) => sum + count, 0);
 }
@@ -96,7 +102,7 @@ export function settledCount(
   let seenByRest = prefixes.at(-1) as Vector;
   for (let count = ordered.length; count > 0 && stable > 0; count -= 1) {
     if (count <= stable && covers(seenByRest, prefixes[count] as Vector)) return count;
-    seenByRest = combine(seenByRest, (ordered[count - 1] as SharedChange).seen, Math.min);
+    seenByRest = intersection(seenByRest, (ordered[count - 1] as SharedChange).seen);
   }
   return 0;
 }

@@ -103,10 +103,13 @@ function resolve(entries: readonly Entry[]): FactValue {
   return winner === undefined ? (entries[0] as Entry).write[2] : winner.write[1];
 }
 
-/** True if the fact was there for this write, and nobody took it away without knowing of that. */
+/** True if the fact was there for this write, and nobody took it away or replaced it unawares. */
 function holdsFor(entry: Entry, history: readonly Entry[] = [], fingerprint?: string): boolean {
+  const takesAway = ({ write: [, value], change }: Entry): boolean =>
+    change.isExpiry !== true &&
+    (value === null || (fingerprint !== undefined && fingerprintOf(value) !== fingerprint));
   const isRival = (other: Entry): boolean =>
-    other.isNarrowing && !knows(entry.change, other) && !knows(other.change, entry);
+    !knows(entry.change, other) && !knows(other.change, entry) && takesAway(other);
   if (history.some(isRival)) return false;
   const seen = history.filter(({ change }) => {
     const isOwn = change === entry.change;

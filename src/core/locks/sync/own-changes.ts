@@ -5,31 +5,33 @@ import { OutcomeCode } from '../../../schema/errors.js';
 import { isPresent } from '../../../schema/flat-fields.js';
 import { layoutOf } from '../../../schema/layouts.js';
 import { ErrorReason } from '../../../schema/reasons.js';
-import { digestOfTexts, FEATURE_LEVEL_SYNC, shardName } from '../../../schema/shards/layout.js';
+import { digestOfTexts, shardName } from '../../../schema/shards/layout.js';
 import { ANONYMOUS } from '../../../schema/verbs.js';
 import { subjectOf } from '../access/change.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import type { Handler } from '../commands/handler.js';
-import type { MachineState } from '../machine-state.js';
+import type { MachineState, Sender } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { badRequestReason } from '../queries/bad-request-reason.js';
 import { authorityOf } from './authority.js';
 import { isNarrowing, kindOf, partsOf, type Write, writesBetween } from './facts.js';
-import { originOf, type SharedChange, union } from './journal.js';
-import { observe } from './read-facts.js';
+import { originOf, type SharedChange, union, type Vector } from './journal.js';
+import { disabledKey, observe } from './read-facts.js';
 import { CHANGE_PART_BYTES } from './records.js';
-import { addToJournal, markRevoked, syncOf, takesPart } from './sync-state.js';
+import { addToJournal, isShared, markRevoked, syncOf, takesPart } from './sync-state.js';
 
 type Heading = Omit<SharedChange, 'origin' | 'seen' | 'shard' | 'writes'>;
 
 const TOKEN_ID = /^[0-9a-f]{16}$/;
-const NO_SENDER = { tokenId: '', isSentOnce: false };
+/** The request id with which a leader removes an expired token begins with this. */
+export const EXPIRY_REQUEST = 'expired-';
 
 /** Appends writes that are in effect already. Many of them become several changes. */
 export function addOwnChange(
   state: MachineState,
   heading: Heading,
   writes: readonly Write[],
+  knew: Vector = syncOf(state.access).seen,
 ): void {
   const { access, shards } = state;
   const parts: Write[][] = [[]];
@@ -45,8 +47,7 @@ export function addOwnChange(
   }
   const [origin, shard] = [originOf(state.clusterId), shardName(shards, shards.self)];
   for (const part of parts) {
-    const { seen: before } = syncOf(access);
-    const seen = union(before, { [origin]: (before[origin] ?? 0) + 1 });
+    const seen = union(knew, { [origin]: (syncOf(access).seen[origin] ?? 0) + 1 });
     addToJournal(state, { origin, seen, shard, ...heading, writes: part });
   }
 }
@@ -68,9 +69,9 @@ function contentOf(command: Command): string {
   return digestOfTexts([JSON.stringify([command.kind, command.isPrefix, values])]);
 }
 
-function senderOf({ sender, appliedIndex, events }: MachineState): typeof NO_SENDER {
+function senderOf({ sender, appliedIndex, events }: MachineState): Sender | null {
   const isAhead = sender?.index === appliedIndex && sender.position === events.position - 1;
-  return isAhead ? sender : NO_SENDER;
+  return isAhead ? sender : null;
 }
 
 function principalName({ access }: MachineState, { principal }: Command): string {
@@ -96,55 +97,71 @@ function remember({ access }: MachineState, writes: readonly Write[]): void {
   }
 }
 
+function headingOf(state: MachineState, command: Command): Omit<Heading, 'authority'> {
+  const { bytes, kind } = command;
+  const requestId = byteText(bytes, command.requestOffset, command.requestBytes);
+  const content = contentOf(command);
+  const isOfNode = command.principal === PRINCIPAL_CLUSTER;
+  const attribution = [
+    byteText(bytes, command.actorOffset, command.actorBytes),
+    byteText(bytes, command.reasonOffset, command.reasonBytes),
+  ] as const;
+  return {
+    request: digestOfTexts([content + requestId]),
+    content,
+    principal: principalName(state, command),
+    isSentOnce: isOfNode || senderOf(state)?.isSentOnce === true,
+    ...(kind === CommandKind.Disable && { attribution }),
+    ...(isOfNode && requestId.startsWith(EXPIRY_REQUEST) && { isExpiry: true }),
+  };
+}
+
+/** The writes of a command that changed nothing here, but that the other shards must hear of. */
+function restatedWrites(command: Command, { code }: Outcome): Write[] | null {
+  const { kind, bytes, nameOffset, nameBytes, isPrefix } = command;
+  // Another shard may have enabled the name meanwhile.
+  if (kind === CommandKind.Disable && code === OutcomeCode.Ok) {
+    return [[disabledKey(byteText(bytes, nameOffset, nameBytes), isPrefix), true, true]];
+  }
+  // A recovery begins with a removal, which may find nothing. Another shard that recovers with the
+  // same token must still recognise it, or it would remove what the later steps have made.
+  const isOfNode = command.principal === PRINCIPAL_CLUSTER;
+  return isOfNode && kind === CommandKind.PrincipalRemove ? [] : null;
+}
+
 function runRecorded(rule: Handler, state: MachineState, command: Command, outcome: Outcome): void {
   const { access } = state;
-  const { bytes, requestOffset, requestBytes } = command;
-  const sender = senderOf(state);
   const { isOn } = syncOf(access);
-  const content = contentOf(command);
-  const request = digestOfTexts([content + byteText(bytes, requestOffset, requestBytes)]);
+  const heading = headingOf(state, command);
   // This is the late copy of a request that has arrived from another shard, and may be undone.
-  if (isOn && hasForeign(state, (each) => each.request === request)) return;
-  const authority = authorityOf(access, command, sender.tokenId);
+  if (isOn && hasForeign(state, ({ request }) => request === heading.request)) return;
+  const authority = authorityOf(access, command, senderOf(state));
   if (authority === null) {
     outcome.code = OutcomeCode.Forbidden;
     outcome.message = 'the caller lost the right to this change before it was made';
     return;
   }
-  const principal = principalName(state, command);
-  const writes = writesBetween(...observe(state, () => rule(state, command, outcome)));
-  markRevocations(state, writes);
+  const made = writesBetween(...observe(state, () => rule(state, command, outcome)));
+  markRevocations(state, made);
   if (isAbsent(state, command, outcome)) {
     // The token may have been made in a shard that is down.
     const id = command.kind === CommandKind.TokenRevoke ? subjectOf(command) : '';
     if (TOKEN_ID.test(id)) markRevoked(access, id);
     // A script that repeats a removal for each shard must not fail because the shards were faster.
-    if (hasForeign(state, (each) => each.content === content)) {
+    if (hasForeign(state, ({ content }) => content === heading.content)) {
       Object.assign(outcome, { code: OutcomeCode.Ok, blob: new Uint8Array(0), message: '' });
     }
   }
-  if (!takesPart(state)) return;
-  const attribution = command.kind === CommandKind.Disable && {
-    attribution: [
-      byteText(bytes, command.actorOffset, command.actorBytes),
-      byteText(bytes, command.reasonOffset, command.reasonBytes),
-    ] as const,
-  };
-  const isOfNode = command.principal === PRINCIPAL_CLUSTER;
-  const isSentOnce = sender.isSentOnce || isOfNode;
-  const heading = { request, content, authority, principal, isSentOnce, ...attribution };
-  // A recovery begins with a removal, which may find nothing. Another shard that recovers with the
-  // same token must still recognise it, or it would remove what the later steps have made.
-  const isRecovery = isOfNode && command.kind === CommandKind.PrincipalRemove;
-  if (!isOn) remember(state, writes);
-  else if (writes.length > 0 || isRecovery) addOwnChange(state, heading, writes);
+  const writes = made.length > 0 ? made : restatedWrites(command, outcome);
+  if (writes === null || !takesPart(state)) return;
+  if (isOn) addOwnChange(state, { ...heading, authority }, writes);
+  else remember(state, writes);
 }
 
 /** Wraps the rule of a change of the configuration. Without shards it adds nothing. */
 export function shared(rule: Handler): Handler {
   return (state, command, outcome) => {
-    const isShared = state.shards.isSharded && state.featureLevel >= FEATURE_LEVEL_SYNC;
-    if (isShared) runRecorded(rule, state, command, outcome);
+    if (isShared(state)) runRecorded(rule, state, command, outcome);
     else rule(state, command, outcome);
   };
 }

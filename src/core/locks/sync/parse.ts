@@ -6,7 +6,7 @@ import { NAME_BYTES_MAX } from '../../../limits.js';
 import { areSettingsValid, defaultSettings } from '../../../schema/settings.js';
 import { GRANTABLE_VERBS, type Verb } from '../../../schema/verbs.js';
 import { refuseName } from '../access/change.js';
-import { RECORD_BYTES_MAX } from '../access/records.js';
+import { LOGINS, RECORD_BYTES_MAX } from '../access/records.js';
 import { type FactKind, kindOf, partsOf } from './facts.js';
 import type { SharedChange, Vector } from './journal.js';
 import { settingsOf } from './read-facts.js';
@@ -60,7 +60,7 @@ const CHECKS: Readonly<Record<FactKind, Check>> = {
   rule: (value, key) => value === true && GRANTABLE_VERBS.includes(partsOf(key, 3)[1] as Verb),
   principal: (value, key) => value === true && isName(partsOf(key)[0]),
   tenant: (value) => value === '' || isName(value),
-  login: (value) => value === 'any' || value === 'token' || value === 'certificate',
+  login: (value, key) => value === true && LOGINS.some((kind) => kind === partsOf(key, 2)[1]),
   member: (value, key) => value === true && isName(partsOf(key, 2)[1]),
   token: isToken,
   issuer: (value) => hasTexts(value, 'issuer', 'audience', 'jwksUrl', 'jwks'),

@@ -7,6 +7,7 @@ import {
 } from '../../../schema/settings.js';
 import {
   type ClusterRecord,
+  LOGINS,
   type PolicyRecord,
   type PrincipalRecord,
   type RecordKind,
@@ -73,7 +74,9 @@ function principalFacts(principal: string, record: PrincipalRecord): Fact[] {
   return [
     [`principal/${principal}`, true],
     [`tenant/${principal}`, record.tenant],
-    [`login/${principal}`, record.login ?? 'any'],
+    ...LOGINS.filter((kind) => (record.login ?? kind) === kind).map(
+      (kind): Fact => [`login/${principal}/${kind}`, true],
+    ),
     ...record.roles.map((role): Fact => [`member/${principal}/${role}`, true]),
     ...record.tokens.map(({ hash, expiresAt }): Fact => {
       return [`token/${hash.slice(0, TOKEN_ID_DIGITS)}`, { hash, expiresAt, principal }];

@@ -45,8 +45,8 @@ export interface SyncRecord {
   readonly held: readonly string[];
   readonly members: readonly MemberAddress[];
   readonly conflicts: readonly Conflict[];
-  /** After a restore: how many changes the backup had seen. */
-  readonly restoredChanges: number;
+  /** From a restore until the shard has caught up: the changes that its backup had seen. */
+  readonly restored: Vector;
 }
 
 export const FIRST_SYNC_RECORD: SyncRecord = {
@@ -60,7 +60,7 @@ export const FIRST_SYNC_RECORD: SyncRecord = {
   held: [],
   members: [],
   conflicts: [],
-  restoredChanges: 0,
+  restored: {},
 };
 
 /** What another shard says of itself. */
@@ -70,6 +70,7 @@ export interface PeerState {
   /** A digest of the clusters that it takes for the shards. */
   readonly roster: string;
   readonly held: readonly string[];
+  readonly restored: Vector;
 }
 
 /** What the leader knows of another shard. */

@@ -12,6 +12,7 @@ import { Change } from '../access/change.js';
 import { createPrincipal, dropPrincipal } from '../access/principal-rules.js';
 import {
   type BindingRecord,
+  LOGINS,
   type PrincipalRecord,
   RECORD_BYTES_MAX,
   Switch,
@@ -79,6 +80,16 @@ function storeRule({ change }: Storing, key: string, value: FactValue): void {
   putRule(change, role, prefix, withItem(verbsAt(change, role, prefix), verb as Verb, value));
   const isTooLarge = (change.access.texts[`role/${role}`]?.length ?? 0) > RECORD_BYTES_MAX;
   if (isTooLarge) change.put('role', role, known);
+}
+
+function storeLogin({ change }: Storing, key: string, value: FactValue): void {
+  const [name = '', given] = partsOf(key, 2);
+  editPrincipal(change, name, ({ login, ...known }) => {
+    const kinds = LOGINS.filter((kind) =>
+      kind === given ? value !== null : (login ?? kind) === kind,
+    );
+    return kinds.length === LOGINS.length ? known : { ...known, login: kinds[0] ?? 'none' };
+  });
 }
 
 function storeToken({ change }: Storing, key: string, value: FactValue): void {
@@ -159,10 +170,7 @@ const STORES: Readonly<Record<FactKind, Store>> = {
     editPrincipal(change, partsOf(key)[0] as string, (known) => {
       return { ...known, tenant: String(value ?? '') };
     }),
-  login: ({ change }, key, value) =>
-    editPrincipal(change, partsOf(key)[0] as string, ({ login: _, ...known }) => {
-      return value === 'token' || value === 'certificate' ? { ...known, login: value } : known;
-    }),
+  login: storeLogin,
   member: ({ change }, key, value) => {
     const [name = '', role = ''] = partsOf(key, 2);
     editPrincipal(change, name, (known) => ({

@@ -21,6 +21,7 @@ import {
   CHANGE_KEPT_MS,
   FIRST_SYNC_RECORD,
   type PeerRecord,
+  type PeerState,
   REVOKED_TOKENS_MAX,
   SHORT_JOURNAL_CHANGES,
   type SyncRecord,
@@ -28,9 +29,15 @@ import {
 
 export type SyncView = Pick<MachineState, 'access' | 'shards' | 'featureLevel' | 'now'>;
 
+/** True if the rules of the exchange apply to this cluster's changes of the configuration. */
+export function isShared({ featureLevel, shards }: SyncView): boolean {
+  return featureLevel >= FEATURE_LEVEL_SYNC && shards.isSharded;
+}
+
 /** True in a shard that may exchange changes: it is neither removed nor waiting to rejoin. */
-export function takesPart({ featureLevel, shards }: SyncView): boolean {
-  if (featureLevel < FEATURE_LEVEL_SYNC || !shards.isSharded || !shards.isAttached) return false;
+export function takesPart(state: SyncView): boolean {
+  const { shards } = state;
+  if (!isShared(state) || !shards.isAttached) return false;
   return shardNumbered(shards, shards.self)?.state !== 'removed';
 }
 
@@ -76,6 +83,12 @@ export function addToJournal({ access, now }: SyncView, change: SharedChange): v
   putSync(access, { seen: union(seen, change.seen), position });
 }
 
+/** True if the other shard has the change, and does not hold back any of its writes. */
+export function isInEffect(change: SharedChange, peer: PeerState | null | undefined): boolean {
+  if (peer?.isOn !== true || !includes(peer.seen, change)) return false;
+  return change.writes.every(([key]) => !peer.held.includes(key));
+}
+
 /** The first changes of the journal, which no merge needs any more. */
 export function settledChanges(state: SyncView, now = state.now): SharedChange[] {
   const { access } = state;
@@ -86,7 +99,7 @@ export function settledChanges(state: SyncView, now = state.now): SharedChange[]
   const newestAt = records.size > SHORT_JOURNAL_CHANGES ? now : now - CHANGE_KEPT_MS;
   const isEverywhere = (change: SharedChange): boolean =>
     (records.get(idOf(change))?.at ?? now) <= newestAt &&
-    peers.every((peer) => peer?.isOn === true && includes(peer.seen, change));
+    peers.every((peer) => isInEffect(change, peer));
   const journal = journalOf(access);
   return journal.slice(0, settledCount(journal, isEverywhere));
 }

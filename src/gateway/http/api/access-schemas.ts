@@ -70,7 +70,7 @@ export const ACCESS_SCHEMAS: Properties = {
     {
       ...PRINCIPAL,
       tokens: TOKENS,
-      login: openEnum(['any', 'token', 'certificate']),
+      login: openEnum(['any', 'token', 'certificate', 'none']),
       usage: USAGE,
     },
     { numbers: NUMBERS },

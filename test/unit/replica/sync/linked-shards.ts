@@ -1,5 +1,7 @@
 /** Shards of one real replica each, which ask each other for changes under a virtual clock. */
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import { restartSync } from '../../../../src/core/locks/sync/start.js';
+import { hashToken, newToken, tokenIdOf } from '../../../../src/net/bearer-token.js';
 import type { ShardReply } from '../../../../src/replica/ports.js';
 import type { ReadContext } from '../../../../src/replica/read/context.js';
 import { answerOf } from '../../../../src/replica/read/sync-answers.js';
@@ -10,7 +12,10 @@ import { LoneLeader } from '../access/lone-leader.js';
 
 const STEP_MS = 50;
 /** The promise: a change reaches each shard within this time of their being able to talk. */
-export const SPREAD_MS = 5_000;
+const SPREAD_MS = 5_000;
+export const ROOT = newToken().token;
+
+type Backup = readonly [key: string, text: string][];
 
 export class Shard extends LoneLeader {
   isCut = false;
@@ -18,9 +23,12 @@ export class Shard extends LoneLeader {
   readonly requests = new Map<string, Uint8Array>();
   address: string;
 
-  constructor(readonly number: number) {
-    super({}, undefined, null, number + 1);
-    this.address = `host:${number + 1}`;
+  constructor(
+    readonly number: number,
+    idByte = number + 1,
+  ) {
+    super({}, undefined, null, idByte);
+    this.address = `host:${idByte}`;
     this.connectRoot();
   }
 
@@ -39,8 +47,14 @@ export class Shard extends LoneLeader {
   get record(): ShardRecord {
     const { number, address } = this;
     const name = number === 0 ? 'main' : `s${number}`;
-    const rest = { base: 0, base_time: 0, version: 0, addresses: [address], http: [] };
+    const rest = { base: this.idByte, base_time: 0, version: 0, addresses: [address], http: [] };
     return { number, name, state: 'active', cluster_id: this.machine.clusterId, ...rest };
+  }
+
+  /** What a backup has of the exchange. */
+  backUp(): Backup {
+    const texts = Object.entries(this.machine.access.texts);
+    return texts.filter(([key]) => /^(sync|peer|change|pending|revoked)\//.test(key));
   }
 
   /** A connection of a client that knows shards. */
@@ -68,8 +82,31 @@ export class LinkedShards {
   /** `prepare` runs in each cluster before it becomes a shard. */
   constructor(count: number, prepare: (shard: Shard) => void = () => undefined) {
     this.all = Array.from({ length: count }, (_, number) => new Shard(number));
-    for (const shard of this.all) {
+    for (const shard of this.all) prepare(shard);
+    this.join();
+  }
+
+  /**
+   * Replaces shards with new clusters that have the records of their backups. `prepare` stands for
+   * the rejoin, which copies the configuration.
+   */
+  restore(backups: Record<number, Backup>, prepare = secure): Shard[] {
+    for (const [number, backup] of Object.entries(backups)) {
+      const shard = new Shard(
+        Number(number),
+        1 + Math.max(...this.all.map(({ idByte }) => idByte)),
+      );
       prepare(shard);
+      for (const [key, text] of backup) shard.machine.access.load(key, text);
+      restartSync(shard.machine.access);
+      this.all[shard.number] = shard;
+    }
+    this.join();
+    return [...this.all];
+  }
+
+  private join(): void {
+    for (const shard of this.all) {
       for (const { record } of [shard, ...this.all]) shard.learn(record);
       shard.links = { ask: (...asked) => this.answers.push(() => this.answer(shard, ...asked)) };
     }
@@ -101,4 +138,25 @@ export class LinkedShards {
     const isAnswer = typeof answer === 'object' && answer !== null;
     then(isAnswer ? encodeMessage(answer) : { code: answer, message: 'no answer' });
   }
+}
+
+/** Turns authentication on, with the administrator ROOT and a role `app`. */
+export function secure(shard: Shard): void {
+  shard.change(Commands.PrincipalSet, { subject: 'root', roles: 'admin' });
+  shard.change(Commands.TokenAdd, { subject: 'root', tokenHash: hashToken(ROOT) });
+  shard.change(Commands.RoleGrant, { subject: 'app', verbs: 'lock' });
+  shard.rootToken = ROOT;
+  shard.connectRoot();
+  shard.change(Commands.AuthEnable);
+}
+
+export function linked(count = 2, prepare = secure) {
+  const shards = new LinkedShards(count, prepare);
+  shards.pass(1_000);
+  const [main, s1, s2] = shards.all as [Shard, Shard, Shard];
+  return { shards, main, s1, s2 };
+}
+
+export function revoke(shard: Shard, token: string): void {
+  shard.change(Commands.TokenRevoke, { subject: tokenIdOf(token) });
 }

@@ -11,30 +11,9 @@ import { operationOf } from '../../../../src/wire/client/encode.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 import { savedCopy } from '../../../sim/saved-state.js';
 import { outcomeOf, times } from '../access/lone-leader.js';
-import { LinkedShards, type Shard } from './linked-shards.js';
+import { LinkedShards, linked, ROOT, revoke, type Shard, secure } from './linked-shards.js';
 
-const ROOT = newToken().token;
 const WHY = { actor: 'test', reason: 'a test' };
-
-function secure(shard: Shard): void {
-  shard.change(Commands.PrincipalSet, { subject: 'root', roles: 'admin' });
-  shard.change(Commands.TokenAdd, { subject: 'root', tokenHash: hashToken(ROOT) });
-  shard.change(Commands.RoleGrant, { subject: 'app', verbs: 'lock' });
-  shard.rootToken = ROOT;
-  shard.connectRoot();
-  shard.change(Commands.AuthEnable);
-}
-
-function linked(count = 2, prepare = secure) {
-  const shards = new LinkedShards(count, prepare);
-  shards.pass(1_000);
-  const [main, s1, s2] = shards.all as [Shard, Shard, Shard];
-  return { shards, main, s1, s2 };
-}
-
-function revoke(shard: Shard, token: string): void {
-  shard.change(Commands.TokenRevoke, { subject: tokenIdOf(token) });
-}
 
 t.test('every kind of record is made once and removed once', async (t) => {
   const { shards, main, s1 } = linked();
