@@ -18,8 +18,8 @@ const FIRST_MOVE = [
   'this is the first move. After it, HTTP callers must note that:',
   '- lease and session ids from outside main have 34 digits;',
   '- a session serves one shard, which POST /v1/sessions?name=LOCK selects;',
-  '- /v1/requests/ID needs ?name=LOCK;',
-  '- configuration changes, not_after, /v1/audit and spread prefixes need ?shard=NAME.',
+  '- the watch of a spread prefix needs ?merge=true;',
+  '- not_after, /v1/audit and searches of a spread prefix need ?shard=NAME.',
 ];
 
 function readPlan(input: CommandInput): MovePlan {

@@ -36,6 +36,7 @@ import { SocketSink } from '../http/sinks.js';
 import { beginSse } from '../http/stream-routes.js';
 import { HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
+import { canGather, GatheredExchange } from './gathered-exchange.js';
 import type { HopReply } from './hop.js';
 import { SHARD_ID_DIGITS, withShardIds, withShardName } from './ids.js';
 import { openMerged } from './merged-stream.js';
@@ -168,15 +169,18 @@ export class ShardRouter {
     const destination = isEarly
       ? new RoutingError(ErrorCode.ShardMoving, NO_MAP_YET)
       : place(request, map, rights, () => this.options.replica.syncStatus().syncing);
-    if (destination instanceof RoutingError) {
+    const isRefused = destination instanceof RoutingError;
+    if (isRefused && !canGather(request, destination)) {
       this.refuse(call, destination, request.key);
       return;
     }
     // A hop on this node meets the gateway's own limits.
-    const release = destination.shard === map.self ? () => undefined : this.reserve(arrival);
+    const isHere = !isRefused && destination.shard === map.self;
+    const release = isHere ? () => undefined : this.reserve(arrival);
     if (release === null) return;
-    const deadlineMs = deadlineOf(call.head);
-    const exchange = new RoutedExchange(this.parts, call, caller, request, destination, deadlineMs);
+    const exchange = isRefused
+      ? new GatheredExchange(this.parts, call, caller, request, destination)
+      : new RoutedExchange(this.parts, call, caller, request, destination, deadlineOf(call.head));
     this.finish(arrival, exchange, request).finally(release).catch(call.onError);
   }
 
@@ -208,7 +212,7 @@ export class ShardRouter {
   /** Resolves when the response, or its stream, has ended. */
   private async finish(
     arrival: Arrival,
-    exchange: RoutedExchange,
+    exchange: RoutedExchange | GatheredExchange,
     request: RoutedRequest,
   ): Promise<void> {
     const { call, route } = arrival;

@@ -92,8 +92,6 @@ t.test('what spans shards must name one', async (t) => {
   for (const [{ error }, code, field] of [
     [await acquire(main, 'eu/late', { not_after: 1 }), 'BAD_REQUEST', 'shard'],
     [await get(`${main}/v1/audit`), 'BAD_REQUEST', 'shard'],
-    [await get(`${main}/v1/requests/old`), 'BAD_REQUEST', 'name'],
-    [await get(`${main}/v1/locks`), 'CROSS_SHARD', 'shard'],
     [await get(`${main}/v1/watch`), 'CROSS_SHARD', 'shard'],
     [await get(`${main}/v1/locks?shard=us`), 'BAD_REQUEST', 'shard'],
     [await acquire(main, 'eu/bad', { ttl: 1 }), 'BAD_REQUEST', 'ttl'],
@@ -147,6 +145,47 @@ t.test('the map and the metrics say who owns what', async (t) => {
     ],
   );
 });
+
+t.test(
+  'a caller that knows no shards lists locks, and finds and cancels its requests',
+  async (t) => {
+    const names = ['all/a', 'all/b/ä', 'all/c', 'all/ü'];
+    await move('all/b/', 'eu');
+    await move('all/ü', 'eu');
+    for (const name of names) await acquire(main, name, { request_id: `of ${name}` });
+    for (const limit of [1, 3, 100]) {
+      const listed: string[] = [];
+      for (let cursor = ''; cursor !== 'null'; ) {
+        const query = new URLSearchParams({
+          prefix: 'all/',
+          limit: `${limit}`,
+          ...(cursor && { cursor }),
+        });
+        const page = await get(`${eu}/v1/locks?${query}`);
+        t.ok(page.locks.length <= limit);
+        listed.push(
+          ...page.locks.map(({ name, shard }: Record<string, string>) => `${name} ${shard}`),
+        );
+        cursor = String(page.next_cursor);
+      }
+      t.strictSame(listed, ['all/a main', 'all/b/ä eu', 'all/c main', 'all/ü eu']);
+    }
+    const request = (id: string) => `${main}/v1/requests/${encodeURIComponent(id)}`;
+    const cancel = async (id: string) => (await http.ask('DELETE', request(id))).json;
+    matchExactly(t, await get(request('of all/ü')), { state: 'done', lease_id: /^\w{32}01$/ });
+    matchExactly(t, await get(`${request('of all/ü')}/explain`), { shard: 'eu' });
+    matchExactly(t, await cancel('of all/ü'), { cancelled: false, shard: 'eu' });
+    const waiting = acquire(main, 'all/ü', { request_id: 'waits', wait_ms: waitMs });
+    await queued('all/ü');
+    t.ok((await cancel('waits')).cancelled);
+    t.equal((await waiting).error.code, 'CANCELLED');
+    t.equal((await get(request('late'))).state, 'unknown');
+    t.ok((await cancel('late')).cancelled);
+    for (const name of ['late', 'eu/late']) {
+      t.equal((await acquire(main, name, { request_id: 'late' })).error.code, 'CANCELLED');
+    }
+  },
+);
 
 t.test('a wait is passed on, and abandoned if its caller hangs up', async (t) => {
   for (const [base, name] of [

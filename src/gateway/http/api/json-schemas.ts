@@ -269,7 +269,7 @@ function withScopes(given: Properties): Properties {
     const schema = schemas[name] as ObjectSchema;
     schemas[name] = { ...schema, properties: { ...schema.properties, ...more } };
   };
-  for (const name of ['Event', 'Queued']) add(name, ANSWERING_SHARD);
+  for (const name of ['Event', 'Queued', 'LockRow']) add(name, ANSWERING_SHARD);
   for (const route of ROUTES) if (scopeOf(route) === 'change') add(route.answer, PENDING_SHARDS);
   for (const route of ROUTES.filter((each) => each.answer !== '' && namesShard(each))) {
     add(route.answer, { ...ANSWERING_SHARD, ...(scopeOf(route) === 'sum' && SUMMED_SHARDS) });
