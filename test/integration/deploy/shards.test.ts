@@ -101,6 +101,13 @@ async function checkCounting(t: Test, names = [IN_MAIN, IN_S1]): Promise<void> {
   }
 }
 
+async function countReleasedNodes(): Promise<number> {
+  const lines = await onNodes(
+    'for pid in $(cat /run/units/*.pid); do cat /proc/$pid/cmdline; done',
+  );
+  return lines.split(released).length - 1;
+}
+
 t.beforeEach(() => {
   if (!t.passing()) throw new Error('this step needs the earlier ones');
 });
@@ -118,11 +125,14 @@ t.test('an upgrade from the last release covers both shards', async (t) => {
   await follow('maintenance.md', 'Prepare\n');
   t.match(await site.shell('ls backups/before-upgrade-*'), /main\ns1\n/);
   await follow('maintenance.md', 'Install the new version');
-  t.notMatch(
-    await onNodes('for pid in $(cat /run/units/*.pid); do cat /proc/$pid/cmdline; done'),
-    released,
-  );
+  t.equal(await countReleasedNodes(), 0);
   t.strictSame(await levels(), before, 'the way back is open');
+  await systemd.runBlock(site, blocksOf('maintenance.md', 'Go back')[0] ?? '');
+  t.equal(await countReleasedNodes(), 6);
+  await checkCounting(t);
+  // Installing without a restart saves time, and the next step restarts the nodes.
+  await follow('maintenance.md', 'Prepare\n');
+  await onNodes('sudo npm install -g ./holdfast-new.tgz');
   await follow('maintenance.md', 'Accept the upgrade');
   const isRaised = async () => (await levels()).every((level) => level === FEATURE_LEVEL_MAX);
   await waitFor('the new level', isRaised, PATIENCE_MS);
@@ -181,6 +191,42 @@ t.test('a lost shard is restored while the other serves', async (t) => {
   await checkCounting(t);
   t.equal(await runsOfMain(), runs, 'no node of main was restarted');
   t.strictSame(failuresOf(IN_MAIN), failures, 'and no request of main has failed');
+});
+
+t.test('a survivor gives a new shard after the loss of its majority', async (t) => {
+  const [copy = '', , confirm = ''] = blocksOf('backup.md', 'A majority is lost');
+  await site.shell('export SHARD=s1');
+  await follow('backup.md', '1. Stop');
+  await site.shell('for n in 2 3; do ssh holdfast-$n rm -r /var/lib/holdfast/s1; done');
+  for (const block of [copy, confirm]) await systemd.runBlock(site, block);
+  for (const step of ['3. Move', '4. Wait', 'Shorten the grace']) await follow('backup.md', step);
+  await site.shell('unset SHARD');
+  await untilHealthy();
+  await checkCounting(t);
+});
+
+t.test('a rolling restart and new certificates reach the nodes of both shards', async (t) => {
+  await site.shell("echo 'history-mib: 64' >> holdfast-s1.yaml");
+  t.match(await follow('maintenance.md', 'Rolling restart'), /done: all members are healthy/);
+  t.equal(await onNodes('grep -c ^history-mib /etc/holdfast/holdfast-s1.yaml'), '1\n1\n1\n');
+  const [renew = '', show = ''] = blocksOf('maintenance.md', 'Renew certificates');
+  await systemd.runBlock(site, renew);
+  const serials = await site.shell(
+    'for n in 1 2 3 1 2 3; do openssl x509 -noout -serial -in certs/node-$n.crt; done',
+  );
+  const isServed = async () =>
+    (await site.shell(show)).replaceAll(/^notAfter.*\n/gm, '') === serials;
+  await waitFor('the new certificates at all six nodes', isServed, PATIENCE_MS);
+  await checkCounting(t);
+});
+
+t.test('a new disk gets the nodes of both shards back', async (t) => {
+  const [stop = '', join = ''] = blocksOf('maintenance.md', 'Replace a disk');
+  await systemd.runBlock(site, stop);
+  await systemd.serverNamed(site, 'holdfast-3').run('rm -r /var/lib/holdfast');
+  t.match(await systemd.runBlock(site, join), /holdfast-3:7401.*holdfast-3:7411/s);
+  await untilHealthy();
+  await checkCounting(t);
 });
 
 t.test('a new machine takes the place of an old one in both shards', async (t) => {
