@@ -2,6 +2,8 @@
 
 import { INVENTORY_ROWS } from '../schema/rows/inventory-rows.js';
 import { HOLDER_ROW } from '../schema/rows/lock-rows.js';
+import { placedId } from '../schema/shards/placed-id.js';
+import { unpackParts } from '../schema/shards/session-parts.js';
 import type { InventoryKind } from '../wire/client/inventory.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import { hexOf, type Json } from './event-json.js';
@@ -35,4 +37,16 @@ export function sessionLeasesOf({ fields, clusterTimeMs: nowMs }: Reply): Json[]
     const held = rowJson(HOLDER_ROW, holder, { nowMs });
     return { lease_id: hexOf(lease), names, ttl_ms: ttlMs, ...held };
   });
+}
+
+export type OtherPart = { readonly id: string; readonly secret: string };
+
+/** The parts in other shards that a session_leases reply names. Without any, there is no member. */
+export function otherPartsOf({ fields: [, , packed] }: Reply): { other_parts?: OtherPart[] } {
+  const parts = packed instanceof Uint8Array ? unpackParts(packed) : [];
+  const named = parts.map(({ shard, session, secret }) => ({
+    id: placedId(hexOf(session), shard),
+    secret: hexOf(secret),
+  }));
+  return named.length > 0 ? { other_parts: named } : {};
 }

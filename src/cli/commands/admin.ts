@@ -223,15 +223,22 @@ async function enable(input: CommandInput): Promise<number> {
 
 async function expireSession(input: CommandInput): Promise<number> {
   const id = readPlacedId('SESSION', input.args[0] ?? '').text;
-  const { revision } = await atLeader(input, (client, adminOptions) =>
-    client.admin.expireSession(id, adminOptions),
-  ).catch((error: unknown) => {
+  const { revision, isSharded } = await atLeader(input, async (client, adminOptions) => {
+    const { mapCache } = (await import('../../client/client.js')).Client.routerOf(client);
+    return {
+      ...(await client.admin.expireSession(id, adminOptions)),
+      isSharded: mapCache.isSharded,
+    };
+  }).catch((error: unknown) => {
     if (!isHoldfastError(error, 'SESSION_EXPIRED')) throw error;
     throw reworded(error, `session ${id} has already ended or never existed`);
   });
   input.output.result({ session: id, revision }, [
     `session ${id}  ended with its waits and leases, revision ${revision}`,
   ]);
+  if (isSharded) {
+    input.output.note('this covers one shard; `admin ls sessions` lists the parts in the others');
+  }
   return ExitCode.Ok;
 }
 
@@ -311,7 +318,10 @@ export const adminCommands: readonly CommandSpec[] = [
     path: ['admin', 'expire-session'],
     scope: 'owner',
     summary: 'end a session, whoever owns it, with its waits and leases',
-    details: 'Exits with 70 (SESSION_EXPIRED) if the session has already ended or never existed.',
+    details:
+      'With shards, it ends the part with this id. The parts in other shards end when their ' +
+      'process notices that, or else by their TTL. Exits with 70 (SESSION_EXPIRED) if the ' +
+      'session has already ended or never existed.',
     arguments: [{ name: 'SESSION', summary: 'the session’s id', isRequired: true }],
     options: [...ADMIN_OPTIONS, ...CLUSTER_OPTIONS],
     examples: [

@@ -68,6 +68,9 @@ export function explanationLines(explanation: Json, session: string | null): str
   const lines = [`${name ?? nameless}: ${cause}`];
   for (const sentence of explanation['says'] as readonly string[]) lines.push(`  ${sentence}`);
   if (shard !== undefined) lines.push(`  All numbers and times are those of the shard ${shard}.`);
+  if (shard !== undefined && name === null && session !== null) {
+    lines.push('  Its parts in other shards have ids of their own, and are not shown.');
+  }
   if (name !== null) lines.push(...lockLines(explanation));
   const events = explanation['events'] as readonly EventJson[];
   const attributions = explanation['said'] as readonly Json[];

@@ -5,8 +5,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { bytesAt, numberAt, resultOf } from '../../client/connection/reply.js';
-import { explainUnknown, HoldfastError } from '../../client/errors.js';
-import { placedId, withPlacedIds } from '../../client/shards/ids.js';
+import { explainUnknown, HoldfastError, isHoldfastError } from '../../client/errors.js';
+import { withPlacedIds } from '../../client/shards/ids.js';
 import { hexOf } from '../../collections/bytes.js';
 import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
 import type { NodeCall } from '../../ops/cluster/node-call.js';
@@ -23,11 +23,13 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { Commands } from '../../schema/commands.js';
 import { MAIN } from '../../schema/shards/layout.js';
+import { placedId } from '../../schema/shards/placed-id.js';
 import type { Json } from '../../views/event-json.js';
-import { sessionLeasesOf } from '../../views/inventory-json.js';
+import { type OtherPart, otherPartsOf, sessionLeasesOf } from '../../views/inventory-json.js';
 import { optionsText } from '../../views/options-text.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
 
 const SECRET_VARIABLE = 'HOLDFAST_SESSION_SECRET';
 
@@ -84,8 +86,8 @@ function explain(error: unknown, input: CommandInput): unknown {
 async function atLeader(
   input: CommandInput,
   work: (call: NodeCall) => Promise<Reply>,
+  id: string | undefined = input.args[0],
 ): Promise<Reply & { readonly shard: number; readonly isSharded: boolean }> {
-  const [id] = input.args;
   const number = id === undefined ? undefined : readPlacedId('SESSION', id).shard;
   try {
     return await withShardLeader(readClusterOptions(input), 'session', number, async (call) => ({
@@ -153,16 +155,22 @@ async function renew(input: CommandInput): Promise<number> {
   return ExitCode.Ok;
 }
 
-async function leasesOf(input: CommandInput, named: NamedSession): Promise<Json[]> {
-  const leases: Json[] = [];
+interface Holdings {
+  readonly leases: Json[];
+  readonly other_parts?: OtherPart[];
+}
+
+async function holdingsOf(input: CommandInput, named: NamedSession): Promise<Holdings> {
+  let holdings: Holdings = { leases: [] };
   let afterToken: number | null = null;
   do {
-    const operation = operationOf(Commands.SessionLeases, { ...named, afterToken });
-    const page: Reply = await atLeader(input, (call) => call.request(operation));
-    leases.push(...sessionLeasesOf(page));
+    const operation: PackValue[] = operationOf(Commands.SessionLeases, { ...named, afterToken });
+    const page = await atLeader(input, (call) => call.request(operation));
+    holdings = { ...holdings, ...otherPartsOf(page) };
+    holdings.leases.push(...sessionLeasesOf(page).map((each) => withPlacedIds(each, page.shard)));
     afterToken = resultOf(Commands.SessionLeases, page).nextToken;
   } while (afterToken !== null);
-  return leases;
+  return holdings;
 }
 
 function leaseLine(lease: Json): string {
@@ -180,27 +188,48 @@ async function takeOver(input: CommandInput): Promise<number> {
   );
   const taken = resultOf(SessionTakeOver, reply);
   const [session, secret] = [placedId(hexOf(taken.session), reply.shard), hexOf(taken.secret)];
-  let leases: Json[] | null = null;
+  let holdings: Holdings | undefined;
   try {
-    leases = (await leasesOf(input, taken)).map((lease) => withPlacedIds(lease, reply.shard));
+    holdings = await holdingsOf(input, taken);
   } finally {
     // The old secret is void, so the new one is printed even if the leases cannot be listed.
-    input.output.result({ session, secret, ttl_ms: taken.ttlMs, leases }, [
+    input.output.result({ session, secret, ttl_ms: taken.ttlMs, leases: null, ...holdings }, [
       `session ${session}`,
       `secret  ${secret}`,
       `ttl     ${formatDuration(taken.ttlMs)}`,
-      ...(leases ?? []).map(leaseLine),
+      ...(holdings?.leases ?? []).map(leaseLine),
+      ...(holdings?.other_parts ?? []).map((part) => `part    ${part.id}  secret ${part.secret}`),
     ]);
+  }
+  if (holdings.other_parts !== undefined) {
+    input.output.note('the session may have leases in other shards: take over each part too');
   }
   return ExitCode.Ok;
 }
 
+async function closeAt(input: CommandInput, call: NodeCall, named: NamedSession): Promise<Reply> {
+  const unfinished = input.flag('unfinished') || null;
+  await attach(call, named);
+  return call.request(operationOf(Commands.SessionClose, { unfinished }, named));
+}
+
+/** These go first, because only the session itself knows them, so a failed run can be repeated. */
+async function closeOtherParts(input: CommandInput, page: Reply): Promise<void> {
+  for (const { id, secret } of otherPartsOf(page).other_parts ?? []) {
+    const part = { session: readPlacedId('SESSION', id).bytes, secret: readId('--secret', secret) };
+    await atLeader(input, (call) => closeAt(input, call, part), id).catch((error: unknown) => {
+      if (!isHoldfastError(error, 'SESSION_EXPIRED')) throw error;
+    });
+  }
+}
+
 async function close(input: CommandInput): Promise<number> {
   const named = readSession(input);
-  const unfinished = input.flag('unfinished') || null;
   const reply = await atLeader(input, async (call) => {
-    await attach(call, named);
-    return call.request(operationOf(Commands.SessionClose, { unfinished }, named));
+    if (call.handshake.shard !== undefined) {
+      await closeOtherParts(input, await call.request(operationOf(Commands.SessionLeases, named)));
+    }
+    return closeAt(input, call, named);
   });
   const session = placedId(hexOf(named.session), reply.shard);
   input.output.result({ session, closed: true }, [`session ${session} closed`]);
@@ -240,7 +269,9 @@ export const sessionCommands: readonly CommandSpec[] = [
     summary: 'move a session’s leases to a new session, and print its id, secret and leases',
     details:
       'Each lease gets a new id and a new fencing token. The old session ends with its waits, ' +
-      'and its process loses the leases. Renew the new session within its TTL.',
+      'and its process loses the leases. Renew the new session within its TTL. With shards, a ' +
+      'client’s session has a part in each shard that it uses. The command prints the id and ' +
+      'secret of the other parts, which you take over and renew in the same way.',
     arguments: [SESSION_ARGUMENT],
     options: [SECRET_OPTION, ...CLUSTER_OPTIONS],
     examples: [
@@ -255,6 +286,7 @@ export const sessionCommands: readonly CommandSpec[] = [
     path: ['session', 'close'],
     scope: 'owner',
     summary: 'close a session: its leases end, its waits are cancelled',
+    details: 'With shards, it also closes the parts that a client has opened in other shards.',
     arguments: [SESSION_ARGUMENT],
     options: [SECRET_OPTION, UNFINISHED_OPTION, ...CLUSTER_OPTIONS],
     examples: [

@@ -1,6 +1,7 @@
 /** The public Lease: a handle to an owned lease. Reentrant acquires give several handles to one. */
 
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
+import { placedId } from '../../schema/shards/placed-id.js';
 import { checkOptions } from '../arguments.js';
 import {
   CALL_OPTIONS,
@@ -15,7 +16,6 @@ import { showInLogs } from '../inspect.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
 import type { LockMode } from '../row-views.js';
-import { placedId } from '../shards/ids.js';
 import type { Handle } from './handle.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';

@@ -1,12 +1,12 @@
 /** The public Session, a handle to a SessionCore in each shard that it uses. */
 
 import { hexOf } from '../../collections/bytes.js';
+import { placedId } from '../../schema/shards/placed-id.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
 import { HoldfastError } from '../errors.js';
 import { showInLogs } from '../inspect.js';
 import { checked, ignore, markHandled } from '../mark-handled.js';
-import { placedId } from '../shards/ids.js';
 import type { SessionParts } from '../shards/session-parts.js';
 import type { SessionCore } from './session-core.js';
 

@@ -1,4 +1,5 @@
 /** Lease and session ids as text. Outside `main`, two more digits give the number of the shard. */
+import { placedId } from '../../schema/shards/placed-id.js';
 import { badRequest } from '../errors.js';
 
 const ID_DIGITS = 32;
@@ -8,10 +9,6 @@ export interface PlacedId {
   readonly bytes: Uint8Array;
   /** The shard number is undefined if the id has only 32 digits. */
   readonly shard: number | undefined;
-}
-
-export function placedId(hex: string, shard: number): string {
-  return shard === 0 ? hex : hex + shard.toString(16).padStart(2, '0');
 }
 
 /** Returns a listed session, wait or lease with the shard's number appended to its ids. */

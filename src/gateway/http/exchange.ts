@@ -7,7 +7,7 @@
 import { Commands, mayNarrow } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { hexOf, type Json } from '../../views/event-json.js';
-import { sessionLeasesOf } from '../../views/inventory-json.js';
+import { otherPartsOf, sessionLeasesOf } from '../../views/inventory-json.js';
 import { listAt, listedLockJson } from '../../views/lock-json.js';
 import { pendingText, unconfirmedText } from '../../views/sync-status.js';
 import { operationOf } from '../../wire/client/encode.js';
@@ -226,9 +226,9 @@ export class Exchange implements Caller {
    * new secret, so it is sent even if a read fails, with the token from which to continue.
    */
   private readLeases(taken: Reply, body: Json, leases: Json[], afterToken: number): void {
-    const finish = (nextToken: number | null): void => {
+    const finish = (nextToken: number | null, known: Json = body): void => {
       if (this.call.isOver) this.done(0);
-      else this.succeed({ ...body, leases, next_token: nextToken });
+      else this.succeed({ ...known, leases, next_token: nextToken });
     };
     const onReply = (page: Reply): void => {
       if (page.code !== ErrorCode.Ok) {
@@ -236,10 +236,10 @@ export class Exchange implements Caller {
         return;
       }
       leases.push(...sessionLeasesOf(page));
-      const next = page.fields[1];
-      if (typeof next !== 'number') finish(null);
-      else if (leases.length >= TAKE_OVER_LEASES_MAX || this.call.isOver) finish(next);
-      else this.readLeases(taken, body, leases, next);
+      const [next, known] = [page.fields[1], { ...body, ...otherPartsOf(page) }];
+      if (typeof next !== 'number') finish(null, known);
+      else if (leases.length >= TAKE_OVER_LEASES_MAX || this.call.isOver) finish(next, known);
+      else this.readLeases(taken, known, leases, next);
     };
     const [session, secret] = taken.fields as [Uint8Array, Uint8Array];
     const operation = operationOf(Commands.SessionLeases, { session, secret, afterToken });

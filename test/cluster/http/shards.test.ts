@@ -348,3 +348,33 @@ t.test('a node of another cluster does not run a request, and the next is tried'
     t.match((await post(`${main}/v1/sessions?shard=eu`)).session_id, IN_EU);
   }
 });
+
+t.test('the command and HTTP name the other parts of a client’s session', async (t) => {
+  const client = await shards.connect();
+  const detached = async (key: string) => {
+    const session = await client.openSession({ ttlMs });
+    for (const name of [key, `eu/${key}`]) await client.acquire(name, { session });
+    const { id, secret, parts = [] } = session.detach();
+    return { id, secret, others: parts.slice(1).map(({ id, secret }) => ({ id, secret })) };
+  };
+  const first = await detached('by-http');
+  const taken = await post(`${eu}/v1/sessions/${first.id}/take-over`, { secret: first.secret });
+  t.strictSame(taken.other_parts, first.others);
+  const [{ id, secret }] = taken.other_parts;
+  const part = await post(`${main}/v1/sessions/${id}/take-over`, { secret });
+  t.strictSame([part.leases[0].names, part.other_parts], [['eu/by-http'], undefined]);
+
+  const second = await detached('by-command');
+  const printed = await shards.run('session', 'take-over', second.id, '--secret', second.secret);
+  t.match(printed.out, `part    ${second.others[0]?.id}  secret ${second.others[0]?.secret}`);
+  t.match(printed.err, /leases in other shards/);
+
+  const ended = await detached('expired');
+  t.match((await shards.run('explain', '--session', ended.id)).out, /parts in other shards/);
+  const expiry = await shards.run('admin', 'expire-session', ended.id, '--reason', 'test');
+  t.match(expiry.err, /covers one shard/);
+
+  const third = await detached('closed');
+  await shards.json('session', 'close', third.id, '--secret', third.secret);
+  for (const name of ['closed', 'eu/closed']) t.equal((await get(lock(main, name))).holder, null);
+});

@@ -262,6 +262,13 @@ const PENDING_SHARDS = {
   pending_shards: { ...listOf(TEXT), description: 'with shards: those that lack the change yet' },
 };
 
+const OTHER_PARTS = {
+  other_parts: {
+    ...listOf(object({ id: ID, secret: TEXT })),
+    description: 'with shards: the sessions that a client has opened for this one in other shards',
+  },
+};
+
 /** Adds the optional members by which an answer says what it covers. */
 function withScopes(given: Properties): Properties {
   const schemas = { ...given };
@@ -270,6 +277,7 @@ function withScopes(given: Properties): Properties {
     schemas[name] = { ...schema, properties: { ...schema.properties, ...more } };
   };
   for (const name of ['Event', 'Queued', 'LockRow']) add(name, ANSWERING_SHARD);
+  for (const name of ['SessionLeases', 'TakeOver']) add(name, OTHER_PARTS);
   for (const route of ROUTES) if (scopeOf(route) === 'change') add(route.answer, PENDING_SHARDS);
   for (const route of ROUTES.filter((each) => each.answer !== '' && namesShard(each))) {
     add(route.answer, { ...ANSWERING_SHARD, ...(scopeOf(route) === 'sum' && SUMMED_SHARDS) });

@@ -7,7 +7,7 @@ import { auditPageOf } from '../../../views/audit-json.js';
 import type { Json } from '../../../views/event-json.js';
 import { explanationOf } from '../../../views/explain/lock.js';
 import { fieldsJson } from '../../../views/fields-json.js';
-import { inventoryPageOf, sessionLeasesOf } from '../../../views/inventory-json.js';
+import { inventoryPageOf, otherPartsOf, sessionLeasesOf } from '../../../views/inventory-json.js';
 import {
   countAt,
   listAt,
@@ -187,6 +187,7 @@ function leasePageOf(reply: Reply, asked: Asked): Json {
     session_id: asked.subject,
     leases: sessionLeasesOf(reply),
     next_token: reply.fields[1] ?? null,
+    ...otherPartsOf(reply),
     cluster_time: reply.clusterTimeMs,
   };
 }
