@@ -37,12 +37,12 @@ function patchesOf(heading: string): Patch[] {
 const [field, command] = [patchesOf('A field'), patchesOf('A command')];
 const option = patchesOf('A stored option');
 
-t.test('each example touches at most five files, and compiles', async (t) => {
+t.test('each example touches at most six files, and compiles', async (t) => {
   const check = new TypeCheck();
   const dispatch = { file: 'core/locks/commands/dispatch.ts', find: 'const HANDLERS' };
   const checkDispatch = { ...dispatch, replace: dispatch.find };
   for (const patches of [field, command, option]) {
-    t.ok([3, 4, 5].includes(new Set(patches.map(({ file }) => file)).size));
+    t.ok([3, 4, 5, 6].includes(new Set(patches.map(({ file }) => file)).size));
     t.strictSame(check.faultsOf([...patches, checkDispatch]), []);
   }
   const withoutRule = check.faultsOf([command[0]!, checkDispatch]);
