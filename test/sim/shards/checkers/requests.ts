@@ -9,6 +9,7 @@ import { hexOf, operationsOf, textOf } from '../../checkers/logged-operation.js'
 import { Verdict } from '../../checkers/verdict.js';
 import { CLOCK_RATE_MAX } from '../../client/plan.js';
 import type { LedgerEntry, SeenOutcome } from '../../ledger.js';
+import { NAMES } from '../plan.js';
 import type { Site } from '../site.js';
 import type { Names } from './names.js';
 
@@ -25,13 +26,30 @@ function freeIdOf(value: unknown): string {
   return typeof value === 'string' ? value : hexOf(value);
 }
 
+function owns(site: Site, name: string): boolean {
+  return site.machine.shards.owns(Buffer.from(name), 0, name.length);
+}
+
+interface Decision {
+  readonly site: Site;
+  readonly keptUntilUs: number;
+  /** The locks that it decides the request for. */
+  readonly names: readonly string[];
+}
+
+/** A client that knows of no shards names no lock. That cancels only for the shard's own locks. */
+function namesOfCancel(site: Site, fields: readonly unknown[]): readonly string[] {
+  const isRouted = textOf(fieldOf(fields, Commands.Cancel, 'lock_name')) !== undefined;
+  return isRouted ? NAMES : NAMES.filter((name) => owns(site, name));
+}
+
 export class Requests {
   readonly once = new Verdict('one effect');
   readonly conditions = new Verdict('expected revisions');
   redirects = 0;
   /** Results that a shard has returned for a name that it no longer owned. */
   foreignReplays = 0;
-  private readonly decisions = new Map<string, { site: Site; keptUntilUs: number }>();
+  private readonly decisions = new Map<string, Decision>();
 
   constructor(private readonly names: Names) {}
 
@@ -51,10 +69,13 @@ export class Requests {
       if (kind === CommandKind.Cancel) {
         const target = freeIdOf(fieldOf(fields, Commands.Cancel, 'target'));
         const isNew = target !== '' && this.decisions.get(target)?.site !== site;
-        if (isNew) this.decide(target, site, entry, keptUntilUs);
+        const names = namesOfCancel(site, fields);
+        if (isNew) this.decide(target, entry, { site, keptUntilUs, names });
       } else if (kind === CommandKind.Acquire || kind === CommandKind.ForceRelease) {
         const isNew = id !== '' && !outcome.replay && outcome.code !== OutcomeCode.RequestMismatch;
-        if (isNew) this.decide(id, site, entry, keptUntilUs);
+        const command = kind === CommandKind.Acquire ? Commands.Acquire : Commands.ForceRelease;
+        const names = [textOf(fieldOf(fields, command, 'name')) ?? ''];
+        if (isNew) this.decide(id, entry, { site, keptUntilUs, names });
       }
     }
   }
@@ -67,13 +88,11 @@ export class Requests {
   ): void {
     const field = (name: string): unknown => fieldOf(fields, Commands.Acquire, name);
     const name = textOf(field('name')) ?? '';
-    if (replay && !site.machine.shards.owns(Buffer.from(name), 0, name.length)) {
-      this.foreignReplays += 1;
-    }
+    if (replay && !owns(site, name)) this.foreignReplays += 1;
     if (replay || (code !== OutcomeCode.Ok && code !== OutcomeCode.Queued)) return;
     const tag = textOf(field('metadata'));
     if (tag !== undefined && typeof fields[REQUEST_ELEMENT] === 'number') {
-      this.decide(`${tag} for ${name}`, site, entry, Infinity);
+      this.decide(`${tag} for ${name}`, entry, { site, keptUntilUs: Infinity, names: [name] });
     }
     const expected = field('expected_revision');
     if (typeof expected !== 'number') return;
@@ -83,12 +102,15 @@ export class Requests {
     this.conditions.demand(last <= expected, say);
   }
 
-  private decide(id: string, site: Site, entry: LedgerEntry, keptUntilUs: number): void {
+  private decide(id: string, entry: LedgerEntry, decision: Decision): void {
+    const { site, names } = decision;
     const first = this.decisions.get(id);
+    const isSameLock = first?.names.some((name) => names.includes(name));
     this.once.demand(
-      first === undefined || first.site.isLost || entry.appliedUs >= first.keptUntilUs,
+      !first || !isSameLock || first.site.isLost || entry.appliedUs >= first.keptUntilUs,
       () => `I6: ${id} is decided at ${first?.site.name}, and at ${site.name} in ${entry.index}`,
     );
-    this.decisions.set(id, { site, keptUntilUs });
+    // A cancel that does not concern the lock must not hide the decision that does.
+    if (!first || isSameLock || names.length === 1) this.decisions.set(id, decision);
   }
 }
