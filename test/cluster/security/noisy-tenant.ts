@@ -192,6 +192,7 @@ async function acquireEachPrimitive(tenant: NoisyTenant): Promise<void> {
       mode: Mode.Exclusive,
       expectedRevision: 2 ** 40,
       checkedEpoch: 1,
+      within: 'outer',
       notAfter: tenant.nowMs + LONG_MS,
     },
   ]) {
