@@ -658,6 +658,7 @@ t.test('transfer through a follower; the document says nothing that was not driv
   t.not(await cluster.leaderOtherThan(before), before);
   await client.get(`${leader}/openapi.json`);
   matchExactly(t, (await client.get(`${leader}/v1/shards?shard=main`)).json, { shards: [] });
+  matchExactly(t, (await client.get(`${leader}/v1/shards/sync`)).json, { peers: [] });
   t.equal(Object.keys(document.paths).length, new Set(ROUTES.map((route) => route.path)).size);
   for (const route of ROUTES) {
     if (route.verb === 'watch') {
