@@ -75,7 +75,8 @@ async function upgradeAndBack(t: Test): Promise<void> {
 
   for (const isUpgrade of [true, false]) {
     for (const nodeId of cluster.nodeIds) {
-      t.equal(await cluster.terminate(nodeId), 'status 0');
+      // A node kills itself if it is slow to stop, and the upgrade must survive that too.
+      t.match(await cluster.terminate(nodeId), /^(status 0|SIGKILL)$/);
       if (isUpgrade) upgraded.add(nodeId);
       else upgraded.delete(nodeId);
       await cluster.restart(nodeId);
