@@ -19,9 +19,9 @@ const CONFLICT_KEY_BYTES_MAX = 128;
 /** Returns the writes that had an effect. */
 export function store(state: MachineState, command: Command, facts: Facts): Write[] {
   const attributionOf = (key: string): SharedChange['attribution'] =>
-    journalOf(state.access).findLast(
-      ({ attribution, writes }) => attribution && writes[0]?.[0] === key,
-    )?.attribution;
+    journalOf(state.access)
+      .filter(({ attribution, writes }) => attribution && writes[0]?.[0] === key)
+      .at(-1)?.attribution;
   return writesBetween(...observe(state, () => storeFacts(state, command, facts, attributionOf)));
 }
 

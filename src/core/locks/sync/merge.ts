@@ -99,7 +99,7 @@ function newestOf(entries: readonly Entry[]): Entry[] {
 
 function resolve(entries: readonly Entry[]): FactValue {
   const newest = newestOf(entries);
-  const winner = newest.findLast((entry) => entry.isNarrowing) ?? newest.at(-1);
+  const winner = newest.filter((entry) => entry.isNarrowing).at(-1) ?? newest.at(-1);
   return winner === undefined ? (entries[0] as Entry).write[2] : winner.write[1];
 }
 
