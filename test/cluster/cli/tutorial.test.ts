@@ -82,7 +82,8 @@ class Typed {
   async finished(): Promise<string> {
     await this.closed;
     if (this.child.exitCode !== 0) throw new Error(`the command failed: ${this.output}`);
-    return this.output;
+    // `holdfast lock` adds these remarks when it is slow.
+    return this.output.replace(/^holdfast: (got \S+ after|waiting for) .*\n/gm, '');
   }
 }
 
