@@ -268,7 +268,7 @@ const BUGS: readonly Plant[] = [
     theme: 'access',
     checker: 'nothing comes back',
     file: MERGE,
-    find: 'newest.findLast((entry) => entry.isNarrowing) ?? ',
+    find: 'newest.filter((entry) => entry.isNarrowing).at(-1) ?? ',
     replace: '',
   },
   {
