@@ -42,8 +42,8 @@ export function accessTextOf(table: AccessTable): string {
   access.isEncryptionRequired = table.all('switch').has('encryption');
   access.isInitialized = table.all('switch').has('initialized');
   const texts = Object.entries(table.texts).map(([key, text]) => key + text);
-  const bounded = texts.filter((text) => !text.startsWith('use/'));
-  if (table.count !== texts.length || table.bytes !== bounded.join('').length) {
+  const bounded = texts.filter((text) => !/^(use|sync|peer|change|pending|revoked)\//.test(text));
+  if (table.count !== bounded.length || table.bytes !== bounded.join('').length) {
     throw new Error(`the access table counts ${table.count} records of ${table.bytes} bytes`);
   }
   return accessText(access);
