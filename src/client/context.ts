@@ -22,6 +22,8 @@ export class ClientContext {
   readonly aborts: AbortWatch;
   readonly alarms: Alarms;
   readonly loopDelay: LoopDelay;
+  /** When the token that a node accepted last expires, on `clock.nowMs()`. */
+  readonly token: { expiryMs: number };
   readonly #holds = new LinkedList<Reviewable>();
   readonly #timers = new Set<Timer>();
   #sample: Sample | undefined;
@@ -34,6 +36,7 @@ export class ClientContext {
   ) {
     this.counters = client?.counters ?? new Counters();
     this.aborts = client?.aborts ?? new AbortWatch();
+    this.token = client?.token ?? { expiryMs: Number.POSITIVE_INFINITY };
     this.alarms = new Alarms(clock);
     this.loopDelay = new LoopDelay(clock, () => this.reviewAll());
   }

@@ -23,6 +23,7 @@ import { LOCK_OPTIONS, type LockArguments, readLockArguments } from '../lock/loc
 import { explainRefusal, findObstacle } from '../lock/lock-refusals.js';
 import { type CommandLease, runUnderLock } from '../lock/lock-run.js';
 import { type OwnerTurn, takeOwnerTurn } from '../lock/owner-turn.js';
+import { watchTokenExpiry } from '../lock/token-expiry.js';
 import { variablesForJob } from '../profiles/with-profile.js';
 import { readProcess } from '../watchdog/process-table.js';
 
@@ -122,6 +123,7 @@ async function run(input: CommandInput): Promise<number> {
       if (waitedMs > WAIT_NOTE_MS) {
         input.output.note(`got ${lock.names.join(', ')} after ${formatDuration(waitedMs)}`);
       }
+      watchTokenExpiry(connections.context, input, lease.holdMsMax);
       return commandLeaseOf(lease, lock, turn, input.output);
     } catch (error) {
       cancelNote();

@@ -2,6 +2,7 @@
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { TOKEN_FLAGS } from '../../ops/cluster/credentials.js';
 import type { ArgumentSpec, CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
@@ -21,10 +22,13 @@ const NAME: ArgumentSpec = { name: 'NAME', summary: 'the name of the profile', i
 
 /** The stored values with the given ones. An empty value removes a flag. */
 function changed(before: Profile, input: CommandInput): Profile {
+  const hasToken = TOKEN_FLAGS.some((flag) => input.text(flag));
+  const isReplaced = (name: string): boolean => hasToken && TOKEN_FLAGS.includes(name);
   const entries = PROFILE_FLAGS.map(({ name, kind, value }) => {
     if (kind === 'flag') return [name, input.flag(name) ? 'true' : before[name]];
     const text = input.text(name);
-    if (!text) return [name, text ?? before[name]];
+    if (!text) return [name, text ?? (isReplaced(name) ? undefined : before[name])];
+    if (value === 'CMD') return [name, text.trim()];
     if (value !== 'FILE') return [name, unquoted(text)];
     const file = path.resolve(typedPath(`--${name}`, text));
     if (statSync(file, { throwIfNoEntry: false })?.isFile()) return [name, file];
@@ -42,8 +46,14 @@ async function set(input: CommandInput): Promise<number> {
   const profiles = readProfiles();
   const profile = changed(profiles.byName.get(name) ?? {}, input);
   if (profile['endpoints'] === undefined) throw new OptionError('--endpoints', 'is required');
-  // This checks the values as a later command will.
-  readClusterOptions({ ...input, text: (key) => profile[key] }, {});
+  if (TOKEN_FLAGS.every((flag) => flag in profile)) {
+    throw new OptionError('--auth-token-command', 'give either this or --auth-token-file');
+  }
+  // This checks the values as a later command will. The token command may work only elsewhere.
+  const checked: Profile = Object.fromEntries(
+    Object.entries(profile).filter(([key]) => key !== 'auth-token-command'),
+  );
+  readClusterOptions({ ...input, text: (key) => checked[key] }, {});
   profiles.byName.set(name, profile);
   writeProfiles(profiles);
   const line = `stored the profile ${name} in ${profilesPath()}`;

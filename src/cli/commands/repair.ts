@@ -123,7 +123,7 @@ async function fromSnapshot(
   const options = readClusterOptions(input);
   const bound = await readLeaderBound({ ...options, cluster });
   const leastIndex = Math.max(bound, report.log.last);
-  const credentials = peerCredentialsOf(options.credentials);
+  const credentials = await peerCredentialsOf(options.credentials);
   const { onProgress } = input.output;
   const task = { dataDirectory: directory, state, bootstrapRecord, leastIndex, keys, credentials };
   const { nodeId, manifest } = await fetchAny(input, { ...task, onProgress });

@@ -17,9 +17,10 @@ const VARIABLES: Readonly<Record<string, string>> = {
   'tls-cert': 'HOLDFAST_TLS_CERT',
   'tls-key': 'HOLDFAST_TLS_KEY',
   'auth-token-file': 'HOLDFAST_AUTH_TOKEN',
+  'auth-token-command': 'HOLDFAST_AUTH_TOKEN_COMMAND',
 };
 /** These say who calls, so they all come from one source. */
-const IDENTITY = ['auth-token-file', 'tls-cert', 'tls-key'];
+const IDENTITY = ['auth-token-file', 'auth-token-command', 'tls-cert', 'tls-key'];
 /** The flags that say where a command sends its credentials. */
 const ENDPOINT_FLAGS = ['endpoints', 'layout-from'];
 

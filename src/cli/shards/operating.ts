@@ -35,7 +35,8 @@ function joinDialOf(input: CommandInput): Operator['joinDial'] {
   const file = input.text('join-token-file');
   if (file === undefined) return undefined;
   try {
-    return dialWith(readCredentials(withText(input, 'auth-token-file', file)));
+    const withoutCommand = withText(input, 'auth-token-command', undefined);
+    return dialWith(readCredentials(withText(withoutCommand, 'auth-token-file', file)));
   } catch (error) {
     if (!(error instanceof OptionError)) throw error;
     throw new OptionError('--join-token-file', 'cannot read a token from the file');

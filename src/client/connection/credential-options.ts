@@ -19,8 +19,8 @@ export interface Credentials {
    */
   readonly tls?: boolean | TlsOptions | (() => TlsOptions | Promise<TlsOptions>) | undefined;
   /**
-   * A bearer token, or a function that is asked for the current one at every new connection.
-   * Default: HOLDFAST_AUTH_TOKEN.
+   * A bearer token, or a function that is asked for the current one at every new connection, and
+   * whenever half of a token's remaining time has passed. Default: HOLDFAST_AUTH_TOKEN.
    */
   readonly authToken?: string | (() => string | Promise<string>) | undefined;
   /** Send the token without TLS to other addresses than loopback too. */

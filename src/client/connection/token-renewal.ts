@@ -38,9 +38,10 @@ export class TokenRenewal {
   /** @param expiresInMs as the node has said, so the two wall clocks need not agree */
   start(expiresInMs: number | undefined): void {
     this.#timer?.cancel();
-    if (expiresInMs === undefined || this.#isStopped) return;
-    this.#expiryMs = this.#context.clock.nowMs() + expiresInMs;
-    this.#schedule();
+    if (this.#isStopped) return;
+    this.#expiryMs = this.#context.clock.nowMs() + (expiresInMs ?? Number.POSITIVE_INFINITY);
+    this.#context.token.expiryMs = this.#expiryMs;
+    if (expiresInMs !== undefined) this.#schedule();
   }
 
   stop(): void {

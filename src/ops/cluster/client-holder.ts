@@ -4,8 +4,10 @@
  */
 
 import { Client } from '../../client/client.js';
+import type { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { connect } from '../../client/index.js';
+import { assert } from '../../collections/assert.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { HOPELESS_MS, isHopeless, withAdvice } from '../terminal/error-hints.js';
 import { unlessAborted } from '../terminal/shutdown.js';
@@ -37,6 +39,12 @@ export class ClientHolder {
     const { mapCache, home } = Client.routerOf(this.client);
     if (stopsAtShard && mapCache.isSharded) throw new ShardFound(home.number);
     return shard === undefined ? this.client : this.client.shard(shard);
+  }
+
+  /** The clock and timers of the client. Only after `connect` has resolved. */
+  get context(): ClientContext {
+    assert(this.client !== null, 'the client is connected');
+    return Client.routerOf(this.client).mapCache.context;
   }
 
   async close(): Promise<void> {

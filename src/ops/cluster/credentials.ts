@@ -18,11 +18,15 @@ import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import type { CommandInput } from '../terminal/command.js';
 import { OptionError } from '../terminal/option-error.js';
 import { typedPath, unquoted } from '../terminal/typed-value.js';
+import { TokenCommand } from './token-command.js';
+
+export const TOKEN_FLAGS = ['auth-token-file', 'auth-token-command'];
+export const TOKEN_VARIABLES = ['HOLDFAST_AUTH_TOKEN', 'HOLDFAST_AUTH_TOKEN_COMMAND'];
 
 /** Options of connect(), in the forms that a command has them. */
 export interface CommandCredentials {
   readonly tls?: TlsTexts | (() => TlsTexts);
-  readonly authToken?: () => string;
+  readonly authToken?: () => string | Promise<string>;
   readonly allowPlainTextToken?: boolean;
 }
 
@@ -103,15 +107,41 @@ function rereading<Value>(read: () => Value): () => Value {
   };
 }
 
-function readToken(input: Flags, environment: NodeJS.ProcessEnv): (() => string) | undefined {
-  const option = '--auth-token-file';
-  const file = input.text('auth-token-file');
-  if (file === undefined) {
-    const variable = environment['HOLDFAST_AUTH_TOKEN'] || undefined;
-    const token = variable && checkToken('HOLDFAST_AUTH_TOKEN', unquoted(variable));
-    return token === undefined ? undefined : () => token;
+export type TokenOrigin =
+  | { readonly kind: 'variable'; readonly token: string }
+  | { readonly kind: 'file'; readonly file: string }
+  | { readonly kind: 'command'; readonly command: TokenCommand };
+
+/** By their lines. A process reads its flags several times, but starts a command only once. */
+const commands = new Map<string, TokenCommand>();
+
+function commandOrigin(option: string, line: string, environment: NodeJS.ProcessEnv): TokenOrigin {
+  if (line.trim() === '') throw new OptionError(option, 'must not be empty');
+  const command = commands.get(line) ?? new TokenCommand(option, line.trim(), environment);
+  commands.set(line, command);
+  return { kind: 'command', command };
+}
+
+/** A flag wins over a variable, and the variable with a command over that with a token. */
+export function tokenOriginOf(input: Flags, environment = process.env): TokenOrigin | undefined {
+  const [file, line] = [input.text('auth-token-file'), input.text('auth-token-command')];
+  if (line !== undefined) {
+    if (file === undefined) return commandOrigin('--auth-token-command', line, environment);
+    throw new OptionError('--auth-token-command', 'give either this or --auth-token-file');
   }
-  return rereading(() => checkToken(option, readText(option, typedPath(option, file), false)));
+  if (file !== undefined) return { kind: 'file', file: typedPath('--auth-token-file', file) };
+  const [token, command] = TOKEN_VARIABLES.map((name) => environment[name]);
+  if (command?.trim()) return commandOrigin('HOLDFAST_AUTH_TOKEN_COMMAND', command, environment);
+  if (!token) return undefined;
+  return { kind: 'variable', token: checkToken('HOLDFAST_AUTH_TOKEN', unquoted(token)) };
+}
+
+function readToken(input: Flags, environment: NodeJS.ProcessEnv): CommandCredentials['authToken'] {
+  const origin = tokenOriginOf(input, environment);
+  if (origin?.kind === 'variable') return () => origin.token;
+  if (origin?.kind === 'command') return () => origin.command.current();
+  const option = '--auth-token-file';
+  return origin && rereading(() => checkToken(option, readText(option, origin.file, false)));
 }
 
 /** Throws OptionError. */
@@ -128,7 +158,8 @@ export function readCredentials(input: Flags, environment = process.env): Comman
 /** The variables with credentials that a flag has replaced. They may be another principal's. */
 export function replacedVariables(input: Flags): string[] {
   const certificate = ['HOLDFAST_TLS_CERT', 'HOLDFAST_TLS_KEY'];
-  if (input.text('auth-token-file') !== undefined) return ['HOLDFAST_AUTH_TOKEN', ...certificate];
+  const hasToken = TOKEN_FLAGS.some((flag) => input.text(flag) !== undefined);
+  if (hasToken) return [...TOKEN_VARIABLES, ...certificate];
   return input.text('tls-cert') === undefined ? [] : certificate;
 }
 
@@ -138,9 +169,11 @@ export function currentTls({ tls }: CommandCredentials): TlsTexts | undefined {
 }
 
 /** The same credentials for a peer port. With TLS they never fall back to plain text. */
-export function peerCredentialsOf(credentials: CommandCredentials = {}): PeerCredentials {
+export async function peerCredentialsOf(
+  credentials: CommandCredentials = {},
+): Promise<PeerCredentials> {
   const tls = currentTls(credentials) ?? null;
   const { authToken, allowPlainTextToken: allowsPlainTextToken } = credentials;
-  const token = authToken && tokenBytes(authToken());
+  const token = authToken && tokenBytes(await authToken());
   return { tls, isTlsRequired: tls !== null, token, allowsPlainTextToken };
 }

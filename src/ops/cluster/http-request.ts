@@ -42,12 +42,12 @@ export async function requestJson<Answer>(
   const { request } = await import('node:http');
   const { tls: source, allowsPlainTextToken } = checkCredentials(credentials);
   const tls = typeof source === 'function' ? await source() : source;
+  const token = await credentials.authToken?.();
   const signal = AbortSignal.timeout(timeoutMs);
   let socket: Socket | undefined;
   try {
     const opened = await connect(endpoint, { tls, signal });
     socket = opened;
-    const token = credentials.authToken?.();
     const isSafe =
       tls !== undefined || allowsPlainTextToken || isLoopback(opened.remoteAddress ?? '');
     if (token !== undefined && !isSafe) throw new Error(TlsFault.PlainTextToken);

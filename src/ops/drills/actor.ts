@@ -88,13 +88,14 @@ export class Actor {
   private constructor(
     readonly plan: ActorPlan,
     credentials: CommandCredentials,
+    authToken: string | undefined,
   ) {
     this.child = fork(SCRIPT, [JSON.stringify(plan)], { stdio: ['ignore', 'ignore', 2, 'ipc'] });
     // The first message carries the credentials, because arguments are visible to other users.
     this.child.send({
       ...credentials,
       tls: currentTls(credentials),
-      authToken: credentials.authToken?.(),
+      authToken,
     });
     this.child.on('message', (message: ActorMessage) => {
       if (message.type === 'lost') this.loss = message;
@@ -108,7 +109,7 @@ export class Actor {
     onStarted: (actor: Actor) => void,
     credentials: CommandCredentials = {},
   ): Promise<Actor> {
-    const actor = new Actor(plan, credentials);
+    const actor = new Actor(plan, credentials, await credentials.authToken?.());
     onStarted(actor);
     const message = await actor.next(START_MS_MAX);
     if (message.type !== 'holds') {

@@ -57,7 +57,7 @@ export async function readSnapshotSources(input: CommandInput): Promise<Snapshot
     peers: named ?? (learnt.length > 0 ? learnt : peersOfOldVersion(input)),
     arePeersNamed: named !== undefined,
     timeoutMs: options.timeoutMs,
-    credentials: peerCredentialsOf(options.credentials),
+    credentials: await peerCredentialsOf(options.credentials),
   };
 }
 

@@ -138,6 +138,12 @@ export const CREDENTIAL_OPTIONS: readonly OptionSpec[] = [
     summary: 'a file with the bearer token (or the token in HOLDFAST_AUTH_TOKEN)',
   },
   {
+    name: 'auth-token-command',
+    kind: 'text',
+    value: 'CMD',
+    summary: 'a shell command that prints a fresh token (or HOLDFAST_AUTH_TOKEN_COMMAND)',
+  },
+  {
     name: 'allow-plain-text-token',
     kind: 'flag',
     value: '',
