@@ -29,6 +29,12 @@ export const TTL_MS_MAX = 1_200;
 /** A call without faults takes far less, even if it waits for a pause. */
 export const DEADLINE_MS = 1_500;
 
+/**
+ * A rejoin grants in a restored shard what that shard then takes away again. A copy of the grant
+ * that arrived after its result is forgotten would be a new grant, so none may be that late.
+ */
+const REJOIN_RETENTION_MS = 5_000;
+
 export interface ShardsPlan {
   readonly theme: ShardTheme;
   /** Authentication is on, and changes of access take the place of the workload of locks. */
@@ -63,7 +69,10 @@ export function drawShardsPlan(seed: number, world: World): ShardsPlan {
       leaseTtlMsLeast: 100,
       leaseTtlMsDefault: TTL_MS_MAX,
       sessionTtlMsLeast: 100,
-      resultRetentionMs: pick(world, [1_000, 1_000, 2_500]),
+      resultRetentionMs: Math.max(
+        pick(world, [1_000, 1_000, 2_500]),
+        theme === 'restored access' ? REJOIN_RETENTION_MS : 0,
+      ),
       idleLocksMax: pick(world, [0, 200_000]),
       endedLeasesMax: 64,
     },
