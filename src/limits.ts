@@ -21,6 +21,8 @@ export const OWNER_BYTES_MAX = 128;
 export const GUARD_KIND_BYTES_MAX = 64;
 /** Names that one acquire may ask for together, as far as they fit an operation. */
 export const NAME_SET_MAX = 64;
+/** This value of `wait_ms` asks for a wait that lasts as long as its session. */
+export const WAIT_UNLIMITED_MS = 2 ** 32 - 1;
 /** Permits of one semaphore. */
 export const CAPACITY_MAX = 1_000_000;
 /** Sequences above the cumulative ack that one request may acknowledge individually. */
@@ -162,7 +164,7 @@ assertLimit(SEGMENT_BYTES_MAX < SNAPSHOT_LOG_BYTES, 'a low node makes snapshots 
 assertLimit(LOG_TAIL_ENTRIES < SNAPSHOT_ENTRIES, 'a snapshot frees more log than stays');
 assertLimit(
   AUDIT_ROWS_MAX *
-    (NAME_BYTES_MAX + REQUEST_ID_BYTES_MAX + OWNER_BYTES_MAX + METADATA_BYTES_MAX + 192) <
+    (NAME_BYTES_MAX + REQUEST_ID_BYTES_MAX + OWNER_BYTES_MAX + METADATA_BYTES_MAX + 224) <
     FRAME_BYTES_MAX,
   'a page of the audit stream fits a frame, with an actor and a reason in each row',
 );

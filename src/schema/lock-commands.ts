@@ -1,6 +1,12 @@
 /** The logged commands for sessions and leases. */
 
-import { CAPACITY_MAX, METADATA_BYTES_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../limits.js';
+import {
+  CAPACITY_MAX,
+  METADATA_BYTES_MAX,
+  NAME_SET_MAX,
+  OWNER_BYTES_MAX,
+  WAIT_UNLIMITED_MS,
+} from '../limits.js';
 import { type CommandDeclaration, type FieldAttributes, needed, optional } from './define.js';
 import { EXPIRY, NAME, REQUEST_BYTES, revisionField, tokenField } from './fields.js';
 import { FEATURE_LEVEL_PRIMITIVES, FEATURE_LEVEL_UNFINISHED, MODE_NAMES } from './primitives.js';
@@ -141,9 +147,12 @@ export const LOCK_COMMANDS = {
     fields: [
       NAME,
       LEASE_TTL,
-      optional('wait_ms', 'uint', 'how long to queue; default: 0, try once', {
-        range: (settings) => [0, settings.waitMsGreatest],
-      }),
+      optional(
+        'wait_ms',
+        'uint',
+        `how long to queue, or ${WAIT_UNLIMITED_MS} for no limit; default: 0, try once`,
+        { range: (settings) => [0, settings.waitMsGreatest] },
+      ),
       optional('mode', 'uint', '0 exclusive (default), 1 shared, 2 semaphore', {
         ...RESERVED,
         neutral: 0,

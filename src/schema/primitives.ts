@@ -15,3 +15,6 @@ export const MODE_NAMES = ['exclusive', 'shared', 'semaphore'] as const;
 
 /** The level of workload identity, policies on delays, and revocation that reaches waits. */
 export const FEATURE_LEVEL_ISOLATION = 8;
+
+/** From this level on, an acquire may have a `wait_ms` of WAIT_UNLIMITED_MS. */
+export const FEATURE_LEVEL_UNLIMITED_WAITS = 10;

@@ -142,7 +142,7 @@ const draftArbitrary: fc.Arbitrary<Draft> = fc.record({
     [1, fc.constant(0)],
     [4, fc.constantFrom(100, 100, 200, 300, 2_000)],
     [4, integer(1, 2_000)],
-    [1, fc.constantFrom(2_001, Number.MAX_SAFE_INTEGER)],
+    [1, fc.constantFrom(2_001, 2 ** 32 - 1, Number.MAX_SAFE_INTEGER)],
   ),
   metadata: weighted<string | undefined>([4, absent], [1, fc.constantFrom('', 'm', 'µ')]),
   expectedAhead: weighted<number | undefined>([9, absent], [1, integer(-3, 3)]),

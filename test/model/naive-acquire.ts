@@ -1,7 +1,12 @@
 /** The checks of an acquire, in order, in the naive machine (docs/reference/semantics.md). */
 
+import { WAIT_UNLIMITED_MS } from '../../src/limits.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../src/schema/primitives.js';
+import {
+  FEATURE_LEVEL_PRIMITIVES,
+  FEATURE_LEVEL_UNLIMITED_WAITS,
+  Mode,
+} from '../../src/schema/primitives.js';
 import type { ModelCommand, ModelOptions, ModelOutcome } from './model-types.js';
 import { isDeadlock } from './naive-deadlock.js';
 import { expireLockIfDue } from './naive-expiry.js';
@@ -62,6 +67,10 @@ function holdMsMaxOf(machine: NaiveMachine, command: ModelCommand, names: Names)
   return Math.min(command.holdMsMax ?? NONE, leastLimit(machine, names, 'holdMsMax'));
 }
 
+function isUnlimited(machine: NaiveMachine, { waitMs }: ModelCommand): boolean {
+  return waitMs === WAIT_UNLIMITED_MS && machine.featureLevel >= FEATURE_LEVEL_UNLIMITED_WAITS;
+}
+
 /** The first field that is refused, which the parameters, settings and policies decide. */
 function faultOf(machine: NaiveMachine, command: ModelCommand, names: Names): string | undefined {
   const { waitMsGreatest, leaseTtlMsGreatest } = machine.settings;
@@ -73,7 +82,7 @@ function faultOf(machine: NaiveMachine, command: ModelCommand, names: Names): st
     (isEarly ? unsupportedField(command) : modeFault(command, names)) ??
     firstOf({
       ttl_ms: ttlMs < least || ttlMs > greatest,
-      wait_ms: waitMs > waitMsGreatest,
+      wait_ms: waitMs > waitMsGreatest && !isUnlimited(machine, command),
       expected_revision: command.expectedRevision !== undefined && waitMs > 0,
       ask_yield: command.askYield && waitMs === 0,
       lock_delay_ms: lockDelayMs > leaseTtlMsGreatest,
@@ -170,8 +179,9 @@ export function acquire(
     return queues[at] !== 0 || !fits(options, machine.takersOf(name));
   });
   if (index === -1 && !machine.isInGrace) return grant(machine, asked);
-  const waitMs = Math.min(command.waitMs ?? 0, leastLimit(machine, names, 'waitMsMax'));
-  if (waitMs < (command.waitMs ?? 0)) machine.note('a policy cut the wait');
+  const askedMs = isUnlimited(machine, command) ? 2 ** 48 : (command.waitMs ?? 0);
+  const waitMs = Math.min(askedMs, leastLimit(machine, names, 'waitMsMax'));
+  if (waitMs < askedMs) machine.note('a policy cut the wait');
   if (waitMs === 0) return busy(machine, names, Math.max(0, index));
   if (isRevoked(machine, asked)) return { code: OutcomeCode.Forbidden };
   const isFull = names.some((name, at) => {

@@ -1,9 +1,9 @@
 /** Checks the fields of an acquire, and applies defaults and policies to them. It reads no lock. */
 
 import { byteText } from '../../../collections/byte-text.js';
-import { CAPACITY_MAX } from '../../../limits.js';
+import { CAPACITY_MAX, WAIT_UNLIMITED_MS } from '../../../limits.js';
 import { OutcomeCode } from '../../../schema/errors.js';
-import { Mode } from '../../../schema/primitives.js';
+import { FEATURE_LEVEL_UNLIMITED_WAITS, Mode } from '../../../schema/primitives.js';
 import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import {
   DEFAULT_OPTIONS,
@@ -99,10 +99,15 @@ function checkModeAndNames(state: MachineState, command: Command): Fault | null 
   return names.size === nameCount ? null : ['more_names', 'more_names repeats a name'];
 }
 
+/** Thousands of years, but still exact when a cluster time is added. */
+const ENDLESS_MS = 2 ** 48;
+
 function readTimes(state: MachineState, command: Command, policies: Policies): Fault | null {
   const { settings, acquire } = state;
   acquire.ttlMs = command.ttlMs === -1 ? settings.leaseTtlMsDefault : command.ttlMs;
-  acquire.waitMs = command.waitMs === -1 ? 0 : command.waitMs;
+  const isUnlimited =
+    command.waitMs === WAIT_UNLIMITED_MS && state.featureLevel >= FEATURE_LEVEL_UNLIMITED_WAITS;
+  acquire.waitMs = isUnlimited ? ENDLESS_MS : Math.max(0, command.waitMs);
   if (policies.length > 0) {
     const fault = applyPolicies(state, command, policies);
     if (fault !== null) return fault;
@@ -112,7 +117,7 @@ function readTimes(state: MachineState, command: Command, policies: Policies): F
   ) {
     return ['ttl_ms'];
   }
-  if (command.waitMs > settings.waitMsGreatest) return ['wait_ms'];
+  if (command.waitMs > settings.waitMsGreatest && !isUnlimited) return ['wait_ms'];
   if (command.isFast) return null;
   if (command.expectedRevision !== -1 && command.waitMs > 0) return ['expected_revision'];
   if (command.askYield && command.waitMs <= 0) return ['ask_yield', 'ask_yield needs a wait'];
