@@ -3,6 +3,10 @@ import { CONNECTION_REQUESTS_MAX, PENDING_REQUESTS_MAX } from '../limits.js';
 
 /** How long acquire and withLock wait for a lock when the caller names no wait_ms. */
 export const WAIT_DEFAULT_MS = 10_000;
+/** One request of an unlimited wait, if the cluster is of a version that limits every wait. */
+export const WAIT_PART_MS = 3_600_000;
+/** A session that is kept past its safe deadline is checked this often for waits that need it. */
+export const OVERDUE_CHECK_MS = 1_000;
 /** TTL of the session that a client opens for its own acquires. */
 export const SHARED_SESSION_TTL_MS = 30_000;
 /** Sessions with a shorter TTL that a client keeps in one shard, for further waits on a lock. */

@@ -19,6 +19,7 @@ import type { OwnedLease } from './lease/owned-lease.js';
 import { type OwnerScope, Owners } from './lease/owners.js';
 import { Reentrancy } from './lease/reentrancy.js';
 import { checkReentry } from './lease/reentry-checks.js';
+import { type Attempt, Standby } from './lease/standby.js';
 import {
   ACQUIRE_OPTIONS,
   type AcquireOptions,
@@ -132,7 +133,8 @@ export class Locking {
 
   async tryAcquire(name: string, given: AcquireOptions): Promise<Lease | null> {
     const options = this.#checkAcquire('tryAcquire', given, ACQUIRE_OPTIONS);
-    if (options.waitMs !== undefined) checkInteger('wait_ms', options.waitMs, 0);
+    const { waitMs = 0 } = options;
+    if (waitMs !== Number.POSITIVE_INFINITY) checkInteger('wait_ms', waitMs, 0);
     try {
       return await this.acquire(name, { ...options, waitMs: 0 });
     } catch (error) {
@@ -236,11 +238,11 @@ export class Locking {
     checkNotAfter(this.#router, plan);
     const ownerEntry = this.#owners.enter(plan, owner, workScope);
     if (ownerEntry === undefined) {
-      this.#ownThrough(session, plan, result);
+      new Standby(this.#router, this.#attempt, session, plan, result).start();
       return;
     }
     const ownedPlan = { ...plan, ownerEntry, fields: { ...plan.fields, owner: ownerEntry.owner } };
-    this.#ownThrough(session, ownedPlan, {
+    new Standby(this.#router, this.#attempt, session, ownedPlan, {
       resolve: (ownedLease) => {
         ownerEntry.drop();
         result.resolve(ownedLease);
@@ -249,8 +251,10 @@ export class Locking {
         ownerEntry.drop();
         result.reject(error);
       },
-    });
+    }).start();
   }
+
+  readonly #attempt: Attempt = (session, plan, result) => this.#ownThrough(session, plan, result);
 
   /** `session` undefined is the shared session, null is none. */
   #ownThrough(

@@ -12,6 +12,7 @@ import {
   OWNER_BYTES_MAX,
   REQUEST_ID_BYTES_MAX,
   TRACE_ID_BYTES,
+  WAIT_UNLIMITED_MS,
 } from '../limits.js';
 import { Commands } from '../schema/commands.js';
 import type { FieldRow } from '../schema/define.js';
@@ -31,7 +32,10 @@ import type { Session } from './session/session.js';
 export interface AcquireOptions {
   /** TTL of the lease, 1,000 … 86,400,000 unless a policy says otherwise; default 30,000. */
   readonly ttlMs?: number;
-  /** How long to wait in the queue, 0 … 3,600,000; default 10,000. 0: try once. */
+  /**
+   * How long to wait in the queue, 0 … 3,600,000; default 10,000. 0: try once. Infinity: wait
+   * without a limit, also for a cluster that is down.
+   */
   readonly waitMs?: number;
   /** Until when the request must be decided or queued, 1 … 60,000; default 10,000. */
   readonly deadlineMs?: number;
@@ -107,6 +111,16 @@ export interface AcquirePlan {
   readonly isReentrant: boolean;
   /** The locks that the caller keeps until this acquire has ended, as far as they are known. */
   readonly enclosing?: readonly string[];
+  /** All copies of a plan share this. */
+  readonly progress: AcquireProgress;
+}
+
+/** What the requests of one acquire have come to so far. */
+export interface AcquireProgress {
+  /** How many of them were queued. */
+  queued: number;
+  /** Resolves when the last request with an unknown outcome is cancelled. */
+  cancelled: Promise<void> | undefined;
 }
 
 const ENCODER = new TextEncoder();
@@ -138,6 +152,7 @@ const GREATEST = new Map([
 export function checkField(field: FieldRow, value: unknown): PackValue {
   const { name, type, min, max, isNeeded } = field;
   if (value === undefined && !isNeeded) return null;
+  if (name === 'wait_ms' && value === Number.POSITIVE_INFINITY) return WAIT_UNLIMITED_MS;
   if (name === 'mode') return checkMode(value) || null;
   if (name === 'owner') return checkOwner(value as string);
   if (type === 'uint') {
@@ -280,7 +295,7 @@ export function planAcquire(
     throw badRequest(field, 'requestId and notAfterMs go with `session: null` only');
   }
   const waitMs = options.waitMs ?? (expectedRevision === null ? WAIT_DEFAULT_MS : 0);
-  given['waitMs'] = waitMs;
+  given['waitMs'] ??= waitMs;
   if (expectedRevision !== null && waitMs > 0) {
     throw badRequest('expected_revision', 'expectedRevision goes with waitMs 0 only');
   }
@@ -303,5 +318,6 @@ export function planAcquire(
     traceId: checkTrace(options.traceId),
     signal: checkSignal(options.signal),
     isReentrant: checkFlag('reentrant', options.reentrant),
+    progress: { queued: 0, cancelled: undefined },
   };
 }

@@ -54,6 +54,11 @@ export function acquire(
   }
 }
 
+/** The cancel is not answered yet, so the outcome is unknown. A grant would be given back. */
+function overdueWait(cause: unknown): HoldfastError {
+  return new HoldfastError(ErrorCode.WaitTimeout, { outcome: 'unknown', cause });
+}
+
 class Acquisition implements CallListener, SessionRequest {
   readonly #router: Router;
   readonly #dependencies: Shard;
@@ -71,6 +76,8 @@ class Acquisition implements CallListener, SessionRequest {
   readonly #stopWatching: (() => void) | undefined;
   readonly #sessionLink: Link<SessionRequest> | undefined;
   #hasWaited = false;
+  /** Each new leader that the request is sent to says again that it is queued. */
+  #timesQueued = 0;
   #isAborted = false;
   #renewal: GrantRenewal | undefined;
 
@@ -166,7 +173,14 @@ class Acquisition implements CallListener, SessionRequest {
     }
     this.#onRefused(error);
     const waitedMs = this.#dependencies.context.clock.nowMs() - this.#timeLeft.startMs;
-    this.#reject(withWait(withBusyName(error, this.#plan.names), this.#plan, waitedMs));
+    const refusal = this.#isOverdue(error) ? overdueWait(error) : error;
+    this.#reject(withWait(withBusyName(refusal, this.#plan.names), this.#plan, waitedMs));
+  }
+
+  /** Cluster time stands still without a leader, so a wait can outlast the call after an outage. */
+  #isOverdue(error: unknown): boolean {
+    const isLate = isHoldfastError(error, 'UNKNOWN_OUTCOME') && this.#call.remainingMs() === 0;
+    return isLate && this.#timesQueued > 1 && this.#dependencies.leader.hasLeader;
   }
 
   /** WRONG_SHARD is stored for a sequence, so a lost attempt of one can have no effect. */
@@ -227,8 +241,14 @@ class Acquisition implements CallListener, SessionRequest {
     if (typeof this.#request === 'number') this.#sessionCore?.settle(this.#request);
   }
 
+  get isQueued(): boolean {
+    return this.#timesQueued > 0;
+  }
+
   onQueued(): void {
     this.#beginWait();
+    if (this.#timesQueued === 0) this.#plan.progress.queued += 1;
+    this.#timesQueued += 1;
     if (typeof this.#request === 'number') this.#sessionCore?.queued(this.#request);
   }
 
@@ -240,7 +260,7 @@ class Acquisition implements CallListener, SessionRequest {
       this.#settle();
       return;
     }
-    void this.cancel();
+    this.#plan.progress.cancelled = this.cancel();
   }
 
   cancel(): Promise<void> {
@@ -284,6 +304,8 @@ class Acquisition implements CallListener, SessionRequest {
       return;
     }
     leaseSession?.hold.review(now);
+    // No lease outlives its session, so the grant proves that the session lasts as long.
+    if (leaseSession?.hold.isOverdue === true) leaseSession.hold.extend(sample, grant.deadlineMs);
     if (leaseSession?.hold.hasEnded === true) {
       this.#giveBack(grant, new HoldfastError(ErrorCode.SessionExpired));
       return;

@@ -8,6 +8,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { assert } from '../../collections/assert.js';
 import type { Link } from '../../collections/linked-list.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { OVERDUE_CHECK_MS } from '../bounds.js';
 import type { Call } from '../connection/call.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { ClientContext, Reviewable } from '../context.js';
@@ -34,6 +35,8 @@ export interface HoldOwner {
   readonly description: string;
   /** The cluster time that no deadline passes, under a maximum hold; absent or 0 for none. */
   readonly holdUntilMs?: number;
+  /** True if the hold stays in jeopardy past its safe deadline, since nothing relies on that. */
+  readonly outlastsDeadline?: boolean;
   /** Called once, after the signal fired. */
   onLost(error: HoldfastError): void;
 }
@@ -62,6 +65,7 @@ export class Hold implements Reviewable {
   #waiters: Waiter[] | undefined;
   #renewals: Set<Call> | undefined;
   #fault = '';
+  #isOverdue = false;
 
   /**
    * `deadlineMs` is in cluster time, and `sample` an own committed request. A hold whose safe
@@ -103,6 +107,11 @@ export class Hold implements Reviewable {
   get isLive(): boolean {
     const state = this.state;
     return state === 'held' || state === 'jeopardy';
+  }
+
+  /** True while the hold is kept past its safe deadline. Does not read the clock. */
+  get isOverdue(): boolean {
+    return this.#isOverdue && !this.hasEnded;
   }
 
   /** True once the hold was found lost or was released. Does not read the clock. */
@@ -162,8 +171,9 @@ export class Hold implements Reviewable {
     const bound = boundOf(sample, this.#deadlineMs);
     this.#bound = longerBound(this.#context.clock, this.#bound, bound, now);
     this.#alarm.wakeWithin(this.#remaining(now), now.awakeMs);
+    this.#isOverdue &&= this.#remaining(now) <= 0;
     this.#fault = '';
-    this.#confirm();
+    if (!this.#isOverdue) this.#confirm();
   }
 
   /** A renewal is unanswered past its time, or an outcome is unknown. */
@@ -196,9 +206,11 @@ export class Hold implements Reviewable {
     if (this.hasEnded) return;
     const now = at ?? this.#context.clock.read();
     const remaining = this.#remaining(now);
+    this.#isOverdue = remaining <= 0 && this.#owner.outlastsDeadline === true;
     // The measured delay may have moved the deadline forward.
-    this.#alarm.wakeWithin(remaining, now.awakeMs);
-    if (remaining > 0) return;
+    this.#alarm.wakeWithin(this.#isOverdue ? OVERDUE_CHECK_MS : remaining, now.awakeMs);
+    if (this.#isOverdue) this.#state = 'jeopardy';
+    if (remaining > 0 || this.#isOverdue) return;
     const what = this.#owner.description;
     if (this.#deadlineMs === this.#owner.holdUntilMs) {
       const message = `${what} has reached its maximum hold`;
@@ -218,7 +230,8 @@ export class Hold implements Reviewable {
 
   /** Milliseconds until the alarm has to look again. */
   #wake(): number {
-    return this.isLive ? this.#remaining() : Number.POSITIVE_INFINITY;
+    if (!this.isLive) return Number.POSITIVE_INFINITY;
+    return this.#isOverdue ? OVERDUE_CHECK_MS : this.#remaining();
   }
 
   #remaining(now = this.#context.clock.read()): number {

@@ -51,6 +51,7 @@ export interface SessionWatcher {
 
 /** An acquire that has its sequence. */
 export interface SessionRequest extends SessionWatcher {
+  readonly isQueued: boolean;
   /** Resolves when the cluster has answered the cancel, or it was given up. */
   cancel(): Promise<void>;
 }
@@ -122,6 +123,18 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   get isInUse(): boolean {
     const request = this.#watchers.first ?? this.#windowWaiters.first;
     return this.#leases.size > 0 || request !== undefined;
+  }
+
+  /**
+   * Cluster time stands still in an outage, so the session may be alive past its safe deadline, and
+   * its waits then keep their places. Each lease has a safe deadline of its own.
+   */
+  get outlastsDeadline(): boolean {
+    if (!this.isShared) return false;
+    for (let link = this.#watchers.first; link !== undefined; link = link.next) {
+      if (link.value.isQueued) return true;
+    }
+    return false;
   }
 
   get isLive(): boolean {

@@ -109,7 +109,8 @@ export class Sessions {
   /** The shared session if it is open and its TTL needs no raise. */
   sharedNow(ttlMs: number | null): SessionCore | undefined {
     const shared = this.#shared;
-    return shared?.isLive === true && (ttlMs ?? 0) <= shared.ttlMs ? shared : undefined;
+    const isUsable = shared?.isLive === true && !shared.hold.isOverdue;
+    return isUsable && (ttlMs ?? 0) <= shared.ttlMs ? shared : undefined;
   }
 
   /**
@@ -121,6 +122,10 @@ export class Sessions {
     timeLeft: TimeLeft,
     signal: AbortSignal | undefined,
   ): Promise<SessionCore> {
+    // Only the cluster can say whether such a session is alive.
+    if (this.#shared?.isLive === true && this.#shared.hold.isOverdue) {
+      await this.#within(this.#shared.hold.ready().catch(ignore), timeLeft, signal);
+    }
     const sessionCore =
       this.#shared?.isLive === true ? this.#shared : await this.#opened(ttlMs, timeLeft, signal);
     if (ttlMs !== null && ttlMs > sessionCore.ttlMs) {

@@ -1,17 +1,15 @@
 /**
- * Takes an acquire from shard to shard when its first shard cannot decide it at once, and from a
- * short session that was lost to the next one.
+ * Takes an acquire from shard to shard when its first shard cannot decide it at once.
  *
  * A sequence gets here only when it can have no effect any more, so each hop takes a new one. A
  * free-form id stays the same on every hop.
  */
 import { assert } from '../../collections/assert.js';
+import { WAIT_UNLIMITED_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { operationOf } from '../../wire/client/encode.js';
-import { isOver } from '../connection/cleanup-queue.js';
-import { withWait } from '../connection/reply.js';
-import { ErrorCode, HoldfastError, isHoldfastError, isRedirect } from '../errors.js';
+import { ErrorCode, isHoldfastError, isRedirect } from '../errors.js';
 import {
   type AcquireResult,
   cancelled,
@@ -67,28 +65,13 @@ export class RoutedAcquire {
         while (sessionCore === undefined) sessionCore = await route.unlessMoved(this.#prepare());
         this.#checkWanted();
       } catch (error) {
-        if (route.mayHaveEffect) void this.#refused?.cancel();
+        if (route.mayHaveEffect) this.plan.progress.cancelled = this.#refused?.cancel();
         throw route.failure(error);
       }
-      try {
-        const answer = await this.#attempt(sessionCore);
-        if (!('error' in answer)) return answer;
-        refused = answer;
-      } catch (error) {
-        this.#queueAgainOrThrow(error, sessionCore);
-        refused = undefined;
-      }
+      const answer = await this.#attempt(sessionCore);
+      if (!('error' in answer)) return answer;
+      refused = answer;
     }
-  }
-
-  /** A short session ends in a pause that the shared one outlasts, so its waits must go on. */
-  #queueAgainOrThrow(error: unknown, sessionCore: SessionCore | null): void {
-    const isLoss = isOver(error) || isHoldfastError(error, 'LEASE_EXPIRED');
-    if (this.session !== 'short' || !isLoss || sessionCore?.isLive !== false) throw error;
-    this.#route.pauses += 1;
-    if (this.#elapsedMs < this.plan.waitMs) return;
-    const timedOut = new HoldfastError(ErrorCode.WaitTimeout, { cause: error });
-    throw withWait(timedOut, this.plan, this.#elapsedMs);
   }
 
   get #elapsedMs(): number {
@@ -198,7 +181,8 @@ export class RoutedAcquire {
     const timeLeft = this.#stepTime();
     // A shard compares the parameters of all requests with one id.
     const mayShorten = pauses > 0 && plan.waitMs > 0 && plan.requestId === null && !mayHaveEffect;
-    const waitMs = mayShorten ? Math.max(1, Math.ceil(plan.waitMs - this.#elapsedMs)) : plan.waitMs;
+    const leftMs = mayShorten ? Math.max(1, Math.ceil(plan.waitMs - this.#elapsedMs)) : plan.waitMs;
+    const waitMs = Number.isFinite(leftMs) ? leftMs : WAIT_UNLIMITED_MS;
     const earlier = sessionCore === null ? this.#refused : undefined;
     const hop: OwnedPlan = {
       ...plan,

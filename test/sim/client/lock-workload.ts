@@ -438,7 +438,8 @@ export async function burst(caller: Caller, count = caller.world.between(5, 30))
 export async function standBy(caller: Caller, options: AcquireOptions = {}): Promise<void> {
   const first = freeAttempt(caller, 'standby/', { ttlMs: LONG_TTL_MS });
   if ((await take(caller, first)) === undefined) return;
-  const waiting = { ...options, ttlMs: LONG_TTL_MS, waitMs: STANDBY_WAIT_MS };
+  const waitMs = pick(caller.world, [STANDBY_WAIT_MS, Number.POSITIVE_INFINITY]);
+  const waiting = { ...options, ttlMs: LONG_TTL_MS, waitMs };
   void take(caller, { ...freeAttempt(caller, '', waiting), name: first.name });
 }
 

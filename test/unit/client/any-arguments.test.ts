@@ -120,9 +120,11 @@ const anyValue = fc.anything({
 function variants(valid: unknown[], value: unknown): unknown[][] {
   return valid.flatMap((argument, at) => {
     const names = typeof argument === 'object' ? Object.keys(argument ?? {}) : [];
-    const changed = names.map((name) =>
-      Object.assign(Array.isArray(argument) ? [] : {}, argument, { [name]: value }),
-    );
+    // An unlimited wait is valid, and would wait for the lease of an earlier call.
+    const isEndless = (name: string) => name === 'waitMs' && value === Number.POSITIVE_INFINITY;
+    const changed = names
+      .filter((name) => !isEndless(name))
+      .map((name) => Object.assign(Array.isArray(argument) ? [] : {}, argument, { [name]: value }));
     return [value, ...changed].map((other) => valid.with(at, other));
   });
 }

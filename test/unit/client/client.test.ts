@@ -181,7 +181,7 @@ t.test('options that can never be right are refused before anything is sent', as
     ['ttl_ms', ['a', { ttlMs: 2 ** 53 }]],
     ['ttl_ms', ['a', { ttlMs: 1.5 }]],
     ['wait_ms', ['a', { waitMs: -1 }]],
-    ['wait_ms', ['a', { waitMs: Number.POSITIVE_INFINITY }]],
+    ['wait_ms', ['a', { waitMs: Number.NEGATIVE_INFINITY }]],
     ['deadline_ms', ['a', { deadlineMs: 0 }]],
     ['deadline_ms', ['a', { deadlineMs: 60_001 }]],
     ['deadline_ms', ['a', { deadlineMs: Number.NaN }]],

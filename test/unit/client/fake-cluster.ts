@@ -6,6 +6,7 @@
  * may lose it, lose its reply, delay or replace it. It is deliberately plain; the real machine has
  * its own tests.
  */
+import { WAIT_UNLIMITED_MS } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { beginFrame, endFrame } from '../../../src/wire/client/frame.js';
@@ -514,7 +515,7 @@ export class FakeNode implements FakeServer {
     }
     const until = cluster.time + waitMs;
     cluster.waits.push({ key, name, session, sequence, ttlMs, until, listener: request });
-    cluster.clock.later(waitMs + 1, () => cluster.expire());
+    if (waitMs !== WAIT_UNLIMITED_MS) cluster.clock.later(waitMs + 1, () => cluster.expire());
     return { code: ErrorCode.Queued, time: cluster.time, replay: false, fields: [1, 0] };
   }
 

@@ -214,10 +214,8 @@ t.test('a lost shared session is opened anew by the next acquire', async (t) => 
   if (held === undefined) throw new Error('no session');
   cluster.endSession(held, 3);
   const acquiring = client.acquire('b');
-  await rejected(advanced(clock, acquiring), 'SESSION_EXPIRED');
+  t.equal((await advanced(clock, acquiring)).state, 'held');
   t.equal(lease.state, 'lost');
-  const again = await advanced(clock, client.acquire('b'));
-  t.equal(again.state, 'held');
   t.equal(cluster.sessions.size, 2);
   await advanced(clock, client.close());
 });

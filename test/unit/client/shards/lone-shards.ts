@@ -27,6 +27,8 @@ export class LoneShard implements FakeServer {
   /** The next request with this command is lost with its connection, and kept in `lost`. */
   loses: number | undefined;
   lost: PackValue[] = [];
+  /** Its cluster time stands still, as without a leader. */
+  isFrozen = false;
   /** Changes the frames that the shard sends. */
   alter = (frames: Uint8Array): Uint8Array => frames;
   private readonly connections = new Map<FakeWire, Connection>();
@@ -154,7 +156,7 @@ export class LoneShard implements FakeServer {
 
   private tick(): void {
     this.network.clock.later(TICK_MS, () => {
-      this.node.pass(TICK_MS);
+      if (!this.isFrozen) this.node.pass(TICK_MS);
       this.tick();
     });
   }
