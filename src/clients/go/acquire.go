@@ -11,7 +11,10 @@ import (
 	"time"
 )
 
-const waitMax = time.Hour // One request waits at most this long; a longer wait queues again.
+const (
+	waitMax         = time.Hour // A request with a limit waits at most this long; a longer wait queues again.
+	unlimitedWaitMs = 1<<32 - 1 // This wait_ms asks for a wait that lasts as long as its session.
+)
 
 func newKey() string {
 	var key [16]byte
@@ -49,17 +52,26 @@ func (c *Client) waitEnd(ctx context.Context, wait time.Duration) (_ instant, is
 func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, error) {
 	waitUntil, isOfContext := c.waitEnd(ctx, fromMs(t.WaitMs))
 	isChosen := !isOfContext && t.WaitMs < toMs(forever)
+	standby := standby{until: waitUntil, outlastsOutages: t.outlastsOutages}
 	for restarts := 0; ; restarts++ {
 		p := &pending{terms: t, claim: own, isBehind: c.lineUp(ctx, own, t.WaitMs > 0), wake: make(chan struct{}, 1)}
 		s, err := c.sessionFor(ctx, p)
 		if err != nil {
-			return nil, err
+			if !standby.goesOn(ctx, err, false) {
+				return nil, err
+			}
+			await(ctx, c.closed, nil, now()+backoff(restarts))
+			continue
 		}
 		left := greater(time.Millisecond, waitUntil-now())
-		if t.WaitMs > 0 {
+		if !isChosen && !isOfContext && s.takesUnlimited() {
+			p.WaitMs = unlimitedWaitMs
+		} else if t.WaitMs > 0 {
 			p.WaitMs = toMs(lesser(left, s.waitLimit(isChosen)))
 		}
 		lease, err := s.attempt(ctx, p)
+		wasQueued, _ := s.stateOf(p)
+		goesOn := standby.goesOn(ctx, err, wasQueued)
 		switch answer := refusalOf(err); {
 		case err != nil && c.closed.Err() != nil:
 			return nil, ErrClosed
@@ -68,14 +80,16 @@ func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, er
 		case answer.Code == "CROSS_SHARD" && answer.OwnerShard != nil:
 			c.noteShard(own.names[0], fmt.Sprint(answer.OwnerShard))
 		case answer.Field == "wait_ms" && !isChosen && p.WaitMs > 1:
-			// The error does not have the cluster's limit, so halving finds it.
-			s.lowerWaitLimit(fromMs(p.WaitMs / 2))
+			s.lowerWaitLimit(p.WaitMs)
 			continue
 		case answer.Code == "WAIT_TIMEOUT" && isOfContext && now() >= waitUntil-time.Millisecond:
 			if await(ctx, c.closed, nil, forever); ctx.Err() == nil {
 				return nil, ErrClosed
 			}
 			return nil, ctx.Err()
+		case goesOn:
+			c.config.debug("queueing again", "name", own.names[0], "error", err)
+			s.awaitCancel(ctx, p, waitUntil)
 		case answer.Code != "WAIT_TIMEOUT" || (isChosen && left <= fromMs(p.WaitMs)):
 			return lease, err
 		}
@@ -126,6 +140,9 @@ func (s *session) attempt(ctx context.Context, p *pending) (*Lease, error) {
 	r := s.request("POST", "/v1/locks/"+segment(name)+"/acquire", "held", nil, &l.grant)
 	p.since = now()
 	r.key, r.waitUntil, r.priority = p.RequestID, p.since+fromMs(p.WaitMs), ordinary
+	if p.WaitMs == unlimitedWaitMs {
+		r.waitUntil = p.since + forever
+	}
 	if p.isBehind {
 		r.priority = behind
 	} else if p.WaitMs > 0 {

@@ -16,6 +16,9 @@ const (
 	forever = 100 * 365 * day
 )
 
+// Forever, as the argument of WithWait, also waits for a cluster that is down when the call starts.
+const Forever = forever
+
 // terms is the body of an acquire.
 type terms struct {
 	RequestID      string   `json:"request_id"`
@@ -34,6 +37,8 @@ type terms struct {
 	Owner          string   `json:"owner,omitempty"`
 	MoreNames      []string `json:"more_names,omitempty"`
 	Within         string   `json:"within,omitempty"`
+
+	outlastsOutages bool // The caller has asked for Forever.
 }
 
 // Option changes an acquire.
@@ -46,7 +51,10 @@ func WithTTL(d time.Duration) Option {
 
 // WithWait limits the time in the lock's queue. Without it, an acquire waits until its context ends.
 func WithWait(d time.Duration) Option {
-	return func(t *terms) error { return setMs(&t.WaitMs, "the wait", lesser(d, forever), 0, forever) }
+	return func(t *terms) error {
+		t.outlastsOutages = d >= forever
+		return setMs(&t.WaitMs, "the wait", lesser(d, forever), 0, forever)
+	}
 }
 
 // WithMinHold keeps the lock taken this long after the grant, even if it is released earlier.

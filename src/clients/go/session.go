@@ -36,6 +36,7 @@ type session struct {
 	ttlMs, longestMs int64
 	pending          map[string]*pending // The key is the request id.
 	waitMax          time.Duration       // This is the longest wait that the cluster is not known to refuse.
+	limitsWaits      bool                // The cluster has refused a wait without a limit.
 	isAwaited        bool                // A background renewal has begun, and none has been answered or has failed since.
 	askedTTLMs       int64               // An acquire may raise the TTL up to this.
 	failures         int
@@ -64,10 +65,19 @@ func (s *session) waitLimit(isChosen bool) time.Duration {
 	return s.waitMax
 }
 
-func (s *session) lowerWaitLimit(limit time.Duration) {
+// takesUnlimited is false once the cluster has refused a wait without a limit, as older versions do.
+func (s *session) takesUnlimited() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waitMax = lesser(s.waitMax, limit)
+	return !s.limitsWaits
+}
+
+// lowerWaitLimit halves a wait that was refused, because the error does not have the cluster's limit.
+func (s *session) lowerWaitLimit(refusedMs int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limitsWaits = s.limitsWaits || refusedMs == unlimitedWaitMs
+	s.waitMax = lesser(s.waitMax, fromMs(refusedMs/2))
 }
 
 func (s *session) setPending(p *pending) {

@@ -4,6 +4,7 @@ package holdfasttest
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -11,6 +12,8 @@ const (
 	sessionTTLMs = 30_000
 	leaseTTLMs   = 30_000
 	dayMs        = 86_400_000
+
+	unlimitedWaitMs = 1<<32 - 1
 )
 
 type object = map[string]any
@@ -204,6 +207,8 @@ func (m *machine) acquire(name string, asked body, s *session) (*claim, refusal)
 	}
 	if r := checkRange("ttl_ms", c.TTLMs, 1000, dayMs); r != nil {
 		return nil, r
+	} else if c.WaitMs == unlimitedWaitMs {
+		c.deadline = math.MaxInt64
 	} else if r := checkRange("wait_ms", c.WaitMs, 0, 3_600_000); r != nil {
 		return nil, r
 	}

@@ -17,11 +17,12 @@ Names = str | Collection[str]
 DAY_S = 86_400
 
 
-class _Default(int):
+class _Default(float):
     """A default that can be told from the same number given by the caller."""
 
 
 DEFAULT_WAIT = _Default(10)
+ELECTION_WAIT = _Default(math.inf)
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
 
@@ -105,11 +106,9 @@ def label(what: str, value: object, bytes_max: int = 512) -> str:
 
 
 def wait_of(given: Duration | None) -> tuple[float, bool]:
-    """Return the seconds of a wait, and whether the caller has chosen that limit."""
-    if given is None:
-        return math.inf, False
-    wait = seconds("wait", given, 0)
-    return wait, given is not DEFAULT_WAIT and wait < math.inf
+    """Return the seconds of a wait, and whether the caller has chosen them."""
+    wait = math.inf if given is None else seconds("wait", given, 0)
+    return wait, not isinstance(given, _Default)
 
 
 def decorator_wait(wait: Duration | None, skips: bool, options: LockOptions) -> Duration | None:

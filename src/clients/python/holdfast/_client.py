@@ -8,7 +8,7 @@ from typing import Any, NoReturn, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
 from . import _clock
-from ._arguments import DEFAULT_WAIT, Duration, LockOptions, Names
+from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Config, Endpoints
 from ._core import Core
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
@@ -152,7 +152,12 @@ class Client:
             return None
 
     def elect(
-        self, name: str, value: str, *, wait: Duration | None = None, **options: Unpack[LockOptions]
+        self,
+        name: str,
+        value: str,
+        *,
+        wait: Duration | None = ELECTION_WAIT,
+        **options: Unpack[LockOptions],
     ) -> Leadership:
         """Wait until this caller leads the election. Observers then see `value`."""
         options = check.election_options(value, options)

@@ -1,6 +1,5 @@
 """Acquires locks. Each process has its own core."""
 
-import math
 import threading
 import uuid
 import weakref
@@ -12,20 +11,22 @@ from ._activity import Activity
 from ._arguments import Duration, LockOptions, Names, acquire_body, names_of, segment, wait_of
 from ._claims import Claim, Claims
 from ._cluster import Cluster
-from ._config import Config
+from ._config import Config, log
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
 from ._lease import BaseLease, Hold
 from ._process import Process
 from ._scope import Scope, block
-from ._session import WAIT_MAX_S, Session
+from ._session import Session
 from ._sessions import Sessions
+from ._standby import Standby
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._views import LockState, lock_of
-from ._waits import Pending
+from ._waits import WAIT_UNLIMITED_MS, Pending
 from ._watch import Plan, Watch
 
 T = TypeVar("T")
+CENTURY_S = 100 * 365 * 86_400
 
 
 class Core:
@@ -94,7 +95,7 @@ class Core:
         try:
             if seconds:
                 _blocks.refuse_own_wait(self.claims, names, body)
-            hold = await self._acquire(scope, claim, body, seconds, is_chosen)
+            hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
         except BaseException as error:
             if not scope.process.is_inherited():
                 self.claims.remove(claim)
@@ -106,43 +107,55 @@ class Core:
         self.config.report(Activity("acquired", names[0], _since(began)))
         return hold
 
-    async def _acquire(
-        self, scope: Scope, claim: Claim, body: Json, wait: float, is_chosen: bool
-    ) -> Hold:
-        name, wait_until = claim.names[0], _clock.now() + wait
-        restarts = 0
+    async def _acquire(self, scope: Scope, claim: Claim, body: Json, standby: Standby) -> Hold:
+        name, restarts = claim.names[0], 0
         while True:
-            is_behind = await self._line_up(scope, claim, wait > 0)
-            shard = await self.cluster.shard_of(scope, name)
+            session, pending = None, None
             try:
-                ttl_ms = body.get("ttl_ms", claim.default_ttl_ms if is_behind else 0)
-                session = await self.sessions.choose(scope, shard, ttl_ms, is_behind)
-            except BadRequest:
-                self.cluster.forget()  # The shard was removed.
-                raise
-            left = max(0.001, wait_until - _clock.now()) if wait else 0
-            wait_ms = math.ceil(1000 * min(left, WAIT_MAX_S if is_chosen else session.wait_max))
-            asked = body | {"request_id": uuid.uuid4().hex, "session_id": session.id}
-            asked["wait_ms"] = wait_ms
-            try:
+                is_behind = await self._line_up(scope, claim, standby.wait > 0)
+                session = await self._session_for(scope, claim, body, is_behind)
+                asked = body | {"request_id": uuid.uuid4().hex, "session_id": session.id}
+                asked["wait_ms"] = wait_ms = standby.wait_ms(session)
                 pending = Pending(asked, claim, is_behind, _clock.now(), weakref.ref(scope))
                 return await self._attempt(scope, session, pending)
             except HoldfastError as error:
-                if error.code == "SESSION_EXPIRED":
+                goes_on = standby.goes_on(error, pending)
+                if session is None:
+                    if not goes_on:
+                        raise
+                elif error.code == "SESSION_EXPIRED":
                     session.end("its session has ended", error.details)
                 elif error.code == "CROSS_SHARD" and "owner_shard" in error.details:
                     self.cluster.note(name, error.details["owner_shard"])
-                elif error.details.get("field") == "wait_ms" and not is_chosen and wait_ms > 1:
-                    # The error does not have the cluster's limit, so halving finds it.
-                    session.wait_max = min(session.wait_max, wait_ms // 2 / 1000)
+                elif (
+                    error.details.get("field") == "wait_ms"
+                    and not standby.has_own_limit
+                    and wait_ms > 1
+                ):
+                    session.lower_wait_max(wait_ms)
                     continue
-                elif error.code != "WAIT_TIMEOUT" or left <= wait_ms / 1000:
+                elif not goes_on and not (error.code == "WAIT_TIMEOUT" and standby.is_partial):
                     scope.check()
                     raise
-                if _clock.now() > wait_until + self.config.timeout:
+                if _clock.now() > standby.until + self.config.timeout:
                     raise Unavailable(f"{name!r} was not acquired in time: {error}") from error
+                log.debug("queueing again for %r: %s", name, error)
             await scope.sleep_until(_clock.now() + backoff(restarts))
             restarts += 1
+            # Until its cancel is answered, the next request could wait for the one before.
+            while pending and session and _clock.now() < standby.until and session.has(pending):
+                await scope.sleep_until(_clock.now() + backoff(restarts))
+
+    async def _session_for(
+        self, scope: Scope, claim: Claim, body: Json, is_behind: bool
+    ) -> Session:
+        shard = await self.cluster.shard_of(scope, claim.names[0])
+        try:
+            ttl_ms = body.get("ttl_ms", claim.default_ttl_ms if is_behind else 0)
+            return await self.sessions.choose(scope, shard, ttl_ms, is_behind)
+        except BadRequest:
+            self.cluster.forget()  # The shard was removed.
+            raise
 
     async def _line_up(self, scope: Scope, claim: Claim, waits: bool) -> bool:
         """Return whether the claim waits behind another of this process, and let that go first."""
@@ -160,7 +173,8 @@ class Core:
         asked, sent_at = pending.asked, pending.since
         path = f"/v1/locks/{segment(pending.claim.names[0])}/acquire"
         request = session.request("POST", path, "held")
-        request.wait_until = sent_at + asked["wait_ms"] / 1000
+        is_unlimited = asked["wait_ms"] == WAIT_UNLIMITED_MS
+        request.wait_until = sent_at + (CENTURY_S if is_unlimited else asked["wait_ms"] / 1000)
         request.within = _blocks.closest_name(pending.claim.names[0])
         with session.lock:
             session.pending[asked["request_id"]] = pending

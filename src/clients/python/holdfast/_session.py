@@ -17,14 +17,14 @@ from ._lease import Hold
 from ._scope import Scope, block
 from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
-from ._waits import Pending, Waits
+from ._waits import WAIT_UNLIMITED_MS, Pending, Waits
 
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer than this."""
 IDLE_S = 30
 """A session closes itself after this long without a lease or an acquire, or after three TTLs."""
 WAIT_MAX_S = 3600
-"""One request waits at most this long. A longer wait queues again."""
+"""A request with a limit waits at most this long. A longer wait queues again."""
 
 
 class Session:
@@ -38,6 +38,8 @@ class Session:
         """The TTL at the opening, and the longest to which an acquire may raise it."""
         self.wait_max: float = WAIT_MAX_S
         """The longest wait that the cluster is not known to refuse, in seconds."""
+        self.takes_unlimited = True
+        """False once the cluster has refused a wait without a limit, as older versions do."""
         self.lock = threading.RLock()
         self.scope = Scope(parent)
         self.fault = "no renewal was answered"
@@ -65,6 +67,15 @@ class Session:
 
     def has_ended(self) -> bool:
         return self.scope.is_cancelled
+
+    def has(self, pending: Pending) -> bool:
+        """Return whether the acquire may yet be granted."""
+        return pending.asked["request_id"] in self.pending and not self.has_ended()
+
+    def lower_wait_max(self, refused_ms: int) -> None:
+        """The refusal of a wait does not have the cluster's limit, so halving finds it."""
+        self.takes_unlimited &= refused_ms != WAIT_UNLIMITED_MS
+        self.wait_max = min(self.wait_max, refused_ms // 2 / 1000)
 
     def request(
         self, method: str, path: str, expects: str, body: Json | None = None, **query: object

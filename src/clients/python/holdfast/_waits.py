@@ -24,6 +24,8 @@ from ._transport import StillWaiting, backoff
 if TYPE_CHECKING:
     from ._session import Session
 
+WAIT_UNLIMITED_MS = 2**32 - 1
+"""This `wait_ms` asks for a wait that lasts as long as its session."""
 SILENCE_S = 5
 """The stream is dead after this silence, since a node reports progress every two seconds."""
 OVERDUE_S = 1

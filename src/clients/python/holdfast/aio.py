@@ -14,7 +14,7 @@ from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
 from . import _client, _clock, _watch
-from ._arguments import DEFAULT_WAIT, Duration, LockOptions, Names
+from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Endpoints
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
@@ -259,7 +259,12 @@ class Client:
             return None
 
     async def elect(
-        self, name: str, value: str, *, wait: Duration | None = None, **options: Unpack[LockOptions]
+        self,
+        name: str,
+        value: str,
+        *,
+        wait: Duration | None = ELECTION_WAIT,
+        **options: Unpack[LockOptions],
     ) -> Leadership:
         options = check.election_options(value, options)
         return await self._lease(Leadership, check.label("name", name), wait, options)

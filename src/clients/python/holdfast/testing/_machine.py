@@ -9,6 +9,7 @@ from typing import Literal
 
 from .. import _clock
 from .._errors import Json
+from .._waits import WAIT_UNLIMITED_MS
 
 DAY_MS = 86_400_000
 SESSION_TTL_MS = 30_000
@@ -119,7 +120,8 @@ class Machine:
 
     def acquire(self, name: str, asked: Json, session: Session) -> Claim:
         ttl_ms = in_range(asked, "ttl_ms", LEASE_TTL_MS)
-        wait_ms = in_range(asked, "wait_ms", 0, 0, 3_600_000)
+        is_unlimited = asked.get("wait_ms") == WAIT_UNLIMITED_MS
+        wait_ms = 2**48 if is_unlimited else in_range(asked, "wait_ms", 0, 0, 3_600_000)
         names = [name, *asked.get("more_names", ())]
         claim = Claim(asked, names, session, ttl_ms, self.now + wait_ms, asked.get("metadata"))
         for other in self.claims:

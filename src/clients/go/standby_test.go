@@ -1,0 +1,73 @@
+package holdfast
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestAnUnlimitedWaitIsOneRequest(t *testing.T) {
+	node, client := start(t)
+	var asked atomic.Value
+	node.scripts.Store("/acquire", func(r *http.Request) object { asked.Store(bodyOf(r)["wait_ms"]); return nil })
+	if _, err := client.Acquire(background, "a"); err != nil || asked.Load() != float64(unlimitedWaitMs) {
+		t.Fatal(err, asked.Load())
+	}
+}
+
+func TestOnlyForeverStartsInAnOutage(t *testing.T) {
+	node, client := start(t)
+	client.config.Timeout = 200 * time.Millisecond
+	node.scripts.Store("POST /v1/sessions", refuse("NO_QUORUM", ""))
+	_, err := client.Acquire(background, "a")
+	wantError(t, err, ErrUnavailable)
+	outcome := acquireAsync(background, client, "a", WithWait(Forever))
+	waitFor(t, "further openings", func() bool { return node.saw("POST /v1/sessions") >= 4 })
+	node.scripts.Delete("POST /v1/sessions")
+	_, err = outcome()
+	wantError(t, err, nil)
+}
+
+func TestAWaitThatWasQueuedOutlastsAnOutage(t *testing.T) {
+	w, down := standby{until: now() + time.Hour}, newError("NO_QUORUM", "")
+	w.goesOn(background, newError("SESSION_EXPIRED", ""), true)
+	if !w.goesOn(background, down, false) || w.goesOn(background, newError("FORBIDDEN", ""), false) {
+		t.Fatal("only an outage lets it go on")
+	} else if w.until = now(); w.goesOn(background, down, false) {
+		t.Fatal("the wait is over")
+	}
+}
+
+func TestAWaitGoesOnAfterItsRequestHasEnded(t *testing.T) {
+	for _, result := range []object{
+		{"error": object{"code": "SESSION_EXPIRED"}},
+		{"lease_id": "unseen", "fencing_token": 7, "ttl_ms": 3.6e6, "expires_at": 0},
+	} {
+		node, client := start(t)
+		first := make(chan any, 1)
+		var key atomic.Value
+		node.scripts.Store("/leases/unseen/renew", refuse("STALE_LEASE", "expired"))
+		node.scripts.Store("/acquire", func(r *http.Request) object {
+			if key.CompareAndSwap(nil, bodyOf(r)["request_id"]) {
+				first <- key.Load()
+			} else if key.Load() != bodyOf(r)["request_id"] {
+				return nil
+			}
+			return queued(r)
+		})
+		outcome := acquireAsync(background, client, "a")
+		result["request_id"] = <-first
+		node.results <- result
+		if _, err := outcome(); err != nil || node.saw("/acquire") != 2 {
+			t.Fatal(result, err, node.saw("/acquire"))
+		}
+	}
+}
+
+func TestARefusalThatIsNoOutageEndsAWait(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/acquire", refuse("LIMIT", ""))
+	_, err := client.Acquire(background, "a", WithWait(Forever))
+	wantError(t, err, ErrLimit)
+}

@@ -1,0 +1,40 @@
+"""Decides how long each request of an acquire waits, and when another one follows it."""
+
+import math
+
+from . import _clock
+from ._errors import HoldfastError, LeaseLost, LimitExceeded, TLSError, is_temporary
+from ._session import WAIT_MAX_S, Session
+from ._waits import WAIT_UNLIMITED_MS, Pending
+
+
+class Standby:
+    def __init__(self, wait: float, is_chosen: bool) -> None:
+        self.wait, self.until = wait, _clock.now() + wait
+        self.has_own_limit = is_chosen and wait < math.inf
+        """True if the caller has chosen a limit, which the cluster may then refuse."""
+        self._outlasts_outages = is_chosen and wait == math.inf
+        self._was_queued = False
+        self.is_partial = False
+        """True if the present request ends before the wait does."""
+
+    def wait_ms(self, session: Session) -> int:
+        """Return the wait of the next request."""
+        left = max(0.001, self.until - _clock.now()) if self.wait else 0
+        most = WAIT_MAX_S if self.has_own_limit else session.wait_max
+        wait_ms = math.ceil(1000 * min(left, most))
+        self.is_partial = left > wait_ms / 1000
+        return WAIT_UNLIMITED_MS if left == math.inf and session.takes_unlimited else wait_ms
+
+    def goes_on(self, error: HoldfastError, pending: Pending | None) -> bool:
+        """Return whether to queue again. `pending` is None if no request was made."""
+        is_queued = pending is not None and pending.is_queued
+        self._was_queued |= is_queued
+        if _clock.now() >= self.until or isinstance(error, TLSError):
+            return False
+        if isinstance(error, LeaseLost):
+            # The lock was granted while this process was paused or cut off.
+            return is_queued and error.details.get("cause") != "max_hold"
+        if self._was_queued:
+            return is_temporary(error) or isinstance(error, LimitExceeded)
+        return self._outlasts_outages and is_temporary(error)
