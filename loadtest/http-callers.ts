@@ -54,7 +54,7 @@ export function plainCaller(host: string): HttpCaller {
   };
 }
 
-/** Holdfast in a session of its own, with an idempotency key on each acquire. */
+/** Holdfast in a session of its own, with a request id on each acquire. */
 export async function sessionCaller(
   host: string,
   meter: Meter,
@@ -63,19 +63,19 @@ export async function sessionCaller(
   meter.onSent(CommandKind.SessionOpen);
   const { session_id: id, secret } = await ask(host, '/v1/sessions', {
     method: 'POST',
-    headers: { 'content-type': 'application/json', 'idempotency-key': randomUUID() },
-    body: JSON.stringify({ ttl_ms: ttlMs }),
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ ttl_ms: ttlMs, request_id: randomUUID() }),
   });
   meter.onAnswer(CommandKind.SessionOpen, OutcomeCode.Ok, 0);
-  const body = `{"ttl_ms":${LEASE_TTL_MS},"session_id":"${id}"}`;
+  const terms = `"ttl_ms":${LEASE_TTL_MS},"session_id":"${id}"`;
   const stem = randomUUID().slice(0, 13);
   let requests = 0;
   return {
     ...plainCaller(host),
     acquire(name) {
       requests += 1;
-      const key = `idempotency-key: ${stem}-${requests}\r\n`;
-      return post(host, acquirePath(name), body, `${key}holdfast-session-secret: ${secret}\r\n`);
+      const body = `{${terms},"request_id":"${stem}-${requests}"}`;
+      return post(host, acquirePath(name), body, `holdfast-session-secret: ${secret}\r\n`);
     },
     async close() {
       meter.onSent(CommandKind.SessionClose);

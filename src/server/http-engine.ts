@@ -15,8 +15,8 @@ import type { Logger } from '../observe/logger.js';
 import type { ServeOptions } from './serve-options.js';
 
 const KEY_WARNING =
-  '. Two Idempotency-Key values that differ only in non-ASCII characters at their ends are taken ' +
-  'for one request and get one lease. Use --http-engine node unless all keys are ASCII';
+  '. An acquire, and the opening or take-over of a session, is therefore refused if it has an ' +
+  'Idempotency-Key header. Use --http-engine node unless all callers send request_id instead';
 
 /** What these options need and uWebSockets.js cannot do; '' if there is nothing. */
 function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions): string {

@@ -5,23 +5,33 @@
  * Clients and proxies disagree on how to encode non-ASCII bytes, so a key must be printable ASCII
  * (RFC 9110 §5.5).
  */
+import { Commands } from '../../schema/commands.js';
+import type { Route } from './api/route.js';
 import type { RequestHead } from './request-head.js';
 
 const PRINTABLE = /^[\x20-\x7e]*$/;
-/** Matches what remains of `北京-42` or `job-é` after a parser strips the non-ASCII bytes. */
-const DANGLING = /^[-_.:/]|[-_.:/]$/;
-/** A key this long may be a random base64 token, which can begin or end with punctuation. */
-const TOKEN_LENGTH_MIN = 20;
+/** The replay of one of these hands out a lease or a session. */
+const GRANTING: readonly unknown[] = [
+  Commands.Acquire,
+  Commands.SessionOpen,
+  Commands.SessionTakeOver,
+];
 
 /**
  * What is wrong with the request's key, or ''.
  *
- * @param mayBeCut true when the engine removes non-ASCII bytes from the ends of header values
+ * @param mayBeCut true when the engine removes non-ASCII bytes from the ends of header values. Any
+ *   key may then be what is left of several, as `42` is of `北京42` and `上海42`.
  */
-export function keyFault({ key, hasTwoKeys }: RequestHead, mayBeCut: boolean): string {
+export function keyFault(route: Route, head: RequestHead, mayBeCut: boolean): string {
+  const { key, hasTwoKeys } = head;
+  if (!route.isNamed) return '';
   if (hasTwoKeys) return 'the header was sent twice with different values; send one';
   if (key === '') return '';
   if (!PRINTABLE.test(key)) return 'give printable ASCII, or any text as request_id in the body';
-  if (!mayBeCut || key.length >= TOKEN_LENGTH_MIN || !DANGLING.test(key)) return '';
-  return `'${key}' may have lost what is not ASCII at an end: put it in quotes, or give request_id`;
+  if (!mayBeCut || !GRANTING.includes(route.command)) return '';
+  return (
+    'this node’s uWebSockets.js can take different keys for the same one; give the key as ' +
+    'request_id in the body, or start the node with --http-engine node'
+  );
 }

@@ -7,7 +7,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { MS_PER_S } from '../../collections/units.js';
-import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX } from '../../limits.js';
+import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX, WAIT_UNLIMITED_MS } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
 import { Commands, isAccessChange, isConfigChange, mayNarrow } from '../../schema/commands.js';
 import type { ExplainSteps } from '../../views/explain/question.js';
@@ -162,6 +162,7 @@ export class OperationRoutes {
     const given: Record<string, PackValue> = drawn ? { tokenHash: drawn.hash } : {};
     if (route.carriesSecret && named.session) given['secret'] = named.session.secret;
     if (call.routing !== null) Object.assign(given, call.routing);
+    const waitMs = Number(values.get('wait_ms') ?? 0);
     const forwarded = {
       route,
       operation: routeOperation(route, values, named.names, given),
@@ -175,7 +176,7 @@ export class OperationRoutes {
           : askedOptions(route, subject, values),
       },
       deadlineMs,
-      waitMs: Number(values.get('wait_ms') ?? 0),
+      waitMs: waitMs === WAIT_UNLIMITED_MS ? Number.POSITIVE_INFINITY : waitMs,
       answersQueued: values.get('answer_queued') === true,
       session: route.carriesSecret ? null : named.session,
       awaitShards: this.waitForShards(route, deadlineMs),
@@ -200,7 +201,7 @@ export class OperationRoutes {
       answerBad(call, this.nodeInfo(), parameter, 'give 32 hexadecimal digits');
       return null;
     }
-    const advice = route.isNamed ? keyFault(head, this.options.engine.cutsHeaderValues) : '';
+    const advice = keyFault(route, head, this.options.engine.cutsHeaderValues);
     if (advice !== '') {
       answerBad(call, this.nodeInfo(), HttpHeader.Key, advice);
       return null;

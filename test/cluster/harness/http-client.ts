@@ -33,6 +33,8 @@ interface Response {
   readonly content?: Record<string, { readonly schema: object }>;
 }
 
+const REFUSES_KEYS_ON_UWS = /\/(acquire|sessions|take-over)(\?|$)/;
+
 export class HttpClient {
   /** Ids of the routes and statuses that were seen and validated: `acquire 200`. */
   readonly seen = new Set<string>();
@@ -74,8 +76,14 @@ export class HttpClient {
   }
 
   private send(method: string, url: string, question: HttpQuestion): Promise<HttpAnswer> {
-    const { body, raw, signal } = question;
+    const { raw, signal } = question;
     const headers: Record<string, string> = { ...question.headers };
+    let { body } = question;
+    const isOnUws = process.env['HOLDFAST_TEST_HTTP_ENGINE'] === 'uws';
+    if (isOnUws && REFUSES_KEYS_ON_UWS.test(url) && 'idempotency-key' in headers) {
+      if (body?.constructor === Object) body = { ...body, request_id: headers['idempotency-key'] };
+      delete headers['idempotency-key'];
+    }
     const text = raw ?? (body === undefined ? '' : JSON.stringify(body));
     if (body !== undefined) headers['content-type'] ??= 'application/json';
     if (text !== '') headers['content-length'] = String(Buffer.byteLength(text));

@@ -25,7 +25,7 @@ const PINNED_UWS_FAILURES = [
   'headers beyond the limit are answered with 431',
   'chunk extensions',
   'the announced keep-alive is longer than a load balancer’s 600 s',
-  'I1: a key with non-ASCII characters at its ends is refused',
+  'ASCII keys are accepted',
   'a short key may begin or end with punctuation',
 ];
 const ANSWER_MS_MAX = 60_000;

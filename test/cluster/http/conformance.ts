@@ -24,8 +24,12 @@ function request(line: string, headers: readonly string[] = [], body = ''): stri
 
 const JSON_TYPE = 'content-type: application/json';
 
-function acquire(name: string, key: string = randomUUID(), body = '{"ttl_ms":600000}'): string {
-  return request(`POST /v1/locks/${name}/acquire`, [JSON_TYPE, `idempotency-key: ${key}`], body);
+function acquire(name: string, headers: string[] = [], body = '{"ttl_ms":600000}'): string {
+  return request(`POST /v1/locks/${name}/acquire`, [JSON_TYPE, ...headers], body);
+}
+
+function keyed(name: string, key: string): string {
+  return acquire(name, [`idempotency-key: ${key}`]);
 }
 
 async function expect(open: Open, bytes: string | Buffer, status: number): Promise<RawResponse> {
@@ -110,7 +114,7 @@ const SYNTAX: Record<string, Case> = {
   },
   'every request of a very long pipeline is answered': async (open) => {
     await expect(open, acquire('blocking'), 200);
-    const wait = acquire('blocking', randomUUID(), '{"wait_ms":50}');
+    const wait = acquire('blocking', [], '{"wait_ms":50}');
     const connection = open().send(wait + request('GET /livez').repeat(2 * HTTP_PIPELINED_MAX));
     assert.equal((await connection.next()).status, 408);
     for (let at = 1; at <= 2 * HTTP_PIPELINED_MAX; at += 1) {
@@ -128,7 +132,7 @@ const SYNTAX: Record<string, Case> = {
   },
   'a waiter or a stream that shuts down its sending half has hung up': async (open) => {
     await expect(open, acquire('left'), 200);
-    const wait = acquire('left', randomUUID(), '{"wait_ms":600000}');
+    const wait = acquire('left', [], '{"wait_ms":600000}');
     for (const bytes of [wait, request('GET /v1/watch')]) {
       const connection = open().send(bytes).shutDown();
       await connection.until('the close', () => connection.isClosed);
@@ -145,7 +149,7 @@ const SYNTAX: Record<string, Case> = {
       assert.equal((await connection.next()).status, 200);
       assert.equal((await connection.next()).status, status);
     }
-    const last = acquire('before-close', `${randomUUID()}\r\nconnection: close`);
+    const last = acquire('before-close', ['connection: close']);
     await expect(open, last + request('GET /livez'), 200);
   },
   'a malformed chunk is answered with 400': async (open) => {
@@ -175,12 +179,12 @@ const SYNTAX: Record<string, Case> = {
     await expect(open, request('GET /livez', [`cookie: ${'x'.repeat(65_600)}`]), 431);
   },
   'a chunked body': async (open) => {
-    const headers = [JSON_TYPE, 'idempotency-key: chunked', 'transfer-encoding: chunked'];
+    const headers = [JSON_TYPE, 'transfer-encoding: chunked'];
     const head = request('POST /v1/locks/chunked/acquire', headers);
     await expect(open, `${head}1\r\n{\r\n1\r\n}\r\n0\r\n\r\n`, 200);
   },
   'chunk extensions': async (open) => {
-    const headers = [JSON_TYPE, 'idempotency-key: extended', 'transfer-encoding: chunked'];
+    const headers = [JSON_TYPE, 'transfer-encoding: chunked'];
     const head = request('POST /v1/locks/extended/acquire', headers);
     await expect(open, `${head}2;name=value\r\n{}\r\n0\r\n\r\n`, 200);
   },
@@ -199,7 +203,7 @@ const SYNTAX: Record<string, Case> = {
     assert.equal((await connection.send(request('GET /livez')).next()).status, 200);
   },
   'a body with a byte order mark': async (open) => {
-    const { body } = await expect(open, acquire('bom', 'bom', '\ufeff{"ttl_ms":61000}'), 200);
+    const { body } = await expect(open, acquire('bom', [], '\ufeff{"ttl_ms":61000}'), 200);
     assert.equal(JSON.parse(body).ttl_ms, 61_000);
   },
   'the announced keep-alive is longer than a load balancer’s 600 s': async (open) => {
@@ -208,28 +212,41 @@ const SYNTAX: Record<string, Case> = {
   },
 };
 
+const ID = '1'.repeat(32);
+
 const KEYS: Record<string, Case> = {
   'I1: a key with non-ASCII characters inside or beside punctuation is refused': async (open) => {
     for (const key of ['北京-42', 'job-甲', 'job/乙', 'aéb', '"北京"', '"été-1"', 'a\tb']) {
-      const refusal = await expect(open, acquire('shared', key), 400);
+      const refusal = await expect(open, keyed('shared', key), 400);
       assert.equal(errorOf(refusal)['field'], 'idempotency-key');
     }
   },
   'I1: a key with non-ASCII characters at its ends is refused': async (open) => {
-    for (const key of ['北京42', '上海42', 'jobé', 'job\u00a0', `é${'x'.repeat(30)}`]) {
-      await expect(open, acquire('cut', key), 400);
+    for (const key of ['北京42', '上海42', 'jobé', 'job\u00a0', `é${randomUUID()}`, 'é"42"']) {
+      await expect(open, keyed('cut', key), 400);
+      const headers = [JSON_TYPE, `idempotency-key: ${key}`, `holdfast-session-secret: ${ID}`];
+      for (const path of ['/v1/sessions', `/v1/sessions/${ID}/take-over`]) {
+        const refusal = await expect(open, request(`POST ${path}`, headers, '{}'), 400);
+        assert.equal(errorOf(refusal)['field'], 'idempotency-key');
+      }
     }
   },
   'two different keys are refused': async (open) => {
-    await expect(open, acquire('two-keys', 'one\r\nidempotency-key: other'), 400);
-    await expect(open, acquire('two-keys', 'one\r\nidempotency-key: one'), 200);
+    await expect(open, keyed('two-keys', 'one\r\nidempotency-key: other'), 400);
   },
   'ASCII keys are accepted': async (open) => {
-    const keys = ['k', 'job 7', '"-42"', '-V1StGXR8_Z5jdHi6Bmy_', '/mJ0q3vXkP1c9u2Zb7Yx1w=='];
-    for (const [at, key] of keys.entries()) await expect(open, acquire(`taken-${at}`, key), 200);
+    const keys = [
+      'k',
+      'one\r\nidempotency-key: one',
+      'job 7',
+      '"-42"',
+      '-V1StGXR8_Z5jdHi6Bmy_',
+      '/mJ0q3vXkP1c9u2Zb7Yx1w==',
+    ];
+    for (const [at, key] of keys.entries()) await expect(open, keyed(`taken-${at}`, key), 200);
   },
   'a short key may begin or end with punctuation': async (open) => {
-    await expect(open, acquire('dangling', '-42'), 200);
+    await expect(open, keyed('dangling', '-42'), 200);
   },
   'I1: a request id in a body is any text, but no broken one': async (open) => {
     const post = (body: string): string => request('POST /v1/locks/id/acquire', [JSON_TYPE], body);
