@@ -204,6 +204,11 @@ export interface AuditEvent extends LockEvent {
   readonly id: string;
   /** The version of this form. */
   readonly schema: number;
+  /**
+   * The time of day on the leader’s clock, for information only, in ms since 1970; absent below
+   * feature level 10.
+   */
+  readonly wallTimeMs?: number;
   /** The index of its log entry. */
   readonly logIndex: number;
   /** The principal that caused it; 0 is the cluster, as for an expiry. */

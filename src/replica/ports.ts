@@ -187,7 +187,7 @@ export interface SecurityPort {
   submitUses?(operation: PackValue[]): void;
   /** The SHA-256 of a bearer token, in hexadecimal. */
   hashToken(token: Uint8Array): string;
-  /** The wall clock, which only the expiry of tokens uses. */
+  /** The wall clock. Only the expiry of tokens depends on it, and the audit stream shows it. */
   unixMs(): number;
   /** One of these, or of this node's listeners, that is outside loopback; null for none. */
   exposedAddress(memberAddresses: readonly string[]): string | null;

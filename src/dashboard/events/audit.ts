@@ -13,6 +13,10 @@ import type { ViewProps } from '../view.js';
 import { type AuditPage, readAuditPage } from './audit-pages.js';
 import { EventBadge, EventSubject, labelOf } from './event-text.js';
 
+const ESTIMATED =
+  ' Events from before feature level 10 have no time of day, so theirs is estimated (≈). It is too ' +
+  'late by the length of every outage since.';
+
 /** The person or client that asked, and its principal. */
 function whoOf(event: AuditJson, clientName?: string | null): string {
   const { asked_by: askedBy, actor_name: principal, session_id: session } = event;
@@ -38,8 +42,9 @@ function isMatch(event: AuditJson, text: string): boolean {
 function Row(shown: { event: AuditJson; offsetMs: number; clients: ClientNames }) {
   const { event, offsetMs, clients } = shown;
   const who = whoOf(event, clients.of(event.session_id)?.client_name);
+  const mark = event.wall_time_ms === undefined ? '≈ ' : null;
   return html`<tr>
-    <td><${Time} unixMs=${event.cluster_time + offsetMs} /></td>
+    <td>${mark}<${Time} unixMs=${event.wall_time_ms ?? event.cluster_time + offsetMs} /></td>
     <td><${EventBadge} event=${event} /></td>
     <td class="lead"><${EventSubject} event=${event} /></td>
     <td data-label="revision" class="number">${event.revision}</td>
@@ -95,8 +100,8 @@ export function Audit({ caller, address, clockOffsetMs, clients, scope: { shard 
     </table>
     ${page?.events.length === 0 && html`<p class="empty">No such event in these revisions.</p>`}
     <p class="quiet footnote">
-      Times are derived from the cluster’s clock, which stops while there is no leader. An event
-      from before an outage is shown later than it happened.
+      Times are those of the leader’s clock, shown in your time zone.
+      ${page?.events.some((event) => event.wall_time_ms === undefined) && ESTIMATED}
     </p>
   </section>`;
 }

@@ -181,7 +181,7 @@ function announcement(machine: LockMachine, term: number, reason: string): Entry
   const writer = new EntryWriter();
   writer.open();
   writer.addOperation(PRINCIPAL_CLUSTER, OPERATION_VERSION, out.bytes, 0, out.length);
-  const data = writer.close(machine.now, machine.featureLevel, randomBytes(ID_BYTES));
+  const data = writer.close(machine.now, machine.featureLevel, randomBytes(ID_BYTES), Date.now());
   return new Entry(machine.appliedIndex + 1, term, EntryKind.Batch, data);
 }
 

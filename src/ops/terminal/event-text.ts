@@ -1,7 +1,7 @@
 /** Formats a committed event as text, for `watch`, `explain` and `audit`. */
 
 import { MS_PER_S } from '../../collections/units.js';
-import type { EventJson } from '../../views/json-types.js';
+import type { AuditJson, EventJson } from '../../views/json-types.js';
 import { optionsText } from '../../views/options-text.js';
 import { formatDuration } from './duration.js';
 
@@ -76,13 +76,18 @@ function subjectOf({ type, name, place }: EventJson): string {
 }
 
 /**
- * `17 at 12.345 s, 4.2s ago jobs/nightly granted with token 17`.
+ * `17 at 12.345 s, 4.2s ago jobs/nightly granted with token 17`. An audit event has its time of day
+ * after the revision.
  *
  * @param nowMs the current cluster time, or null to omit the age
  */
-export function formatEvent(event: EventJson, nowMs: number | null = null): string {
+export function formatEvent(
+  event: EventJson & Pick<AuditJson, 'wall_time'>,
+  nowMs: number | null = null,
+): string {
   const { revision, cluster_time: clusterTimeMs } = event;
   const age = nowMs === null ? '' : `, ${formatDuration(nowMs - clusterTimeMs)} ago`;
-  const time = `at ${(clusterTimeMs / MS_PER_S).toFixed(3)} s${age}`;
+  const day = event.wall_time === undefined ? '' : `${event.wall_time}  `;
+  const time = `${day}at ${(clusterTimeMs / MS_PER_S).toFixed(3)} s${age}`;
   return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}${optionsOf(event)}`;
 }

@@ -148,7 +148,7 @@ function propose(state: BatchContext, kind: EntryKind): void {
   // Read the clock again: after a stall, an operation may arrive long after the turn began.
   const nowUs = options.clock.nowUs();
   const stampMs = state.clusterClock.stamp(nowUs);
-  const data = writer.close(stampMs, state.loggedLevel, entropy);
+  const data = writer.close(stampMs, state.loggedLevel, entropy, options.security?.unixMs());
   const index = raft.propose(kind, data, nowUs - state.lastProposedUs <= THRIFTY_GAP_US_MAX);
   assert(index > 0, 'propose: this node leads');
   state.lastProposedUs = nowUs;

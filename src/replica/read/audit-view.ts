@@ -8,6 +8,12 @@ const UTF8 = new TextEncoder();
 /** With names and a detail a row can be almost twice as large, and a page must fit a frame. */
 const LONG_ROWS_MAX = AUDIT_ROWS_MAX / 2;
 
+function isLong(row: AuditRow): boolean {
+  const entries = Object.keys(row[AUDIT_AT.options] ?? {});
+  const hasTrailing = row.slice(AUDIT_AT.detail, AUDIT_AT.options).some((each) => each !== null);
+  return hasTrailing || entries.some((name) => name !== 'wall_time_ms');
+}
+
 function withNames(access: AccessTable, row: AuditRow): AuditRow {
   const names = [row[AUDIT_AT.principal], row[AUDIT_AT.actor]].map(
     (number) => access.nameOf(Number(number)) ?? null,
@@ -31,7 +37,7 @@ export function shownRows(
   const isShown = (row: AuditRow): boolean =>
     rights === ALL_RIGHTS || rights.allows('audit', UTF8.encode(String(row[AUDIT_AT.name])));
   const shown = rows.filter(isShown).map((row) => withNames(access, row));
-  const cut = shown.some((row) => row.length > AUDIT_AT.detail) ? shown[LONG_ROWS_MAX] : undefined;
+  const cut = shown.some(isLong) ? shown[LONG_ROWS_MAX] : undefined;
   if (cut === undefined) return { shown, next };
   return { shown: shown.slice(0, LONG_ROWS_MAX), next: revisionOf(cut) };
 }

@@ -8,7 +8,7 @@ import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.j
 import { isPresent, RequestKind } from '../../schema/flat-fields.js';
 import type { IdWords, Reading } from '../../schema/rows/define.js';
 import { AUDIT_ROW } from '../../schema/rows/event-rows.js';
-import { EntryReader } from '../disk/entry.js';
+import { EntryReader, wallTimeOf } from '../disk/entry.js';
 import { copyOf } from '../msgpack/copy.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
@@ -63,7 +63,9 @@ export class AuditRows {
 
   /** The row of an event of the open entry. `name` is valid UTF-8. */
   row(event: AuditedEvent, name: Uint8Array): AuditRow {
-    const { revision, kind, token, place, cause, principal, options } = event;
+    const { revision, kind, token, place, cause, principal } = event;
+    const wallTimeMs = wallTimeOf(this.data);
+    const options = wallTimeMs === 0 ? event.options : { ...event.options, wallTimeMs };
     const shown = { revision, kind, name, token, place, cause, principal, options };
     const entry = { clusterTime: this.reader.stampMs, logIndex: this.index };
     return packPartial(AUDIT_ROW, Object.assign(shown, entry, this.causeAt(event.position)));

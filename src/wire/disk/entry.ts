@@ -1,15 +1,21 @@
 /**
- * Log entry format 1, which must never change. Big-endian.
+ * Log entry formats 1 and 2, which must never change. Big-endian.
  *
  * Header, 32 bytes: u8 format, u8 0, u16 feature level, u32 operations, u64 stamp in ms of cluster
  * time, 16 bytes of entropy. Each operation has a 12-byte prefix (u8 operation version, 3 bytes 0,
  * u32 principal, u32 length), followed by the client's bytes unchanged.
+ *
+ * Format 2 ends with a u64: the leader's wall clock, in ms since 1970. Only the audit stream reads
+ * it, so it decides nothing (I8).
  */
 import { copyFew, Viewer } from '../../collections/viewer.js';
 import { u32At, u64At } from '../msgpack/reader.js';
 import { putU32, putU64 } from '../msgpack/writer.js';
 
 export const ENTRY_FORMAT = 1;
+export const ENTRY_FORMAT_TIMED = 2;
+/** From this level on, an entry may have format 2. */
+export const FEATURE_LEVEL_WALL_TIME = 10;
 export const ENTRY_HEADER_BYTES = 32;
 export const OPERATION_PREFIX_BYTES = 12;
 /** Bytes of randomness that a leader puts into each entry. */
@@ -17,6 +23,7 @@ export const ENTROPY_BYTES = 16;
 
 const STAMP_OFFSET = 8;
 const ENTROPY_OFFSET = 16;
+const WALL_TIME_BYTES = 8;
 const CAPACITY_INITIAL = 64 * 1_024;
 /** Up to this a loop beats the view that set() needs. */
 const COPY_LOOP_BYTES_MAX = 256;
@@ -25,7 +32,7 @@ const COPY_LOOP_BYTES_MAX = 256;
 export class EntryWriter {
   /** Operations added since open(). */
   count = 0;
-  /** Bytes that close() would return now. */
+  /** Bytes of the header and the operations. */
   length = ENTRY_HEADER_BYTES;
 
   private bytes: Uint8Array = new Uint8Array(CAPACITY_INITIAL);
@@ -61,11 +68,18 @@ export class EntryWriter {
 
   /**
    * Ends the batch. `stampMs` is cluster time, 0 to 2^53 - 1; `entropy` is ENTROPY_BYTES long.
-   * Returns the entry in a buffer of exactly its size, owned by the caller.
+   * `wallTimeMs` is left out unless it is positive and the level allows it. Returns the entry in a
+   * buffer of exactly its size, owned by the caller.
    */
-  close(stampMs: number, featureLevel: number, entropy: Uint8Array): Uint8Array {
+  close(stampMs: number, featureLevel: number, entropy: Uint8Array, wallTimeMs = 0): Uint8Array {
+    const isTimed = wallTimeMs > 0 && featureLevel >= FEATURE_LEVEL_WALL_TIME;
+    if (isTimed) {
+      this.reserve(WALL_TIME_BYTES);
+      putU64(this.bytes, this.length, wallTimeMs);
+      this.length += WALL_TIME_BYTES;
+    }
     const bytes = this.bytes;
-    putU32(bytes, 0, (ENTRY_FORMAT << 24) | featureLevel);
+    putU32(bytes, 0, ((isTimed ? ENTRY_FORMAT_TIMED : ENTRY_FORMAT) << 24) | featureLevel);
     putU32(bytes, 4, this.count);
     putU64(bytes, STAMP_OFFSET, stampMs);
     bytes.set(entropy, ENTROPY_OFFSET);
@@ -127,13 +141,13 @@ export class EntryReader {
 
   /**
    * Starts on an entry and validates its structure, so that next() cannot fail. Returns false if it
-   * is not a valid entry of format 1; nothing else may be read then.
+   * is not a valid entry; nothing else may be read then.
    */
   open(data: Uint8Array): boolean {
     this.remaining = 0;
     if (!hasHeader(data)) return false;
     this.data = new DataView(data.buffer, data.byteOffset, data.length);
-    if (!isFilled(this.data)) return false;
+    if (!isFilled(this.data, data.length - (isTimed(data) ? WALL_TIME_BYTES : 0))) return false;
     this.featureLevel = (data[2]! << 8) | data[3]!;
     this.count = u32At(data, 4);
     this.stampMs = u64At(data, STAMP_OFFSET);
@@ -161,12 +175,16 @@ export class EntryReader {
 
 function hasHeader(data: Uint8Array): boolean {
   if (data.length < ENTRY_HEADER_BYTES) return false;
-  return data[0] === ENTRY_FORMAT && data[1] === 0 && u64At(data, STAMP_OFFSET) >= 0;
+  const isKnown = data[0] === ENTRY_FORMAT || (isTimed(data) && wallTimeOf(data) > 0);
+  return isKnown && data[1] === 0 && u64At(data, STAMP_OFFSET) >= 0;
 }
 
-/** The operations fill the entry exactly, and everything reserved is zero. */
-function isFilled(data: DataView): boolean {
-  const length = data.byteLength;
+function isTimed(data: Uint8Array): boolean {
+  return data[0] === ENTRY_FORMAT_TIMED && levelIn(data) >= FEATURE_LEVEL_WALL_TIME;
+}
+
+/** The operations fill `length` bytes exactly, and everything reserved is zero. */
+function isFilled(data: DataView, length: number): boolean {
   const count = data.getUint32(4);
   let at = ENTRY_HEADER_BYTES;
   for (let index = 0; index < count; index += 1) {
@@ -185,4 +203,9 @@ export function levelIn(data: Uint8Array): number {
 /** The stamp of an entry, ms of cluster time; -2 when the bytes are too short or out of range. */
 export function stampOf(data: Uint8Array): number {
   return data.length < ENTRY_HEADER_BYTES ? -2 : u64At(data, STAMP_OFFSET);
+}
+
+/** The leader's wall clock when it wrote an entry, in ms since 1970; 0 if the entry has none. */
+export function wallTimeOf(data: Uint8Array): number {
+  return isTimed(data) ? u64At(data, data.length - WALL_TIME_BYTES) : 0;
 }

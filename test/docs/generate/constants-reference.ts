@@ -19,6 +19,7 @@ import { FRAME_VERSION } from '../../../src/wire/client/frame.js';
 import { BOOTSTRAP_FORMAT } from '../../../src/wire/disk/bootstrap-record.js';
 import {
   ENTRY_FORMAT,
+  ENTRY_FORMAT_TIMED,
   ENTRY_HEADER_BYTES,
   OPERATION_PREFIX_BYTES,
 } from '../../../src/wire/disk/entry.js';
@@ -49,6 +50,7 @@ const FORMATS: Numbers = {
   PEER_VERSION,
   PEER_HEADER_BYTES,
   ENTRY_FORMAT,
+  ENTRY_FORMAT_TIMED,
   ENTRY_HEADER_BYTES,
   OPERATION_PREFIX_BYTES,
   BOOTSTRAP_FORMAT,

@@ -5,6 +5,7 @@ import {
   EntryReader,
   EntryWriter,
   stampOf,
+  wallTimeOf,
 } from '../../../../src/wire/disk/entry.js';
 import { fc } from '../../../repo/fast-check.js';
 import { bitFlips, bytesOf, holds, integers } from '../oracle.js';
@@ -75,6 +76,18 @@ t.test('an entry has the bytes that the format says', async (t) => {
     ),
   );
   t.equal(writer.close(5, 1, entropy).length, 32, 'a pulse is a header');
+});
+
+t.test('from level 10, an entry of format 2 ends with the wall clock', async (t) => {
+  const [writer, reader, entropy] = [new EntryWriter(), new EntryReader(), new Uint8Array(16)];
+  writer.addOperation(1, 1, bytesOf('9126'), 0, 2);
+  const data = writer.close(5, 10, entropy, 0x01_0203_0405);
+  const head = `02 00 000a 00000001 0000000000000005 ${'00'.repeat(16)}`;
+  t.same(data, bytesOf(`${head} 01 000000 00000001 00000002 9126 0000000102030405`));
+  t.same([reader.open(data), wallTimeOf(data)], [true, 0x01_0203_0405]);
+  for (let end = 0; end < data.length; end += 1) t.notOk(reader.open(data.slice(0, end)));
+  t.same(writer.close(5, 9, entropy, 7), writer.close(5, 9, entropy), 'released builds read it');
+  t.equal(wallTimeOf(writer.close(5, 10, entropy, -7)), 0, 'a clock before 1970 is left out');
 });
 
 t.test('a batch larger than the first buffer keeps every byte', async (t) => {
