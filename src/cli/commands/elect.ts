@@ -10,13 +10,19 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
+import { parseWait } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { defaulted, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { setCutShortStatus, stopSignal } from '../../ops/terminal/shutdown.js';
 import { follow } from './watch.js';
 
-const WAIT = defaulted('wait', TIME, '1h', 'how long to wait for leadership');
+const WAIT = defaulted(
+  'wait',
+  { ...TIME, parse: parseWait },
+  '1h',
+  'how long to wait for leadership, at most 1h, or forever',
+);
 const TTL = defaulted(
   'ttl',
   TIME,
@@ -75,7 +81,8 @@ async function run(input: CommandInput): Promise<number> {
   setCutShortStatus(ExitCode.Refused);
   const { withClient } = await import('../../ops/cluster/client-holder.js');
   const work = (client: Client): Promise<number> => lead(input, client, name, value);
-  return withClient(readClusterOptions(input), 'leader', work, signal);
+  const standby = Number.isFinite(WAIT.read(input)) ? undefined : input.output;
+  return withClient(readClusterOptions(input), 'leader', work, signal, standby);
 }
 
 export const electCommand: CommandSpec = {
@@ -98,6 +105,10 @@ export const electCommand: CommandSpec = {
   ],
   examples: [
     { args: 'elect primary 10.0.0.7:5432', description: 'lead until Ctrl-C' },
+    {
+      args: 'elect primary 10.0.0.8:5432 --wait forever',
+      description: 'stand by for as long as it takes, also through an outage',
+    },
     { args: 'elect primary --observe', description: 'print the leader now and at every change' },
   ],
   run,

@@ -19,12 +19,12 @@ import {
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { endAbruptly } from '../../ops/terminal/shutdown.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
+import { variablesForJob } from '../lock/job-variables.js';
 import { LOCK_OPTIONS, type LockArguments, readLockArguments } from '../lock/lock-arguments.js';
-import { explainRefusal, findObstacle } from '../lock/lock-refusals.js';
+import { explainRefusal, findObstacle, isTakenByOther } from '../lock/lock-refusals.js';
 import { type CommandLease, runUnderLock } from '../lock/lock-run.js';
 import { type OwnerTurn, takeOwnerTurn } from '../lock/owner-turn.js';
 import { watchTokenExpiry } from '../lock/token-expiry.js';
-import { variablesForJob } from '../profiles/with-profile.js';
 import { readProcess } from '../watchdog/process-table.js';
 
 /** How long to wait for the release after the command has exited. */
@@ -108,25 +108,27 @@ async function run(input: CommandInput): Promise<number> {
   const started = performance.now();
   // The client is imported lazily, so that the help does not load it.
   const { ClientHolder } = await import('../../ops/cluster/client-holder.js');
-  const connections = new ClientHolder(options);
+  const standby = Number.isFinite(lock.options.waitMs) ? undefined : input.output;
+  const connections = new ClientHolder(options, 'leader', standby);
   const turn = await takeOwnerTurn(lock);
-  const acquireLease = async (signal: AbortSignal): Promise<CommandLease> => {
+  const acquireLease = async (signal: AbortSignal): Promise<CommandLease | null> => {
     let client: Client | null = null;
     let cancelNote = (): void => undefined;
     try {
       client = await connections.connect(signal);
-      cancelNote = scheduleWaitNote(client, lock, input.output);
+      if (!lock.skipsIfBusy) cancelNote = scheduleWaitNote(client, lock, input.output);
       const more = { deadlineMs: options.timeoutMs, signal, owner: turn.owner };
       const lease = await acquire(client, lock, more);
       cancelNote();
       const waitedMs = performance.now() - started;
-      if (waitedMs > WAIT_NOTE_MS) {
+      if (waitedMs > WAIT_NOTE_MS && !lock.skipsIfBusy) {
         input.output.note(`got ${lock.names.join(', ')} after ${formatDuration(waitedMs)}`);
       }
       watchTokenExpiry(connections.context, input, lease.holdMsMax);
       return commandLeaseOf(lease, lock, turn, input.output);
     } catch (error) {
       cancelNote();
+      if (lock.skipsIfBusy && (await isTakenByOther(error, lock, client))) return null;
       throw await explainRefusal(error, lock, input, client, performance.now() - started);
     }
   };
@@ -139,7 +141,7 @@ async function run(input: CommandInput): Promise<number> {
     sharesGroup: readProcess(process.pid)?.hasTerminal === true,
     ignoresHangUp: input.flag('ignore-hup'),
     endpoints: options.endpoints.map(formatEndpoint).join(','),
-    profileVariables: variablesForJob(input),
+    connectionVariables: variablesForJob(input),
     withheldVariables: replacedVariables(input),
     acquire: acquireLease,
     close: () => connections.close().then(turn.end),
@@ -181,8 +183,12 @@ export const lockCommand: CommandSpec = {
       description: 'exit with 75 at once if the lock is held',
     },
     {
-      args: 'lock jobs/hourly --wait 0s --hold-at-least 5m -- ./hourly.sh',
+      args: 'lock jobs/hourly --skip-if-busy --hold-at-least 5m -- ./hourly.sh',
       description: 'a cron job that several machines start runs once',
+    },
+    {
+      args: 'lock scheduler --wait forever -- ./scheduler',
+      description: 'stand by for as long as it takes, also through an outage',
     },
     { args: 'lock db --shared -- ./report.sh', description: 'run beside other readers' },
     { args: 'lock builds --permits 3/10 -- make -j3', description: 'take 3 of 10 permits' },

@@ -2,7 +2,7 @@
 import type { AcquireOptions } from '../../client/options.js';
 import { CAPACITY_MAX } from '../../limits.js';
 import type { CommandInput, OptionSpec } from '../../ops/terminal/command.js';
-import { parseDuration } from '../../ops/terminal/duration.js';
+import { parseDuration, parseWait } from '../../ops/terminal/duration.js';
 import { describeRange } from '../../ops/terminal/error-hints.js';
 import { anyText, repeated } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
@@ -24,6 +24,7 @@ export interface LockArguments {
   readonly yieldSignal: NodeJS.Signals | undefined;
   /** The value of --wait as typed, for error messages. */
   readonly waitText: string;
+  readonly skipsIfBusy: boolean;
 }
 
 function text(name: string, value: string, summary: string, defaultText?: string): OptionSpec {
@@ -35,7 +36,8 @@ function flag(name: string, summary: string): OptionSpec {
 }
 
 export const LOCK_OPTIONS: readonly OptionSpec[] = [
-  text('wait', 'TIME', 'how long to wait in the queue, at most 1h; 0 tries once', WAIT_DEFAULT),
+  text('wait', 'TIME', 'how long to wait: at most 1h, or forever; 0 tries once', WAIT_DEFAULT),
+  flag('skip-if-busy', 'exit silently with 0 if somebody else has the lock; implies --wait 0s'),
   text('ttl', 'TIME', 'how long the lease lasts without a renewal', 'the cluster’s, 30s'),
   repeated('and', anyText('NAME'), 'one more lock; all are granted at once'),
   flag('shared', 'hold the lock together with other readers'),
@@ -64,7 +66,7 @@ function readTimes(input: CommandInput, waitText: string): AcquireOptions {
     return given === undefined ? {} : { [option]: parseDuration(`--${name}`, given) };
   };
   const times = {
-    waitMs: parseDuration('--wait', waitText),
+    waitMs: parseWait('--wait', waitText),
     ...read('ttl', 'ttlMs'),
     ...read('hold-at-least', 'holdMsMin'),
     ...read('hold-at-most', 'holdMsMax'),
@@ -115,7 +117,8 @@ export function readLockArguments(input: CommandInput): LockArguments {
     throw new OptionError('COMMAND', 'is required: holdfast lock NAME -- COMMAND…');
   }
   const names = [...new Set([name, ...input.list('and')])] as [string, ...string[]];
-  const waitText = input.text('wait') ?? WAIT_DEFAULT;
+  const skipsIfBusy = input.flag('skip-if-busy');
+  const waitText = input.text('wait') ?? (skipsIfBusy ? '0s' : WAIT_DEFAULT);
   const inherited = process.env[OWNER_VARIABLE] ?? '';
   const owner = input.text('owner') ?? inherited;
   const isInherited = owner !== '' && owner === inherited;
@@ -132,5 +135,6 @@ export function readLockArguments(input: CommandInput): LockArguments {
     enclosing: isInherited ? (process.env[OWNED_VARIABLE]?.split('\n') ?? []) : undefined,
     yieldSignal: readSignal(input.text('on-yield')),
     waitText,
+    skipsIfBusy,
   };
 }

@@ -1,6 +1,6 @@
 /** Says why `holdfast lock` waits, or was not granted its locks, in terms of its flags. */
 import type { Client } from '../../client/client.js';
-import { HoldfastError } from '../../client/errors.js';
+import { HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { LockView } from '../../client/lock-view.js';
 import type { HolderView } from '../../client/row-views.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
@@ -55,6 +55,26 @@ export async function findObstacle(
   return lock === undefined ? [names.join(', '), ''] : [lock.name, obstacleOf(lock)];
 }
 
+/**
+ * True if the lock was refused because somebody else holds it, or has just held it and keeps it by
+ * a minimum hold. In a lock delay or a grace period it is busy too, but nobody runs a job under it.
+ */
+export async function isTakenByOther(
+  error: unknown,
+  lock: LockArguments,
+  client: Client | null,
+): Promise<boolean> {
+  if (!isHoldfastError(error) || !['LOCK_BUSY', 'WAIT_TIMEOUT'].includes(error.code)) return false;
+  const { token = 0, sinceMs = 0, deadlineMs = 0 } = error.details.holder ?? {};
+  // The minimum hold of an equal command shows without a lookup, which the caller may be forbidden.
+  if (token > 0 || (sinceMs > 0 && deadlineMs - sinceMs === lock.options.holdMsMin)) return true;
+  const isTaken = async (name: string): Promise<boolean> => {
+    const found = await client?.get(name).catch(() => undefined);
+    return Boolean(found?.holder) || found?.delay === 'hold_ms_min';
+  };
+  return (await Promise.all(lock.names.map(isTaken))).includes(true);
+}
+
 async function describeBusy(
   error: HoldfastError,
   name: string,
@@ -90,6 +110,7 @@ function explainValue(error: HoldfastError, lock: LockArguments, input: CommandI
     lock_delay_ms: { ...value, range: [null, 'leaseTtlMsGreatest'] },
     hold_ms_min: { ...value, range: [null, 'leaseTtlMsGreatest'] },
   }) as HoldfastError;
+  if (field === 'wait_ms') return reworded(explained, `${explained.message}, or give forever`);
   if (field !== 'ttl_ms' && field !== 'hold_ms_min') return explained;
   return reworded(explained, `${explained.message}, or the lock has a policy`);
 }

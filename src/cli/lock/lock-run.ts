@@ -53,12 +53,15 @@ export interface LockRun extends WatchdogOptions {
   readonly bytes?: readonly Buffer[];
   /** Variables of this process that the job must not inherit. */
   readonly withheldVariables?: readonly string[];
-  /** Variables that give the job the profile of this command. */
-  readonly profileVariables?: Readonly<Record<string, string>>;
+  /** Variables that give the job the profile and the TLS settings of this command. */
+  readonly connectionVariables?: Readonly<Record<string, string>>;
   /** The value of HOLDFAST_ENDPOINTS for the job. */
   readonly endpoints: string;
-  /** Waits for the grant; rejects with the cluster's refusal, or when the signal aborts. */
-  readonly acquire: (signal: AbortSignal) => Promise<CommandLease>;
+  /**
+   * Waits for the grant; rejects with the cluster's refusal, or when the signal aborts. Null skips
+   * the command, which is a success.
+   */
+  readonly acquire: (signal: AbortSignal) => Promise<CommandLease | null>;
   /** Closes the connection to the cluster. Never rejects. */
   readonly close?: () => Promise<void>;
   /** Called at the end if a signal came, with the signal that this process should die of. */
@@ -122,6 +125,7 @@ async function acquireAndRun(
     if (!signals.aborted.aborted) throw error;
   });
   if (lease === undefined) return statusOfSignal();
+  if (lease === null) return ExitCode.Ok;
   let end: CommandEnd | null = null;
   if (!signals.aborted.aborted) {
     startCommand(run, job, lease, watchdog);
@@ -171,7 +175,7 @@ function startCommand(
     HOLDFAST_TOKEN: String(lease.token),
     HOLDFAST_LEASE_ID: lease.leaseId,
     HOLDFAST_ENDPOINTS: run.endpoints,
-    ...run.profileVariables,
+    ...run.connectionVariables,
   };
   const now = readInstant();
   const deadline = deadlineFrom(now, lease.remainingMs(), lease.ttlMs);

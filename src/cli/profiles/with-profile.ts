@@ -4,10 +4,9 @@
  * A flag always overrides the profile. A variable overrides it too, unless `--profile` named it.
  * Without that flag, the profile's credentials are sent only to its own endpoints.
  */
-import path from 'node:path';
 import { parseEndpointList } from '../../ops/cluster/cluster-options.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
-import { typedPath, unquoted } from '../../ops/terminal/typed-value.js';
+import { unquoted } from '../../ops/terminal/typed-value.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { NO_PROFILE, type Profile, profileNamed, readProfiles } from './profile-file.js';
 
@@ -16,6 +15,7 @@ const VARIABLES: Readonly<Record<string, string>> = {
   'tls-ca': 'HOLDFAST_TLS_CA',
   'tls-cert': 'HOLDFAST_TLS_CERT',
   'tls-key': 'HOLDFAST_TLS_KEY',
+  'tls-server-name': 'HOLDFAST_TLS_SERVER_NAME',
   'auth-token-file': 'HOLDFAST_AUTH_TOKEN',
   'auth-token-command': 'HOLDFAST_AUTH_TOKEN_COMMAND',
 };
@@ -42,7 +42,10 @@ function staysWithin(profile: Profile, input: CommandInput, variable: string | u
 /** The variables that a profile overrides if `--profile` names it. */
 function overriddenVariables(profile: Profile): string[] {
   const has = (key: string): boolean => Object.hasOwn(profile, key);
-  const keys = [...(IDENTITY.some(has) ? IDENTITY : []), ...['tls-ca'].filter(has)];
+  const keys = [
+    ...(IDENTITY.some(has) ? IDENTITY : []),
+    ...['tls-ca', 'tls-server-name'].filter(has),
+  ];
   return keys.flatMap((key) => VARIABLES[key] ?? []);
 }
 
@@ -81,12 +84,4 @@ export function withProfile(
     text: (key) => (key === 'profile' ? passedOn : (input.text(key) ?? stored(key))),
     flag: (key) => input.flag(key) || stored(key) === 'true',
   };
-}
-
-/** `input` is a result of withProfile. A job that does not get the profile still needs its CA. */
-export function variablesForJob(input: CommandInput): Record<string, string> {
-  const [profile, ca] = [input.text('profile'), input.text('tls-ca')];
-  if (profile === undefined) return {};
-  if (profile !== NO_PROFILE || ca === undefined) return { HOLDFAST_PROFILE: profile };
-  return { HOLDFAST_PROFILE: profile, HOLDFAST_TLS_CA: path.resolve(typedPath('--tls-ca', ca)) };
 }

@@ -3,7 +3,10 @@
  * Closing never rejects, so it cannot hide the command's own error.
  */
 
+import { setTimeout as delay } from 'node:timers/promises';
+import { SEEK_BACKOFF_MS_MAX } from '../../client/bounds.js';
 import { Client } from '../../client/client.js';
+import { isOpen } from '../../client/connection/cleanup-queue.js';
 import type { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { connect } from '../../client/index.js';
@@ -17,12 +20,18 @@ import { ShardFound } from './leader-call.js';
 /** What a command needs before it can start: a leader or, for a read, any node. */
 export type Need = 'leader' | 'node';
 
+/** With these, a command waits for a cluster that is down, and says so once. */
+export interface StandbyNotes {
+  note(text: string): void;
+}
+
 export class ClientHolder {
   private client: Client | null = null;
 
   constructor(
     private readonly options: ClusterOptions,
     private readonly needs: Need = 'leader',
+    private readonly standby?: StandbyNotes,
   ) {}
 
   /**
@@ -30,11 +39,13 @@ export class ClientHolder {
    * CANCELLED when `signal` aborts. The process is then expected to exit.
    */
   async connect(signal: AbortSignal = new AbortController().signal): Promise<Client> {
-    this.client ??= await unlessAborted(this.find(), signal).catch((error: unknown) => {
-      if (!signal.aborted) throw error;
-      const message = 'stopped before a node answered';
-      throw new HoldfastError(ErrorCode.Cancelled, { message, outcome: 'none' });
-    });
+    this.client ??= await unlessAborted(this.awaitCluster(signal), signal).catch(
+      (error: unknown) => {
+        if (!signal.aborted) throw error;
+        const message = 'stopped before a node answered';
+        throw new HoldfastError(ErrorCode.Cancelled, { message, outcome: 'none' });
+      },
+    );
     const { shard, stopsAtShard } = this.options;
     const { mapCache, home } = Client.routerOf(this.client);
     if (stopsAtShard && mapCache.isSharded) throw new ShardFound(home.number);
@@ -49,6 +60,19 @@ export class ClientHolder {
 
   async close(): Promise<void> {
     await this.client?.close();
+  }
+
+  private async awaitCluster(signal: AbortSignal): Promise<Client> {
+    for (let isFirst = true; ; isFirst = false) {
+      try {
+        return await this.find();
+      } catch (error) {
+        const isDown = isHoldfastError(error) && isOpen(error);
+        if (this.standby === undefined || !isDown || signal.aborted) throw error;
+        if (isFirst) this.standby.note(`waiting for the cluster: ${error.message}`);
+        await delay(SEEK_BACKOFF_MS_MAX);
+      }
+    }
   }
 
   /** Without an explicit timeout, gives up early when every connection is refused. */
@@ -80,8 +104,9 @@ export async function withClient<T>(
   needs: Need,
   work: (client: Client) => Promise<T>,
   signal?: AbortSignal,
+  standby?: StandbyNotes,
 ): Promise<T> {
-  const holder = new ClientHolder(options, needs);
+  const holder = new ClientHolder(options, needs, standby);
   try {
     return await work(await holder.connect(signal));
   } finally {

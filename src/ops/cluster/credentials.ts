@@ -74,7 +74,8 @@ function readTls(input: Flags, environment: NodeJS.ProcessEnv, hasToken: boolean
   const ca = readPem(input, environment, 'ca');
   const cert = readPem(input, environment, 'cert');
   const key = readPem(input, environment, 'key');
-  const servername = input.text('tls-server-name') || undefined;
+  const servername =
+    input.text('tls-server-name') ?? unquoted(environment['HOLDFAST_TLS_SERVER_NAME'] ?? '');
   if (cert !== null && key === null) throw new OptionError(cert.option, 'give --tls-key too');
   if (cert === null && key !== null) throw new OptionError(key.option, 'give --tls-cert too');
   if (ca !== null) check(ca, () => certificatesIn(ca));

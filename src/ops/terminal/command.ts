@@ -129,7 +129,8 @@ export const CREDENTIAL_OPTIONS: readonly OptionSpec[] = [
     name: 'tls-server-name',
     kind: 'text',
     value: 'NAME',
-    summary: 'the name in the nodes’ certificates, if not the host that is dialled',
+    summary:
+      'the name in the nodes’ certificates, if not the dialled host (or HOLDFAST_TLS_SERVER_NAME)',
   },
   {
     name: 'auth-token-file',

@@ -13,6 +13,7 @@ const DECIMALS = 6;
 const SCALE = 10n ** BigInt(DECIMALS);
 const PARTS = UNITS.map((unit) => `(?:(\\d{1,12}(?:\\.\\d{1,6})?)${unit})?`);
 const PATTERN = new RegExp(`^(?=.)${PARTS.join('')}$`);
+const WANTED = 'a number with ms, s, m, h or d, such as 250ms, 1.5s or 1m30s';
 
 /** NaN for other text. It sums in integers, because 16.1 * 1000 is not whole in floating point. */
 export function millisecondsOf(text: string): number {
@@ -31,11 +32,15 @@ export function millisecondsOf(text: string): number {
  */
 export function parseDuration(option: string, text: string): number {
   const value = millisecondsOf(text);
-  if (!Number.isSafeInteger(value)) {
-    const wanted = 'a number with ms, s, m, h or d, such as 250ms, 1.5s or 1m30s';
-    throw new OptionError(option, `give ${wanted}, not '${text}'`);
-  }
-  return value;
+  if (Number.isSafeInteger(value)) return value;
+  throw new OptionError(option, `give ${WANTED}, not '${text}'`);
+}
+
+/** As parseDuration, but `forever` is Infinity. */
+export function parseWait(option: string, text: string): number {
+  if (text === 'forever') return Number.POSITIVE_INFINITY;
+  if (Number.isSafeInteger(millisecondsOf(text))) return parseDuration(option, text);
+  throw new OptionError(option, `give ${WANTED}, or forever, not '${text}'`);
 }
 
 /** Formats a duration: 250ms, 4.2s, 3m20s, 2h5m. */

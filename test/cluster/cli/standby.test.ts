@@ -1,0 +1,71 @@
+/** `holdfast lock` in a crontab and as a hot standby, and the audit stream's time of day. */
+import t from 'tap';
+import { connect } from '../../../src/client/index.js';
+import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { Cli, runCli } from '../harness/cli.js';
+import { Cluster } from '../harness/cluster.js';
+import { waitFor } from '../harness/wait-for.js';
+
+const WHO = { actor: 'test', reason: 'a test' };
+const startedMs = Date.now();
+const cluster = await Cluster.start({ test: t, nodes: 1 });
+const ENDPOINTS = { HOLDFAST_ENDPOINTS: cluster.endpointList };
+const client = await connect({ endpoints: cluster.endpoints });
+t.teardown(() => client.close());
+const LONG = { ttlMs: 3_600_000 };
+
+function cron(name: string, ...flags: string[]) {
+  return runCli(t, ['lock', name, '--skip-if-busy', ...flags, '--', 'echo', 'ran'], ENDPOINTS);
+}
+
+t.test('--skip-if-busy is silent and succeeds if somebody else has the lock', async (t) => {
+  const skipped = { status: 0, out: /^$/, err: /^$/ };
+  t.match(await cron('hourly', '--hold-at-least', '1h'), { ...skipped, out: /^ran\n$/ });
+  t.match(await cron('hourly', '--hold-at-least', '1h'), skipped);
+  t.match(await cron('hourly'), skipped);
+  await client.acquire('held', LONG);
+  t.match(await cron('held'), skipped);
+  t.match(await cron('held', '--wait', '1100ms'), skipped);
+});
+
+t.test('--skip-if-busy fails if the job runs nowhere', async (t) => {
+  const refused = (err: RegExp) => ({ status: ExitCode.Busy, out: /^$/, err });
+  const lease = await client.acquire('delayed', { ...LONG, lockDelayMs: 3_600_000 });
+  await lease.release({ unfinished: true });
+  t.match(await cron('delayed'), refused(/by a lock delay/));
+  await client.admin.disable({ name: 'disabled' }, WHO);
+  t.match(await cron('disabled'), refused(/disabled/));
+  await client.settings.set({ leasesPerPrincipalMax: 1 }, WHO);
+  t.match(await cron('full'), refused(/limit/i));
+  await client.settings.set({ leasesPerPrincipalMax: 100 }, WHO);
+});
+
+t.test('--wait forever waits for a cluster that is down, and then for the lock', async (t) => {
+  const held = await client.acquireAll(['service', 'leader'], LONG);
+  await cluster.kill(1);
+  const forever = ['--wait', 'forever'];
+  const lock = new Cli(t, ['lock', 'service', ...forever, '--', 'echo', 'ran'], ENDPOINTS);
+  const elect = new Cli(t, ['elect', 'leader', 'me', ...forever], ENDPOINTS);
+  const notes = (): boolean =>
+    [lock, elect].every(({ err }) => /waiting for the cluster/.test(err));
+  await waitFor('the notes', () => notes() || null);
+  await cluster.restart(1);
+  await waitFor('the waits', async () => (await client.get('service')).waiters === 1 || null);
+  await held.release();
+  t.match(await lock.ended, { status: 0, out: 'ran\n' });
+  await waitFor('the election', () => /me leads/.test(elect.out) || null);
+  elect.signal('SIGTERM');
+  t.equal((await elect.ended).status, 0);
+});
+
+t.test('every audit event has a time of day, also one from before a restart', async (t) => {
+  const listed = await runCli(t, ['audit', '--from', 'oldest', '--json'], ENDPOINTS);
+  const events = listed.out.trim().split('\n');
+  t.ok(events.length > 10);
+  for (const { wall_time, wall_time_ms } of events.map((line) => JSON.parse(line))) {
+    t.ok(wall_time_ms >= startedMs && wall_time_ms <= Date.now(), wall_time);
+    t.equal(Date.parse(wall_time), wall_time_ms);
+  }
+  const { out } = await runCli(t, ['audit', '--from', 'oldest'], ENDPOINTS);
+  t.match(out, `  ${JSON.parse(events[0] ?? '').wall_time}  at `);
+});
