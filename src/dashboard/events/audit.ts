@@ -14,8 +14,8 @@ import { type AuditPage, readAuditPage } from './audit-pages.js';
 import { EventBadge, EventSubject, labelOf } from './event-text.js';
 
 const ESTIMATED =
-  ' Events from before feature level 10 have no time of day, so theirs is estimated (≈). It is too ' +
-  'late by the length of every outage since.';
+  ' Events from before feature level 10 have no time of day, so theirs is estimated (≈). It is ' +
+  'too late by the length of every outage since.';
 
 /** The person or client that asked, and its principal. */
 function whoOf(event: AuditJson, clientName?: string | null): string {

@@ -5,7 +5,7 @@
  */
 import { CommandKind } from '../../schema/commands.js';
 import { EVENT_ROW } from '../../schema/rows/event-rows.js';
-import { AUDIT_AT, type AuditRow, revisionOf } from '../../wire/client/audit.js';
+import { AUDIT_AT, type AuditRow, optionsIn, revisionOf } from '../../wire/client/audit.js';
 import { positionOf } from '../../wire/client/rows.js';
 import { WATCH_ROWS_MAX, WATCH_SWEEP_COST } from '../limits.js';
 import type { HistoryPage } from '../ports.js';
@@ -87,6 +87,6 @@ function eventOf(row: AuditRow): OlderEvent {
     revision: revisionOf(row),
     name: UTF8.encode(String(row[AUDIT_AT.name])),
     isForAuditors: isAuditOnly(Number(row[KIND_AT]), Number(row[CAUSE_AT])),
-    row: [...row.slice(0, EVENT_ROW.elements.length), ...row.slice(AUDIT_AT.options)],
+    row: [...row.slice(0, EVENT_ROW.elements.length), ...optionsIn(row)],
   };
 }

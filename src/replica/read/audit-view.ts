@@ -1,7 +1,7 @@
 /** Prepares audit rows for one reader: leaves out what it may not see, and names the principals. */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { AUDIT_ROWS_MAX } from '../../limits.js';
-import { AUDIT_AT, type AuditRow, revisionOf } from '../../wire/client/audit.js';
+import { AUDIT_AT, type AuditRow, optionsIn, revisionOf } from '../../wire/client/audit.js';
 import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 
 const UTF8 = new TextEncoder();
@@ -9,9 +9,8 @@ const UTF8 = new TextEncoder();
 const LONG_ROWS_MAX = AUDIT_ROWS_MAX / 2;
 
 function isLong(row: AuditRow): boolean {
-  const entries = Object.keys(row[AUDIT_AT.options] ?? {});
   const hasTrailing = row.slice(AUDIT_AT.detail, AUDIT_AT.options).some((each) => each !== null);
-  return hasTrailing || entries.some((name) => name !== 'wall_time_ms');
+  return hasTrailing || optionsIn(row).length > 0;
 }
 
 function withNames(access: AccessTable, row: AuditRow): AuditRow {

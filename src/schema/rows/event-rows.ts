@@ -64,7 +64,7 @@ export const AUDIT_ROW = defineRow([
   derived('wall_time', 'string', `${WALL_TIME}, as in 2026-03-01T03:14:07.250Z`, {
     isSparse: true,
     view: null,
-    derive: ({ wall_time_ms: ms }) => (ms == null ? null : new Date(Number(ms)).toJSON()),
+    derive: ({ wall_time_ms: ms }, { timeOfDay }) => (ms == null ? null : timeOfDay?.(Number(ms))),
   }),
   entry('wall_time_ms', 'uint', `${WALL_TIME}, in ms since 1970; absent below feature level 10`),
   element('log_index', 'uint', 'the index of its log entry'),

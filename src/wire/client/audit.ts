@@ -30,6 +30,15 @@ export function revisionOf(row: AuditRow): number {
   return Number(row[AUDIT_AT.revision]);
 }
 
+/** The map of the event's options, as a watch has it; empty if the event has none. */
+export function optionsIn(row: AuditRow): [PackValue] | [] {
+  const { wall_time_ms: _, ...options } = (row[AUDIT_AT.options] ?? {}) as Record<
+    string,
+    PackValue
+  >;
+  return Object.keys(options).length === 0 ? [] : [options];
+}
+
 /** [revision, command, actor, asked_by|nil, reason|nil] of an operator's or a guard's command. */
 export function attributionIn(row: AuditRow): PackValue | null {
   const { revision, command_number: command, actor, asked_by, reason } = unpackRow(AUDIT_ROW, row);

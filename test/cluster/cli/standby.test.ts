@@ -2,6 +2,7 @@
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -20,23 +21,23 @@ function cron(name: string, ...flags: string[]) {
 
 t.test('--skip-if-busy is silent and succeeds if somebody else has the lock', async (t) => {
   const skipped = { status: 0, out: /^$/, err: /^$/ };
-  t.match(await cron('hourly', '--hold-at-least', '1h'), { ...skipped, out: /^ran\n$/ });
-  t.match(await cron('hourly', '--hold-at-least', '1h'), skipped);
-  t.match(await cron('hourly'), skipped);
+  matchExactly(t, await cron('hourly', '--hold-at-least', '1h'), { ...skipped, out: /^ran\n$/ });
+  matchExactly(t, await cron('hourly', '--hold-at-least', '1h'), skipped);
+  matchExactly(t, await cron('hourly'), skipped);
   await client.acquire('held', LONG);
-  t.match(await cron('held'), skipped);
-  t.match(await cron('held', '--wait', '1100ms'), skipped);
+  matchExactly(t, await cron('held'), skipped);
+  matchExactly(t, await cron('held', '--wait', '1100ms'), skipped);
 });
 
 t.test('--skip-if-busy fails if the job runs nowhere', async (t) => {
   const refused = (err: RegExp) => ({ status: ExitCode.Busy, out: /^$/, err });
   const lease = await client.acquire('delayed', { ...LONG, lockDelayMs: 3_600_000 });
   await lease.release({ unfinished: true });
-  t.match(await cron('delayed'), refused(/by a lock delay/));
+  matchExactly(t, await cron('delayed'), refused(/by a lock delay/));
   await client.admin.disable({ name: 'disabled' }, WHO);
-  t.match(await cron('disabled'), refused(/disabled/));
+  matchExactly(t, await cron('disabled'), refused(/disabled/));
   await client.settings.set({ leasesPerPrincipalMax: 1 }, WHO);
-  t.match(await cron('full'), refused(/limit/i));
+  matchExactly(t, await cron('full'), refused(/limit/i));
   await client.settings.set({ leasesPerPrincipalMax: 100 }, WHO);
 });
 
@@ -52,7 +53,7 @@ t.test('--wait forever waits for a cluster that is down, and then for the lock',
   await cluster.restart(1);
   await waitFor('the waits', async () => (await client.get('service')).waiters === 1 || null);
   await held.release();
-  t.match(await lock.ended, { status: 0, out: 'ran\n' });
+  matchExactly(t, await lock.ended, { status: 0, out: 'ran\n' });
   await waitFor('the election', () => /me leads/.test(elect.out) || null);
   elect.signal('SIGTERM');
   t.equal((await elect.ended).status, 0);

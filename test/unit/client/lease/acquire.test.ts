@@ -324,7 +324,8 @@ t.test('a lease that ended before it could count as held is not returned', async
     command === CommandKind.Renew ? { delayMs: 5_000 } : undefined;
   cluster.endLease(held, 2);
   const lease = await advanced(clock, acquiring);
-  t.match([...cluster.leases.values()].slice(1), [{ end: { cause: 2 } }, { token: lease.token }]);
+  const [, unseen, next] = [...cluster.leases.values()];
+  t.strictSame([unseen?.end?.cause, next?.token], [2, lease.token]);
   await advanced(clock, client.close());
 });
 

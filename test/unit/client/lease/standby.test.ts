@@ -70,7 +70,7 @@ for (const [what, options] of Object.entries(WAITS)) {
     await clock.advance(45_000);
     network.down.clear();
     await clock.advance(2_000);
-    t.match(await places(), { length: 1 });
+    t.equal((await places()).length, 1);
     t.ok(((await places())[0] ?? 0) > before);
     release();
     t.equal((await run(acquiring)).state, 'held');
