@@ -205,8 +205,7 @@ export interface AuditEvent extends LockEvent {
   /** The version of this form. */
   readonly schema: number;
   /**
-   * The time of day on the leader’s clock, for information only, in ms since 1970; absent below
-   * feature level 10.
+   * The leader’s wall clock in ms since 1970, for information only; absent below feature level 10.
    */
   readonly wallTimeMs?: number;
   /** The index of its log entry. */

@@ -6,13 +6,9 @@ import { hexOf, type Json } from './event-json.js';
 import type { AuditJson } from './json-types.js';
 import { rowJson } from './row-json.js';
 
-function timeOfDay(unixMs: number): string | null {
-  return new Date(unixMs).toJSON();
-}
-
 /** One row as JSON. `clusterId`: 32 hexadecimal digits; with the revision it is the event's id. */
 export function auditEventOf(row: unknown, clusterId: string): AuditJson {
-  return rowJson(AUDIT_ROW, row, { nowMs: 0, clusterId, timeOfDay });
+  return rowJson(AUDIT_ROW, row, { nowMs: 0, clusterId });
 }
 
 export function auditPageOf(reply: Reply): Json {

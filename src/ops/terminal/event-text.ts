@@ -82,12 +82,13 @@ function subjectOf({ type, name, place }: EventJson): string {
  * @param nowMs the current cluster time, or null to omit the age
  */
 export function formatEvent(
-  event: EventJson & Pick<AuditJson, 'wall_time'>,
+  event: EventJson & Pick<AuditJson, 'wall_time_ms'>,
   nowMs: number | null = null,
 ): string {
   const { revision, cluster_time: clusterTimeMs } = event;
   const age = nowMs === null ? '' : `, ${formatDuration(nowMs - clusterTimeMs)} ago`;
-  const day = event.wall_time === undefined ? '' : `${event.wall_time}  `;
+  const { wall_time_ms: wallTimeMs } = event;
+  const day = wallTimeMs === undefined ? '' : `${new Date(wallTimeMs).toJSON()}  `;
   const time = `${day}at ${(clusterTimeMs / MS_PER_S).toFixed(3)} s${age}`;
   return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}${optionsOf(event)}`;
 }

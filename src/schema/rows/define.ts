@@ -44,8 +44,6 @@ export interface RowContext {
   readonly index?: number;
   readonly nodeId?: number;
   readonly clusterId?: string;
-  /** Formats ms since 1970. */
-  readonly timeOfDay?: (unixMs: number) => string | null;
 }
 
 type Derive = (row: Values, context: RowContext) => unknown;

@@ -52,8 +52,6 @@ export const EVENT_ROW = defineRow([
   ...EVENT_OPTIONS.properties,
 ]);
 
-const WALL_TIME = 'the time of day on the leader’s clock, for information only';
-
 /** An event together with the operation that caused it. */
 export const AUDIT_ROW = defineRow([
   derived('id', 'string', 'cluster id and revision; the same for ever, and no other event’s', {
@@ -61,12 +59,11 @@ export const AUDIT_ROW = defineRow([
   }),
   derived('schema', 'uint', 'the version of this form', { derive: () => AUDIT_SCHEMA }),
   ...EVENT_ROW.properties,
-  derived('wall_time', 'string', `${WALL_TIME}, as in 2026-03-01T03:14:07.250Z`, {
-    isSparse: true,
-    view: null,
-    derive: ({ wall_time_ms: ms }, { timeOfDay }) => (ms == null ? null : timeOfDay?.(Number(ms))),
-  }),
-  entry('wall_time_ms', 'uint', `${WALL_TIME}, in ms since 1970; absent below feature level 10`),
+  entry(
+    'wall_time_ms',
+    'uint',
+    'the leader’s wall clock in ms since 1970, for information only; absent below feature level 10',
+  ),
   element('log_index', 'uint', 'the index of its log entry'),
   element('actor', 'uint', 'the principal that caused it; 0 is the cluster, as for an expiry'),
   element('command_number', 'uint', 'the number of the command', { ...WIRE_ONLY, ...NULLABLE }),

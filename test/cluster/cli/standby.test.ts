@@ -61,12 +61,13 @@ t.test('--wait forever waits for a cluster that is down, and then for the lock',
 
 t.test('every audit event has a time of day, also one from before a restart', async (t) => {
   const listed = await runCli(t, ['audit', '--from', 'oldest', '--json'], ENDPOINTS);
-  const events = listed.out.trim().split('\n');
-  t.ok(events.length > 10);
-  for (const { wall_time, wall_time_ms } of events.map((line) => JSON.parse(line))) {
-    t.ok(wall_time_ms >= startedMs && wall_time_ms <= Date.now(), wall_time);
-    t.equal(Date.parse(wall_time), wall_time_ms);
-  }
+  const lines = listed.out.trim().split('\n');
+  const times: number[] = lines.map((line) => JSON.parse(line).wall_time_ms);
+  t.ok(times.length > 10);
+  t.ok(
+    times.every((ms) => ms >= startedMs && ms <= Date.now()),
+    times.join(),
+  );
   const { out } = await runCli(t, ['audit', '--from', 'oldest'], ENDPOINTS);
-  t.match(out, `  ${JSON.parse(events[0] ?? '').wall_time}  at `);
+  t.match(out, `  ${new Date(times[0] ?? 0).toISOString()}  at `);
 });

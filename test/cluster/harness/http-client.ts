@@ -33,7 +33,7 @@ interface Response {
   readonly content?: Record<string, { readonly schema: object }>;
 }
 
-const REFUSES_KEYS_ON_UWS = /\/(acquire|sessions|take-over)(\?|$)/;
+const REFUSES_KEYS_ON_UWS = /\/(acquire|campaign|sessions|take-over)(\?|$)/;
 
 export class HttpClient {
   /** Ids of the routes and statuses that were seen and validated: `acquire 200`. */

@@ -224,9 +224,13 @@ const KEYS: Record<string, Case> = {
   'I1: a key with non-ASCII characters at its ends is refused': async (open) => {
     for (const key of ['北京42', '上海42', 'jobé', 'job\u00a0', `é${randomUUID()}`, 'é"42"']) {
       await expect(open, keyed('cut', key), 400);
-      const headers = [JSON_TYPE, `idempotency-key: ${key}`, `holdfast-session-secret: ${ID}`];
-      for (const path of ['/v1/sessions', `/v1/sessions/${ID}/take-over`]) {
-        const refusal = await expect(open, request(`POST ${path}`, headers, '{}'), 400);
+      const headers = [JSON_TYPE, `idempotency-key: ${key}`];
+      const bodies = {
+        '/v1/sessions': '{}',
+        [`/v1/sessions/${ID}/take-over`]: `{"secret":"${ID}"}`,
+      };
+      for (const [path, body] of Object.entries(bodies)) {
+        const refusal = await expect(open, request(`POST ${path}`, headers, body), 400);
         assert.equal(errorOf(refusal)['field'], 'idempotency-key');
       }
     }
