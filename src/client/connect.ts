@@ -24,7 +24,7 @@ import { ShardMapCache } from './shards/map-cache.js';
 import { Router } from './shards/router.js';
 import { type Clock, SystemClock } from './time/clock.js';
 import { TimeLeft } from './time/time-left.js';
-import type { TracerProvider, Tracing } from './tracing.js';
+import { type TracerProvider, Tracing } from './tracing.js';
 
 /** Options of connect(). */
 export interface ConnectOptions extends Credentials {
@@ -120,23 +120,17 @@ export function asksForTraces(environment: Readonly<Record<string, string | unde
   return Boolean(traces) || Boolean(all);
 }
 
-/** Returns undefined when tracing is off. OpenTelemetry is then not loaded. */
-async function tracingOf(provider: TracerProvider | undefined): Promise<Tracing | undefined> {
+/** Returns undefined when tracing is off. */
+function tracingOf(provider: TracerProvider | undefined): Tracing | undefined {
   if (provider === undefined && !asksForTraces(process.env)) return undefined;
   if (provider !== undefined && typeof propertyOf(provider, 'getTracer') !== 'function') {
     const message = 'tracerProvider is not an OpenTelemetry provider: it has no getTracer';
     throw badRequest('tracer_provider', message);
   }
   try {
-    const { Tracing: Opened } = await import('./tracing.js');
-    return new Opened(provider);
+    return new Tracing(provider);
   } catch (error) {
-    // holdfast-client does not install the API. Without it, no global provider can be registered.
-    if (!String(propertyOf(error, 'code')).endsWith('MODULE_NOT_FOUND')) {
-      throw badRequest('tracer_provider', `tracerProvider gives no tracer: ${String(error)}`);
-    }
-    if (provider === undefined) return undefined;
-    throw badRequest('tracer_provider', 'tracerProvider needs the package @opentelemetry/api');
+    throw badRequest('tracer_provider', `tracerProvider gives no tracer: ${String(error)}`);
   }
 }
 
@@ -177,7 +171,7 @@ export async function connectWith(
   const deadlineMs = checkDeadline(options.deadlineMs);
   const authToken = options.authToken ?? (process.env['HOLDFAST_AUTH_TOKEN'] || undefined);
   const dial = environment.dial ?? dialWith({ ...options, authToken });
-  const tracing = await tracingOf(options.tracerProvider);
+  const tracing = tracingOf(options.tracerProvider);
   const context = new ClientContext(environment.clock);
   const metShard = new Deferred<boolean>();
   const first = { endpoints, clusterId, onShard: () => metShard.resolve(true) };

@@ -1,21 +1,11 @@
 /**
- * Records an OpenTelemetry span per request; loaded only when tracing is on. A request carries the
+ * Records an OpenTelemetry span per request, when tracing is on. A request carries the
  * caller's trace id, or else that of a sampled span: the protocol has no sampled flag, so a node
  * traces every id that it receives.
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import {
-  type Context,
-  context,
-  ROOT_CONTEXT,
-  type Span,
-  SpanKind,
-  SpanStatusCode,
-  TraceFlags,
-  type Tracer,
-  trace,
-} from '@opentelemetry/api';
+import type { Context, Span, Tracer } from '@opentelemetry/api';
 import { hexOf } from '../collections/bytes.js';
 import { COMMAND_ROWS } from '../schema/commands.js';
 import { HEAD_ROWS } from '../schema/fields.js';
@@ -24,6 +14,17 @@ import type { PackValue } from '../wire/msgpack/writer.js';
 import type { Call, CallListener, CallSpec } from './connection/call.js';
 import { asHoldfastError, ErrorCode } from './errors.js';
 import { ignore } from './mark-handled.js';
+import {
+  activeContext,
+  FLAG_SAMPLED,
+  ROOT_CONTEXT,
+  registry,
+  SPAN_KIND_CLIENT,
+  STATUS_ERROR,
+  spanContextIn,
+  unrecordedSpan,
+  withSpanContext,
+} from './trace-api.js';
 
 /**
  * A TracerProvider of OpenTelemetry. No exported type names `@opentelemetry/api`, so that
@@ -65,16 +66,28 @@ const COMMANDS = new Map<number, Named>(
 );
 
 export class Tracing {
-  readonly #tracer: Tracer;
+  readonly #given: TracerProvider | undefined;
+  #provider: TracerProvider | undefined;
+  #tracer: Tracer | undefined;
 
   /** `provider` undefined: the global one, also when it is registered later. */
   constructor(provider: TracerProvider | undefined) {
-    this.#tracer = (provider ?? trace).getTracer('holdfast') as Tracer;
-    if (typeof this.#tracer?.startSpan !== 'function') throw new Error('it has no startSpan');
+    this.#given = provider;
+    if (provider !== undefined && typeof this.#currentTracer()?.startSpan !== 'function') {
+      throw new Error('it has no startSpan');
+    }
+  }
+
+  #currentTracer(): Tracer | undefined {
+    const provider = this.#given ?? registry()?.trace;
+    if (provider !== this.#provider) this.#tracer = provider?.getTracer('holdfast') as Tracer;
+    this.#provider = provider;
+    return this.#tracer;
   }
 
   /** Begins the span of a request; undefined when the tracer throws, which fails no request. */
   begin(spec: CallSpec): RequestSpan | undefined {
+    if (this.#given === undefined && registry() === undefined) return undefined;
     try {
       return this.#begin(withBoundListener(spec));
     } catch {
@@ -82,26 +95,27 @@ export class Tracing {
     }
   }
 
-  #begin(spec: CallSpec): RequestSpan {
+  #begin(spec: CallSpec): RequestSpan | undefined {
     const { operation } = spec;
     const { name, lockElement } = COMMANDS.get(Number(operation[0])) ?? UNNAMED;
     const lock = operation[lockElement];
     const given = spec.isLogged ? operation[TRACE_ELEMENT] : null;
     const traceId = given instanceof Uint8Array ? hexOf(given) : '';
-    const span = this.#tracer.startSpan(
-      `client ${name}`,
-      {
-        kind: SpanKind.CLIENT,
-        attributes: {
-          'holdfast.operation': name,
-          ...(typeof lock === 'string' ? { 'holdfast.lock': lock } : {}),
-        },
-      },
-      parentOf(spec, traceId),
-    );
+    const attributes = {
+      'holdfast.operation': name,
+      ...(typeof lock === 'string' ? { 'holdfast.lock': lock } : {}),
+    };
+    const options = { kind: SPAN_KIND_CLIENT, attributes };
+    const parent = parentOf(spec, traceId);
+    // Without a provider nothing is recorded here, but the program's trace still reaches the node.
+    const inherited = spanContextIn(parent);
+    const span =
+      this.#currentTracer()?.startSpan(`client ${name}`, options, parent) ??
+      (inherited && unrecordedSpan(inherited));
+    if (span === undefined) return undefined;
     if (!spec.isLogged || traceId !== '') return new OpenSpan(span, spec);
     const own = span.spanContext();
-    if ((own.traceFlags & TraceFlags.SAMPLED) === 0) return new OpenSpan(span, spec);
+    if ((own.traceFlags & FLAG_SAMPLED) === 0) return new OpenSpan(span, spec);
     const traced: PackValue[] = operation.with(TRACE_ELEMENT, bytesOf(own.traceId));
     return new OpenSpan(span, { ...spec, operation: traced });
   }
@@ -124,14 +138,14 @@ const UNNAMED: Named = { name: 'unknown', lockElement: -1 };
 
 /** What the program does, unless it named another trace, or the client asks by itself. */
 function parentOf(spec: CallSpec, traceId: string): Context {
-  const active = spec.isOwnWork === true ? ROOT_CONTEXT : context.active();
-  if (traceId === '' || trace.getSpanContext(active)?.traceId === traceId) return active;
+  const active = spec.isOwnWork === true ? ROOT_CONTEXT : activeContext();
+  if (traceId === '' || spanContextIn(active)?.traceId === traceId) return active;
   // Of a trace that was named by its id alone no span is known: half of the id stands for one.
   const spanId = traceId.slice(16);
-  return trace.setSpanContext(active, {
+  return withSpanContext(active, {
     traceId,
     spanId,
-    traceFlags: TraceFlags.SAMPLED,
+    traceFlags: FLAG_SAMPLED,
     isRemote: true,
   });
 }
@@ -168,7 +182,7 @@ class OpenSpan implements RequestSpan {
     const { number, code, outcome } = asHoldfastError(error);
     this.#span.setAttribute('holdfast.outcome', outcome);
     if (!ORDINARY.has(number)) {
-      this.#span.setStatus({ code: SpanStatusCode.ERROR, message: code });
+      this.#span.setStatus({ code: STATUS_ERROR, message: code });
     }
     this.#end(call, code);
   }

@@ -8,6 +8,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
+import { withAssetsInlined } from './inline-assets.mjs';
 import { root } from './project.mjs';
 
 const ENTRIES = ['client/index', 'guards/index', 'testing/index'];
@@ -33,13 +34,14 @@ export function importClosure(directory, entries, extension) {
 }
 
 /**
- * `import.meta.url` becomes the URL of the module's ES build, where its assets are.
+ * `import.meta.url` becomes the URL of the module's ES build, beside which the command is.
  *
  * @param {string} file relative to dist/
  * @returns {string}
  */
 function toCommonJs(file) {
-  const source = fs.readFileSync(path.join(root, 'src', file.replace(/\.js$/, '.ts')), 'utf8');
+  const sourceFile = path.join(root, 'src', file.replace(/\.js$/, '.ts'));
+  const source = withAssetsInlined(fs.readFileSync(sourceFile, 'utf8'), sourceFile);
   const twin = JSON.stringify(path.relative(path.join('cjs', path.dirname(file)), file));
   const url = `require('node:url').pathToFileURL(require('node:path').join(__dirname, ${twin}))`;
   const compilerOptions = {

@@ -9,6 +9,7 @@ import path from 'node:path';
 import ts from 'typescript';
 import { writeCommonJs } from './commonjs.mjs';
 import { constantBindings } from './constant-bindings.mjs';
+import { withAssetsInlined } from './inline-assets.mjs';
 import { root } from './project.mjs';
 
 const problems = [];
@@ -18,7 +19,10 @@ const config = ts.getParsedCommandLineOfConfigFile(file, undefined, host);
 if (config !== undefined) {
   const program = ts.createProgram(config.fileNames, config.options);
   problems.push(...config.errors, ...ts.getPreEmitDiagnostics(program));
-  const emitted = program.emit(undefined, undefined, undefined, false, constantBindings);
+  /** @type {ts.WriteFileCallback} */
+  const write = (output, text, _hasMark, _onError, [source] = []) =>
+    ts.sys.writeFile(output, withAssetsInlined(text, source?.fileName ?? output));
+  const emitted = program.emit(undefined, write, undefined, false, constantBindings);
   problems.push(...emitted.diagnostics);
   if (problems.length === 0) writeCommonJs();
 }

@@ -112,9 +112,6 @@ function clientManifest(/** @type {string[]} */ bundled) {
     typesVersions: { '*': { guards: typesVersions['*'].guards } },
     dependencies: versionsOf(bundled),
     bundleDependencies: bundled,
-    // An application that traces has its own copy, and the client must use that one.
-    peerDependencies: { '@opentelemetry/api': '^1.3.0' },
-    peerDependenciesMeta: { '@opentelemetry/api': { optional: true } },
   };
 }
 
