@@ -1,12 +1,13 @@
 /**
  * The client's only source of time and randomness. A lease must age while the machine is suspended,
  * so elapsed time is the greater of the monotonic clock and the uptime. The wall clock only tells
- * when the uptime must be read again.
+ * when the uptime must be read again, and refines an uptime in whole seconds.
  */
 import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
+import { WholeSeconds } from './whole-seconds.js';
 
 // A cluster runs in real time, so a test framework's fake timers must not reach the client. They
 // replace the globals, `process.hrtime` and `process.nextTick`, but not these.
@@ -85,6 +86,9 @@ export class SystemClock implements Clock {
   #wallMs = Number.NaN;
   #readAtMs = 0;
   #leadMs = 0;
+  /** True once the uptime is known to have the steps of `uptimeQuantumMs`. */
+  #isStepKnown = UPTIME_QUANTUM_MS === 1_000;
+  #wholeSeconds: WholeSeconds | undefined;
 
   /**
    * The uptime costs three system calls. A suspend moves the wall clock too, so the last reading is
@@ -96,9 +100,19 @@ export class SystemClock implements Clock {
     if (wallMs !== this.#wallMs || awakeMs - this.#readAtMs >= 1) {
       this.#wallMs = wallMs;
       this.#readAtMs = awakeMs;
-      this.#leadMs = os.uptime() * 1_000 - awakeMs;
+      this.#leadMs = this.#readLeadMs(awakeMs, wallMs);
     }
     return { awakeMs, uptimeMs: awakeMs + this.#leadMs };
+  }
+
+  #readLeadMs(beforeMs: number, wallMs: number): number {
+    const seconds = os.uptime();
+    const uptimeMs = seconds * 1_000;
+    this.#isStepKnown ||= !Number.isInteger(seconds);
+    if (this.#isStepKnown) return uptimeMs - beforeMs;
+    const reading = { beforeMs, uptimeMs, wallMs, afterMs: this.nowMs() };
+    this.#wholeSeconds ??= new WholeSeconds(reading);
+    return this.#wholeSeconds.leadMs(reading);
   }
 
   nowMs(): number {
