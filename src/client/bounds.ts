@@ -71,6 +71,17 @@ export const BALANCER_ASKS_MAX = 16;
 export const ADDRESS_AVOID_MS = 30_000;
 /** The next node is asked beside the last one when that one has not answered after this. */
 export const SEEK_STAGGER_MS = 100;
+/** A client that did not reach the leader at its own address resolves the members after this. */
+export const LEARN_NAMES_MS = 2_000;
+
+/** A connection that has been idle for this long may have been dropped by a NAT or a firewall. */
+export const IDLE_MS = 1_000;
+/**
+ * The first call after that waits for this share of its deadline, up to the bound. A ping then has
+ * as long again, before the call moves to a new connection.
+ */
+export const AFTER_IDLE_DEADLINE_SHARE = 1 / 6;
+export const AFTER_IDLE_MS_MAX = 500;
 
 /** A connection with unanswered requests that heard nothing for this long is pinged … */
 export const LIVENESS_PING_MS = 2_000;

@@ -14,10 +14,10 @@ import {
 } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { HELLO_TIMEOUT_MS_MAX, WRITE_REQUESTS_MAX } from '../bounds.js';
+import { HELLO_TIMEOUT_MS_MAX, IDLE_MS, WRITE_REQUESTS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
-import { atEndOfTurn, type Instant } from '../time/clock.js';
+import { atEndOfTurn, elapsedMs, type Instant } from '../time/clock.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
 import { TokenRenewal } from './token-renewal.js';
@@ -45,6 +45,8 @@ export class Connection {
   endReason = '';
   /** How long recent requests took to be answered, in ms. It rises at once and falls slowly. */
   roundTripMs = 0;
+  /** Called with the time left to the program's most urgent call that ends an idle period. */
+  onIdleEnd: ((leftMs: number) => void) | undefined;
 
   readonly #context: ClientContext;
   readonly #protocol: ProtocolConnection<Call>;
@@ -57,6 +59,9 @@ export class Connection {
   #heardAtMs: number;
   /** When the first call was sent that the bytes being read have answered. */
   #answeredSentAt: Instant | undefined;
+  /** The latest write, and the latest one after which bytes have arrived. */
+  #writtenAt: Instant;
+  #provenAt: Instant;
   #isFlushScheduled = false;
   #isAnswerDue = false;
 
@@ -68,7 +73,9 @@ export class Connection {
     const { clock, counters } = context;
     let handshake: Handshake | null = null;
     this.#context = context;
-    const dialledAtMs = clock.nowMs();
+    this.#writtenAt = clock.read();
+    this.#provenAt = this.#writtenAt;
+    const dialledAtMs = this.#writtenAt.awakeMs;
     this.#heardAtMs = dialledAtMs;
     this.#protocol = new ProtocolConnection<Call>(options, {
       onHandshake: (reply, decoded) => {
@@ -95,6 +102,7 @@ export class Connection {
       onReceived: () => {
         this.#heardAtMs = clock.nowMs();
         this.#isAnswerDue = false;
+        this.#provenAt = this.#writtenAt;
         this.#measure();
       },
       onWritable: () => this.#flush(),
@@ -215,6 +223,18 @@ export class Connection {
       this.#isAnswerDue = true;
     }
     protocol.flush();
+    this.#writtenAt = sentAt;
+    if (elapsedMs(this.#context.clock, this.#provenAt, sentAt) >= IDLE_MS) this.#endIdle(batch);
+  }
+
+  /** Pings and renewals have their own rules for silence. */
+  #endIdle(batch: readonly Call[]): void {
+    let leftMs = Number.POSITIVE_INFINITY;
+    for (const call of batch) {
+      const isOwn = call.spec.isOwnWork === true || call.spec.isPinned === true;
+      if (!isOwn && !call.isSettled) leftMs = Math.min(leftMs, call.remainingMs());
+    }
+    if (Number.isFinite(leftMs)) this.onIdleEnd?.(leftMs);
   }
 
   #end(reason: string): void {

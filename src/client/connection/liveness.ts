@@ -1,6 +1,13 @@
 /** Detects a dead connection to the leader: pings it when replies are overdue, then closes it. */
 import { CommandKind } from '../../schema/commands.js';
-import { LIVENESS_PING_MS, LIVENESS_SILENCE_MS, SUSPECT_ROUND_TRIPS } from '../bounds.js';
+import {
+  AFTER_IDLE_DEADLINE_SHARE,
+  AFTER_IDLE_MS_MAX,
+  LIVENESS_PING_MS,
+  LIVENESS_SILENCE_MS,
+  SUSPECT_MS_MIN,
+  SUSPECT_ROUND_TRIPS,
+} from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
@@ -12,18 +19,22 @@ export class LivenessMonitor {
   readonly #context: ClientContext;
   readonly #connection: Connection;
   #timer: Timer | undefined;
+  #afterIdle: { readonly timer: Timer; readonly atMs: number } | undefined;
   #isSuspected = false;
   #isStopped = false;
 
   constructor(context: ClientContext, connection: Connection) {
     this.#context = context;
     this.#connection = connection;
+    connection.onIdleEnd = (leftMs) => this.#onIdleEnd(leftMs);
     this.#schedule();
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#afterIdle?.timer.cancel();
+    this.#connection.onIdleEnd = undefined;
   }
 
   /**
@@ -33,13 +44,34 @@ export class LivenessMonitor {
   suspect(leastMs: number): void {
     if (this.#isSuspected) return;
     this.#isSuspected = true;
+    this.#probe(leastMs, () => {
+      this.#isSuspected = false;
+    });
+  }
+
+  /** A NAT drops an idle connection without a word, so the call must leave time for a new one. */
+  #onIdleEnd(leftMs: number): void {
+    const shareMs = Math.max(leftMs * AFTER_IDLE_DEADLINE_SHARE, SUSPECT_MS_MIN);
+    const waitMs = Math.min(shareMs, AFTER_IDLE_MS_MAX);
+    const atMs = this.#context.clock.nowMs() + waitMs;
+    if (this.#afterIdle !== undefined && this.#afterIdle.atMs <= atMs) return;
+    this.#afterIdle?.timer.cancel();
+    const timer = this.#context.after(waitMs, () => {
+      this.#afterIdle = undefined;
+      const { isAnswerDue } = this.#connection;
+      if (isAnswerDue && this.#connection.silentMs() >= waitMs / 2) this.#probe(waitMs);
+    });
+    this.#afterIdle = { timer, atMs };
+  }
+
+  #probe(leastMs: number, onEnd?: () => void): void {
     const slowMs = Math.min(
       this.#connection.roundTripMs * SUSPECT_ROUND_TRIPS,
       LIVENESS_SILENCE_MS,
     );
     const silentMs = Math.max(leastMs, slowMs);
     void this.#ping(silentMs).then(() => {
-      this.#isSuspected = false;
+      onEnd?.();
       if (this.#connection.silentMs() >= silentMs) this.#giveUp();
     });
   }
