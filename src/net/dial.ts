@@ -7,11 +7,13 @@ import { X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import tls from 'node:tls';
 import type { Endpoint, Transport, TransportEvents } from '../wire/client/transport.js';
+import { lookUp, noteConnection } from './name-lookup.js';
 
 export interface DialOptions {
   /** Idle time before the first TCP keep-alive probe. Absent: no probes. */
   readonly keepAliveMs?: number;
-  readonly lookup?: net.LookupFunction;
+  /** Called when `ip`, an address of the host name, has accepted. `others` were not tried. */
+  readonly onAddress?: (ip: string, others: readonly string[]) => void;
   /** Destroys the socket, also after it has connected. */
   readonly signal?: AbortSignal;
   /** Absent: plain text. */
@@ -60,18 +62,46 @@ export function connectOptionsOf(host: string, dialTls: DialTls): tls.Connection
 }
 
 /**
- * Connects to `endpoint` and calls `onOpen` when the socket is ready for the protocol. Nagle's
- * algorithm is off, because callers already batch their writes.
+ * Connects to `endpoint` and calls `onOpen` when the socket is ready for the protocol. Of a host
+ * name's addresses it takes the first that accepts. If that one never sends a byte, the next
+ * connection tries it last.
  */
 export function dialSocket(
-  { host, port }: Endpoint,
+  { host, port, ip }: Endpoint,
   onOpen: () => void,
-  { keepAliveMs, tls: dialTls, ...options }: DialOptions = {},
+  { onAddress, ...options }: DialOptions = {},
+): net.Socket {
+  if (net.isIP(host) !== 0) return connect({ host, port }, onOpen, options);
+  let known: readonly string[] = [];
+  const lookup: net.LookupFunction = (_host, { all }, then) => {
+    const give = (error: Error | null, ips: string[]): void => {
+      const found = ips.map((address) => ({ address, family: net.isIP(address) }));
+      known = ips;
+      if (error !== null || all === true) then(error, found);
+      else then(null, found[0]!.address, found[0]!.family);
+    };
+    if (ip === undefined) lookUp(host, port, give);
+    else void Promise.resolve().then(() => give(null, [ip]));
+  };
+  const socket = connect({ host, port, lookup, autoSelectFamily: true }, onOpen, options);
+  return socket.once('connect', () => {
+    const { remoteAddress: reached = '', autoSelectFamilyAttemptedAddresses: tried = [] } = socket;
+    const others = known.filter((each) => each !== reached && !tried.includes(`${each}:${port}`));
+    socket.once('close', () => noteConnection(host, reached, port, socket.bytesRead === 0));
+    onAddress?.(reached, others);
+  });
+}
+
+/** Nagle's algorithm is off, because callers already batch their writes. */
+function connect(
+  target: net.TcpNetConnectOpts & Endpoint,
+  onOpen: () => void,
+  { keepAliveMs, tls: dialTls, ...options }: DialOptions,
 ): net.Socket {
   const keepAlive = { keepAlive: keepAliveMs !== undefined, keepAliveInitialDelay: keepAliveMs };
-  const tcp = { host, port, noDelay: true, ...keepAlive, ...options };
+  const tcp = { ...target, noDelay: true, ...keepAlive, ...options };
   if (dialTls === undefined) return net.connect(tcp, onOpen);
-  const socket = tls.connect({ ...tcp, ...connectOptionsOf(host, dialTls) }, onOpen);
+  const socket = tls.connect({ ...tcp, ...connectOptionsOf(target.host, dialTls) }, onOpen);
   // tls.connect ignores these two options.
   return socket.once('connect', () => {
     socket.setNoDelay(true).setKeepAlive(keepAlive.keepAlive, keepAliveMs);

@@ -30,6 +30,9 @@ t.test('a lock is granted while a test framework has replaced the timers', async
 
 t.test('connect works when a host name lookup takes longer than one attempt', async (t) => {
   const port = cluster.endpoint(1).split(':')[1];
+  t.capture(dns.promises.Resolver.prototype, 'setServers', () => {
+    throw new Error('this test has no name server');
+  });
   t.capture(
     dns,
     'lookup',

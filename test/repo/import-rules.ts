@@ -59,7 +59,7 @@ export const replicaLayers: readonly (readonly string[])[] = [
 
 /** Single files that a part may import beyond its reach. The client package must stay small. */
 const singleFiles: Record<string, readonly string[]> = {
-  client: ['^src/net/(dial|bearer-token|key-set|name-lookup|tls/pem-text)\\.ts$'],
+  client: ['^src/net/(dial|bearer-token|key-set|name-(lookup|servers)|tls/pem-text)\\.ts$'],
 };
 
 /** Parts that see only their arguments: no Node module, whatever its name. */
@@ -100,7 +100,10 @@ function replicaRules(): IForbiddenRuleType[] {
 export const importRules: IForbiddenRuleType[] = [
   ...downhillRules(),
   ...replicaRules(),
-  rule('dial-fits-the-client', '^src/net/dial\\.ts$', { path: '^src/', pathNot: '^src/wire/' }),
+  rule('dial-fits-the-client', '^src/net/(dial|name-.*)\\.ts$', {
+    path: '^src/',
+    pathNot: '^src/(wire/|net/name-)',
+  }),
   rule('raft-knows-no-locks', '^src/core/raft/', { path: '^src/core/locks/' }),
   rule('locks-know-no-raft', '^src/core/locks/', { path: '^src/core/raft/' }),
   rule('no-node-modules', `^src/(${withoutNode.join('|')})[./]`, { dependencyTypes: ['core'] }),

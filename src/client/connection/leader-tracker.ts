@@ -2,8 +2,9 @@
  * Holds the connection to the leader, and schedules searches with back-off when there is none. It
  * also keeps one connection to a follower, which serves reads in the meantime.
  */
+import { isAdvertised } from '../../wire/client/handshake.js';
 import type { Endpoint } from '../../wire/client/transport.js';
-import { SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
+import { LEARN_NAMES_MS, SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import type { HoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
@@ -50,7 +51,8 @@ export class LeaderTracker {
     const plan: SearchPlan = { ...this.#target, wanted, candidates: this.#candidates() };
     this.#hint = undefined;
     this.#search = new NodeSearch(this.#context, plan, {
-      onFound: (connection) => {
+      onFound: (connection, handshake) => {
+        this.#learnNames(isAdvertised(handshake, connection.address));
         this.#search = undefined;
         this.mustServe = false;
         connection.listener = this.#events.listener;
@@ -108,6 +110,20 @@ export class LeaderTracker {
     this.#search?.abandon();
     this.follower?.close('the client was closed');
     this.leader?.close('the client was closed');
+  }
+
+  /**
+   * Resolves the other nodes' names while DNS works. From outside the cluster's network those
+   * lookups may hang, which would delay the exit of a short program, so they begin later there.
+   */
+  #learnNames(isInside: boolean): void {
+    const { dial, addresses } = this.#target;
+    if (dial.names === undefined) return;
+    const learn = (): void => {
+      for (const { host } of addresses.all) dial.names?.learn(host);
+    };
+    if (isInside) learn();
+    else this.#context.after(LEARN_NAMES_MS, learn);
   }
 
   get #canSearch(): boolean {

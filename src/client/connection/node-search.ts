@@ -2,13 +2,15 @@
  * One search for a node: connects to the candidates in turn until the wanted node answers. Calls,
  * streams and the CLI all connect through it.
  *
- * Attempts overlap, so a silent node delays the search by SEEK_STAGGER_MS, not by its timeout.
+ * Attempts overlap, so a silent node delays the search by SEEK_STAGGER_MS, not by its timeout. Each
+ * address of a host name is a candidate.
  * Unless it is abandoned, a search calls exactly one of onFound and onFailed.
  */
 
 import { CommandKind } from '../../schema/commands.js';
 import { type Handshake, isAdvertised, isLeader, leaderOf } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { adviceFor } from '../../wire/client/tls-faults.js';
 import {
   type Dial,
   type Endpoint,
@@ -24,7 +26,7 @@ import type { Call } from './call.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
 import { Connection, type ConnectionListener, isSilence, settleWith } from './connection.js';
 import { errorOf } from './reply.js';
-import { Findings } from './search-findings.js';
+import { type Finding, Findings } from './search-findings.js';
 import { NO_ANSWER, NO_HANDSHAKE_REPLY, WRONG_PROTOCOL } from './unreachable.js';
 
 /**
@@ -129,6 +131,7 @@ export class NodeSearch implements ConnectionListener {
       const candidate = this.#candidates.shift();
       if (candidate === undefined) return undefined;
       const address = formatEndpoint(candidate);
+      if (candidate.ip !== undefined) return candidate;
       if (this.#asked.has(address)) continue;
       this.#asked.add(address);
       return candidate;
@@ -136,7 +139,9 @@ export class NodeSearch implements ConnectionListener {
   }
 
   #ask(endpoint: Endpoint): void {
-    const { dial, clientName, addresses } = this.#plan;
+    const { clientName, addresses } = this.#plan;
+    const onOtherAddresses = (ips: readonly string[]): void => this.#add(endpoint, ips);
+    const dial: Dial = (to, events) => this.#plan.dial(to, { ...events, onOtherAddresses });
     const handshakeMs = this.#plan.handshakeMs?.() ?? addresses.helloMs;
     const options = { dial, endpoint, clientName, handshakeMs };
     const connection = new Connection(this.#context, options, this);
@@ -148,6 +153,18 @@ export class NodeSearch implements ConnectionListener {
       (handshake) => this.#onHandshake(connection, handshake, clock.nowMs() - dialledAtMs),
       (error: unknown) => this.#onError(connection, error, silenceOf(connection, handshakeMs)),
     );
+  }
+
+  /** Makes candidates of a host name's further addresses, each of them once. */
+  #add(endpoint: Endpoint, ips: readonly string[]): void {
+    if (this.#isOver) return;
+    for (const ip of ips) {
+      const key = `${formatEndpoint(endpoint)} ${ip}`;
+      if (this.#asked.has(key)) continue;
+      this.#asked.add(key);
+      this.#candidates.push({ ...endpoint, ip });
+      this.#stagger ??= this.#context.clock.startTimer(SEEK_STAGGER_MS, () => this.#askNext());
+    }
   }
 
   #onHandshake(connection: Connection, handshake: Handshake | null, tookMs: number): void {
@@ -261,14 +278,20 @@ export class NodeSearch implements ConnectionListener {
     }
     const isSilent = isSilence(error) && reason !== undefined;
     if (connection.endReason !== NOTICE) {
-      this.#findings.add(
-        address,
-        isSilent ? { kind: 'silent', reason, error } : { kind: 'refusal', error },
-      );
+      const finding: Finding = isSilent
+        ? { kind: 'silent', reason: this.#withDnsFault(connection, reason), error }
+        : { kind: 'refusal', error };
+      this.#findings.add(address, finding);
     }
     connection.close('hello was not answered');
     this.#unanswered -= 1;
     this.#askNext();
+  }
+
+  #withDnsFault({ address, wasOpen }: Connection, reason: string): string {
+    const { names } = this.#plan.dial;
+    if (names === undefined || wasOpen || adviceFor(reason) !== undefined) return reason;
+    return names.explain(splitAddress(address).host, reason);
   }
 
   #find(connection: Connection, handshake: Handshake): void {

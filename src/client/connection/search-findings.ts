@@ -2,7 +2,7 @@
 import type { Handshake } from '../../wire/client/handshake.js';
 import { adviceFor } from '../../wire/client/tls-faults.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
-import { describeSilentNodes, type SilentNode } from './unreachable.js';
+import { describeSilentNodes, REFUSED, type SilentNode } from './unreachable.js';
 
 /** Why the wanted node was not found at an address. */
 export type Finding = { readonly error: HoldfastError } & Reason;
@@ -20,12 +20,16 @@ export class Findings {
   readonly at = new Map<string, Finding>();
   /** True once a node has answered with anything but a refusal of the credentials. */
   hasOtherAnswer = false;
-  readonly #silent: SilentNode[] = [];
+  #silent: SilentNode[] = [];
   #unauthenticated: HoldfastError | undefined;
   #lastError: HoldfastError | undefined;
 
   add(address: string, finding: Finding): void {
     const { kind, error } = finding;
+    const earlier = this.at.get(address);
+    // Of a host name's addresses, one that refuses says least, and silence less than a reply.
+    const isRefused = finding.kind === 'silent' && finding.reason === REFUSED;
+    if (kind === 'silent' && earlier !== undefined && (isRefused || earlier.kind !== kind)) return;
     this.at.set(address, finding);
     if (kind === 'refusal' && error.number === ErrorCode.Unauthenticated)
       this.#unauthenticated = error;
@@ -34,6 +38,7 @@ export class Findings {
       this.#note(error);
       return;
     }
+    this.#silent = this.#silent.filter((node) => node.address !== address);
     this.#silent.push({ address, reason: finding.reason });
     // A node's reply is more informative.
     if (this.hasOtherAnswer || this.#unauthenticated !== undefined) return;

@@ -1,13 +1,14 @@
 /** The Dial of the client and the CLI. */
 import { isIP, Socket } from 'node:net';
 import { type DialTls, dialSocket, isLoopback, SocketTransport } from '../../net/dial.js';
-import { lookupHost } from '../../net/name-lookup.js';
+import { learnName, withDnsFault } from '../../net/name-lookup.js';
 import { TlsFault } from '../../wire/client/tls-faults.js';
-import type { Dial, Transport } from '../../wire/client/transport.js';
+import type { Dial, HostNames, Transport } from '../../wire/client/transport.js';
 import type { Credentials } from './credential-options.js';
 import { checkCredentials, type DialPlan } from './credentials.js';
 
-const OPTIONS = { keepAliveMs: 10_000, lookup: lookupHost };
+const KEEPALIVE_MS = 10_000;
+const NAMES: HostNames = { learn: learnName, explain: withDnsFault };
 
 function dialOf(
   { token, isRenewable, allowsPlainTextToken }: DialPlan,
@@ -31,7 +32,11 @@ function dialOf(
         );
       }
     };
-    const socket = dialSocket(endpoint, onOpen, { ...OPTIONS, tls });
+    const socket = dialSocket(endpoint, onOpen, {
+      keepAliveMs: KEEPALIVE_MS,
+      tls,
+      onAddress: (_ip, others) => events.onOtherAddresses?.(others),
+    });
     return new SocketTransport(socket, events);
   };
 }
@@ -64,8 +69,9 @@ function deferred(prepare: () => Promise<Dial>): Dial {
 export function dialWith(credentials: Credentials = {}): Dial {
   const plan = checkCredentials(credentials);
   const { tls } = plan;
-  if (typeof tls !== 'function') return dialOf(plan, tls);
-  return deferred(async () => dialOf(plan, await tls()));
+  const dial =
+    typeof tls === 'function' ? deferred(async () => dialOf(plan, await tls())) : dialOf(plan, tls);
+  return Object.assign(dial, { names: NAMES });
 }
 
 /** Plain text, without a token. */

@@ -22,8 +22,8 @@ export const NO_ANSWER = 'no answer';
 
 const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: REFUSED,
-  ENOTFOUND: 'host name not found',
-  EAI_AGAIN: 'host name not found: the name server does not answer',
+  ENOTFOUND: 'host name not found in DNS',
+  EAI_AGAIN: 'host name not found: DNS does not answer',
   ETIMEDOUT: NO_ANSWER,
   EHOSTUNREACH: 'no route',
   ENETUNREACH: 'no route',

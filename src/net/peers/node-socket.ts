@@ -9,7 +9,7 @@ import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { type DialTls, dialSocket, TLS_VERSION_MIN } from '../dial.js';
 import { KEEPALIVE_MS } from '../limits.js';
-import { lookupHost } from '../name-lookup.js';
+import { withDnsFault } from '../name-lookup.js';
 import { nodeIdIn } from '../tls/node-identity.js';
 import { certificatesIn } from '../tls/pem.js';
 import { trustedCas } from '../tls/pem-text.js';
@@ -44,6 +44,9 @@ export class CredentialsRefused extends Error {
 /** A node without TLS just closes. So may one with TLS that is busy or stopping, but not twice. */
 const TLS_ATTEMPTS = 2;
 const CLOSED_CODES: ReadonlySet<unknown> = new Set(['ECONNRESET', 'EPIPE']);
+
+/** The error of several addresses that all failed has no message. */
+const NOT_CONNECTED = 'no address accepts a connection';
 
 const contexts = new WeakMap<object, tls.SecureContext>();
 
@@ -101,15 +104,22 @@ function open(
   address: Endpoint,
   dialTls: DialTls | undefined,
   signal: AbortSignal,
+  onAddress: (ip: string) => void,
 ): Promise<Socket> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const options = { keepAliveMs: KEEPALIVE_MS, lookup: lookupHost, tls: dialTls };
+    const options = { keepAliveMs: KEEPALIVE_MS, onAddress, tls: dialTls };
     const socket = dialSocket(address, () => resolve(socket), options);
+    let isConnected = false;
+    socket.once('connect', () => {
+      isConnected = true;
+    });
     const abort = (): void => void socket.destroy(signal.reason);
     signal.addEventListener('abort', abort);
     socket.on('error', (error) => {
-      reject(error);
+      const message = withDnsFault(address.host, error.message || NOT_CONNECTED);
+      const isExplained = !isConnected && message !== (error.message || NOT_CONNECTED);
+      reject(isExplained ? new Error(message, { cause: error }) : error);
       socket.destroy();
     });
     socket.on('close', () => {
@@ -128,9 +138,14 @@ export async function openNodeSocket(
   { tls: pem, trust, isTlsRequired }: PeerCredentials,
   signal: AbortSignal,
 ): Promise<Socket> {
+  // What an attempt shows about TLS holds only for the address that it has reached.
+  let target = address;
+  const stay = (ip: string): void => {
+    target = { ...address, ip };
+  };
   for (let attempt = 0; pem !== null && attempt < TLS_ATTEMPTS; attempt += 1) {
     try {
-      const socket = await open(address, dialTlsOf(pem, address.nodeId), signal);
+      const socket = await open(target, dialTlsOf(pem, address.nodeId), signal, stay);
       if (trust !== undefined) checkChain(socket as tls.TLSSocket, pem.ca ?? '', trust);
       return socket;
     } catch (error) {
@@ -140,6 +155,6 @@ export async function openNodeSocket(
       if (!CLOSED_CODES.has((error as NodeJS.ErrnoException).code)) throw error;
     }
   }
-  if (!isTlsRequired) return open(address, undefined, signal);
+  if (!isTlsRequired) return open(target, undefined, signal, stay);
   throw new CredentialsRefused(`TLS is required, and ${pem ? 'it' : 'this node'} has none`);
 }

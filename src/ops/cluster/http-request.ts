@@ -3,8 +3,10 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { checkCredentials } from '../../client/connection/credentials.js';
-import { dialSocket, isLoopback } from '../../net/dial.js';
+import { type DialOptions, dialSocket, isLoopback } from '../../net/dial.js';
+import { withDnsFault } from '../../net/name-lookup.js';
 import { adviceFor, TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from './credentials.js';
@@ -14,7 +16,10 @@ export interface HttpOptions {
   readonly credentials?: CommandCredentials | undefined;
 }
 
-function connect(endpoint: Endpoint, options: Parameters<typeof dialSocket>[2]): Promise<Socket> {
+/** A read that one address of a host name has not answered after this also goes to the next. */
+const NEXT_ADDRESS_MS = 250;
+
+function connect(endpoint: Endpoint, options: DialOptions): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = dialSocket(endpoint, () => resolve(socket), options);
     socket.on('error', (error) => {
@@ -38,15 +43,52 @@ export async function requestJson<Answer>(
   body: object | null,
   { timeoutMs, credentials = {} }: HttpOptions,
 ): Promise<Answer> {
+  const ending = new AbortController();
+  const { signal } = ending;
+  const timer = setTimeout(() => ending.abort(), timeoutMs);
+  const ask = (to: Endpoint, onAddress: DialOptions['onAddress'] = () => undefined) =>
+    requestOnce<Answer>(to, path, body, credentials, { signal, onAddress });
+  try {
+    return await new Promise<Answer>((resolve, reject) => {
+      const further: Promise<Answer>[] = [];
+      const askOthers = (_ip: string, others: readonly string[]): void => {
+        for (const [at, ip] of others.entries()) {
+          const turn = delay((at + 1) * NEXT_ADDRESS_MS, undefined, { signal });
+          further.push(turn.then(() => ask({ ...endpoint, ip })));
+          further[at]?.then(resolve, () => undefined);
+        }
+      };
+      // A write must not reach two nodes.
+      ask(endpoint, body === null ? askOthers : undefined).then(resolve, (error: unknown) =>
+        Promise.allSettled(further).then(() => reject(error)),
+      );
+    });
+  } catch (error) {
+    const { name, message } = error as Error;
+    const reason = name === 'AbortError' ? `no answer within ${timeoutMs} ms` : message;
+    const explained = withDnsFault(endpoint.host, reason);
+    throw explained === message ? error : new Error(explained, { cause: error });
+  } finally {
+    clearTimeout(timer);
+    ending.abort();
+  }
+}
+
+async function requestOnce<Answer>(
+  endpoint: Endpoint,
+  path: string,
+  body: object | null,
+  credentials: CommandCredentials,
+  options: DialOptions,
+): Promise<Answer> {
   // Most commands never use HTTP, and loading it would slow their start.
   const { request } = await import('node:http');
   const { tls: source, allowsPlainTextToken } = checkCredentials(credentials);
   const tls = typeof source === 'function' ? await source() : source;
   const token = await credentials.authToken?.();
-  const signal = AbortSignal.timeout(timeoutMs);
   let socket: Socket | undefined;
   try {
-    const opened = await connect(endpoint, { tls, signal });
+    const opened = await connect(endpoint, { ...options, tls });
     socket = opened;
     const isSafe =
       tls !== undefined || allowsPlainTextToken || isLoopback(opened.remoteAddress ?? '');
@@ -63,7 +105,8 @@ export async function requestJson<Answer>(
     if (response.statusCode !== 200) throw await refusalOf(response);
     return (await json(response)) as Answer;
   } catch (error) {
-    throw signal.aborted ? new Error(`no answer within ${timeoutMs} ms`) : error;
+    options.signal?.throwIfAborted();
+    throw error;
   } finally {
     socket?.destroy();
   }

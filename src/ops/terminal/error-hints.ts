@@ -36,7 +36,7 @@ function silentIn(error: unknown): readonly SilentNode[] {
 export function isHopeless(error: unknown): boolean {
   const silent = silentIn(error);
   const isQuick = ({ reason }: SilentNode): boolean =>
-    reason !== NO_ANSWER && reason !== NO_HANDSHAKE_REPLY;
+    !reason.startsWith(NO_ANSWER) && reason !== NO_HANDSHAKE_REPLY;
   return silent.length > 0 && silent.every(isQuick);
 }
 

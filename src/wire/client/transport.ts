@@ -6,6 +6,8 @@ export interface Endpoint {
   readonly host: string;
   /** 1 to 65535. */
   readonly port: number;
+  /** Dial only this address of the host name. */
+  readonly ip?: string;
 }
 
 export type TokenSource = () => Promise<Uint8Array>;
@@ -17,6 +19,8 @@ export interface TransportEvents {
    * @param source where a later token comes from; absent if there will be none
    */
   onOpen(credential?: Uint8Array, source?: TokenSource): void;
+  /** The host name has these further addresses, besides the one that has accepted. */
+  onOtherAddresses?(ips: readonly string[]): void;
   /** The callee may keep `bytes`. */
   onBytes(bytes: Uint8Array): void;
   /** The transport accepts writes again, after write returned false. */
@@ -39,7 +43,18 @@ export interface Transport {
 }
 
 /** Opens a stream. The outcome is reported by onOpen or onClose. */
-export type Dial = (endpoint: Endpoint, events: TransportEvents) => Transport;
+export interface Dial {
+  (endpoint: Endpoint, events: TransportEvents): Transport;
+  /** Absent in a network without DNS. */
+  readonly names?: HostNames;
+}
+
+export interface HostNames {
+  /** Resolves a host name that may have to be dialled while DNS is down. */
+  learn(host: string): void;
+  /** Adds the state of DNS to the reason why `host` was not reached, if DNS may be the cause. */
+  explain(host: string, reason: string): string;
+}
 
 /** `host:port`, with brackets around an IPv6 address. */
 export function formatEndpoint(endpoint: Endpoint): string {

@@ -1,9 +1,7 @@
 /** Every connection works through the given endpoints, and only to the client's own cluster. */
 
-import dns from 'node:dns';
 import t from 'tap';
 import type { Client } from '../../../../src/client/client.js';
-import { lookupHost } from '../../../../src/net/name-lookup.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
 import { FakeClock } from '../fake-clock.js';
@@ -123,26 +121,4 @@ t.test('a path that takes 1.6 s for the handshake is usable', async (t) => {
   cluster.network.latencyMs = 800;
   const client = await connectedTo(clock, cluster);
   t.equal((await advanced(clock, client.acquire('a'))).state, 'held');
-});
-
-t.test('a second attempt joins the lookup of the first; a slow result is kept', async (t) => {
-  let nowMs = 0;
-  t.capture(performance, 'now', () => nowMs);
-  const answers: ((...result: unknown[]) => void)[] = [];
-  t.capture(dns, 'lookup', (_name: string, _options: object, answer: () => void) => {
-    answers.push(answer);
-  });
-  const look = (): Promise<unknown> =>
-    new Promise((resolve) => lookupHost('locks.test', {}, (_error, address) => resolve(address)));
-  const both = Promise.all([look(), look()]);
-  nowMs = 5_000;
-  answers[0]?.(null, '127.0.0.1', 4);
-  t.strictSame([...(await both), await look()], ['127.0.0.1', '127.0.0.1', '127.0.0.1']);
-  t.equal(answers.length, 1);
-  nowMs = 15_000;
-  for (const address of ['127.0.0.2', '127.0.0.3']) {
-    const fresh = look();
-    answers.at(-1)?.(null, address, 4);
-    t.equal(await fresh, address, 'an old or a fast result is not reused');
-  }
 });
