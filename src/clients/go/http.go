@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -51,10 +52,19 @@ type connections struct {
 	closed      context.Context
 	answers     atomic.Int64
 	pool        pool
-	blocking    pool // Requests that block have a pool of their own, so that they leave a connection for a renewal.
+	blocking    pool     // Requests that block have a pool of their own, so that they leave a connection for a renewal.
+	names       sync.Map // The key is an endpoint, and the value its *hostName.
 
 	mu       sync.Mutex
 	attempts map[*request]func() // Each function interrupts its attempt.
+}
+
+func (c *connections) nameOf(endpoint string) *hostName {
+	name, ok := c.names.Load(endpoint)
+	if !ok {
+		name, _ = c.names.LoadOrStore(endpoint, &hostName{resolve: net.DefaultResolver.LookupHost})
+	}
+	return name.(*hostName)
 }
 
 // interrupt ends all attempts and streams that are under way, and closes the idle connections.
@@ -106,12 +116,18 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 	if r.blocks {
 		pool = &c.blocking
 	}
-	conn := pool.take(r.endpoint, config)
+	name, began := c.nameOf(r.endpoint), now()
+	conn := pool.take(r.endpoint, name, config)
 	var isSent atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
 	fault, err := exchange(httptrace.WithClientTrace(ctx, trace), conn, token, r)
 	if isSent.Load() && r.method != http.MethodGet && (fault == nil || fault.refusal.Outcome != "none") {
 		r.isInDoubt = true
+	}
+	address, _ := conn.address.Load().(string)
+	// A wait, or an attempt that the caller has ended at once, says nothing about the address.
+	if err == nil || ctx.Err() == nil || (!r.blocks && now()-began >= attemptTime/20) {
+		name.note(address, err != nil)
 	}
 	pool.give(conn, err == nil && r.stream == nil && c.closed.Err() == nil)
 	if err == nil {
@@ -121,10 +137,13 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 		pool.dropIdle()
 	}
 	// The error may be the context's cause, which can be any error, even another call's refusal.
-	if ctx.Err() != nil {
-		return newError("NO_QUORUM", "it did not answer in time")
+	if fault = explain(err); ctx.Err() != nil {
+		fault = newError("NO_QUORUM", "it did not answer in time")
 	}
-	return explain(err)
+	if address == "" {
+		return name.explain(fault)
+	}
+	return fault
 }
 
 // exchange returns a node's refusal, or else an error if there was no answer of a node.

@@ -3,10 +3,12 @@
 package holdfast
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +17,7 @@ type connection struct {
 	*http.Transport
 	endpoint string
 	tls      *tls.Config
+	address  *atomic.Value // This is the address of the host that was dialled last, as a string.
 }
 
 type pool struct {
@@ -27,7 +30,7 @@ type pool struct {
 }
 
 // take returns a connection, which the caller must give back.
-func (p *pool) take(endpoint string, config *tls.Config) connection {
+func (p *pool) take(endpoint string, name *hostName, config *tls.Config) connection {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.busy++
@@ -38,8 +41,17 @@ func (p *pool) take(endpoint string, config *tls.Config) connection {
 		}
 	}
 	p.trimLocked(p.size() - p.busy)
-	return connection{endpoint: endpoint, tls: config, Transport: &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: p.timeout}).DialContext,
+	address := new(atomic.Value)
+	dial := func(ctx context.Context, _, hostPort string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, p.timeout)
+		defer cancel()
+		address.Store("")
+		conn, reached, err := name.dial(ctx, hostPort)
+		address.Store(reached)
+		return conn, err
+	}
+	return connection{endpoint: endpoint, tls: config, address: address, Transport: &http.Transport{
+		DialContext:         dial,
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: p.timeout,
 		MaxConnsPerHost:     1,

@@ -120,7 +120,8 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			route.onFailure(at)
 			at = route.after(at)
 		}
-		if now()-began >= patience && patience < lesser(attemptTime, r.timeout/3) {
+		hasUntried := t.nameOf(endpoint).hasUntried()
+		if !hasUntried && now()-began >= patience && patience < lesser(attemptTime, r.timeout/3) {
 			patience = lesser(attemptTime, 2*patience) // The context has cut it short, and the cluster may only be slow.
 		}
 		seen[endpoint] = fault
@@ -140,7 +141,9 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			if r.once || (isRefused && now() >= refusedUntil) {
 				break
 			}
-			patience = lesser(2*patience, r.timeout)
+			if !hasUntried {
+				patience = lesser(2*patience, r.timeout)
+			}
 			pause += backoff(attempts / len(route.endpoints))
 		}
 		sleep(ctx, lesser(pause, deadline-now()))

@@ -15,6 +15,7 @@ from . import _clock
 from ._config import Config, Endpoint
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
+from ._names import Address, Name, Names
 from ._scope import Scope
 from ._sockets import is_quiet, shut_down
 from ._threads import listening
@@ -61,17 +62,22 @@ class Reply(NamedTuple):
     sock: socket.socket
 
 
+class _Connection(HTTPConnection):
+    address: Address | None = None
+    """The address of the host that has accepted the connection."""
+
+
 class _Idle(NamedTuple):
     endpoint: Endpoint
     tls: ssl.SSLContext | None
     since: float
-    connection: HTTPConnection
+    connection: _Connection
 
 
 class Connections:
-    def __init__(self, config: Config, size: Callable[[], int]) -> None:
+    def __init__(self, config: Config, names: Names, size: Callable[[], int]) -> None:
         """Idle connections are closed while the pool has more than `size` in all."""
-        self._config, self._size = config, size
+        self._config, self._names, self._size = config, names, size
         self._busy: set[HTTPConnection] = set()
         self._idle: list[_Idle] = []
         self._lock = threading.RLock()
@@ -92,13 +98,14 @@ class Connections:
         scope.check()
         tls = self._config.tls.get() if endpoint.scheme == "https" else None
         token = self._config.token.get()
-        connection = self._take(endpoint, tls) or HTTPConnection(endpoint.host, endpoint.port)
+        connection = self._take(endpoint, tls) or _Connection(endpoint.host, endpoint.port)
+        name = self._names.of(endpoint)
         is_kept, began, limit = False, _clock.now(), timeout
         try:
             self._busy.add(connection)
             if connection.sock is None:
                 self._trim()
-                self._connect(scope, connection, tls, timeout)
+                _connect(scope, connection, name, tls, timeout)
             sock = connection.sock
             limit += blocking_time(request, began)
             sock.settimeout(limit)
@@ -106,6 +113,7 @@ class Connections:
                 scope.check()
                 reply = _exchange(connection, endpoint, request, token)
             self._answered_at = _clock.now()
+            name.note(connection.address, False)
             if request.expects == STREAM and not reply.body:
                 is_kept = True
             elif connection.sock and not scope.is_cancelled:
@@ -124,6 +132,10 @@ class Connections:
             scope.check()
             if self._answered_at < began:
                 self.drop_idle()
+            if connection.address is None:
+                raise name.explain(_explain(error)) from error
+            if not blocking_time(request, began):
+                name.note(connection.address, True)
             raise _explain(error) from error
         finally:
             if not is_kept or request.expects == STREAM:
@@ -134,7 +146,7 @@ class Connections:
     def _trim(self) -> None:
         self.drop_idle(self._size() - len(self._busy))
 
-    def _take(self, to: Endpoint, tls: ssl.SSLContext | None) -> HTTPConnection | None:
+    def _take(self, to: Endpoint, tls: ssl.SSLContext | None) -> _Connection | None:
         while idle := self._newest(to):
             is_current = idle.tls is tls and _clock.now() - idle.since < IDLE_MAX_S
             if is_current and is_quiet(idle.connection.sock):
@@ -149,16 +161,33 @@ class Connections:
                     return self._idle.pop(at)
         return None
 
-    def _connect(
-        self, scope: Scope, connection: HTTPConnection, tls: ssl.SSLContext | None, timeout: float
-    ) -> None:
-        connection.sock = socket.create_connection((connection.host, connection.port), timeout)
-        scope.process.note(connection.sock)
-        scope.check()
-        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if tls:
-            connection.default_port = 443
-            connection.sock = tls.wrap_socket(connection.sock, server_hostname=connection.host)
+
+def _connect(
+    scope: Scope, connection: _Connection, name: Name, tls: ssl.SSLContext | None, timeout: float
+) -> None:
+    addresses = name.addresses(scope, timeout)
+    for address in addresses:
+        began = _clock.now()
+        try:
+            connection.sock = socket.socket(address[0])
+            connection.sock.settimeout(timeout)
+            connection.sock.connect(address[1])
+            connection.address = address
+            break
+        except OSError as error:
+            connection.close()
+            if is_from_signal(error, began, timeout):
+                raise
+            name.note(address, True)
+            # An address that times out has used up the attempt. The next one starts elsewhere.
+            if address == addresses[-1] or isinstance(error, TimeoutError):
+                raise
+    scope.process.note(connection.sock)
+    scope.check()
+    connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    if tls:
+        connection.default_port = 443
+        connection.sock = tls.wrap_socket(connection.sock, server_hostname=connection.host)
 
 
 def blocking_time(request: Request, now: float) -> float:

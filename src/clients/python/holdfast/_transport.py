@@ -18,6 +18,7 @@ from ._errors import (
 )
 from ._http import Connections, Reply, Request, blocking_time
 from ._lanes import LANES_MOST, Lane, Lanes
+from ._names import Names
 from ._route import Route
 from ._scope import Scope
 from ._workers import Workers
@@ -40,8 +41,9 @@ class Transport:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.lanes = lanes = Lanes()
-        self.connections = Connections(config, lambda: lanes.limit + 1)
-        self._blocking = Connections(config, lambda: LANES_MOST)
+        self._names = Names()
+        self.connections = Connections(config, self._names, lambda: lanes.limit + 1)
+        self._blocking = Connections(config, self._names, lambda: LANES_MOST)
         """Requests that block have a pool of their own, so that they leave one for a renewal."""
         self.routes: dict[str, Route] = defaultdict(lambda: Route(config.endpoints))
         self.workers = Workers()
@@ -107,7 +109,8 @@ class Transport:
                     refused_until = min(refused_until, _clock.now() + self._grace())
                 if once or (is_refused and _clock.now() >= refused_until):
                     break
-                patience = min(2 * patience, timeout)
+                if not self._names.of(endpoint).has_untried():
+                    patience = min(2 * patience, timeout)
                 pause += backoff(attempts // len(route.endpoints))
             await scope.sleep_until(min(deadline, _clock.now() + pause))
         scope.check()
