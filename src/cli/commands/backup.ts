@@ -94,7 +94,7 @@ async function run(input: CommandInput): Promise<number> {
   const to = input.text('to');
   if (to === undefined || to === '') throw new OptionError('--to', 'is required');
   WAIT.read(input);
-  const { demandEmpty } = await import('../../ops/recovery/new-cluster.js');
+  const { demandEmpty } = await import('../../ops/recovery/whole-directory.js');
   demandEmpty('--to', to);
   const masterKeys = await readKeyFlags(input);
   const startedMs = performance.now();

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { messageOf } from '../../collections/error-message.js';
 import { markAsSet } from '../../ops/recovery/backup-set.js';
-import { writeWhole } from '../../ops/recovery/new-cluster.js';
+import { isDiskFailure, writeWhole } from '../../ops/recovery/whole-directory.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { backupJson, backupLines, exitCodeFor } from '../../ops/verify/backup-report.js';
@@ -18,6 +18,7 @@ import {
 } from '../../schema/shards/layout.js';
 import { checkBackup } from '../../storage/backup/backup-directory.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
+import { UNFINISHED_MARK } from '../../storage/log/directories.js';
 import { syncDirectory } from '../../storage/sync-directory.js';
 import type { ShardMap } from '../../wire/client/shard-map.js';
 import { inputFor } from './selection.js';
@@ -68,6 +69,8 @@ export async function backUpShards(
         layout = union(layout, one.layout);
       } catch (error) {
         failures.set(number, error);
+        // The other shards would go to the same disk.
+        if (isDiskFailure(error)) break;
       }
     }
     const lacking = liveShards(layout).filter(({ number }) => failures.has(number));
@@ -78,12 +81,14 @@ export async function backUpShards(
       );
     }
     if (saved.length > 0) {
-      const partial = fs.mkdtempSync(`${path.resolve(to)}.partial-`);
+      // A rename needs no room on the disk, and the draft's random suffix keeps the name unique.
+      const at = draft.lastIndexOf(UNFINISHED_MARK);
+      const partial = draft.slice(0, at) + draft.slice(at).replace(UNFINISHED_MARK, '.partial-');
       fs.renameSync(draft, partial);
       syncDirectory(path.dirname(partial));
       input.output.note(`${partial} has only ${saved.map(({ shard }) => shard).join(', ')}`);
     }
-    throw failures.get(lacking[0].number);
+    throw [...failures.values()].find(isDiskFailure) ?? failures.get(lacking[0].number);
   });
   return saved;
 }

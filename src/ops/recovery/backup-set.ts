@@ -12,7 +12,7 @@ import { syncDirectory } from '../../storage/sync-directory.js';
 import { OptionError } from '../terminal/option-error.js';
 
 /** This empty file tells such a directory from one that merely contains several backups. */
-const SET_FILE = 'ALL-SHARDS';
+export const SET_FILE = 'ALL-SHARDS';
 
 export function markAsSet(directory: string): void {
   fs.writeFileSync(path.join(directory, SET_FILE), '');

@@ -35,9 +35,9 @@ import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { PEER_VERSION } from '../../wire/peer/messages.js';
-import { demandEmpty, writeWhole } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
 import type { Placement } from './taken-addresses.js';
+import { demandEmpty, isDiskFailure, writeWhole } from './whole-directory.js';
 
 export interface BackupPlan {
   /** The directory to create. */
@@ -141,6 +141,7 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
         const fetched = await fetchSnapshot({ ...task, ...encrypted, onProgress: plan.onProgress });
         return { nodeId, bootstrapRecord, fetched };
       } catch (error) {
+        if (isDiskFailure(error)) throw error;
         if (error instanceof BackupNeedsKey) throw keyNeededBy(name);
         if (error instanceof RestoreRefused && plan.arePeersNamed === true) throw error;
         const text = messageOf(error);
@@ -165,8 +166,8 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
 
 /**
  * Writes a backup to `to`, and resolves when it is complete, durable and verified. Rejects with
- * RestoreRefused FOLDER_NOT_EMPTY, NO_SNAPSHOT or BACKUP_DAMAGED, or with LogError KEY_MISSING,
- * leaving nothing behind.
+ * RestoreRefused FOLDER_NOT_EMPTY, NO_SNAPSHOT, BACKUP_DAMAGED or SYSTEM, or with LogError
+ * KEY_MISSING, leaving nothing behind.
  */
 export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
   demandEmpty('--to', plan.to);

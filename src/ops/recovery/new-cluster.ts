@@ -1,7 +1,7 @@
 /**
  * Writes the data directories of a new cluster that starts from an old cluster's state.
  *
- * All are written together, verified as by `verify --folder`, and published by one rename; nodes
+ * All are written together, verified as by `verify --folder`, and published at the end; nodes
  * refuse to start from the temporary name. Each restore draws a new cluster id and new disk ids, so
  * two restores cannot be mixed.
  */
@@ -29,14 +29,9 @@ import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import { createKeysFile } from '../../storage/encryption/keys-file.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
-import {
-  DATA_DIRECTORY_MODE,
-  makeDirectories,
-  UNFINISHED_MARK,
-} from '../../storage/log/directories.js';
+import { DATA_DIRECTORY_MODE } from '../../storage/log/directories.js';
 import { writeFirstRecord } from '../../storage/log/first-record.js';
 import { StateStore } from '../../storage/log/state-store.js';
-import { firstMissing, giveTo, ownerFor } from '../../storage/ownership.js';
 import type { OnProgress } from '../../storage/progress.js';
 import { checkDirectory } from '../../storage/scrub/directory-check.js';
 import { logDirectory } from '../../storage/scrub/paths.js';
@@ -52,7 +47,7 @@ import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { writeValue } from '../../wire/msgpack/writer.js';
 import { OptionError } from '../terminal/option-error.js';
 import { floorWarnings } from './floor-warnings.js';
-import { RestoreRefused } from './restore-refused.js';
+import { demandEmpty, writeWhole } from './whole-directory.js';
 
 /** The snapshot chunk size. A restored state is small, because it has no leases. */
 const CHUNK_BYTES = 1 << 20;
@@ -97,43 +92,6 @@ export interface NewCluster {
 /** A member's data directory inside the cluster's directory. */
 export function memberDirectory(directory: string, nodeId: number): string {
   return path.join(directory, `node-${nodeId}`);
-}
-
-/** Throws RestoreRefused FOLDER_NOT_EMPTY unless `directory` is absent or an empty directory. */
-export function demandEmpty(option: string, directory: string): void {
-  if (!fs.existsSync(directory)) return;
-  const isDirectory = fs.statSync(directory).isDirectory();
-  if (isDirectory && fs.readdirSync(directory).length === 0) return;
-  const message =
-    `Name another folder with ${option}, or move ${directory} away: it is not empty, and nothing ` +
-    'is ever written over.';
-  throw new RestoreRefused('FOLDER_NOT_EMPTY', message);
-}
-
-/**
- * Lets `fill` write into a temporary directory next to `directory`, then renames the path that
- * `fill` returns to `directory`. If `fill` fails, nothing is left behind. When root does this,
- * the result belongs to the owner of the empty directory that it replaces, or of the one above.
- */
-export async function writeWhole(
-  directory: string,
-  fill: (draft: string) => Promise<string>,
-): Promise<void> {
-  const target = path.resolve(directory);
-  const parent = path.dirname(target);
-  const [owner, created] = [ownerFor(target), firstMissing(target)];
-  makeDirectories(parent);
-  if (created !== target) giveTo(owner, created);
-  const draft = fs.mkdtempSync(`${target}${UNFINISHED_MARK}`);
-  try {
-    const whole = await fill(draft);
-    giveTo(owner, whole);
-    syncDirectory(path.dirname(whole));
-    fs.renameSync(whole, target);
-    syncDirectory(parent);
-  } finally {
-    fs.rmSync(draft, { recursive: true, force: true });
-  }
 }
 
 async function inputsOf(plan: NewClusterPlan): Promise<RestoreInputs> {

@@ -11,9 +11,10 @@ import type { OnProgress } from '../../storage/progress.js';
 import { namedShard } from '../shards/refusal.js';
 import { OptionError } from '../terminal/option-error.js';
 import { backupFor, recordsBeside } from './backup-set.js';
-import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
+import { type NewCluster, writeNewCluster } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
 import { demandFreeAddresses } from './taken-addresses.js';
+import { demandEmpty } from './whole-directory.js';
 
 export interface RestorePlan {
   /** The backup directory, which may be a backup of all shards. */

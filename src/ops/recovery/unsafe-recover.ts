@@ -23,10 +23,11 @@ import { listLog } from '../../storage/scrub/paths.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
 import { OptionError } from '../terminal/option-error.js';
-import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
+import { type NewCluster, writeNewCluster } from './new-cluster.js';
 import { reasonOf } from './restore.js';
 import { RestoreRefused } from './restore-refused.js';
 import { demandFreeAddresses } from './taken-addresses.js';
+import { demandEmpty } from './whole-directory.js';
 
 export interface RecoverPlan {
   /** The data directories of the surviving nodes. */

@@ -63,6 +63,7 @@ export function backupJson(directory: string, report: BackupReport): Record<stri
     newer_format: newerFormat === 0 ? null : newerFormat,
     ...(machine === null ? {} : { counts: machine.counts }),
     faults: faults.map(({ file, found }) => ({ file, found })),
+    ignored: report.ignored,
   };
 }
 
@@ -84,6 +85,9 @@ export function backupLines(directory: string, report: BackupReport, isAlone = t
     lines.push(
       `holds      ${locks} names with their tokens, ${leases} leases, ${sessions} sessions`,
     );
+  }
+  for (const name of report.ignored) {
+    lines.push(`ignored: ${JSON.stringify(name)} is not part of the backup`);
   }
   for (const { file, found } of faults) lines.push(`damaged: ${path.normalize(file)}: ${found}`);
   if (faults.length > 0) lines.push('  do: take another backup; this one cannot be restored');

@@ -36,6 +36,8 @@ export interface BackupReport {
   /** The restored state; null if there is a fault. */
   readonly machine: LockMachine | null;
   readonly faults: readonly BackupFault[];
+  /** The names of other files in the directory, such as `.DS_Store`. Nothing reads them. */
+  readonly ignored: readonly string[];
   /** Its format, where that is newer than this build knows; else 0. */
   readonly newerFormat: number;
 }
@@ -81,7 +83,7 @@ export function checkBackup(
   const text = decodeBackup(fs.readFileSync(path.join(directory, BACKUP_FILE), 'utf8'));
   if ('newer' in text) {
     fault(BACKUP_FILE, `has format ${text.newer}`);
-    return { record: null, machine: null, faults, newerFormat: text.newer };
+    return { record: null, machine: null, faults, ignored: [], newerFormat: text.newer };
   }
   const record = 'found' in text ? null : text;
   if ('found' in text) fault(BACKUP_FILE, text.found);
@@ -89,7 +91,7 @@ export function checkBackup(
   const found = isPlain ? null : readKeysFile(directory, masterKeys);
   if (typeof found === 'string' || (found === null && record?.keyFingerprint !== undefined)) {
     fault(KEYS_FILE, found ?? 'is missing');
-    return { record, machine: null, faults, newerFormat: 0 };
+    return { record, machine: null, faults, ignored: [], newerFormat: 0 };
   }
   const keys = found?.keys;
   const manifest = readManifest(directory);
@@ -103,7 +105,14 @@ export function checkBackup(
     else machine = restored;
   }
   if (faults.length > 0) machine = null;
-  return { record, machine, faults, newerFormat: 0 };
+  const ignored = typeof manifest === 'string' ? [] : otherFiles(directory, manifest, keys);
+  return { record, machine, faults, ignored, newerFormat: 0 };
+}
+
+function otherFiles(directory: string, manifest: SnapshotManifest, keys: OptionalKeys): string[] {
+  const chunks = manifest.chunks.map((_chunk, position) => chunkFile('', position));
+  const own = new Set([BACKUP_FILE, MANIFEST_FILE, ...(keys ? [KEYS_FILE] : []), ...chunks]);
+  return fs.readdirSync(directory).filter((name) => !own.has(name));
 }
 
 type ReportFault = (file: string, found: string) => void;
@@ -117,17 +126,12 @@ function checkChunks(
 ): void {
   const total = bytesOfChunks(manifest);
   let done = 0;
-  const own = new Set([BACKUP_FILE, MANIFEST_FILE, ...(keys ? [KEYS_FILE] : [])]);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
     const name = path.basename(chunkFile(directory, position));
-    own.add(name);
     const chunk = readChunk(directory, manifest, position, keys);
     if (typeof chunk === 'string') fault(name, chunk.replace(`${name} `, ''));
     done += manifest.chunks[position]?.bytes ?? 0;
     onProgress?.({ step: 'checking the backup', unit: 'bytes', done, total });
-  }
-  for (const name of fs.readdirSync(directory)) {
-    if (!own.has(name)) fault(name, 'is not part of the backup');
   }
 }
 

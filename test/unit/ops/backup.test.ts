@@ -134,3 +134,42 @@ t.test('a chunk that is damaged on the node never becomes a backup', async (t) =
   });
   t.notOk(fs.existsSync(to));
 });
+
+t.test('a failed write ends the backup at once, and blames this machine’s disk', async (t) => {
+  const failures = { writeFileSync: 'ENOSPC', fsyncSync: 'EIO', mkdtempSync: 'EROFS' } as const;
+  for (const [method, code] of Object.entries(failures)) {
+    await t.test(code, async (t) => {
+      const { plan, server, notes } = await node(t);
+      server.onSnapshotWanted!(plan.leastIndex);
+      const calls = t.capture(fs, method as keyof typeof failures, () => {
+        throw Object.assign(new Error(`${code}: scripted`), { code, syscall: method });
+      });
+      const taking = takeBackup({ ...plan, waitMs: 0 }).finally(calls.restore);
+      const message = new RegExp(`^Writing to the disk at /.* on this machine failed: ${code}`);
+      await t.rejects(taking, { code: 'SYSTEM', message });
+      t.equal(calls().length, 1);
+      t.strictSame(notes, []);
+      t.strictSame(fs.readdirSync(t.testdirName), ['node'], 'nothing is left of it');
+    });
+  }
+});
+
+t.test('the root of a new file system is filled from within, the record last', async (t) => {
+  const { plan, to } = await node(t);
+  fs.mkdirSync(path.join(to, 'lost+found'), { recursive: true });
+  const renames = t.capture(fs, 'renameSync', fs.renameSync);
+  await takeBackup(plan);
+  t.equal(path.basename(String(renames().at(-1)?.args[1])), 'BACKUP.json');
+  const { faults, ignored } = checkBackup(to);
+  t.strictSame([faults, ignored], [[], ['lost+found']]);
+  t.equal(fs.statSync(path.join(to, 'chunk-000000')).mode & 0o077, 0, 'it holds secrets');
+  await t.rejects(takeBackup(plan), { code: 'FOLDER_NOT_EMPTY' });
+});
+
+t.test('a link to an empty directory receives the backup', async (t) => {
+  const { plan, to } = await node(t);
+  fs.mkdirSync(`${to}-real`);
+  fs.symlinkSync(`${to}-real`, to);
+  await takeBackup(plan);
+  t.strictSame(checkBackup(`${to}-real`).faults, []);
+});

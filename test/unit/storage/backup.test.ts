@@ -29,7 +29,7 @@ t.test('a flipped byte of a backup is found, by the name of its file', async (t)
   t.strictSame(checkBackup(from).faults, [], 'the last flip was undone');
 });
 
-t.test('a file that is missing, cut, strange or of another backup is found', async (t) => {
+t.test('a file that is missing, cut or of another backup is found', async (t) => {
   const parent = t.testdir({});
   const from = path.join(parent, 'backup');
   makeBackup(from, INDEX);
@@ -40,13 +40,22 @@ t.test('a file that is missing, cut, strange or of another backup is found', asy
   fs.writeFileSync(chunk, bytes.subarray(1));
   matchExactly(t, checkBackup(from).faults, [{ file: chunk, found: /has \d+ bytes, wanted \d+/ }]);
   fs.writeFileSync(chunk, bytes);
-  fs.writeFileSync(path.join(from, 'chunk-000999'), '');
-  matchExactly(t, checkBackup(from).faults, [{ file: /chunk-000999$/, found: /not part/ }]);
-  fs.rmSync(path.join(from, 'chunk-000999'));
   const other = path.join(parent, 'other');
   makeBackup(other, INDEX + 1);
   fs.cpSync(path.join(other, 'BACKUP.json'), path.join(from, 'BACKUP.json'));
   matchExactly(t, checkBackup(from).faults[0], { file: /BACKUP.json$/, found: /says index 121/ });
   fs.rmSync(path.join(from, 'MANIFEST'));
   matchExactly(t, checkBackup(from).faults, [{ file: /MANIFEST$/, found: 'is missing' }]);
+});
+
+t.test('other files in an intact backup are listed, and are no fault', async (t) => {
+  const from = path.join(t.testdir({}), 'backup');
+  const { digest } = makeBackup(from, INDEX);
+  const files = ['.DS_Store', '._MANIFEST', 'KEYS', 'SHA256SUMS', 'chunk-000999'];
+  for (const name of files) fs.writeFileSync(path.join(from, name), 'x');
+  fs.mkdirSync(path.join(from, 'lost+found'));
+  const { faults, ignored, machine } = checkBackup(from);
+  t.strictSame(faults, []);
+  t.strictSame([...ignored].sort(), [...files, 'lost+found']);
+  t.equal(machine?.digest(), digest);
 });
