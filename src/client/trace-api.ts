@@ -5,6 +5,8 @@
  */
 import type { Context, Span, SpanContext, Tracer } from '@opentelemetry/api';
 
+export type { Context, Span, Tracer };
+
 const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 const SPAN = Symbol.for('OpenTelemetry Context Key SPAN');
 

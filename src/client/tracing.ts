@@ -5,7 +5,6 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import type { Context, Span, Tracer } from '@opentelemetry/api';
 import { hexOf } from '../collections/bytes.js';
 import { COMMAND_ROWS } from '../schema/commands.js';
 import { HEAD_ROWS } from '../schema/fields.js';
@@ -16,12 +15,15 @@ import { asHoldfastError, ErrorCode } from './errors.js';
 import { ignore } from './mark-handled.js';
 import {
   activeContext,
+  type Context,
   FLAG_SAMPLED,
   ROOT_CONTEXT,
   registry,
   SPAN_KIND_CLIENT,
+  type Span,
   STATUS_ERROR,
   spanContextIn,
+  type Tracer,
   unrecordedSpan,
   withSpanContext,
 } from './trace-api.js';

@@ -1,6 +1,6 @@
 /** Sends one JSON request to a node's HTTP port, with a command's credentials. */
 import { once } from 'node:events';
-import type { IncomingMessage } from 'node:http';
+import type { request as httpRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -43,11 +43,17 @@ export async function requestJson<Answer>(
   body: object | null,
   { timeoutMs, credentials = {} }: HttpOptions,
 ): Promise<Answer> {
+  // Most commands never use HTTP, and loading it would slow their start.
+  const { request } = await import('node:http');
+  const { tls: source, allowsPlainTextToken } = checkCredentials(credentials);
+  const tls = typeof source === 'function' ? await source() : source;
+  const token = await credentials.authToken?.();
+  const sending = { request, path, body, token, allowsPlainTextToken };
   const ending = new AbortController();
   const { signal } = ending;
   const timer = setTimeout(() => ending.abort(), timeoutMs);
   const ask = (to: Endpoint, onAddress: DialOptions['onAddress'] = () => undefined) =>
-    requestOnce<Answer>(to, path, body, credentials, { signal, onAddress });
+    requestOnce<Answer>(to, sending, { tls, signal, onAddress });
   try {
     return await new Promise<Answer>((resolve, reject) => {
       const further: Promise<Answer>[] = [];
@@ -74,24 +80,25 @@ export async function requestJson<Answer>(
   }
 }
 
+interface Sending {
+  readonly request: typeof httpRequest;
+  readonly path: string;
+  readonly body: object | null;
+  readonly token: string | undefined;
+  readonly allowsPlainTextToken: boolean;
+}
+
 async function requestOnce<Answer>(
   endpoint: Endpoint,
-  path: string,
-  body: object | null,
-  credentials: CommandCredentials,
+  { request, path, body, token, allowsPlainTextToken }: Sending,
   options: DialOptions,
 ): Promise<Answer> {
-  // Most commands never use HTTP, and loading it would slow their start.
-  const { request } = await import('node:http');
-  const { tls: source, allowsPlainTextToken } = checkCredentials(credentials);
-  const tls = typeof source === 'function' ? await source() : source;
-  const token = await credentials.authToken?.();
   let socket: Socket | undefined;
   try {
-    const opened = await connect(endpoint, { ...options, tls });
+    const opened = await connect(endpoint, options);
     socket = opened;
     const isSafe =
-      tls !== undefined || allowsPlainTextToken || isLoopback(opened.remoteAddress ?? '');
+      options.tls !== undefined || allowsPlainTextToken || isLoopback(opened.remoteAddress ?? '');
     if (token !== undefined && !isSafe) throw new Error(TlsFault.PlainTextToken);
     const headers = {
       host: formatEndpoint(endpoint),

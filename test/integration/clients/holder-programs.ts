@@ -51,7 +51,8 @@ func main() {
 	fmt.Println("held")
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); fmt.Println("held") {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-		must(client.WithLock(ctx, name+"/other", func(context.Context, *holdfast.Lease) error { return nil }))
+		work := func(context.Context, *holdfast.Lease) error { return nil }
+		must(client.WithLock(ctx, name+"/other", work))
 		cancel()
 		must(check())
 	}

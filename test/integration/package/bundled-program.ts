@@ -24,7 +24,8 @@ export function programUsing(services: Services): string {
   const name = process.argv[2];
   const { DatabaseSync } = driver('@photostructure/sqlite');
   const pool = new (driver('pg').Pool)(services.postgres);
-  const redis = driver('@redis/client').createClient({ url: 'redis://127.0.0.1:' + services.redisPort });
+  const url = 'redis://127.0.0.1:' + services.redisPort;
+  const redis = driver('@redis/client').createClient({ url });
   await redis.connect();
   await redis.sendCommand(['SCRIPT', 'FLUSH']);
   await pool.query('DROP SCHEMA IF EXISTS holdfast CASCADE; CREATE TABLE IF NOT EXISTS t (v text)');
@@ -38,7 +39,7 @@ export function programUsing(services: Services): string {
   const database = new DatabaseSync(':memory:');
   const proxy = await guards.WriteProxy.start({ upstream: origin, database }, '127.0.0.1', 0);
   const writes = {
-    postgres: (fence) => postgres.transaction(fence, (db) => db.query("INSERT INTO t VALUES ('x')")),
+    postgres: (fence) => postgres.transaction(fence, (db) => db.query("INSERT INTO t VALUES (1)")),
     redis: (fence) => new guards.RedisGuard((words) => redis.sendCommand([...words]))
       .write(fence, { keys: [name], commands: [['SET', name, 'x']] }),
     s3: (fence) => object.write(fence, Buffer.from('x')),
@@ -69,19 +70,22 @@ export function programUsing(services: Services): string {
 })();`;
 }
 
-/** Prints the parent of each span of one acquire. `holdfast`, `api` and `sdk` are in scope. */
+/** Prints the client's spans below one of its own. `holdfast`, `api` and `sdk` are in scope. */
 export function tracedProgram(endpoints: readonly string[]): string {
   return `void (async () => {
   const exporter = new sdk.InMemorySpanExporter();
   const spanProcessors = [new sdk.SimpleSpanProcessor({ exporter })];
-  const client = await holdfast.connect({ endpoints: ${JSON.stringify(endpoints)}, deadlineMs: 60000 });
+  const endpoints = ${JSON.stringify(endpoints)};
+  const client = await holdfast.connect({ endpoints, deadlineMs: 60000 });
   api.trace.setGlobalTracerProvider(new sdk.TracerProvider({ spanProcessors }));
   const parent = api.trace.getTracer('program').startSpan('job');
-  api.context.setGlobalContextManager({ active: () => api.trace.setSpan(api.ROOT_CONTEXT, parent), with: (_, work) => work() });
+  const active = () => api.trace.setSpan(api.ROOT_CONTEXT, parent);
+  api.context.setGlobalContextManager({ active, with: (_, work) => work() });
   await client.get('traced', { deadlineMs: 60000 });
   await client.close();
   const { spanId } = parent.spanContext();
-  const children = exporter.getFinishedSpans().filter((span) => span.parentSpanContext?.spanId === spanId);
+  const spans = exporter.getFinishedSpans();
+  const children = spans.filter((span) => span.parentSpanContext?.spanId === spanId);
   console.log(children.map((span) => span.name).join());
 })();`;
 }
