@@ -140,6 +140,8 @@ export async function stageClient(directory) {
   // msgpackr works without its optional accelerator, which is a native module.
   const msgpackr = `${MODULES}msgpackr/package.json`;
   const { optionalDependencies: _accelerator, ...fields } = readJson(msgpackr);
+  // Its ES module for Node looks for that accelerator, of which webpack would warn.
+  fields.exports['.'] = { require: './dist/node.cjs', default: './index.js' };
   write(directory, msgpackr, JSON.stringify(fields, null, 2));
   write(directory, 'README.md', read('src/tools/client-readme.md'));
   write(directory, 'package.json', JSON.stringify(clientManifest(bundled), null, 2));
