@@ -36,7 +36,7 @@ import type { OnProgress } from '../../storage/progress.js';
 import { checkDirectory } from '../../storage/scrub/directory-check.js';
 import { logDirectory } from '../../storage/scrub/paths.js';
 import { snapshotPath } from '../../storage/snapshots/snapshot-directory.js';
-import { SnapshotFiles } from '../../storage/snapshots/snapshot-files.js';
+import { SnapshotFiles, writeDurably } from '../../storage/snapshots/snapshot-files.js';
 import { syncDirectory } from '../../storage/sync-directory.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
@@ -51,6 +51,8 @@ import { demandEmpty, writeWhole } from './whole-directory.js';
 
 /** The snapshot chunk size. A restored state is small, because it has no leases. */
 const CHUNK_BYTES = 1 << 20;
+/** More than a new state store takes. */
+const STATE_ROOM_BYTES = 2 << 20;
 
 export interface NewClusterPlan {
   /** The directory that will hold `node-<id>` for each member. It must be absent or empty. */
@@ -181,6 +183,7 @@ function writeMember(
   const { diskId } = members.find((member) => member.nodeId === nodeId)!;
   const bootstrapRecord = encodeBootstrap(record);
   const isEncrypted = Boolean(keys);
+  demandRoom(dataDirectory);
   StateStore.write(dataDirectory, {
     term,
     votedFor: 0,
@@ -190,6 +193,13 @@ function writeMember(
     isEncrypted,
   });
   syncDirectory(dataDirectory);
+}
+
+/** LMDB's native code crashes on a full disk, so an ordinary write has to fail first. */
+function demandRoom(directory: string): void {
+  const probe = path.join(directory, 'room');
+  writeDurably(probe, new Uint8Array(STATE_ROOM_BYTES));
+  fs.rmSync(probe);
 }
 
 /** Reads a whole data directory back, and throws unless it replays to the intended state. */

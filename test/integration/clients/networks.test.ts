@@ -47,7 +47,8 @@ function startNode(scratch: string, id: number): Cli {
     ...['serve', '--node-id', `${id}`, '--data', `${scratch}/${id}`, '--no-ballast'],
     ...['--peers', list(PORTS.peer), '--clients', list(PORTS.client)],
     ...Object.entries(PORTS).flatMap(([kind, port]) => [`--${kind}`, `${ipOf(id)}:${port}`]),
-    ...['--http-name', `${hostOf(id)},locks.test,${NAT}`, '--election-timeout-ms', '1000'],
+    ...[hostOf(id), 'locks.test', NAT].flatMap((name) => ['--http-name', name]),
+    ...['--election-timeout-ms', '1000'],
     ...(id === 1 ? ['--bootstrap'] : []),
   ]);
 }
