@@ -71,6 +71,7 @@ export class JobProcesses {
   /** The command while it runs. It belongs to the job even if it starts a session. */
   command: ProcessId | null = null;
   private found: readonly JobProcess[] = [];
+  private readonly terminated = new Set<string>();
 
   constructor(private readonly scope: JobScope) {}
 
@@ -109,15 +110,30 @@ export class JobProcesses {
   /**
    * Sends `signal` once to each process. A nested `holdfast lock` forwards it to its own job.
    *
-   * @param hasGroupGotIt true if the shared group has already received it, as with Ctrl-C.
+   * @param isWitnessed true if both the CLI and the watchdog have received it. In a shared group
+   *   it was then sent to that group, as with Ctrl-C, and otherwise to every process.
    */
-  signal(signal: NodeJS.Signals, hasGroupGotIt = false): void {
+  signal(signal: NodeJS.Signals, isWitnessed = false): void {
     const { group, marker } = this.scope;
-    if (marker === null) signalProcess(-group, signal);
-    const skipsGroup = marker === null || hasGroupGotIt;
+    if (marker === null && !isWitnessed) signalProcess(-group, signal);
     for (const each of this.find()) {
-      if (!each.isNested && !(skipsGroup && each.group === group)) signalProcess(each.pid, signal);
+      const isInGroup = each.group === group;
+      const hasGotIt = marker === null ? isInGroup || isWitnessed : isInGroup && isWitnessed;
+      if (!each.isNested && !hasGotIt) signalProcess(each.pid, signal);
+      if (signal === 'SIGTERM') this.terminated.add(identityOf(each));
     }
+  }
+
+  /** Records that another process has sent SIGTERM to the watchdog's group. */
+  noteGroupTerminated(): void {
+    for (const each of this.find()) {
+      if (each.group === this.scope.group) this.terminated.add(identityOf(each));
+    }
+  }
+
+  /** True if the process is known to have received SIGTERM. */
+  isTerminated(each: JobProcess): boolean {
+    return this.terminated.has(identityOf(each));
   }
 
   /** Stops every process except nested watchdogs, which must keep their own deadlines. */

@@ -2,7 +2,8 @@
  * Ends the processes that are still running when the command of `holdfast lock` has exited.
  *
  * A process that reads a pipe made inside the job, as in `exec > >(filter)`, may have output left
- * to write, so it gets time to finish before SIGTERM. The others get SIGTERM at once.
+ * to write, so it gets time to finish before SIGTERM. The others get SIGTERM at once, unless
+ * they have had it: a server may be draining after the signal has ended the shell around it.
  */
 import { lstatSync, statSync } from 'node:fs';
 import { elapsedBetween, type Instant } from './deadline.js';
@@ -59,8 +60,9 @@ export class Leftovers {
     const filters = filtersAmong(processes);
     this.terminatedAt = filters.size === 0 ? exitedAt : null;
     if (processes.length > filters.size) onCutShort();
-    for (const { pid, isNested } of processes) {
-      if (!filters.has(pid) && !isNested) signalProcess(pid, 'SIGTERM');
+    for (const each of processes) {
+      const { pid, isNested } = each;
+      if (!filters.has(pid) && !isNested && !job.isTerminated(each)) signalProcess(pid, 'SIGTERM');
       signalProcess(pid, 'SIGCONT');
     }
   }

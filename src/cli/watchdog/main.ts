@@ -31,10 +31,8 @@ import {
   type WatchdogSetup,
 } from './lines.js';
 import { readProcess } from './process-table.js';
+import { SignalWitness } from './signal-witness.js';
 import { ENDING_SIGNALS, killSelf } from './signals.js';
-
-/** A signal to the shared group may arrive slightly after the CLI's instruction to forward it. */
-const GROUP_SIGNAL_WAIT_MS = 25;
 
 function startBackstop(scope: JobScope): ChildProcess {
   const script = fileURLToPath(new URL('./backstop.js', import.meta.url));
@@ -50,8 +48,7 @@ function startBackstop(scope: JobScope): ChildProcess {
 class Watchdog {
   private readonly job: JobProcesses;
   private readonly backstop: ChildProcess | null;
-  /** Signals that reached this process and that the CLI has not yet asked to forward. */
-  private readonly received = new Set<NodeJS.Signals>();
+  private readonly witness = new SignalWitness();
   private phase: 'waiting' | 'running' | 'exited' = 'waiting';
   private deadline: SafeDeadline | null = null;
   /** When the job got SIGTERM because the lock is being lost. */
@@ -69,17 +66,15 @@ class Watchdog {
   }
 
   onSignal(signal: NodeJS.Signals): void {
-    this.received.add(signal);
+    this.witness.onSignal(signal);
   }
 
   onInstruction(instruction: Instruction): void {
     if (instruction.kind === 'start') this.start(instruction);
     else if (instruction.kind === 'deadline') this.setDeadline(instruction.deadline);
     else if (instruction.kind === 'lost') this.terminate('lost');
-    else if (this.phase === 'waiting') this.received.delete(instruction.signal);
-    else if (this.setup.marker === null) this.forward(instruction.signal);
-    else
-      setTimeout(() => setImmediate(() => this.forward(instruction.signal)), GROUP_SIGNAL_WAIT_MS);
+    else if (this.phase === 'waiting') this.witness.forget(instruction.signal);
+    else this.forwardOnce(instruction.signal);
   }
 
   onCallerGone(): void {
@@ -106,8 +101,8 @@ class Watchdog {
 
   private start({ job, deadline }: Instruction & { kind: 'start' }): void {
     const { ignoresHangUp } = this.setup;
-    if (ignoresHangUp) this.received.delete('SIGHUP');
-    if (ENDING_SIGNALS.some((signal) => this.received.has(signal))) {
+    if (ignoresHangUp) this.witness.forget('SIGHUP');
+    if (ENDING_SIGNALS.some((signal) => this.witness.has(signal))) {
       this.exit({ kind: 'refused', reason: 'a signal came first' });
     }
     if (remainingUntil(deadline, readInstant()) <= deadline.terminateLeadMs) {
@@ -136,14 +131,27 @@ class Watchdog {
     // The backstop may have killed the command while this process was stopped.
     if (signal === 'SIGKILL') this.checkDeadline(readInstant());
     if (this.job.find().length === 0) this.kill();
-    if (this.terminatedAt !== null) return;
-    this.leftovers = new Leftovers(this.job, readInstant(), () =>
-      this.report({ kind: 'cut short' }),
-    );
+    const exitedAt = readInstant();
+    this.witness.afterSenders(() => {
+      if (this.terminatedAt !== null) return;
+      // A signal to all processes may have ended the command before the CLI has reported it.
+      if (this.witness.has('SIGTERM', exitedAt)) this.job.noteGroupTerminated();
+      this.leftovers = new Leftovers(this.job, exitedAt, () => this.report({ kind: 'cut short' }));
+    });
   }
 
-  private forward(signal: NodeJS.Signals): void {
-    const hasGroupGotIt = this.received.delete(signal);
+  private forwardOnce(signal: NodeJS.Signals): void {
+    const askedAt = readInstant();
+    const forward = (): void => {
+      const isWitnessed = this.witness.has(signal, askedAt);
+      this.witness.forget(signal);
+      this.forward(signal, isWitnessed);
+    };
+    if (this.setup.marker === null && !ENDING_SIGNALS.includes(signal)) forward();
+    else this.witness.afterSenders(forward);
+  }
+
+  private forward(signal: NodeJS.Signals, isWitnessed: boolean): void {
     if (signal === 'SIGCONT') {
       this.checkDeadline(readInstant());
       this.job.resume();
@@ -151,7 +159,8 @@ class Watchdog {
       // The kernel discards SIGTSTP for a process group whose parent is in another session.
       if (this.terminatedAt === null) this.job.suspend();
     } else {
-      this.job.signal(signal, hasGroupGotIt);
+      if (this.setup.marker === null && !isWitnessed) this.witness.expectEcho(signal);
+      this.job.signal(signal, isWitnessed);
     }
   }
 

@@ -57,6 +57,14 @@ export function readFatalSignal(pid: number): number {
   return Number(waitStatus ?? 0) & 0x7f;
 }
 
+/** Whether a process waits for an event, and its processor time in ticks of 10 ms. */
+export function readActivity(pid: number): { isAsleep: boolean; ticks: number } | null {
+  const stat = readProcFile(pid, 'stat');
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  if (stat === '' || fields[0] === 'Z') return null;
+  return { isAsleep: fields[0] === 'S', ticks: Number(fields[11]) + Number(fields[12]) };
+}
+
 /** The process table as ps(1) reports it, without zombies and without ps itself. */
 export function listWithPs(): ProcessRow[] {
   const columns = ['pid=', 'ppid=', 'pgid=', 'stat='].flatMap((column) => ['-o', column]);
