@@ -92,10 +92,11 @@ function cells({ endpoint, nodeId, status, reason }: SurveyedNode): string[] {
   ];
 }
 
-function nodeJson({ endpoint, nodeId, status, error }: SurveyedNode): Record<string, unknown> {
+function nodeJson(row: SurveyedNode): Record<string, unknown> {
+  const { endpoint, nodeId, status, error, version = null } = row;
   const address = formatEndpoint(endpoint);
   if (status !== null) {
-    return { endpoint: address, reachable: true, ...status.fields, digest: status.digest };
+    return { endpoint: address, reachable: true, ...status.fields, digest: status.digest, version };
   }
   const node = nodeId === null ? {} : { node_id: nodeId };
   return { endpoint: address, reachable: false, ...node, error };
@@ -124,14 +125,12 @@ function explainEncryption(statuses: readonly NodeStatus[]): string[] {
 /** The table. It has a column for TLS only if some node has certificates. */
 function tableOf(rows: readonly SurveyedNode[]): string[] {
   const tlsOf = (status: NodeStatus): string => String(status.fields['tls'] ?? 'off');
-  if (rows.every(({ status }) => status === null || tlsOf(status) === 'off')) {
-    return formatTable([HEADINGS, ...rows.map(cells)]);
-  }
-  const withTls = (row: SurveyedNode): string[] => [
-    ...cells(row),
-    ...(row.status ? [tlsOf(row.status)] : []),
-  ];
-  return formatTable([[...HEADINGS, 'tls'], ...rows.map(withTls)]);
+  const hasTls = rows.some(({ status }) => status !== null && tlsOf(status) !== 'off');
+  const allCells = (row: SurveyedNode): string[] => {
+    if (row.status === null) return cells(row);
+    return [...cells(row), ...(hasTls ? [tlsOf(row.status)] : []), row.version ?? '-'];
+  };
+  return formatTable([[...HEADINGS, ...(hasTls ? ['tls'] : []), 'version'], ...rows.map(allCells)]);
 }
 
 function warningLines({ nodeId, fields }: NodeStatus): string[] {
@@ -204,7 +203,8 @@ export const statusCommand: CommandSpec = {
     'digests. The revision is the number of the last event of any lock. Cluster time is the ' +
     'clock for leases and waits; it stands still while there are none to time. The level is the ' +
     'cluster’s active feature level, followed by the node’s own if that is higher ' +
-    '(docs/operations/deploying.md, Upgrade). If the cluster has shards, each is shown.',
+    '(docs/operations/deploying.md, Upgrade). The version is that of the node’s Holdfast. If ' +
+    'the cluster has shards, each is shown.',
   arguments: [],
   options: [
     toggle(

@@ -3,9 +3,15 @@ import { HoldfastError } from '../../client/errors.js';
 import { messageOf } from '../../collections/error-message.js';
 import type { ClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { NodeCall, openMember } from '../../ops/cluster/node-call.js';
-import { type NodeStatus, type StatusMember, takeStatus } from '../../ops/cluster/node-status.js';
+import {
+  askStatus,
+  type NodeStatus,
+  type StatusMember,
+  takeStatus,
+} from '../../ops/cluster/node-status.js';
 import { reachReadPoint } from '../../ops/cluster/read-point.js';
 import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
+import { CommandKind } from '../../schema/commands.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 
 export interface SurveyedNode {
@@ -13,11 +19,20 @@ export interface SurveyedNode {
   /** Null if only the node's address is known. */
   readonly nodeId: number | null;
   readonly status: NodeStatus | null;
+  /** The node's version of Holdfast, if it has answered and reports one. */
+  readonly version?: string;
   /** Why it did not answer; '' when it did. */
   readonly reason: string;
   readonly error: string;
   /** Set if the node refused the caller's credentials. */
   readonly refusal?: HoldfastError;
+}
+
+/** The first release has no report. */
+async function askVersion(call: NodeCall): Promise<{ version?: string }> {
+  const reply = await call.request([CommandKind.NodeReport]).catch(() => null);
+  const { version } = Object(reply?.fields[0]) as { version?: unknown };
+  return typeof version === 'string' ? { version } : {};
 }
 
 /** @param nodeId the member that advertises `endpoint`; null for an endpoint that was given */
@@ -30,8 +45,10 @@ async function ask(
     const call = await (nodeId === null
       ? NodeCall.open(endpoint, options.timeoutMs, options)
       : openMember({ nodeId, endpoint }, options));
-    const status = await takeStatus(call);
-    return { endpoint: call.endpoint, nodeId: status.nodeId, status, reason: '', error: '' };
+    const answers = Promise.all([askStatus(call), askVersion(call)]);
+    const [status, version] = await answers.finally(() => call.close());
+    const row = { endpoint: call.endpoint, nodeId: status.nodeId, status, ...version };
+    return { ...row, reason: '', error: '' };
   } catch (error) {
     const details = error instanceof HoldfastError ? error.details : {};
     const text = messageOf(error);

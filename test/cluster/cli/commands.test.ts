@@ -2,6 +2,7 @@ import t from 'tap';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
+import { readVersion } from '../../../src/server/version.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import {
   acquireOperation,
@@ -34,7 +35,7 @@ t.test('status shows every node, and fails without a leader', async (t) => {
   t.equal(verdict, '3 of 3 up; serving; tolerates 1 more failure');
   t.match(
     headings,
-    /^node +endpoint +role +term +leader +applied +revision +cluster time +digest +level$/,
+    /^node +endpoint +role +term +leader +applied +revision +cluster time +digest +level +version$/,
   );
   t.equal(rows.length, 3);
   t.equal(rows.filter((row) => row.includes('leader, serving')).length, 1);
@@ -47,6 +48,7 @@ t.test('status shows every node, and fails without a leader', async (t) => {
   for (const node of status.nodes) {
     matchExactly(t, node, {
       reachable: true,
+      version: readVersion(),
       node_id: Number,
       term: Number,
       digest: /^[0-9a-f]{32}$/,

@@ -151,7 +151,10 @@ t.test('only the certificate of a member acts as that member', async (t) => {
 
 t.test('commands reach the client, HTTP and peer ports', async (t) => {
   const http = cluster.nodeIds.map((id) => cluster.httpUrl(id).replace('https://', '')).join(',');
-  matchExactly(t, await holdfast('status'), { status: 0, out: /level +tls\n.* required\n/ });
+  matchExactly(t, await holdfast('status'), {
+    status: 0,
+    out: /level +tls +version\n.* required +\d/,
+  });
   matchExactly(t, await holdfast('verify', '--http', http, '--scrub'), {
     status: 0,
     out: /segments/,
