@@ -49,6 +49,7 @@ import { ExpiredLeader } from './security/expired-leader.js';
 import { ReplicaSecurity } from './security/replica-security.js';
 import type { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
+import type { Readiness } from './service-notifier.js';
 import { ShardLinks } from './shard-links.js';
 import { Ticker } from './ticker.js';
 import type { SpanExport } from './tracing/span-export.js';
@@ -254,6 +255,12 @@ export class Node {
   }
 
   /** The ids of the newest members that this node knows. */
+  get readiness(): Readiness {
+    const health = this.replica.health();
+    const isCatchingUp = health.leaderId !== 0 && !health.isCertificateExpired;
+    return { reason: whyNotReady(health), isCatchingUp };
+  }
+
   get memberIds(): number[] {
     return this.replica.members.records.map(({ nodeId }) => nodeId);
   }

@@ -26,6 +26,7 @@ import { openIoThreads } from './io-threads.js';
 import { drawSeeds, Node } from './node.js';
 import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
+import { ServiceNotifier, systemdNotify } from './service-notifier.js';
 import { StartupPort } from './startup-port.js';
 import type { SpanExport } from './tracing/span-export.js';
 import { readVersion } from './version.js';
@@ -75,9 +76,13 @@ export async function startNode(
     refuseNewerDirectory(options.dataDirectory, opened.state);
     if (names !== null) names.key = await openRedactionKey(options.dataDirectory);
     const current: CurrentMembers = { read: null };
+    const notify = systemdNotify(logger);
+    const notifier = notify && new ServiceNotifier(notify);
     const onWaiting = (text: string): void => {
-      // Anybody may read the probe, and the text of a joining node has its disk id.
-      probes?.setReason(options.joins ? 'waiting to be added to the cluster' : text);
+      // Anybody may read the reason, and the text of a joining node has its disk id.
+      const reason = options.joins ? 'waiting to be added to the cluster' : text;
+      probes?.setReason(reason);
+      notifier?.onWaiting(reason);
       answerInitRequest(options.dataDirectory, text);
     };
     const port = { opened, current, security, logger, stop, onWaiting };
@@ -103,6 +108,8 @@ export async function startNode(
     cleanup.add(() => node.close());
     checkStandaloneMembers(options, node.memberIds);
     await node.open();
+    notifier?.follow(() => node.readiness);
+    cleanup.add(() => notifier?.close());
     return { clusterId: record.clusterId, close: () => cleanup.close() };
   } catch (error) {
     await cleanup.close();
