@@ -4,7 +4,8 @@
 #
 #   bash rolling-restart.sh [--run COMMAND] HOST...
 #
-# COMMAND runs on each host while its nodes are stopped. WAIT_S limits each wait, in seconds.
+# COMMAND runs on each host while its nodes are stopped. If it fails, they are started again and the
+# script ends. WAIT_S limits each wait, in seconds.
 set -euo pipefail
 . "$(dirname "$0")/shards.sh"
 command=true
@@ -51,6 +52,27 @@ find_nodes() {
   fi
 }
 
+# Starts the nodes on `host`, and waits until they have caught up with the leader.
+start_nodes() {
+  local port
+  state="$1$units on $host did not start and may be DOWN. Read journalctl -u 'holdfast*' there."
+  ssh "$host" "timeout ${WAIT_S:-300} sudo systemctl start $units"
+  state="$1$units on $host started, but is NOT READY. Read journalctl -u 'holdfast*' there."
+  for port in $ports; do wait_for curl -fsS --max-time 5 "http://$host:$port/readyz"; done
+  state="$1$units on $host runs again and is ready."
+}
+
+# However the script fails, it says how it has left the nodes.
+state='No node was stopped.' finished= untouched=("$@")
+report() {
+  echo "$state"
+  if [ -n "$finished" ]; then echo "Finished before that:$finished"; fi
+  if [ ${#untouched[@]} -gt 0 ]; then echo "Not touched: ${untouched[*]}"; fi
+}
+trap '[ $? = 0 ] || report >&2' EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
+
 echo 'waiting until all members are healthy'
 wait_for holdfast status --require-healthy
 all_members=$(members)
@@ -58,9 +80,15 @@ for host in "$@"; do find_nodes "$host"; done
 for host in "$@"; do
   find_nodes "$host"
   echo "restarting $units on $host"
-  ssh "$host" "sudo systemctl stop $units && { $command; } && sudo systemctl start $units"
-  # A node is ready once it has caught up with the leader.
-  for port in $ports; do wait_for curl -fsS --max-time 5 "http://$host:$port/readyz"; done
+  untouched=("${untouched[@]:1}")
+  state="$units on $host may be STOPPED. To start: ssh $host sudo systemctl start $units"
+  ssh "$host" "sudo systemctl stop $units"
+  if ! ssh "$host" "$command"; then
+    start_nodes "The command failed on $host. "
+    exit 1
+  fi
+  start_nodes ''
   wait_for holdfast status --require-healthy
+  finished+=" $host"
 done
 echo 'done: all members are healthy'

@@ -3,18 +3,15 @@ import { X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { blocksOf, Site } from './site.js';
 import * as systemd from './systemd.js';
 
 const PAGE = 'maintenance.md';
-const OLD_LEVEL = FEATURE_LEVEL_MAX - 1;
-const [OLD_PACKAGE, NEW_PACKAGE] = [systemd.packageOf(OLD_LEVEL), systemd.packageOf()];
 const PATIENCE_MS = 120_000;
 
 const site = await Site.open(t, [...systemd.NODES, 'holdfast-4']);
-await systemd.deploy(site, OLD_PACKAGE);
+await systemd.deploy(site);
 const token = await systemd.holdLock(site, 'held');
 
 const follow = (heading: string): Promise<string> => systemd.follow(site, PAGE, heading);
@@ -22,14 +19,6 @@ const local = (name: string): string => path.join(site.workDirectory, name);
 
 function onNodes(script: string): Promise<string[]> {
   return Promise.all(systemd.NODES.map((name) => systemd.serverNamed(site, name).run(script)));
-}
-
-async function activeLevel(): Promise<number> {
-  return JSON.parse(await site.shell('holdfast status --json')).nodes[0].feature_level;
-}
-
-async function checkInstalled(t: Test, tarball: string): Promise<void> {
-  t.strictSame(await onNodes('cat /usr/local/bin/holdfast'), [tarball, tarball, tarball]);
 }
 
 async function checkLease(t: Test): Promise<void> {
@@ -55,30 +44,23 @@ t.test('it stops no node while another is down', async (t) => {
   await systemd.untilReady(site);
 });
 
-t.test('an upgrade keeps the feature level, so that the old version can return', async (t) => {
-  fs.writeFileSync(local('holdfast-new.tgz'), NEW_PACKAGE);
-  await follow('Prepare\n');
-  await follow('Install the new version');
-  await checkInstalled(t, NEW_PACKAGE);
-  t.equal(await activeLevel(), OLD_LEVEL);
-  const [all = '', one = ''] = blocksOf(PAGE, 'Go back');
-  await systemd.runBlock(site, one);
-  await systemd.runBlock(site, all);
-  await checkInstalled(t, OLD_PACKAGE);
-  t.strictSame(await onNodes('cat /etc/default/holdfast'), ['', '', '']);
+t.test('a node that does not start is reported, and no other is stopped', async (t) => {
+  const spoil = 'echo no-such-key: 1 >> /etc/holdfast/holdfast.yaml';
+  await t.rejects(
+    site.shell(`bash rolling-restart.sh --run '${spoil}' holdfast-3 holdfast-1`),
+    /holdfast on holdfast-3 did not start and may be DOWN.*\nNot touched: holdfast-1\n/,
+  );
+  await site.shell('. ./shards.sh; copy_configuration; ssh holdfast-3 systemctl start holdfast');
+  await systemd.untilReady(site);
   await checkLease(t);
 });
 
-t.test('accepting an upgrade raises the level', async (t) => {
-  await follow('Prepare\n');
-  // Installing without a restart saves time, and the next step restarts the nodes.
-  await site.shell(
-    'for n in 1 2 3; do ssh holdfast-$n sudo npm install -g ./holdfast-new.tgz; done',
-  );
-  await follow('Accept the upgrade');
-  await waitFor('the new level', async () => (await activeLevel()) > OLD_LEVEL, PATIENCE_MS);
-  t.equal(await site.shell('ssh holdfast-1 cat holdfast.tgz'), NEW_PACKAGE);
-  await checkLease(t);
+t.test('the first node of a stopped cluster starts without a majority', async (t) => {
+  await onNodes('systemctl stop holdfast');
+  const start = 'systemctl start holdfast; cat /run/units/holdfast.notified';
+  t.match(await site.shell(`ssh holdfast-1 '${start}'`), /no leader is known\nREADY=1\n$/);
+  await onNodes('systemctl start holdfast');
+  await systemd.untilReady(site);
 });
 
 t.test('renewed certificates are served, with the names of the old ones', async (t) => {

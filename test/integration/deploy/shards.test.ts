@@ -2,7 +2,6 @@
  * Follows the manual on two shards that the last release has set up, with TLS and authentication,
  * while each shard serves a guarded counter.
  */
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
@@ -10,8 +9,9 @@ import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import type { ShardRecord } from '../../../src/schema/shards/layout.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { buildOldCommit, LAST_RELEASE_COMMIT } from '../../model/older-build.js';
-import { compiledFile, projectRoot } from '../../repo/paths.js';
+import { LAST_RELEASE_COMMIT } from '../../model/older-build.js';
+import { compiledFile } from '../../repo/paths.js';
+import { Release } from './release.js';
 import { blocksOf, Site } from './site.js';
 import * as systemd from './systemd.js';
 
@@ -20,10 +20,7 @@ const [IN_MAIN, IN_S1] = ['jobs/counter', 'eu/counter'];
 const PORTS = [7401, 7411];
 const BACKUPS = '/var/lib/holdfast-backup';
 
-const released = path.relative(projectRoot, buildOldCommit('whole', LAST_RELEASE_COMMIT));
-const OLD_PACKAGE = `#!/bin/sh
-exec node /usr/local/lib/node_modules/holdfast/${released}/src/cli/main.js "$@"\n`;
-
+const release = new Release(LAST_RELEASE_COMMIT);
 const site = await Site.open(t, [...systemd.NODES, 'holdfast-4', 'holdfast-ops']);
 const follow = (page: string, heading: string) => systemd.follow(site, page, heading);
 const local = (name: string): string => path.join(site.workDirectory, name);
@@ -53,12 +50,7 @@ async function untilLogin(file: string, port: number, status: number): Promise<v
 
 /** The operator has the released command and the released files. */
 async function deployRelease(): Promise<void> {
-  site.operator.install('holdfast', OLD_PACKAGE);
-  await systemd.deploy(site, OLD_PACKAGE);
-  const git = ['archive', `${LAST_RELEASE_COMMIT}:docs/deploy`];
-  fs.writeFileSync(local('released.tar'), execFileSync('git', git, { cwd: projectRoot }));
-  await site.shell(`rm *.sh; tar xf released.tar --exclude holdfast.yaml
-    echo 'election-timeout-ms: 2000' >> holdfast-s1.yaml`);
+  await release.deploy(site, 'holdfast.tgz');
   await follow('sharding.md', 'Add a shard');
   await site.shell(`holdfast shard move eu/ --to s1
     holdfast auth role grant counter lock
@@ -105,7 +97,7 @@ async function countReleasedNodes(): Promise<number> {
   const lines = await onNodes(
     'for pid in $(cat /run/units/*.pid); do cat /proc/$pid/cmdline; done',
   );
-  return lines.split(released).length - 1;
+  return lines.split(release.build).length - 1;
 }
 
 t.beforeEach(() => {
@@ -121,22 +113,23 @@ t.test('an upgrade from the last release covers both shards', async (t) => {
     );
   };
   const before = await levels();
-  fs.writeFileSync(local('holdfast-new.tgz'), systemd.packageOf());
+  fs.writeFileSync(local('holdfast-new.tgz'), systemd.PACKAGE);
   await follow('maintenance.md', 'Prepare\n');
   t.match(await site.shell('ls backups/before-upgrade-*'), /main\ns1\n/);
+  await follow('maintenance.md', 'Upgrade the scheduled jobs');
   await follow('maintenance.md', 'Install the new version');
   t.equal(await countReleasedNodes(), 0);
   t.strictSame(await levels(), before, 'the way back is open');
-  await systemd.runBlock(site, blocksOf('maintenance.md', 'Go back')[0] ?? '');
+  await follow('maintenance.md', 'Go back');
   t.equal(await countReleasedNodes(), 6);
   await checkCounting(t);
-  // Installing without a restart saves time, and the next step restarts the nodes.
   await follow('maintenance.md', 'Prepare\n');
-  await onNodes('sudo npm install -g ./holdfast-new.tgz');
+  await site.shell('bash upgrade.sh install holdfast-1 holdfast-2 holdfast-3');
   await follow('maintenance.md', 'Accept the upgrade');
   const isRaised = async () => (await levels()).every((level) => level === FEATURE_LEVEL_MAX);
   await waitFor('the new level', isRaised, PATIENCE_MS);
-  await follow('maintenance.md', 'Upgrade the scheduled jobs');
+  await follow('maintenance.md', 'Update the units');
+  t.equal(await onNodes('cat /run/units/*.notified | grep -c READY=1'), '2\n2\n2\n');
   await checkCounting(t);
 });
 

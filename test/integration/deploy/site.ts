@@ -3,11 +3,12 @@
  * reach only each other, and what they write to /etc, /usr/local and /var stays in a scratch
  * directory. Holdfast is installed on each, as `npm install -g` would.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { readProcFile } from '../../../src/cli/watchdog/process-table.js';
 import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectRoot } from '../../repo/paths.js';
@@ -43,8 +44,11 @@ exec setpriv --reuid="$2" --regid="$2" --clear-groups "\${@:3}"`;
 export type Environment = Readonly<Record<string, string>>;
 
 export function childrenOf(pid: number): number[] {
-  const text = fs.readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
-  return text.split(' ').filter(Boolean).map(Number);
+  // The watchdog of `holdfast lock` starts its command in a second thread.
+  const texts = fs
+    .readdirSync(`/proc/${pid}/task`)
+    .map((task) => readProcFile(pid, `task/${task}/children`));
+  return texts.join(' ').split(' ').filter(Boolean).map(Number);
 }
 
 /** The process is stopped first, so that it starts no child that would be missed. */
@@ -81,13 +85,17 @@ export class Job {
   }
 
   /** Like waitFor, but it gives up with the output when the process has ended. */
-  until<Found>(what: string, look: () => Found | Promise<Found>): Promise<NonNullable<Found>> {
+  until<Found>(
+    what: string,
+    look: () => Found | Promise<Found>,
+    patienceMs = 120_000,
+  ): Promise<NonNullable<Found>> {
     const lookWhileAlive = (): Found | Promise<Found> => {
       const { exitCode, signalCode } = this.child;
       if ((exitCode ?? signalCode) !== null) throw new Hopeless(`${what}: ${this.output}`);
       return look();
     };
-    return waitFor(what, lookWhileAlive, 120_000);
+    return waitFor(what, lookWhileAlive, patienceMs);
   }
 }
 
@@ -209,9 +217,18 @@ export class Site {
   }
 }
 
-/** The `sh` blocks under a heading of a page in docs/operations, with its subsections. */
-export function blocksOf(page: string, heading: string): string[] {
-  const text = readPage(`docs/operations/${page}`);
+export function fileAt(commit: string, file: string): string {
+  return execFileSync('git', ['show', `${commit}:${file}`], { cwd: projectRoot, encoding: 'utf8' });
+}
+
+/**
+ * The `sh` blocks under a heading of a page in docs/operations, with its subsections.
+ *
+ * @param commit takes the page from there, instead of the working tree
+ */
+export function blocksOf(page: string, heading: string, commit?: string): string[] {
+  const file = `docs/operations/${page}`;
+  const text = commit === undefined ? readPage(file) : fileAt(commit, file);
   const sections = [...text.split(/^## /m), ...text.split(/^###? /m)];
   const blocks = codeBlocks(sections.find((section) => section.startsWith(heading)) ?? '');
   const scripts = blocks.filter(({ language }) => language === 'sh').map(({ text }) => text);

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Stands in for systemctl and journalctl. It runs a service's command with its user, variables,
-# umask, state directory and temporary directory, but with no sandbox and no restarts. Timers are
-# enabled, but never fire.
+# Stands in for systemctl, journalctl and systemd-notify. It runs a service's command with its user,
+# variables, umask, state directory and temporary directory, but with no sandbox and no restarts.
+# Timers are enabled, but never fire.
 #
 # `systemctl manage` is the parent of all services, so that they end with the test.
 set -eu
@@ -16,6 +16,7 @@ run() {
   if [ -n "$(value StateDirectory)" ]; then
     install -d -o "$user" -g "$user" -m "$(value StateDirectoryMode)" "/var/lib/$(value StateDirectory)"
   fi
+  install -o "$user" -m 644 /dev/null "$state/$unit.notified"
   set -a
   HOME=/home/$user
   if [ "$(value PrivateTmp)" = yes ]; then
@@ -23,6 +24,7 @@ run() {
     install -d -o "$user" -m 700 "$TMPDIR"
   fi
   if [ "${file:0:1}" != - ] || [ -f "${file#-}" ]; then . "${file#-}"; fi
+  if [ "$(value Type) $(value NotifyAccess)" = 'notify all' ]; then NOTIFY_SOCKET=$state/$unit.notified; fi
   set +a
   umask "$(value UMask)"
   cd /
@@ -37,10 +39,14 @@ is_active() { [ -f "$state/$unit.pid" ] && [ ! -f "$state/$unit.status" ]; }
 
 start() {
   ! is_active || return 0
-  rm -f "$state/$unit".{pid,status}
+  rm -f "$state/$unit".{pid,status,notified}
   date +%s%N > "$state/$unit.invocation"
   echo "$unit $(cat "$state/$unit.invocation")" > $state/requests
   await pid
+  while [ "$(value Type)" = notify ] && ! grep -qsx READY=1 "$state/$unit.notified"; do
+    is_active || { echo "Job for $unit.service failed." >&2; return 1; }
+    sleep 0.05
+  done
   [ "$(value Type)" = oneshot ] || return 0
   await status
   return "$(cat "$state/$unit.status")"
@@ -60,6 +66,8 @@ case "$(basename "$0") $*" in
   'systemctl enable --now '*.timer) /bin/systemctl --root=/ enable "$3" ;;
   'systemctl enable --now '*) /bin/systemctl --root=/ enable "$3" && start ;;
   'systemctl disable --now '*) stop && /bin/systemctl --root=/ disable "$3" ;;
+  'systemd-notify '*) printf '%s\n' "$@" >> "$NOTIFY_SOCKET" ;;
+  'systemctl daemon-reload') ;;
   'systemctl link '*) /bin/systemctl --root=/ link "$2" ;;
   'systemctl start '?* | 'systemctl stop '?*) for unit in "${@:2}"; do "$1"; done ;;
   'systemctl restart '?*) for unit in "${@:2}"; do stop && start; done ;;

@@ -11,12 +11,9 @@ const PATIENCE_MS = 120_000;
 const NPM = `bin=/usr/local/bin/holdfast
 [ "$1 $2" = "install -g" ] && cp --remove-destination "$3" $bin && chmod 755 $bin`;
 
-/** A package whose nodes support feature levels up to `level`, or by default all. */
-export function packageOf(level?: number): string {
-  const limit = `export HOLDFAST_FEATURE_LEVEL_MAX=\${HOLDFAST_FEATURE_LEVEL_MAX:-${level}}`;
-  const program = 'exec node /usr/local/lib/node_modules/holdfast/src/cli/holdfast.mjs "$@"';
-  return ['#!/bin/sh', level === undefined ? '' : limit, program, ''].join('\n');
-}
+/** The package of the working tree. */
+export const PACKAGE = `#!/bin/sh
+exec node /usr/local/lib/node_modules/holdfast/src/cli/holdfast.mjs "$@"\n`;
 
 export function serverNamed(site: Site, name: string): Machine {
   const server = site.servers.find((each) => each.name === name);
@@ -37,7 +34,8 @@ export async function installSystemd(site: Site): Promise<void> {
   const systemctl = fs.readFileSync(projectFile('test/integration/deploy/systemctl.sh'), 'utf8');
   for (const server of servers) {
     fs.mkdirSync(path.join(directory, server.name, 'home'));
-    for (const name of ['systemctl', 'journalctl']) server.install(name, systemctl);
+    for (const name of ['systemctl', 'journalctl', 'systemd-notify'])
+      server.install(name, systemctl);
     server.install('npm', NPM);
     // Debian resolves a machine's own name like this.
     await server.run(`sed -i '1a 127.0.1.1 ${server.name}' /etc/hosts`);
@@ -69,11 +67,11 @@ export function runBlock(site: Site, block: string): Promise<string> {
   return site.shell(`${block}[ $? = 0 ]`);
 }
 
-/** Follows steps 1 to 4 of deploying.md, with the given stand-in for the package. */
-export async function deploy(site: Site, tarball: string = packageOf()): Promise<void> {
+/** Follows steps 1 to 4 of deploying.md. */
+export async function deploy(site: Site): Promise<void> {
   await installSystemd(site);
   for (const name of NODES) {
-    fs.writeFileSync(path.join(site.directory, name, 'home/holdfast.tgz'), tarball);
+    fs.writeFileSync(path.join(site.directory, name, 'home/holdfast.tgz'), PACKAGE);
     await site.shell(`ssh ${name} sudo npm install -g ./holdfast.tgz`);
   }
   await follow(site, 'deploying.md', '2. ');
