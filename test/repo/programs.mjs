@@ -103,6 +103,12 @@ export const PROGRAMS = {
   redis: debian('redis-server', 'redis-server'),
   ruff: conda('ruff=0.16.9', 'ruff'),
   shellcheck: debian('shellcheck', 'shellcheck'),
+  qemu: debian(
+    'qemu-system-x86 mmdebstrap e2fsprogs',
+    'qemu-system-x86_64',
+    'mmdebstrap',
+    'mke2fs',
+  ),
   shells: debian('zsh fish', 'zsh', 'fish'),
   sqlalchemy: debianPython('python3-sqlalchemy python3-greenlet', 'sqlalchemy, greenlet'),
   sqlite: debian('sqlite3', 'sqlite3'),
