@@ -33,8 +33,11 @@ function expiryWarning([part, certificate]: [string, X509Certificate]): string[]
   return [`${what} ${leftMs < 0 ? 'expired' : 'expires'} at ${new Date(endMs).toISOString()}`];
 }
 
-function revocationWarnings({ isRevoked, crlDueMs }: NodeCertificate): string[] {
-  const warnings = isRevoked ? ['the certificate of this node is revoked'] : [];
+function revocationWarnings({ isRevoked, crlDueMs, crlWarnings }: NodeCertificate): string[] {
+  const warnings = [
+    ...(isRevoked ? ['the certificate of this node is revoked'] : []),
+    ...crlWarnings,
+  ];
   if (!(crlDueMs < Date.now())) return warnings;
   const due = new Date(crlDueMs).toISOString();
   return [...warnings, `a revocation list was due for an update at ${due}; it stays in use`];

@@ -40,6 +40,7 @@ export interface NodeCertificate extends Issuers {
   readonly trust: Trust;
   /** The wall-clock time by which a revocation list should have been replaced. */
   readonly crlDueMs: number;
+  readonly crlWarnings: readonly string[];
   readonly isRevoked: boolean;
   readonly leaf: X509Certificate;
   /** The wall-clock time at which the first certificate of the chain expires. */
@@ -204,6 +205,7 @@ export async function checkNodeCertificate(
     expiryMs,
     trust,
     crlDueMs: lists.nextUpdateMs,
+    crlWarnings: lists.warnings,
     isRevoked: chain.revocationIds.some((id) => lists.ids.has(id)),
   };
 }

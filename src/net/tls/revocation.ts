@@ -5,21 +5,26 @@
 import { constants, createHash, verify, type X509Certificate } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Element, elementAt, elementsIn, Tag } from './der.js';
+import { canonicalName, shortName } from './distinguished-name.js';
 import { BadCertificate, type PemFile, wholePemOf } from './pem.js';
 import { pemBlocksIn } from './pem-text.js';
 
 const [BEGIN, END] = ['-----BEGIN X509 CRL-----', '-----END X509 CRL-----'];
 const ENTRIES_PER_TURN = 2_048;
+const NAME_CHARACTERS_MAX = 100;
 
 export interface Revocations {
   /** As revocationIdOf gives them. */
   readonly ids: Set<string>;
   /** The wall-clock time by which the first list should have been replaced. */
   nextUpdateMs: number;
+  /** A sentence for each list whose issuer is none of the known CAs. */
+  readonly warnings: string[];
 }
 
 function idPrefixOf(issuer: Element): string {
-  return `${createHash('sha256').update(issuer.whole).digest().toString('base64', 0, 12)}:`;
+  const hash = createHash('sha256').update(canonicalName(issuer)).digest();
+  return `${hash.toString('base64', 0, 12)}:`;
 }
 
 /** Serial number, algorithm, issuer, validity and subject. */
@@ -62,9 +67,18 @@ function isTime(element?: Element): element is Element {
   return element?.tag === Tag.UtcTime || element?.tag === Tag.GeneralizedTime;
 }
 
+function unmatchedWarning(label: string, issuer: Element): string {
+  const name = JSON.stringify(shortName(issuer).slice(0, NAME_CHARACTERS_MAX));
+  return (
+    `the revocation list of ${name} in ${label} matches no CA of this node, so it may ` +
+    'revoke nothing; add that CA to --tls-ca or --tls-client-ca, or remove the list'
+  );
+}
+
 /** Returns false if the signature is wrong. Throws if the list is malformed. */
 async function addList(
   list: Element,
+  label: string,
   cas: readonly X509Certificate[],
   all: Revocations,
 ): Promise<boolean> {
@@ -73,8 +87,10 @@ async function addList(
   const fields = [...elementsIn(signed.content)];
   const [, issuer, thisUpdate, ...rest] = fields.slice(fields[0]?.tag === Tag.Integer ? 1 : 0);
   if (issuer === undefined || !isTime(thisUpdate)) throw new RangeError('not a list');
-  // The list of an intermediate that only callers present cannot be verified here.
-  const named = cas.filter((ca) => fieldsOf(ca)[4].whole.equals(issuer.whole));
+  const name = canonicalName(issuer);
+  const named = cas.filter((ca) => canonicalName(fieldsOf(ca)[4]) === name);
+  // The list of an intermediate that only callers present cannot be verified here, but it applies.
+  if (named.length === 0) all.warnings.push(unmatchedWarning(label, issuer));
   const bits = signature.content.subarray(1);
   if (named.length > 0 && !named.some((ca) => isSignedBy(ca, signed.whole, bits))) return false;
   if (isTime(rest[0])) all.nextUpdateMs = Math.min(all.nextUpdateMs, timeOf(rest[0]));
@@ -93,7 +109,7 @@ export async function readRevocations(
   files: readonly PemFile[],
   cas: readonly X509Certificate[],
 ): Promise<Revocations> {
-  const all: Revocations = { ids: new Set(), nextUpdateMs: Number.POSITIVE_INFINITY };
+  const all: Revocations = { ids: new Set(), nextUpdateMs: Number.POSITIVE_INFINITY, warnings: [] };
   for (const file of files) await addFile(file, cas, all);
   return all;
 }
@@ -110,7 +126,8 @@ async function addFile(
     let fault = der.length === 0 ? 'is empty' : '';
     try {
       for (const list of elementsIn(der)) {
-        if (!(await addList(list, cas, all))) fault = 'is not signed by the CA that it names';
+        if (!(await addList(list, file.label, cas, all)))
+          fault = 'is not signed by the CA that it names';
       }
     } catch {
       fault = 'is damaged or incomplete';
