@@ -5,6 +5,8 @@ const KEYS_MAX = 64;
 const RSA_BITS_MIN = 2_048;
 const RSA_BITS_MAX = 8_192;
 const CURVES: readonly unknown[] = ['P-256', 'P-384', 'P-521', 'Ed25519'];
+/** A SPIFFE trust bundle marks keys for tokens as `jwt-svid`, and those of CAs as `x509-svid`. */
+const USES: readonly unknown[] = ['sig', 'jwt-svid'];
 
 export interface PublicKey {
   /** The same for the same key, whatever its `kid`. */
@@ -13,9 +15,12 @@ export interface PublicKey {
   readonly jwk: JsonWebKey & { readonly kid?: string; readonly alg?: string };
 }
 
+function isForTokens({ use = 'sig', key_ops: operations = ['verify'] }: JsonWebKey): boolean {
+  return USES.includes(use) && Array.isArray(operations) && operations.includes('verify');
+}
+
 function publicKeyOf(given: JsonWebKey): PublicKey | [] {
-  const { kid, alg, use = 'sig', key_ops: operations = ['verify'] } = given;
-  if (use !== 'sig' || !Array.isArray(operations) || !operations.includes('verify')) return [];
+  const { kid, alg } = given;
   try {
     const key = createPublicKey({ key: given, format: 'jwk' });
     const bare = key.export({ format: 'jwk' });
@@ -35,8 +40,12 @@ function publicKeyOf(given: JsonWebKey): PublicKey | [] {
   }
 }
 
-/** At least one key, or the end of a sentence that says what is wrong. It quotes nothing. */
-export function readKeySet(text: string): PublicKey[] | string {
+/**
+ * The usable keys, or the end of a sentence that says what is wrong. It quotes nothing.
+ *
+ * @param mayBeEmpty true to accept a set without a usable key
+ */
+export function readKeySet(text: string, mayBeEmpty = false): PublicKey[] | string {
   let keys: unknown;
   try {
     keys = JSON.parse(text.trim())?.keys;
@@ -49,8 +58,14 @@ export function readKeySet(text: string): PublicKey[] | string {
   if (all.some((key) => 'd' in key || 'p' in key || 'k' in key)) {
     return 'contains a private or symmetric key; give public keys only';
   }
-  const usable = all.flatMap(publicKeyOf);
-  if (usable.length > 0) return usable;
+  const signing = all.filter(isForTokens);
+  const usable = signing.flatMap(publicKeyOf);
+  if (usable.length > 0 || mayBeEmpty) return usable;
+  if (all.length === 0) return 'has no signing key, because it is empty';
+  if (signing.length === 0) {
+    const uses = USES.join(' or ');
+    return `has no signing key: "use" must be ${uses}, and "key_ops" must allow verify`;
+  }
   return `has no signing key of RSA with ${RSA_BITS_MIN} bits or more, or of ${CURVES.join(', ')}`;
 }
 

@@ -11,7 +11,7 @@ import { serveKeys, TERMS, TestIssuer } from '../../cluster/harness/issuer.js';
 const NOW_S = 1_800_000_000;
 const issuer = new TestIssuer();
 
-function verifierOf({ jwks }: TestIssuer) {
+function verifierOf({ jwks }: { jwks: string }) {
   const issuers = new Map([['test', { ...TERMS, jwks, jwksUrl: '' }]]);
   const options = { dataDirectory: '', issuers: () => issuers, unixMs: () => NOW_S * 1_000 };
   const verifier = new WorkloadTokens({ ...options, onKeysChanged: String });
@@ -81,7 +81,7 @@ t.test('a bad answer replaces no stored key, and a redirect is not followed', as
     [200, issuer.jwks, /^$/],
     [302, '', /status 302/],
     [200, '<html>', /not JSON/],
-    [200, '{"keys":[]}', /no signing key/],
+    [200, '{}', /not a JSON Web Key Set/],
     [200, ' '.repeat(300_000), /exceeds/],
   ] as const;
   for (const [status, body, fault] of answers) {
@@ -92,6 +92,36 @@ t.test('a bad answer replaces no stored key, and a redirect is not followed', as
     t.equal(source.keys[0]?.jwk.kid, issuer.kid);
   }
   t.strictSame([...provider.paths], ['/keys']);
+});
+
+t.test(
+  'a provider can withdraw all its keys, and a restart does not bring them back',
+  async (t) => {
+    const provider = await serveKeys(t, '');
+    const file = `${t.testdir()}/keys.json`;
+    for (const keys of [[], [{ ...issuer.jwk, use: 'x509-svid' }]]) {
+      provider.body = issuer.jwks;
+      await new RemoteKeys(provider.url, file, String).refresh();
+      provider.body = JSON.stringify({ keys });
+      let changes = 0;
+      const source = new RemoteKeys(provider.url, file, () => ++changes);
+      await source.refresh();
+      t.strictSame([source.keys, source.fault, source.isWithdrawn, changes], [[], '', true, 1]);
+      t.strictSame(new RemoteKeys(provider.url, file, String).keys, []);
+    }
+  },
+);
+
+t.test('a SPIFFE trust bundle gives its keys for tokens, and not those of its CAs', async (t) => {
+  const ca = new TestIssuer();
+  const keys = [
+    { ...ca.jwk, use: 'x509-svid' },
+    { ...issuer.jwk, use: 'jwt-svid' },
+  ];
+  const check = verifierOf({ jwks: JSON.stringify({ keys, spiffe_sequence: 1 }) });
+  t.equal(await verdictOf(check(issuer.token('spiffe://a/b'))), 'spiffe://a/b');
+  t.equal(await verdictOf(check(ca.token('spiffe://a/b'))), 'unknown_key');
+  t.match(readKeySet(JSON.stringify({ keys: [keys[0]] })), /"use" must be sig or jwt-svid/);
 });
 
 t.test('an exact binding wins, and then the longest prefix', async (t) => {

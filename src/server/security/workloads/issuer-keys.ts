@@ -8,6 +8,7 @@ import { RemoteKeys } from './remote-keys.js';
 export interface KeySource {
   readonly keys: readonly PublicKey[];
   readonly fault: string;
+  readonly isWithdrawn?: boolean;
   /** Absent for keys that are in the record. */
   refresh?(): Promise<void>;
 }

@@ -1,15 +1,16 @@
 /**
  * The keys at one URL. They are fetched in the background and kept in a file, so that tokens are
- * accepted while the provider is down, also after a restart. Only a good answer replaces them.
+ * accepted while the provider is down, also after a restart. Only a key set replaces them.
  */
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isLoopback } from '../../../net/dial.js';
 import { keySetText, type PublicKey, readKeySet } from '../../../net/key-set.js';
+import { download } from './download.js';
+import { hostOf } from './proxy.js';
 
 const FETCH_MS_MAX = 5_000;
-const ANSWER_BYTES_MAX = 256 * 1_024;
 const REFRESH_MS = 300_000;
 const RETRY_MS = 10_000;
 /** Callers can ask for a fetch by naming an unknown key, but not more often than this. */
@@ -18,24 +19,16 @@ const FETCH_GAP_MS = 1_000;
 /** The end of a sentence; '' if a node may fetch this URL. */
 export function urlFault(text: string): string {
   if (!URL.canParse(text)) return 'is not a URL';
-  const { protocol, hostname, username, password } = new URL(text);
+  const url = new URL(text);
+  const { protocol, username, password } = url;
   if (username !== '' || password !== '') return 'must not contain a user name or a password';
-  const isLocal = protocol === 'http:' && isLoopback(hostname.replace(/^\[|\]$/g, ''));
+  const isLocal = protocol === 'http:' && isLoopback(hostOf(url));
   return protocol === 'https:' || isLocal ? '' : 'must begin with https://, except on loopback';
 }
 
-async function download(url: string, signal: AbortSignal): Promise<PublicKey[]> {
-  // A redirect would let somebody other than the administrator choose the address.
-  const { status, body } = await fetch(url, { redirect: 'manual', signal });
-  if (status !== 200 || body === null) throw new Error(`the answer has the status ${status}`);
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body as unknown as AsyncIterable<Uint8Array>) {
-    bytes += chunk.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new Error(`the answer exceeds ${ANSWER_BYTES_MAX} bytes`);
-    chunks.push(chunk);
-  }
-  const keys = readKeySet(Buffer.concat(chunks).toString());
+/** A provider withdraws all its keys by publishing a set without them. */
+async function fetchKeys(url: string, signal: AbortSignal): Promise<PublicKey[]> {
+  const keys = readKeySet(await download(url, signal), true);
   if (typeof keys === 'string') throw new Error(`the answer ${keys}`);
   return keys;
 }
@@ -53,6 +46,8 @@ export class RemoteKeys {
   keys: readonly PublicKey[];
   /** Why the last fetch failed; '' if it did not. */
   fault = '';
+  /** True if the last good answer had no usable key. */
+  isWithdrawn = false;
   private stored: string;
   private startedAtMs = Number.NEGATIVE_INFINITY;
   private fetching: Promise<void> | null = null;
@@ -70,7 +65,8 @@ export class RemoteKeys {
 
   refreshIfDue(): void {
     const ageMs = performance.now() - this.startedAtMs;
-    if (ageMs >= (this.fault === '' ? REFRESH_MS : RETRY_MS)) void this.refresh();
+    if (ageMs >= (this.fault === '' && !this.isWithdrawn ? REFRESH_MS : RETRY_MS))
+      void this.refresh();
   }
 
   /** Resolves after the running fetch or the next one, whether or not it succeeds. */
@@ -95,13 +91,13 @@ export class RemoteKeys {
     const timer = setTimeout(() => request.abort(new Error('no answer in time')), FETCH_MS_MAX);
     try {
       const before = keySetText(this.keys);
-      this.keys = await download(this.url, request.signal);
+      this.keys = await fetchKeys(this.url, request.signal);
+      this.isWithdrawn = this.keys.length === 0;
       if (keySetText(this.keys) !== before) this.onChange();
       await this.store(keySetText(this.keys));
       this.fault = '';
     } catch (error) {
-      const { message, cause } = error as Error & { cause?: NodeJS.ErrnoException };
-      this.fault = cause?.code ?? cause?.message ?? message;
+      this.fault = (error as Error).message;
     } finally {
       clearTimeout(timer);
       request.abort();

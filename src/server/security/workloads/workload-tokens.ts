@@ -97,12 +97,13 @@ export class WorkloadTokens implements TokenVerifier {
     this.refused.set(fault, (this.refused.get(fault) ?? 0) + 1);
   }
 
-  /** One sentence for each issuer whose keys cannot be fetched. */
+  /** One sentence for each issuer whose keys cannot be fetched, or are withdrawn. */
   get warnings(): string[] {
     return [...this.options.issuers()].flatMap(([name, issuer]) => {
-      const { keys, fault } = this.keys.of(issuer);
+      const { keys, fault, isWithdrawn } = this.keys.of(issuer);
       const effect = keys.length === 0 ? 'its tokens are refused' : 'the known ones stay in use';
-      return fault ? `the keys of the issuer ${name} cannot be fetched (${fault}); ${effect}` : [];
+      if (fault) return `the keys of the issuer ${name} cannot be fetched (${fault}); ${effect}`;
+      return isWithdrawn ? `the issuer ${name} publishes no usable signing key; ${effect}` : [];
     });
   }
 
@@ -162,7 +163,7 @@ export const WORKLOAD_METRICS: readonly Family<WorkloadReadings>[] = [
   ),
   gauge(
     'holdfast_jwt_issuers_failing',
-    'Issuers whose keys this node could not fetch at its last attempt.',
+    'Issuers from which this node’s last fetch got no usable key.',
     ({ warnings }) => warnings.length,
   ),
 ];
