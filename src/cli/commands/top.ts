@@ -28,6 +28,7 @@ async function run(input: CommandInput): Promise<number> {
     const { busiest, faults } = await readBusiest(set, flags, input.text('shard'));
     const columns = set.shards.length > 0 ? 4 : 3;
     const lines = Object.entries(busiest).flatMap(([kind, rows]) => {
+      if (rows.length === 0) return ['', `${kind} are shown only with the verb audit`];
       const cells = rows.map(({ name, events_per_s, share, shards }) => {
         return [
           name || "''",
@@ -53,7 +54,8 @@ export const topCommand: CommandSpec = {
   details:
     'Counts the newest events, such as grants, releases and waits. Renewals, reads and acquires ' +
     'that get LOCK_BUSY have no event. Under heavy load it looks back less far than --window. It ' +
-    'needs the verb inventory.',
+    'needs the verb inventory. Principals are counted only on the locks for which the caller ' +
+    'has the verb audit.',
   arguments: [],
   options: [...Object.values(FLAGS), ...CLUSTER_OPTIONS],
   examples: [

@@ -1,6 +1,7 @@
 /** Counts the newest events by lock, prefix and principal. It costs nothing until it is asked. */
 import { ANONYMOUS } from '../../schema/verbs.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
+import { rightsOf } from '../access/authorize.js';
 import type { PendingRead } from '../connections/connection.js';
 import { isForAuditors } from '../events/audit-only.js';
 import { HOT_EVENTS_MAX } from '../limits.js';
@@ -19,6 +20,7 @@ export type Top = {
   readonly span_ms: number;
   readonly locks: Ranking;
   readonly prefixes: Ranking;
+  /** Only of the locks on which the caller has the verb `audit`. */
   readonly principals: Ranking;
 };
 
@@ -35,7 +37,8 @@ function prefixOf(name: string, depth: number): string {
   return name.slice(0, end);
 }
 
-export function top(state: ReadContext, { query }: PendingRead): Top {
+export function top(state: ReadContext, { connection, query }: PendingRead): Top {
+  const rights = rightsOf(state, connection);
   const { events, machine } = state;
   const limit = query.limit < 0 ? ROWS_DEFAULT : query.limit;
   const nowMs = Math.max(machine.now, clockMs(state));
@@ -53,6 +56,7 @@ export function top(state: ReadContext, { query }: PendingRead): Top {
     if (name.length === 0 || events.stampOf(revision) <= nowMs - spanMs) continue;
     if (isForAuditors(events, revision)) continue;
     names.push(decodeText(name));
+    if (!rights.allows('audit', name)) continue;
     principals.push(machine.access.nameOf(events.principalOf(revision)) ?? ANONYMOUS);
   }
   state.reads.rowsScanned = events.distance(first, events.next);
