@@ -3,19 +3,30 @@ import { statSync } from 'node:fs';
 import path from 'node:path';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { TOKEN_FLAGS } from '../../ops/cluster/credentials.js';
-import type { ArgumentSpec, CommandInput, CommandSpec } from '../../ops/terminal/command.js';
+import type {
+  ArgumentSpec,
+  CommandInput,
+  CommandSpec,
+  Output,
+} from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { typedPath, unquoted } from '../../ops/terminal/typed-value.js';
+import { editProfiles } from '../profiles/profile-edit.js';
 import {
-  NO_PROFILE,
   PROFILE_FLAGS,
   type Profile,
+  readEntry,
+  withPathsFrom,
+} from '../profiles/profile-entry.js';
+import {
+  defaultNameOf,
+  NO_PROFILE,
   profileNamed,
   profilesPath,
   readProfiles,
-  writeProfiles,
+  storedProfile,
 } from '../profiles/profile-file.js';
 
 const NAME: ArgumentSpec = { name: 'NAME', summary: 'the name of the profile', isRequired: true };
@@ -37,63 +48,89 @@ function changed(before: Profile, input: CommandInput): Profile {
   return Object.fromEntries(entries.filter(([, value]) => value));
 }
 
+/** Checks the values as a later command will. The token command may work only somewhere else. */
+function check(profile: Profile, input: CommandInput): void {
+  if (profile['endpoints'] === undefined) throw new OptionError('--endpoints', 'is required');
+  const { 'auth-token-command': command, ...checked } = profile;
+  if (command !== undefined && 'auth-token-file' in checked) {
+    throw new OptionError('--auth-token-command', 'give either this or --auth-token-file');
+  }
+  readClusterOptions({ ...input, text: (key) => checked[key] }, {});
+}
+
 async function set(input: CommandInput): Promise<number> {
   const [name = ''] = input.args;
   if (!/^[A-Za-z0-9][\w.-]{0,63}$/.test(name) || name === NO_PROFILE) {
     const wanted = `up to 64 of A-Z a-z 0-9 . _ -, other than ${NO_PROFILE}`;
     throw new OptionError('NAME', `give ${wanted}, not '${name}'`);
   }
-  const profiles = readProfiles();
-  const profile = changed(profiles.byName.get(name) ?? {}, input);
-  if (profile['endpoints'] === undefined) throw new OptionError('--endpoints', 'is required');
-  if (TOKEN_FLAGS.every((flag) => flag in profile)) {
-    throw new OptionError('--auth-token-command', 'give either this or --auth-token-file');
-  }
-  // This checks the values as a later command will. The token command may work only elsewhere.
-  const checked: Profile = Object.fromEntries(
-    Object.entries(profile).filter(([key]) => key !== 'auth-token-command'),
-  );
-  readClusterOptions({ ...input, text: (key) => checked[key] }, {});
-  profiles.byName.set(name, profile);
-  writeProfiles(profiles);
-  const line = `stored the profile ${name} in ${profilesPath()}`;
-  input.output.result({ name, flags: profile }, [line]);
+  const flags = await editProfiles(input.output, ({ file, byName }) => {
+    const before = readEntry(byName.get(name) ?? {});
+    const isGiven = (key: string): boolean => input.text(key) !== undefined || input.flag(key);
+    const [, fault] =
+      [...before.faults].find(([key]) => key !== 'endpoints' && !isGiven(key)) ?? [];
+    if (fault !== undefined) throw new OptionError(file, `the profile ${name} ${fault}`);
+    const written = changed(before.flags, input);
+    const profile = withPathsFrom(path.dirname(file), written);
+    check(profile, input);
+    byName.set(name, written);
+    return profile;
+  });
+  input.output.result({ name, flags }, [`stored the profile ${name} in ${profilesPath()}`]);
   return ExitCode.Ok;
 }
 
 async function use({ args: [name = ''], output }: CommandInput): Promise<number> {
-  const profiles = readProfiles();
-  const profile = name === NO_PROFILE ? null : profileNamed(profiles, 'NAME', name);
-  const current = profile && name;
-  writeProfiles({ ...profiles, current });
+  const profile = await editProfiles(output, (profiles) => {
+    profiles.current = name === NO_PROFILE ? null : name;
+    return name === NO_PROFILE ? null : profileNamed(profiles, 'NAME', name);
+  });
   const line = profile
     ? `commands now use ${name}, at ${profile['endpoints']}`
     : 'no default profile';
-  output.result({ current }, [line]);
+  output.result({ current: profile && name }, [line]);
   const variable = ['HOLDFAST_PROFILE', 'HOLDFAST_ENDPOINTS'].find((each) => process.env[each]);
   if (variable !== undefined) output.note(`${variable} is set in this shell, and overrides that`);
   return ExitCode.Ok;
 }
 
+/** Prints a mistake as a note, and returns null for it. */
+function orNote<Result>(output: Output, read: () => Result): Result | null {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof OptionError)) throw error;
+    output.note(error.message);
+    return null;
+  }
+}
+
 async function list({ output }: CommandInput): Promise<number> {
-  const { current, byName } = readProfiles();
-  const rows = [...byName].flatMap(([name, flags]) =>
+  const stored = readProfiles();
+  const current = orNote(output, () => defaultNameOf(stored));
+  if (current !== null) orNote(output, () => storedProfile(stored, 'the default profile', current));
+  const profiles = [...stored.byName].map(([name, given]) => {
+    const { flags, faults } = readEntry(given);
+    for (const fault of faults.values()) output.note(`the profile ${name} ${fault}`);
+    return { name, flags: withPathsFrom(path.dirname(stored.file), flags) };
+  });
+  const rows = profiles.flatMap(({ name, flags }) =>
     Object.entries(flags).map(([key, value], at) => {
       const title = name === current ? `${name} (default)` : name;
       return [at === 0 ? title : '', `--${key}`, value];
     }),
   );
-  const profiles = [...byName].map(([name, flags]) => ({ name, flags }));
   const none = ['no profiles; create one with holdfast profile set'];
-  output.result({ current, profiles }, rows.length === 0 ? none : formatTable(rows));
+  output.result({ current, profiles }, profiles.length === 0 ? none : formatTable(rows));
   return ExitCode.Ok;
 }
 
 async function remove({ args: [name = ''], output }: CommandInput): Promise<number> {
-  const profiles = readProfiles();
-  profileNamed(profiles, 'NAME', name);
-  profiles.byName.delete(name);
-  writeProfiles({ ...profiles, current: profiles.current === name ? null : profiles.current });
+  await editProfiles(output, (profiles) => {
+    storedProfile(profiles, 'NAME', name);
+    profiles.byName.delete(name);
+    if (String(profiles.current).trim() === name) profiles.current = null;
+  });
   output.result({ name }, [`removed the profile ${name}`]);
   return ExitCode.Ok;
 }

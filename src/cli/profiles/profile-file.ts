@@ -1,94 +1,141 @@
 /**
- * The file that stores a user's profiles: for each cluster, the flags with which commands reach it.
- * It holds the paths of keys and tokens, and never their contents.
+ * Reads the file that stores a user's profiles: for each cluster, the flags with which commands
+ * reach it. It holds the paths of keys and tokens, and never their contents.
  */
-import { mkdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
+import fs from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { decodeTextFile } from '../../net/tls/pem-text.js';
-import { CLUSTER_OPTIONS, type OptionSpec } from '../../ops/terminal/command.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { type ConfigEntry, type ConfigNode, parseConfig } from '../serve/config-file.js';
+import { normalName, suggestName } from '../serve/given.js';
+import { isObject, type Profile, readEntry, withPathsFrom } from './profile-entry.js';
 
-/** The values of flags by their names. A switch is 'true'. */
-export type Profile = Readonly<Record<string, string>>;
-
+/** The members are as they were written, so that a change keeps what it does not concern. */
 export interface Profiles {
-  /** The name of the default profile. */
-  current: string | null;
-  readonly byName: Map<string, Profile>;
+  /** '' if the user has no home directory. */
+  readonly file: string;
+  /** The name of the default profile. Read it with defaultNameOf. */
+  current: unknown;
+  readonly byName: Map<string, unknown>;
+  /** The other members of the file. */
+  readonly others: Readonly<Record<string, unknown>>;
+  /** False if writing the file as JSON would drop its comments or its layout. */
+  readonly isPlainJson: boolean;
 }
 
 /** Selects no profile, even if there is a default. */
 export const NO_PROFILE = 'none';
 
-export const PROFILE_FLAGS: readonly OptionSpec[] = CLUSTER_OPTIONS.filter(
-  ({ name }) => name !== 'profile' && name !== 'shard',
-);
-
-/** A service's user may have no home directory, or one that it cannot read. */
-const ABSENT = ['ENOENT', 'ENOTDIR', 'EACCES', 'ERR_SYSTEM_ERROR'];
-
 export function profilesPath(environment: NodeJS.ProcessEnv = process.env): string {
   const base = environment['XDG_CONFIG_HOME'] || path.join(homedir(), '.config');
-  return path.join(base, 'holdfast', 'profiles.json');
+  return path.resolve(base, 'holdfast', 'profiles.json');
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+/**
+ * True if a directory above the file belongs to somebody else altogether, as the home directory
+ * that a service inherits from root. The file may not even exist then.
+ */
+function isBehindForeignDirectory(file: string): boolean {
+  let closed = path.dirname(file);
+  if (fs.existsSync(closed)) return false;
+  while (!fs.existsSync(closed)) closed = path.dirname(closed);
+  return [closed, path.dirname(closed)].every(
+    (directory) => fs.statSync(directory).uid !== process.getuid?.(),
+  );
 }
 
-function checkProfile(file: string, name: string, given: unknown): Profile {
-  if (!isObject(given) || typeof given['endpoints'] !== 'string') {
-    throw new OptionError(file, `the profile ${name} needs "endpoints" as a string`);
-  }
-  for (const [key, value] of Object.entries(given)) {
-    const flag = PROFILE_FLAGS.find((each) => each.name === key);
-    if (flag === undefined) throw new OptionError(file, `${name} has the unknown key "${key}"`);
-    if (typeof value !== 'string' && flag.kind !== 'flag') {
-      throw new OptionError(file, `"${key}" of ${name} must be a string`);
-    }
-  }
-  return Object.fromEntries(Object.entries(given).map(([key, value]) => [key, String(value)]));
-}
-
-/** Without a file there are no profiles. Throws OptionError for a damaged one. */
-export function readProfiles(environment: NodeJS.ProcessEnv = process.env): Profiles {
-  let stored: unknown;
+/** Empty if there is no file. */
+function readBytes(file: string): Buffer {
   try {
-    stored = JSON.parse(decodeTextFile(readFileSync(profilesPath(environment))).trim() || '{}');
+    return fs.readFileSync(file);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (ABSENT.includes(code ?? '')) return { current: null, byName: new Map() };
-    const cause = code === undefined ? 'is not valid JSON' : `cannot be read (${code})`;
-    throw new OptionError(profilesPath(environment), `${cause}; correct or remove the file`);
+    const isAbsent =
+      code === 'ENOTDIR' ||
+      (code === 'ENOENT' && fs.lstatSync(file, { throwIfNoEntry: false }) === undefined) ||
+      (code === 'EACCES' && isBehindForeignDirectory(file));
+    if (isAbsent) return Buffer.alloc(0);
+    const advice =
+      code === 'EACCES'
+        ? 'check the owner and mode of it and its directories'
+        : 'correct or remove it';
+    throw new OptionError(file, `cannot be read (${code}); ${advice}`);
   }
-  const file = profilesPath(environment);
-  const { current = null, profiles = {} } = isObject(stored) ? stored : { profiles: null };
-  if (!isObject(profiles) || (current !== null && typeof current !== 'string')) {
+}
+
+function objectOf(entries: readonly ConfigEntry[]): Record<string, unknown> {
+  const plain = (node: ConfigNode): unknown => {
+    if (node.kind === 'text') return node.text;
+    return node.kind === 'list' ? node.items.map(plain) : objectOf(node.entries);
+  };
+  return Object.fromEntries(entries.map(({ key, value }) => [key, plain(value)]));
+}
+
+/** Every command reads the file, so the YAML parser is loaded only for one that needs it. */
+function parse(file: string, bytes: Buffer): { stored: unknown; isPlainJson: boolean } {
+  try {
+    return { stored: JSON.parse(decodeTextFile(bytes).trim() || '{}'), isPlainJson: true };
+  } catch {
+    const entries = parseConfig(bytes, (line, reason) => {
+      throw new OptionError(`${file}:${line}`, `is not valid JSON or YAML: ${reason}`);
+    });
+    return { stored: objectOf(entries ?? []), isPlainJson: false };
+  }
+}
+
+function pathIfAny(environment: NodeJS.ProcessEnv): string {
+  try {
+    return profilesPath(environment);
+  } catch {
+    return ''; // a service's user may have no home directory
+  }
+}
+
+/** Without a file there are no profiles. Throws OptionError if the file as a whole is unusable. */
+export function readProfiles(environment: NodeJS.ProcessEnv = process.env): Profiles {
+  const file = pathIfAny(environment);
+  const { stored, isPlainJson } = parse(file, file === '' ? Buffer.alloc(0) : readBytes(file));
+  const others = { ...Object(stored) };
+  const take = (name: string): unknown => {
+    const key = [name, ...Object.keys(others)].find(
+      (each) => each in others && normalName(each) === name,
+    );
+    const { [key ?? name]: value = null } = others;
+    delete others[key ?? name];
+    return value;
+  };
+  const [current, profiles] = [take('current'), take('profiles') || {}];
+  if (!isObject(stored) || !isObject(profiles)) {
     throw new OptionError(file, 'needs an object with "current" and "profiles"');
   }
-  const entries = Object.entries(profiles);
-  const byName = new Map(entries.map(([name, each]) => [name, checkProfile(file, name, each)]));
-  return { current, byName };
+  return { file, current, byName: new Map(Object.entries(profiles)), others, isPlainJson };
 }
 
-/** Replaces the file in one step, so that a command never reads half of it. */
-export function writeProfiles({ current, byName }: Profiles): void {
-  const named = profilesPath();
-  mkdirSync(path.dirname(named), { recursive: true, mode: 0o700 });
-  // This fails for a file that could not be read, which must not be replaced.
-  writeFileSync(named, '', { flag: 'a+', mode: 0o600 });
-  const file = realpathSync(named);
-  const text = JSON.stringify({ current, profiles: Object.fromEntries(byName) }, null, 2);
-  writeFileSync(`${file}.${process.pid}`, `${text}\n`, { mode: 0o600, flush: true });
-  renameSync(`${file}.${process.pid}`, file);
+/** Null for none. Throws OptionError if the file seems meant to name one, but does not. */
+export function defaultNameOf({ file, current, others }: Profiles): string | null {
+  if (current !== null && typeof current === 'object') {
+    throw new OptionError(file, '"current" must be the name of a profile');
+  }
+  const name = String(current ?? '').trim();
+  if (name !== '') return name === NO_PROFILE ? null : name;
+  const misspelt = Object.keys(others).find((key) => suggestName(key, ['current', 'default']));
+  if (misspelt === undefined) return null;
+  throw new OptionError(file, `has the unknown key "${misspelt}"; did you mean current?`);
 }
 
-/** Throws an OptionError that lists the profiles if there is none of this name. */
-export function profileNamed({ byName }: Profiles, option: string, name: string): Profile {
-  const profile = byName.get(name);
-  if (profile !== undefined) return profile;
+/** The profile as it was written. Throws an OptionError that lists the profiles if it is absent. */
+export function storedProfile({ byName }: Profiles, option: string, name: string): unknown {
+  if (byName.has(name)) return byName.get(name);
   const names = [...byName.keys()].join(', ');
   const advice = names === '' ? 'create it with holdfast profile set' : `there are ${names}`;
   throw new OptionError(option, `there is no profile '${name}'; ${advice}`);
+}
+
+/** Throws OptionError if the profile is absent or has a mistake. */
+export function profileNamed(profiles: Profiles, option: string, name: string): Profile {
+  const { flags, faults } = readEntry(storedProfile(profiles, option, name));
+  const [fault] = faults.values();
+  if (fault !== undefined) throw new OptionError(profiles.file, `the profile ${name} ${fault}`);
+  return withPathsFrom(path.dirname(profiles.file), flags);
 }

@@ -6,9 +6,11 @@
  */
 import { parseEndpointList } from '../../ops/cluster/cluster-options.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { unquoted } from '../../ops/terminal/typed-value.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
-import { NO_PROFILE, type Profile, profileNamed, readProfiles } from './profile-file.js';
+import { type Profile, readEntry } from './profile-entry.js';
+import { defaultNameOf, NO_PROFILE, profileNamed, readProfiles } from './profile-file.js';
 
 const VARIABLES: Readonly<Record<string, string>> = {
   endpoints: 'HOLDFAST_ENDPOINTS',
@@ -28,15 +30,42 @@ function addressesOf(option: string, text: string): string[] {
   return parseEndpointList(option, text).map((each) => formatEndpoint(each).toLowerCase());
 }
 
-/** True unless the command names an endpoint that the profile does not have. */
-function staysWithin(profile: Profile, input: CommandInput, variable: string | undefined): boolean {
+/** The endpoints that the command names; empty if it names none. */
+function namedAddresses(input: CommandInput, environment: NodeJS.ProcessEnv): string[] {
   const option = ENDPOINT_FLAGS.find((each) => input.text(each) !== undefined);
-  const flag = option && input.text(option);
-  const text = flag ?? variable;
-  if (text === undefined) return true;
+  if (option !== undefined) return addressesOf(`--${option}`, input.text(option) ?? '');
+  const variable = environment['HOLDFAST_ENDPOINTS'];
+  return variable === undefined ? [] : addressesOf('HOLDFAST_ENDPOINTS', variable);
+}
+
+/** True unless the command names an endpoint that the profile does not have. */
+function staysWithin(profile: Profile, named: readonly string[]): boolean {
   const own = addressesOf('the profile’s endpoints', profile['endpoints'] ?? '');
-  const given = addressesOf(flag === undefined ? 'HOLDFAST_ENDPOINTS' : `--${option}`, text);
-  return given.every((address) => own.includes(address));
+  return named.every((address) => own.includes(address));
+}
+
+/**
+ * Empty if no default applies. A command that names its own endpoints cannot go to a wrong cluster,
+ * so it is stopped only by a mistake in a profile that is known to be for those endpoints.
+ */
+function defaultProfile(input: CommandInput, environment: NodeJS.ProcessEnv): [string?, Profile?] {
+  let isConcerned = false;
+  try {
+    const profiles = readProfiles(environment);
+    const name = defaultNameOf(profiles);
+    if (name === null) return [];
+    const { flags } = readEntry(profiles.byName.get(name));
+    if ('endpoints' in flags) {
+      if (!staysWithin(flags, namedAddresses(input, environment))) return [];
+      isConcerned = true;
+    }
+    return [name, profileNamed(profiles, 'the default profile', name)];
+  } catch (error) {
+    if (isConcerned || !(error instanceof OptionError)) throw error;
+    if (namedAddresses(input, environment).length === 0) throw error;
+    input.output.note(`no profile is used: ${error.message}`);
+    return [];
+  }
 }
 
 /** The variables that a profile overrides if `--profile` names it. */
@@ -63,13 +92,14 @@ export function withProfile(
   const flag = input.text('profile');
   const chosen = flag ?? (unquoted(environment['HOLDFAST_PROFILE'] ?? '') || undefined);
   if (chosen === NO_PROFILE) return input;
-  const profiles = readProfiles(environment);
-  const name = chosen ?? profiles.current;
-  if (name === null) return input;
-  const source = chosen === undefined ? 'the default profile' : 'HOLDFAST_PROFILE';
-  const profile = profileNamed(profiles, flag === undefined ? source : '--profile', name);
   const isNamed = flag !== undefined;
-  if (!isNamed && !staysWithin(profile, input, environment['HOLDFAST_ENDPOINTS'])) return input;
+  const source = isNamed ? '--profile' : 'HOLDFAST_PROFILE';
+  const [name, profile] =
+    chosen === undefined
+      ? defaultProfile(input, environment)
+      : [chosen, profileNamed(readProfiles(environment), source, chosen)];
+  if (name === undefined || profile === undefined) return input;
+  if (!isNamed && !staysWithin(profile, namedAddresses(input, environment))) return input;
   if (isNamed) for (const variable of overriddenVariables(profile)) delete environment[variable];
   const hasFlag = (key: string): boolean => input.text(key) !== undefined;
   const isGiven = (key: string): boolean =>

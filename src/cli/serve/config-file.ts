@@ -3,15 +3,8 @@
  * text, so that YAML's types cannot change a zone `01` or `no`.
  */
 import { createReadStream } from 'node:fs';
-import {
-  type Document,
-  isAlias,
-  isMap,
-  isScalar,
-  isSeq,
-  LineCounter,
-  parseAllDocuments,
-} from 'yaml';
+import { createRequire } from 'node:module';
+import type { Document, LineCounter } from 'yaml';
 import { MIB } from '../../collections/units.js';
 
 export interface ConfigEntry {
@@ -47,6 +40,11 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 const QUOTE_HINT = 'write `key: value`, and quote a value that begins with [, { or *';
 
+/** It is loaded at its first use, because most commands never need it. */
+function yaml(): typeof import('yaml') {
+  return createRequire(import.meta.url)('yaml');
+}
+
 /** Windows programs save UTF-16, with or without a byte order mark. */
 function decode(bytes: Buffer): string {
   const isLittle = (bytes[0] === 0xff && bytes[1] === 0xfe) || bytes[1] === 0;
@@ -69,6 +67,7 @@ function withoutJsonComments(text: string): string {
 }
 
 function treeOf(document: Document, lines: LineCounter, onFault: OnFault): ConfigNode {
+  const { isAlias, isMap, isScalar, isSeq } = yaml();
   let nodesLeft = NODES_MAX;
   const convert = (given: unknown, outerLine: number, depth: number): ConfigNode => {
     const offset = (given as { range?: readonly number[] } | null)?.range?.[0];
@@ -109,8 +108,8 @@ export function parseConfig(bytes: Buffer, report: OnFault): readonly ConfigEntr
     report(fenceAt + 1, 'remove the lines with ```, which are Markdown');
     return null;
   }
-  const lineCounter = new LineCounter();
-  const documents = parseAllDocuments(withoutJsonComments(text), {
+  const lineCounter = new (yaml().LineCounter)();
+  const documents = yaml().parseAllDocuments(withoutJsonComments(text), {
     schema: 'failsafe',
     uniqueKeys: false,
     prettyErrors: false,

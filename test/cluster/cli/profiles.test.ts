@@ -78,7 +78,7 @@ t.test('a job that does not get the profile gets its CA', async (t) => {
   const filled = withProfile(input, { XDG_CONFIG_HOME: path.join(home, 'other') });
   t.strictSame(variablesForJob(filled), {
     HOLDFAST_PROFILE: 'none',
-    HOLDFAST_TLS_CA: path.resolve('ca'),
+    HOLDFAST_TLS_CA: path.join(home, 'other', 'holdfast', 'ca'),
   });
 });
 
