@@ -25,7 +25,13 @@ export type {
 export type { ListedPolicy, Policies, PolicyLimits } from './access/policies.js';
 export type { ListedQuota, QuotaLimits, Quotas, QuotaTarget } from './access/quotas.js';
 export type { ClusterSettings, SettingValues } from './access/settings.js';
-export type { Binding, IssuerTerms, ListedBinding, ListedIssuer } from './access/workloads.js';
+export type {
+  Binding,
+  ClaimCondition,
+  IssuerTerms,
+  ListedBinding,
+  ListedIssuer,
+} from './access/workloads.js';
 export type {
   Admin,
   AdminCallOptions,

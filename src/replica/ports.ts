@@ -183,6 +183,8 @@ export interface SecurityPort {
   readonly verifier?: TokenVerifier;
   /** The members that are not known to encrypt their data, this node included. */
   unencryptedMembers?(): readonly number[];
+  /** A change of the bindings has given an open connection to another principal. */
+  onPrincipalChanged?(before: string, now: string, origin: Origin): void;
   /** As `submit`, for the last uses of tokens. Their loss is no loss of an audit note. */
   submitUses?(operation: PackValue[]): void;
   /** The SHA-256 of a bearer token, in hexadecimal. */

@@ -37,6 +37,12 @@ const BINDING = [
   needed('value', 'text', 'the value of the claim, or the URI', TEXT),
   optional('by_prefix', 'bool', 'true to match everything that begins with the value'),
   ...ATTRIBUTION,
+  optional(
+    'more_claims',
+    'text',
+    'claims that must match too, as a JSON array of {claim, value, by_prefix} on one line',
+    { level: FEATURE_LEVEL_SYNC, min: 1, max: 4 * CLAIM_BYTES_MAX },
+  ),
 ] as const;
 
 export const IDENTITY_COMMANDS = {

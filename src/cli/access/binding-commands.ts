@@ -1,4 +1,5 @@
 /** `holdfast auth bind`, `unbind` and `bindings`: map claims and URI names to principals. */
+import { isDeepStrictEqual } from 'node:util';
 import { isHoldfastError } from '../../client/errors.js';
 import type { Binding, Client, ListedBinding } from '../../client/index.js';
 import {
@@ -6,8 +7,9 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { anyText, optional } from '../../ops/terminal/flag-rows.js';
+import { anyText, optional, repeated } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { type Condition, packConditions } from '../../schema/binding-claims.js';
 import {
   CHANGE_OPTIONS,
   changing,
@@ -17,8 +19,22 @@ import {
   printList,
   reading,
 } from './access-command.js';
+import {
+  alternativeWarnings,
+  conditionsIn,
+  describeBinding,
+  outranked,
+} from './binding-cautions.js';
 
 const MATCH_FLAGS = ['value', 'prefix', 'uri', 'uri-prefix'];
+
+function readMoreClaims(input: CommandInput, flag: 'and' | 'and-prefix'): Condition[] {
+  return input.list(flag).map((text) => {
+    const [, claim, value] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
+    if (claim && value) return { claim, value, byPrefix: flag === 'and-prefix' };
+    throw new OptionError(`--${flag}`, `give CLAIM=TEXT, such as ref=main, not '${text}'`);
+  });
+}
 
 function readBinding(input: CommandInput): Binding {
   const [flag, other] = MATCH_FLAGS.filter((name) => input.text(name) !== undefined);
@@ -28,52 +44,110 @@ function readBinding(input: CommandInput): Binding {
   const [value, issuerName, claim] = [flag, 'issuer', 'claim'].map((name) => input.text(name));
   if (!value) throw new OptionError(`--${flag}`, 'must not be empty');
   const byPrefix = flag.endsWith('prefix');
+  const moreClaims = [...readMoreClaims(input, 'and'), ...readMoreClaims(input, 'and-prefix')];
   if (flag.startsWith('uri')) {
-    if ((issuerName ?? claim) === undefined) return { value, byPrefix };
-    throw new OptionError(`--${flag}`, 'is for certificates, so it takes no --issuer or --claim');
+    if ((issuerName ?? claim ?? moreClaims[0]) === undefined) return { value, byPrefix };
+    throw new OptionError(
+      `--${flag}`,
+      'is for certificates, so it takes no --issuer, --claim or --and',
+    );
   }
   if (!issuerName) throw new OptionError('--issuer', `is required with --${flag}`);
-  return { issuerName, claim: claim ?? 'sub', value, byPrefix };
+  return { issuerName, claim: claim ?? 'sub', value, byPrefix, moreClaims };
+}
+
+function packed({ moreClaims = [], ...binding }: Binding): Binding {
+  if (moreClaims.length === 0) return binding;
+  const all = [binding, ...moreClaims].flatMap(conditionsIn);
+  return { ...binding, ...packConditions(all) };
 }
 
 function jsonOf({ principal, binding }: ListedBinding): object {
   const { issuerName = null, claim = null, value, byPrefix } = binding;
-  return { principal, issuer_name: issuerName, claim, value, by_prefix: byPrefix };
-}
-
-function describe({ issuerName, claim, value, byPrefix }: Binding): string {
-  const what = issuerName ? `tokens of ${issuerName} whose ${claim}` : 'certificates whose URI';
-  return `${what} ${byPrefix ? 'begins with' : 'is'} ${value}`;
+  const claims = conditionsIn(binding).map((each) => {
+    return { claim: each.claim, value: each.value, by_prefix: each.byPrefix };
+  });
+  const json = { principal, issuer_name: issuerName, claim, value, by_prefix: byPrefix };
+  return claims.length > 1 ? { ...json, claims } : json;
 }
 
 /** Until authentication is on, anyone can bind an issuer of their own to an administrator. */
 export async function describeBindings(client: Client, deadline: Deadline): Promise<string[]> {
   try {
     const all = await collect(client.auth.bindings(deadline));
-    return all.map(({ principal, binding }) => `${principal} is bound to ${describe(binding)}`);
+    return all.map(
+      ({ principal, binding }) => `${principal} is bound to ${describeBinding(binding)}`,
+    );
   } catch (error) {
     if (isHoldfastError(error, 'UNSUPPORTED_VERSION')) return [];
     throw error;
   }
 }
 
+/** A lease stays with the principal that took it, so a workload that changes principal loses it. */
+async function displacementWarnings(
+  client: Client,
+  deadline: Deadline,
+  own: ListedBinding,
+  all: readonly ListedBinding[],
+): Promise<string[]> {
+  const losers = outranked(own, all);
+  if (losers.length === 0) return [];
+  return (await collect(client.auth.principals(deadline))).flatMap(({ name, usage }) => {
+    const loser = losers.find(({ principal }) => principal === name);
+    const { leases, waits, sessions } = usage;
+    if (loser === undefined || leases + waits + sessions === 0) return [];
+    return (
+      `warning: this binding outranks that of ${name} to ${describeBinding(loser.binding)}. ` +
+      `A running workload that matches both becomes ${own.principal}, and loses what it has as ` +
+      `${name} (leases ${leases}, waits ${waits}, sessions ${sessions} in all)`
+    );
+  });
+}
+
+async function cautionsOf(
+  client: Client,
+  deadline: Deadline,
+  own: ListedBinding,
+): Promise<string[]> {
+  const all = await collect(client.auth.bindings(deadline));
+  const isSibling = ({ principal, binding }: ListedBinding): boolean =>
+    principal === own.principal && binding.issuerName === own.binding.issuerName;
+  const isRepeat = all.some((each) => isDeepStrictEqual(each.binding, own.binding));
+  return [
+    ...alternativeWarnings([...all, own].filter(isSibling)),
+    ...(isRepeat ? [] : await displacementWarnings(client, deadline, own, all)),
+  ];
+}
+
+function valueCautions({ value, byPrefix }: Condition): string[] {
+  if (value.includes('*')) return ['a * matches only itself'];
+  if (!byPrefix || !/\w$/.test(value)) return [];
+  return [`the prefix also covers ${value}-other; end it with a separator`];
+}
+
 async function change(input: CommandInput, call: 'bind' | 'unbind'): Promise<number> {
   const [principal = ''] = input.args;
   const binding = readBinding(input);
-  const made = await changing(input, (client, why) => client.auth[call](principal, binding, why));
-  const { value, byPrefix } = binding;
-  if (call === 'bind' && value.includes('*')) input.output.note('a * matches only itself');
-  else if (call === 'bind' && byPrefix && /\w$/.test(value)) {
-    input.output.note(`the prefix also covers ${value}-other; end it with a separator`);
-  }
+  const own = { principal, binding: packed(binding) };
+  const made = await changing(input, async (client, why, deadline) => {
+    if (call === 'unbind') return client.auth.unbind(principal, binding, why);
+    // They are read first, because the change may take away the caller's own verb.
+    const cautions = await cautionsOf(client, deadline, own);
+    const result = await client.auth.bind(principal, binding, why);
+    cautions.push(...conditionsIn(own.binding).flatMap(valueCautions));
+    for (const caution of cautions) input.output.note(caution);
+    return result;
+  });
   const state = call === 'bind' ? 'bound' : 'no longer bound';
-  const done = `${principal} is ${state} to ${describe(binding)}`;
-  return printChange(input, made, jsonOf({ principal, binding }), done);
+  const done = `${principal} is ${state} to ${describeBinding(own.binding)}`;
+  return printChange(input, made, jsonOf(own), done);
 }
 
 async function list(input: CommandInput): Promise<number> {
   const all = await reading(input, (client, deadline) => collect(client.auth.bindings(deadline)));
-  const rows = all.map(({ principal, binding }) => [principal, describe(binding)]);
+  const rows = all.map(({ principal, binding }) => [principal, describeBinding(binding)]);
+  for (const warning of alternativeWarnings(all)) input.output.note(warning);
   return printList(input, 'bindings', all.map(jsonOf), [['principal', 'bound to'], ...rows]);
 }
 
@@ -83,6 +157,8 @@ const OPTIONS = [
   optional('claim', anyText('CLAIM'), 'a claim, or a JSON Pointer to a nested one', 'sub'),
   optional('value', anyText('TEXT'), 'the claim must be exactly this'),
   optional('prefix', anyText('TEXT'), 'the claim must begin with this'),
+  repeated('and', anyText('CLAIM=TEXT'), 'this claim must be exactly this too; repeatable'),
+  repeated('and-prefix', anyText('CLAIM=TEXT'), 'this claim must begin with this too; repeatable'),
   optional('uri', anyText('URI'), 'a client certificate must have exactly this URI name'),
   optional('uri-prefix', anyText('URI'), 'its URI name must begin with this'),
   ...CHANGE_OPTIONS,
@@ -93,13 +169,20 @@ export const bindingCommands: readonly CommandSpec[] = [
     path: ['auth', 'bind'],
     scope: 'all',
     summary: 'let tokens with a claim, or certificates with a URI name, log in as a principal',
-    details: 'If several bindings match, an exact one wins, and then the longest.',
+    details:
+      'A token needs to match only one binding of a principal, but all claims of that binding. ' +
+      'If several bindings match, the one with the most claims wins, then an exact one, and ' +
+      'then the longest.',
     arguments: [PRINCIPAL],
     options: OPTIONS,
     examples: [
       {
         args: 'auth bind worker --issuer k8s --prefix system:serviceaccount:shop:',
         description: 'every service account of a namespace',
+      },
+      {
+        args: 'auth bind worker --issuer ci --claim repository --value shop/billing --and ref=main',
+        description: 'both claims must match',
       },
       { args: 'auth bind worker --uri spiffe://example.org/worker', description: 'a SPIFFE ID' },
     ],

@@ -37,6 +37,15 @@ export interface ListedIssuer {
   readonly fetchError: string | null;
 }
 
+export interface ClaimCondition {
+  /** A claim, or a JSON Pointer to a nested one. */
+  readonly claim: string;
+  /** A number or a boolean is written as in JSON, such as `'true'`. */
+  readonly value: string;
+  /** True to match everything that begins with `value`. */
+  readonly byPrefix?: boolean | undefined;
+}
+
 export interface Binding {
   /** The name of an issuer. Without one, `value` is a URI name of client certificates. */
   readonly issuerName?: string | undefined;
@@ -45,11 +54,16 @@ export interface Binding {
   readonly value: string;
   /** True to match everything that begins with `value`. */
   readonly byPrefix?: boolean | undefined;
+  /** Claims that must match too. They need feature level 10. */
+  readonly moreClaims?: readonly ClaimCondition[] | undefined;
 }
 
 export interface ListedBinding {
   readonly principal: string;
+  /** As `unbind` takes it. Several claims are packed into its `claim` and `value`. */
   readonly binding: Binding;
+  /** All its claims, if it has more than one. */
+  readonly claims?: readonly ClaimCondition[];
 }
 
 type Fields<Name extends keyof typeof Commands> = Omit<
@@ -87,21 +101,44 @@ export function issuerFields(name: string, terms: IssuerTerms): Fields<'IssuerSe
   };
 }
 
+function checkByPrefix(byPrefix: unknown = false): boolean {
+  if (typeof byPrefix === 'boolean') return byPrefix;
+  throw badRequest('by_prefix', 'byPrefix must be true or false');
+}
+
+function moreClaimsText(call: string, conditions: readonly ClaimCondition[]): string | null {
+  if (!Array.isArray(conditions)) throw badRequest('more_claims', 'moreClaims must be an array');
+  const items = Array.from(conditions, (each: ClaimCondition) => {
+    const { claim, value, byPrefix } = checkOptions(call, each, ['claim', 'value', 'byPrefix']);
+    return {
+      claim: checkGiven('claim', claim, CLAIM_NAME_BYTES_MAX),
+      value: checkGiven('value', value),
+      by_prefix: checkByPrefix(byPrefix),
+    };
+  });
+  return items.length === 0 ? null : JSON.stringify(items);
+}
+
 export function bindingFields(
   call: string,
   principal: string,
   binding: Binding,
 ): Fields<'BindingSet'> {
-  const given = checkOptions(call, binding, ['issuerName', 'claim', 'value', 'byPrefix']);
-  const { issuerName, claim, value, byPrefix = false } = given;
-  if (typeof byPrefix !== 'boolean')
-    throw badRequest('by_prefix', 'byPrefix must be true or false');
+  const given = checkOptions(call, binding, [
+    'issuerName',
+    'claim',
+    'value',
+    'byPrefix',
+    'moreClaims',
+  ]);
+  const { issuerName, claim, value, byPrefix, moreClaims = [] } = given;
   return {
     subject: checkAccessName('principal', principal),
     issuerName: issuerName === undefined ? null : checkAccessName('issuer_name', issuerName),
     claim: claim === undefined ? null : checkGiven('claim', claim, CLAIM_NAME_BYTES_MAX),
     value: checkGiven('value', value),
-    byPrefix,
+    byPrefix: checkByPrefix(byPrefix),
+    moreClaims: moreClaimsText(call, moreClaims),
   };
 }
 
@@ -120,5 +157,8 @@ export function bindingOf(row: Json): ListedBinding {
   const issuerName = textOrNull(row['issuer_name']);
   const ofToken = issuerName !== null && { issuerName, claim: String(row['claim']) };
   const binding = { ...ofToken, value: String(row['value']), byPrefix: row['by_prefix'] === true };
-  return { principal: String(row['principal']), binding };
+  const claims = rowsOf(row['claims'] ?? []).map(({ claim, value, by_prefix }) => {
+    return { claim: String(claim), value: String(value), byPrefix: by_prefix === true };
+  });
+  return { principal: String(row['principal']), binding, ...(claims.length > 0 && { claims }) };
 }

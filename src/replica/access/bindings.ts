@@ -1,10 +1,19 @@
-/**
- * Finds the binding that a token's claims or a certificate's URI names match. An exact
- * binding beats a prefix, a longer value beats a shorter one, and then their names decide.
- */
+/** Finds the binding that a token's claims or a certificate's URI names match. */
 import { Buffer } from 'node:buffer';
 import { type BindingRecord, bindingName } from '../../core/locks/access/records.js';
+import { type Condition, compareConditions, conditionsOf } from '../../schema/binding-claims.js';
 import type { Claims } from '../base/signed-token.js';
+
+interface Entry {
+  readonly record: BindingRecord;
+  readonly conditions: readonly Condition[];
+}
+
+/** A greater number may have been rounded when it was parsed, and would then match another. */
+function isComparable(value: unknown): boolean {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  return typeof value === 'string' || typeof value === 'boolean';
+}
 
 /**
  * Returns the values of a claim as text. A name that begins with a slash is a JSON Pointer (RFC
@@ -17,17 +26,13 @@ function valuesOf(claims: Claims, name: string): string[] {
     if (typeof found !== 'object' || found === null || !Object.hasOwn(found, step)) return [];
     found = Reflect.get(found, step);
   }
-  return [found]
-    .flat()
-    .filter((each) => typeof each === 'string' || Number.isSafeInteger(each))
-    .map(String);
+  return [found].flat().filter(isComparable).map(String);
 }
 
-function byPrecedence(left: BindingRecord, right: BindingRecord): number {
+function byPrecedence(left: Entry, right: Entry): number {
   return (
-    Number(left.byPrefix) - Number(right.byPrefix) ||
-    right.value.length - left.value.length ||
-    (bindingName(left) < bindingName(right) ? -1 : 1)
+    compareConditions(left.conditions, right.conditions) ||
+    (bindingName(left.record) < bindingName(right.record) ? -1 : 1)
   );
 }
 
@@ -35,12 +40,24 @@ function byPrecedence(left: BindingRecord, right: BindingRecord): number {
 export class Bindings {
   /** Maps an issuer and a claim to the lengths of the prefixes that are bound. */
   private readonly lengths = new Map<string, Map<string, Set<number>>>();
+  /** Each binding is filed under one condition: the one that the fewest earlier bindings have. */
+  private readonly entries = new Map<string, Entry[]>();
 
-  constructor(private readonly records: ReadonlyMap<string, BindingRecord>) {
-    for (const { issuer, claim, value, byPrefix } of records.values()) {
+  constructor(records: ReadonlyMap<string, BindingRecord>) {
+    for (const record of records.values()) {
+      const { issuer } = record;
+      const conditions = conditionsOf(record);
+      const filedAt = (each: Condition): Entry[] => this.filedAt(issuer, each);
+      const key = conditions.reduce((best, each) =>
+        filedAt(each).length < filedAt(best).length ? each : best,
+      );
+      const filed = filedAt(key);
+      filed.push({ record, conditions });
+      this.entries.set(bindingName({ issuer, ...key }), filed);
       const claims = this.lengths.get(issuer) ?? new Map<string, Set<number>>();
-      const lengths = claims.get(claim) ?? new Set<number>();
-      this.lengths.set(issuer, claims.set(claim, byPrefix ? lengths.add(value.length) : lengths));
+      const lengths = claims.get(key.claim) ?? new Set<number>();
+      if (key.byPrefix) lengths.add(key.value.length);
+      this.lengths.set(issuer, claims.set(key.claim, lengths));
     }
   }
 
@@ -52,29 +69,36 @@ export class Bindings {
     return this.best([''], () => uris.split(' '));
   }
 
-  private best(
-    issuers: readonly string[],
-    valuesAt: (claim: string) => string[],
-  ): BindingRecord | undefined {
-    const found: BindingRecord[] = [];
-    for (const issuer of issuers) {
-      for (const [claim, lengths] of this.lengths.get(issuer) ?? []) {
-        for (const text of valuesAt(claim))
-          found.push(...this.matches(issuer, claim, text, lengths));
-      }
-    }
-    return found.sort(byPrecedence)[0];
+  private filedAt(issuer: string, condition: Condition): Entry[] {
+    return this.entries.get(bindingName({ issuer, ...condition })) ?? [];
   }
 
-  private matches(
+  private best(
+    issuers: readonly string[],
+    textsAt: (claim: string) => string[],
+  ): BindingRecord | undefined {
+    const valuesAt = (claim: string): string[] =>
+      textsAt(claim).map((text) => Buffer.from(text).toString('latin1'));
+    const holds = ({ claim, value, byPrefix }: Condition): boolean =>
+      valuesAt(claim).some((each) => (byPrefix ? each.startsWith(value) : each === value));
+    const found: Entry[] = [];
+    for (const issuer of issuers) {
+      for (const [claim, lengths] of this.lengths.get(issuer) ?? []) {
+        for (const whole of valuesAt(claim))
+          found.push(...this.candidates(issuer, claim, whole, lengths));
+      }
+    }
+    return found.sort(byPrecedence).find(({ conditions }) => conditions.every(holds))?.record;
+  }
+
+  private candidates(
     issuer: string,
     claim: string,
-    text: string,
+    whole: string,
     lengths: ReadonlySet<number>,
-  ): BindingRecord[] {
-    const whole = Buffer.from(text).toString('latin1');
-    const find = (value: string, byPrefix: boolean): BindingRecord | [] =>
-      this.records.get(bindingName({ issuer, claim, value, byPrefix })) ?? [];
+  ): Entry[] {
+    const find = (value: string, byPrefix: boolean): Entry[] =>
+      this.filedAt(issuer, { claim, value, byPrefix });
     const fitting = [...lengths].filter((length) => length <= whole.length);
     return [
       find(whole, false),

@@ -168,6 +168,10 @@ export function reviewConnection(state: AccessContext, connection: Connection): 
     disconnect(state, connection, 0);
     return;
   }
+  const before = connection.identity;
+  if (before.kind === 'named' && identity.kind === 'named' && before.name !== identity.name) {
+    access.port.onPrincipalChanged?.(before.name, identity.name, connection.origin);
+  }
   bind(state, connection, identity);
   endForbiddenWatches(state, connection);
 }

@@ -12,6 +12,7 @@ import {
   TOKEN_ID_DIGITS,
   type TokenRecord,
 } from '../../core/locks/access/records.js';
+import { type Condition, conditionsOf } from '../../schema/binding-claims.js';
 import { CommandKind } from '../../schema/commands.js';
 import { snakeCase } from '../../schema/define.js';
 import { OutcomeCode } from '../../schema/errors.js';
@@ -143,6 +144,13 @@ function issuers({ machine, access }: ReadContext): Answer {
   };
 }
 
+function claimsJson(conditions: readonly Condition[]): Answer {
+  const claims = conditions.map(({ claim, value, byPrefix }) => {
+    return { claim: shown(claim), value: shown(value), by_prefix: byPrefix };
+  });
+  return claims.length > 1 ? { claims } : {};
+}
+
 function bindings({ machine }: ReadContext, read: PendingRead): Answer {
   const { rows, next } = page(machine.access, read, 'binding', (_, binding) => ({
     principal: binding.principal,
@@ -150,6 +158,7 @@ function bindings({ machine }: ReadContext, read: PendingRead): Answer {
     claim: shown(binding.claim) || null,
     value: shown(binding.value),
     by_prefix: binding.byPrefix,
+    ...claimsJson(conditionsOf(binding)),
   }));
   return { bindings: rows, next_cursor: next };
 }

@@ -140,6 +140,11 @@ export class ReplicaSecurity implements SecurityPort {
     this.transport.onRefused('client', 'certificate', address, certificateFault);
   }
 
+  onPrincipalChanged(before: string, now: string, { address }: Origin): void {
+    const caller = `a caller${address === '' ? '' : ` from ${address}`}`;
+    this.log.note(`${caller} is now bound to ${now}, and cannot renew what it holds as ${before}`);
+  }
+
   onUnauthenticated(cause: string, { address }: Origin): void {
     this.log.note(`refused a caller${address === '' ? '' : ` from ${address}`}: ${cause}`);
   }

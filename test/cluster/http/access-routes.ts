@@ -36,6 +36,10 @@ export async function driveAccessRoutes(client: HttpClient, base: string): Promi
   const binding = { issuer_name: 'ci', value: 'app:', by_prefix: true };
   await change('auth/issuers/ci', { ...TERMS, jwks: new TestIssuer().jwks });
   await change('auth/principals/app/bind', binding);
+  await change('auth/principals/app/bind', {
+    ...binding,
+    more_claims: '[{"claim":"a","value":"b"}]',
+  });
   for (const path of READS) await client.get(`${base}/v1/${path}`, { headers });
   await change('auth/principals/app/unbind', binding);
   await change('auth/issuers/ci/remove');

@@ -1,6 +1,8 @@
 /** The rules for issuers and bindings. Admission has checked an issuer's URL and keys. */
 
 import { byteText } from '../../../collections/byte-text.js';
+import { type Condition, packConditions } from '../../../schema/binding-claims.js';
+import { CLAIM_BYTES_MAX } from '../../../schema/identity-commands.js';
 import type { Command } from '../command.js';
 import {
   type Change,
@@ -10,6 +12,7 @@ import {
   subjectOf,
   tooMany,
 } from './change.js';
+import { readMoreClaims } from './more-claims.js';
 import { type BindingRecord, bindingName, ISSUERS_MAX } from './records.js';
 
 function noIssuer(name: string): RuleViolation {
@@ -46,12 +49,31 @@ export function removeIssuer(change: Change, command: Command): RuleViolation | 
   return null;
 }
 
+function moreClaimsOf({ bytes, moreClaimsOffset, moreClaimsBytes }: Command): Condition[] | null {
+  return readMoreClaims(byteText(bytes, moreClaimsOffset, moreClaimsBytes) || '[]');
+}
+
+/** Check the command with refuseMoreClaims first. */
 function bindingOf(command: Command): BindingRecord {
   const { bytes, byPrefix } = command;
   const issuer = byteText(bytes, command.issuerNameOffset, command.issuerNameBytes);
   const claim = byteText(bytes, command.claimOffset, command.claimBytes) || (issuer && 'sub');
   const value = byteText(bytes, command.valueOffset, command.valueBytes);
-  return { principal: subjectOf(command), issuer, claim, value, byPrefix };
+  const match = packConditions([{ claim, value, byPrefix }, ...(moreClaimsOf(command) ?? [])]);
+  return { principal: subjectOf(command), issuer, ...match };
+}
+
+function refuseMoreClaims(command: Command): RuleViolation | null {
+  const more = moreClaimsOf(command);
+  if (more === null) {
+    const form = '[{"claim":"ref","value":"main","by_prefix":false}]';
+    return invalid('more_claims', `give a JSON array with texts that are not empty, as ${form}`);
+  }
+  const { issuer, value } = bindingOf(command);
+  if (more.length > 0 && issuer === '') return invalid('more_claims', 'a claim needs an issuer');
+  if (value.length <= CLAIM_BYTES_MAX) return null;
+  const size = `${value.length} bytes; one binding can have ${CLAIM_BYTES_MAX}`;
+  return invalid('more_claims', `the claims and their values take ${size}`);
 }
 
 function refuseUri({ claim, value }: BindingRecord): RuleViolation | null {
@@ -62,6 +84,8 @@ function refuseUri({ claim, value }: BindingRecord): RuleViolation | null {
 
 export function setBinding(change: Change, command: Command): RuleViolation | null {
   const { access } = change;
+  const refusal = refuseMoreClaims(command);
+  if (refusal !== null) return refusal;
   const binding = bindingOf(command);
   const { principal, issuer } = binding;
   if (access.get('principal', principal) === undefined) {
@@ -82,6 +106,8 @@ export function hasBinding({ access }: Pick<Change, 'access'>, command: Command)
 
 /** Refuses a binding that does not exist, because the operator may believe that another is gone. */
 export function removeBinding(change: Change, command: Command): RuleViolation | null {
+  const refusal = refuseMoreClaims(command);
+  if (refusal !== null) return refusal;
   const binding = bindingOf(command);
   if (!hasBinding(change, command)) {
     return invalid('value', `${binding.principal} has no such binding`);

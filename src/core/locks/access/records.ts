@@ -53,6 +53,7 @@ export interface BindingRecord {
   readonly principal: string;
   /** The name of an issuer. It and `claim` are '' for a URI name of a certificate. */
   readonly issuer: string;
+  /** Several claims are packed into this and `value`, by packConditions. */
   readonly claim: string;
   readonly value: string;
   readonly byPrefix: boolean;

@@ -84,11 +84,20 @@ export const ACCESS_SCHEMAS: Properties = {
       }),
     ),
   }),
-  BindingPage: page('bindings', {
-    ...each(['principal', 'value'], TEXT),
-    ...each(['issuer_name', 'claim'], nullable(TEXT)),
-    by_prefix: FLAG,
-  }),
+  BindingPage: page(
+    'bindings',
+    {
+      ...each(['principal', 'value'], TEXT),
+      ...each(['issuer_name', 'claim'], nullable(TEXT)),
+      by_prefix: FLAG,
+    },
+    {
+      claims: {
+        ...list(object({ claim: TEXT, value: TEXT, by_prefix: FLAG })),
+        description: 'all its claims, if it has several; claim and value then hold them packed',
+      },
+    },
+  ),
   RolePage: page('roles', { role: TEXT, rules: RULES }),
   QuotaPage: page('quotas', {
     scope: openEnum(Object.keys(QUOTA_SCOPES)),

@@ -26,6 +26,7 @@ t.test('every kind of record is made once and removed once', async (t) => {
   main.change(Commands.PrincipalSet, { subject: 'ann', login: 'token' });
   for (const keys of [jwks, `${jwks} `]) main.change(Commands.IssuerSet, { ...issuer, jwks: keys });
   main.change(Commands.BindingSet, binding);
+  main.change(Commands.BindingSet, { ...binding, moreClaims: '[{"claim":"ref","value":"ä"}]' });
   main.change(Commands.QuotaSet, { scope: 'lock', subject: 'a/b', rateMax: 5 });
   main.change(Commands.PolicySet, { subject: 'a/', ttlMsMax: 5_000, fencing: 'best-effort' });
   main.change(Commands.SettingsSet, {
@@ -36,7 +37,7 @@ t.test('every kind of record is made once and removed once', async (t) => {
   main.change(Commands.Disable, { name: 'a/b' });
   shards.pass();
   t.strictSame(s1.config, main.config);
-  t.equal(s1.config.length, before.length + 9);
+  t.equal(s1.config.length, before.length + 10);
   t.ok(s1.accepts(token));
   const copy = savedCopy(s1.machine, new Uint8Array(16).fill(s1.idByte));
   t.equal(copy.digest(), s1.machine.digest(), 'a change that is longer than a row is saved');
