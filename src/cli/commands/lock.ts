@@ -116,6 +116,7 @@ async function run(input: CommandInput): Promise<number> {
     let cancelNote = (): void => undefined;
     try {
       client = await connections.connect(signal);
+      if (standby) watchTokenExpiry(connections.context, input, 0);
       if (!lock.skipsIfBusy) cancelNote = scheduleWaitNote(client, lock, input.output);
       const more = { deadlineMs: options.timeoutMs, signal, owner: turn.owner };
       const lease = await acquire(client, lock, more);
@@ -124,7 +125,7 @@ async function run(input: CommandInput): Promise<number> {
       if (waitedMs > WAIT_NOTE_MS && !lock.skipsIfBusy) {
         input.output.note(`got ${lock.names.join(', ')} after ${formatDuration(waitedMs)}`);
       }
-      watchTokenExpiry(connections.context, input, lease.holdMsMax);
+      if (!standby) watchTokenExpiry(connections.context, input, lease.holdMsMax);
       return commandLeaseOf(lease, lock, turn, input.output);
     } catch (error) {
       cancelNote();
