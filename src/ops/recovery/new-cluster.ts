@@ -51,7 +51,7 @@ import { demandEmpty, writeWhole } from './whole-directory.js';
 
 /** The snapshot chunk size. A restored state is small, because it has no leases. */
 const CHUNK_BYTES = 1 << 20;
-/** More than a new state store takes. */
+/** More than a new log or state store takes. */
 const STATE_ROOM_BYTES = 2 << 20;
 
 export interface NewClusterPlan {
@@ -170,6 +170,7 @@ function writeMember(
   const { clusterId, members } = record;
   const { term } = entry;
   fs.mkdirSync(logDirectory(dataDirectory), { recursive: true });
+  demandRoom(dataDirectory);
   writeFirstRecord(logDirectory(dataDirectory), entry, machine.appliedIndex, keys);
   const state = {
     clusterId,
