@@ -33,6 +33,8 @@ export const SPACE_POLL_MS = 250;
 export const SPACE_POLL_AMPLE_MS = 2_000;
 export const SPACE_AMPLE_BYTES = 8 * 2 ** 30;
 export const BALLAST_PAUSE_MS = 60_000;
+/** A disk with fewer free inodes is low. Snapshots and log segments are new files. */
+export const FREE_INODES_LOW = 256;
 
 /** How long a leader waits for a node of another shard, and keeps an unused connection to it. */
 export const SHARD_LINK_ANSWER_MS = 2_000;

@@ -186,6 +186,7 @@ export class Node {
       entropy: new SystemEntropy(),
       turn: this.turn,
       freeMib: () => this.space.freeMib,
+      lacksInodes: () => this.space.lacksInodes,
       version: this.version,
       httpPort: options.http?.port,
       transportStatus: () => ({ ...security.status(), encrypted: this.encryption !== null }),

@@ -69,6 +69,8 @@ export interface ReplicaOptions {
   readonly security?: SecurityPort;
   /** Free space on the disk of the log in MiB, 0 when it is not known; asked at each tick. */
   freeMib?(): number;
+  /** True if the disk is low because it has too few inodes. */
+  lacksInodes?(): boolean;
   /** The node's HTTP port, which `shard add` puts into the layout. */
   readonly httpPort?: number | undefined;
   /** Holdfast's version, for the node's report. */

@@ -24,8 +24,9 @@ export function checkFreeSpace(state: DiskContext, ticks: number): void {
   freeSpace.ownMib = options.freeMib?.() ?? 0;
   const wasLow = freeSpace.isLow;
   freeSpace.isLow = isBelow(freeSpace.ownMib, wasLow);
-  // Request a snapshot, which allows older log segments and history to be deleted.
-  if (freeSpace.isLow && !wasLow) {
+  // Request a snapshot, which allows older log segments and history to be deleted. That frees few
+  // inodes, and the node would end if it found none for the snapshot.
+  if (freeSpace.isLow && !wasLow && options.lacksInodes?.() !== true) {
     state.compaction.wantedIndex = Math.max(state.compaction.wantedIndex, state.appliedIndex);
   }
   if (raft.role !== Role.Leader) {

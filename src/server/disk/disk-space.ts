@@ -11,6 +11,7 @@ import type { Logger } from '../../observe/logger.js';
 import { giveBallastBack, growBallast, readSpace, type Space } from '../../storage/log/ballast.js';
 import {
   BALLAST_PAUSE_MS,
+  FREE_INODES_LOW,
   SPACE_AMPLE_BYTES,
   SPACE_POLL_AMPLE_MS,
   SPACE_POLL_MS,
@@ -56,7 +57,10 @@ export class DiskSpace {
   ballastBytes = 0;
   /** Bytes that the ballast lacks. */
   missingBytes = 0;
+  /** Stays set until twice FREE_INODES_LOW are free. */
+  lacksInodes = false;
   private ticker: NodeJS.Timeout | null = null;
+  private freeInodes = Number.POSITIVE_INFINITY;
   private isKnown = false;
   private isBusy = false;
   /** Earliest time of the next attempt to create the ballast. */
@@ -66,9 +70,10 @@ export class DiskSpace {
 
   constructor(private readonly options: DiskSpaceOptions) {}
 
-  /** Free MiB assuming a complete ballast, at least 1; 0 if unknown. */
+  /** Free MiB assuming a complete ballast, at least 1; 0 if unknown. Without inodes it is 1. */
   get freeMib(): number {
     if (!this.isKnown) return 0;
+    if (this.lacksInodes) return 1;
     return Math.max(1, Math.floor((this.freeBytes - this.missingBytes) / MIB));
   }
 
@@ -128,9 +133,11 @@ export class DiskSpace {
 
   private async measure(): Promise<void> {
     const { device, snapshotBytes, hasBallast = true } = this.options;
-    const { freeBytes, ballastBytes } = await device.read();
+    const { freeBytes, freeInodes, ballastBytes } = await device.read();
     this.isKnown = true;
     this.freeBytes = freeBytes;
+    this.freeInodes = freeInodes;
+    this.lacksInodes = freeInodes < (this.lacksInodes ? 2 : 1) * FREE_INODES_LOW;
     this.ballastBytes = ballastBytes;
     this.missingBytes = hasBallast ? Math.max(0, ballastFor(snapshotBytes()) - ballastBytes) : 0;
   }
@@ -146,6 +153,9 @@ export class DiskSpace {
         logger.warn(fields, 'the disk is low: not enough free space for the ballast'),
       );
       if (ballastBytes > 0) await this.measure();
+    } else if (this.lacksInodes) {
+      const text = 'the disk is low: not enough free inodes; delete files on its file system';
+      this.logOnChange('inodes', () => logger.warn({ freeInodes: this.freeInodes }, text));
     } else if (missingBytes === 0) {
       const text = ballastBytes > 0 ? `${SPACE_IS_OK}, and the ballast is complete` : SPACE_IS_OK;
       this.logOnChange('whole', () => logger.info(fields, text));

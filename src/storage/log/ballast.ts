@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { freeBytesIn } from '../free-space.js';
+import { freeBytesIn, freeInodesIn } from '../free-space.js';
 
 const CHUNK_BYTES = 1 << 20;
 const execute = promisify(execFile);
@@ -26,17 +26,18 @@ export function giveBallastBack(dataDirectory: string): boolean {
 /** Free space for an unprivileged user, and the size of the ballast. */
 export interface Space {
   readonly freeBytes: number;
+  readonly freeInodes: number;
   readonly ballastBytes: number;
 }
 
 /** Rejects with the system's error. */
 export async function readSpace(dataDirectory: string): Promise<Space> {
-  const freeBytes = freeBytesIn(await fs.promises.statfs(dataDirectory));
+  const stats = await fs.promises.statfs(dataDirectory);
   const ballastBytes = await fs.promises.stat(fileOf(dataDirectory)).then(
     ({ size }) => size,
     () => 0, // it is not there
   );
-  return { freeBytes, ballastBytes };
+  return { freeBytes: freeBytesIn(stats), freeInodes: freeInodesIn(stats), ballastBytes };
 }
 
 /** Grows the ballast to `bytes` of allocated blocks. Rejects if that fails. */

@@ -9,7 +9,7 @@ import {
   SEGMENT_BYTES_MAX,
 } from '../../../src/limits.js';
 import { ballastFor, DiskSpace, spaceDevice } from '../../../src/server/disk/disk-space.js';
-import { BALLAST_PAUSE_MS } from '../../../src/server/limits.js';
+import { BALLAST_PAUSE_MS, FREE_INODES_LOW } from '../../../src/server/limits.js';
 import { giveBallastBack, readSpace, writeBallast } from '../../../src/storage/log/ballast.js';
 
 const MIB = 1 << 20;
@@ -20,6 +20,7 @@ const ROOMY_MIB = LOG_FREE_BYTES_RECOVERED / MIB;
 /** A disk that others fill. */
 class Disk {
   ballastBytes = 0;
+  freeInodes = Number.POSITIVE_INFINITY;
   snapshotBytes = 0;
   nowMs = 0;
   grown = 0;
@@ -35,7 +36,11 @@ class Disk {
       device: {
         read: async () => {
           const { ballastBytes } = this;
-          return { freeBytes: this.freeBytes - ballastBytes, ballastBytes };
+          return {
+            freeBytes: this.freeBytes - ballastBytes,
+            freeInodes: this.freeInodes,
+            ballastBytes,
+          };
         },
         grow: async (bytes) => {
           this.grown += 1;
@@ -89,6 +94,20 @@ t.test('the ballast is created if there is room, and freed when space runs out',
     'the disk is low: not enough free space for the ballast',
   ];
   t.strictSame(disk.said, [whole, low, whole], 'each is said once');
+});
+
+t.test('a disk with few inodes is low, until it has twice as many', async (t) => {
+  const disk = new Disk(4_096 * MIB);
+  const isLowWith = async (freeInodes: number): Promise<boolean> => {
+    disk.freeInodes = freeInodes;
+    await disk.space.look();
+    return disk.space.freeMib < LOW_MIB;
+  };
+  t.equal(await isLowWith(FREE_INODES_LOW), false);
+  t.equal(await isLowWith(FREE_INODES_LOW - 1), true);
+  t.match(disk.said.at(-1), /not enough free inodes/);
+  t.equal(await isLowWith(2 * FREE_INODES_LOW - 1), true);
+  t.equal(await isLowWith(2 * FREE_INODES_LOW), false);
 });
 
 t.test('the start measures the disk, but does not wait for the ballast', async (t) => {
