@@ -5,6 +5,9 @@
  * Each 256 KiB page is divided into slots of one size class, and an empty page can be reused for
  * any class. A live slot starts with its length and a live bit; a free slot links to the next free
  * one.
+ *
+ * A few strings could keep many pages in use. Such a sparse page is packed: its strings move to a
+ * small array, and keep their handles. It is unpacked when its class needs room again.
  */
 
 import { assert } from './assert.js';
@@ -14,8 +17,15 @@ export const STRING_BYTES_MAX = 2_048;
 export const PAGE_BYTES = 1 << 18;
 /** 16 GiB, which keeps handles below 2^31. Exceeding it ends the node. */
 const PAGES_MAX = 1 << 16;
+export const STORE_BYTES_MAX = PAGES_MAX * PAGE_BYTES;
 /** Empty pages kept for the next class that needs one; more are given back to the system. */
 const EMPTY_PAGES_KEPT = 4;
+
+/** Every store may have these pages anyway: one for each size class, and the cached empty ones. */
+export const SPARE_BYTES = 32 * PAGE_BYTES;
+/** One call of packSparse looks at this many pages, and packs at most that many. */
+const PACK_VISITS_MAX = 4_096;
+const PACKS_MAX = 32;
 
 /** Slots start at multiples of a granule; a handle is a page number and a granule in it. */
 const GRANULE_SHIFT = 3;
@@ -67,13 +77,32 @@ class Page {
   /** Links in the class's list of pages with free slots; NONE at the ends. */
   previous = NONE;
   next = NONE;
-  /** True while the page is in that list. */
+  /** True while the page is in that list, or in the class's list of packed pages. */
   isListed = false;
+  /** For a packed page: where each of its slots started before, in ascending order. */
+  origins: Int32Array | null = null;
+}
 
-  hold(bytes: Uint8Array): void {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer);
+/** Where the slot of `handle` starts in the page's bytes. */
+function startOf({ origins, slotBytes }: Page, handle: number): number {
+  const origin = (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT;
+  if (origins === null) return origin;
+  let [low, high] = [0, origins.length - 1];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (origins[middle]! < origin) low = middle + 1;
+    else high = middle;
   }
+  assert(origins[low] === origin, 'use a live handle');
+  return low * slotBytes;
+}
+
+function listOf({ sizeClass, origins }: Page): number {
+  return origins === null ? sizeClass : CLASSES + sizeClass;
+}
+
+function isLiveAt(bytes: Uint8Array, start: number): boolean {
+  return (bytes[start + 1]! & (LIVE >> 8)) !== 0;
 }
 
 /** The length in a slot's header. Asserts that the slot is live. */
@@ -89,21 +118,43 @@ export class ByteStore {
   /** Page numbers without strings: `empty` pages keep their memory, `vacant` ones do not. */
   private readonly empty: number[] = [];
   private readonly vacant: number[] = [];
-  /** First page with a free slot, per class. */
-  private readonly firstPartial = new Int32Array(CLASSES);
+  /** The first page with a free slot of each class, and then the first packed page of each. */
+  private readonly firstListed = new Int32Array(2 * CLASSES);
   /** Keeps the most recently compared source array reachable. */
   private readonly sources = new Viewer();
   private slotBytesLive = 0;
-  private pagesHeld = 0;
+  private pageBytesHeld = 0;
+  /** The page that packSparse looked at last. */
+  private packedUpTo = NONE;
 
   /** Bytes of the slots that live strings occupy, rounding included. */
   get bytesUsed(): number {
     return this.slotBytesLive;
   }
 
-  /** Pages of PAGE_BYTES that the store holds memory for. */
-  get pageCount(): number {
-    return this.pagesHeld;
+  /** Bytes of all pages. */
+  get bytesHeld(): number {
+    return this.pageBytesHeld;
+  }
+
+  /** True when so few handles are left that the store must not grow. */
+  get isNearlyFull(): boolean {
+    return this.pages.length - this.vacant.length > PAGES_MAX * 0.9;
+  }
+
+  /**
+   * Packs some sparse pages, until bytesHeld ≤ 2 × bytesUsed + SPARE_BYTES. Results of pageOf and
+   * offsetOf from before and after this call do not go together.
+   */
+  packSparse(): void {
+    for (let [visits, packs] = [0, 0]; visits < PACK_VISITS_MAX && packs < PACKS_MAX; visits += 1) {
+      if (this.pageBytesHeld <= 2 * this.slotBytesLive + SPARE_BYTES) return;
+      this.packedUpTo = (this.packedUpTo % (this.pages.length - 1)) + 1;
+      const page = this.pages[this.packedUpTo]!;
+      if (page.live === 0 || 2 * page.live * page.slotBytes >= page.bytes.length) continue;
+      this.pack(page, this.packedUpTo);
+      packs += 1;
+    }
   }
 
   /**
@@ -114,7 +165,7 @@ export class ByteStore {
     assert(length >= 0 && length <= STRING_BYTES_MAX, 'store a string of 0 to 2048 bytes');
     assert(offset >= 0 && offset + length <= source.length, 'store a range inside its source');
     const sizeClass = CLASS_BY_GRANULES[(length + HEADER_BYTES + 7) >> GRANULE_SHIFT]!;
-    let number = this.firstPartial[sizeClass]!;
+    let number = this.firstListed[sizeClass]!;
     if (number === NONE) number = this.openPage(sizeClass);
     const page = this.pages[number]!;
     const start = this.takeSlot(page);
@@ -132,12 +183,9 @@ export class ByteStore {
     const number = handle >>> PAGE_GRANULE_BITS;
     const page = this.pageAt(number);
     const granule = handle & PAGE_GRANULE_MASK;
-    const start = granule << GRANULE_SHIFT;
+    const start = startOf(page, handle);
     const bytes = page.bytes;
-    assert(
-      start % page.slotBytes === 0 && (bytes[start + 1]! & 0x80) !== 0,
-      'release a live handle',
-    );
+    assert(start % page.slotBytes === 0 && isLiveAt(bytes, start), 'release a live handle');
     bytes[start] = 0;
     bytes[start + 1] = 0;
     bytes[start + 2] = page.freed & 0xff;
@@ -152,7 +200,7 @@ export class ByteStore {
   /** Bytes of the string, 0 to STRING_BYTES_MAX. */
   lengthOf(handle: number): number {
     const page = this.pageAt(handle >>> PAGE_GRANULE_BITS);
-    return lengthAt(page.bytes, (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT);
+    return lengthAt(page.bytes, startOf(page, handle));
   }
 
   /** What the string adds to bytesUsed. */
@@ -167,7 +215,7 @@ export class ByteStore {
 
   /** Where in its page the string starts. */
   offsetOf(handle: number): number {
-    return ((handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT) + HEADER_BYTES;
+    return startOf(this.pageAt(handle >>> PAGE_GRANULE_BITS), handle) + HEADER_BYTES;
   }
 
   /** A copy of the string that the caller owns. For cold paths: it allocates. */
@@ -178,16 +226,18 @@ export class ByteStore {
 
   /** True when the string is the `length` bytes of `source` from `offset`. */
   equals(handle: number, source: Uint8Array, offset: number, length: number): boolean {
-    const { bytes, view } = this.pageAt(handle >>> PAGE_GRANULE_BITS);
-    const start = (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT;
+    const page = this.pageAt(handle >>> PAGE_GRANULE_BITS);
+    const { bytes, view } = page;
+    const start = startOf(page, handle);
     if (lengthAt(bytes, start) !== length) return false;
     return areFewEqual(view, start + HEADER_BYTES, this.sources.of(source), offset, length);
   }
 
   /** Copies the string to `at` in `target`, which must be large enough. Returns its length. */
   copyTo(handle: number, target: DataView, at: number): number {
-    const { bytes, view } = this.pageAt(handle >>> PAGE_GRANULE_BITS);
-    const start = (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT;
+    const page = this.pageAt(handle >>> PAGE_GRANULE_BITS);
+    const { bytes, view } = page;
+    const start = startOf(page, handle);
     const length = lengthAt(bytes, start);
     copyFew(target, at, view, start + HEADER_BYTES, length);
     return length;
@@ -205,8 +255,9 @@ export class ByteStore {
 
   /** Compares the string with `length` bytes of `source` from `offset`, like compare. */
   compareTo(handle: number, source: Uint8Array, offset: number, length: number): number {
-    const bytes = this.pageAt(handle >>> PAGE_GRANULE_BITS).bytes;
-    const start = (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT;
+    const page = this.pageAt(handle >>> PAGE_GRANULE_BITS);
+    const { bytes } = page;
+    const start = startOf(page, handle);
     const ownLength = lengthAt(bytes, start);
     const common = Math.min(ownLength, length);
     const from = start + HEADER_BYTES;
@@ -237,8 +288,10 @@ export class ByteStore {
     return start;
   }
 
-  /** Gives an empty page, or new memory, to a class; returns the page's number. */
+  /** Gives a class one of its packed pages, an empty page or new memory; returns its number. */
   private openPage(sizeClass: number): number {
+    const packed = this.firstListed[CLASSES + sizeClass]!;
+    if (packed !== NONE) return this.unpack(this.pages[packed]!, packed);
     let number = this.empty.pop() ?? NONE;
     if (number === NONE) number = this.addPage();
     const page = this.pages[number]!;
@@ -257,34 +310,72 @@ export class ByteStore {
       assert(number < PAGES_MAX, 'keep a byte store below 16 GiB');
       this.pages.push(new Page());
     }
-    this.pages[number]!.hold(new Uint8Array(PAGE_BYTES));
-    this.pagesHeld += 1;
+    this.hold(this.pages[number]!, new Uint8Array(PAGE_BYTES), null);
+    return number;
+  }
+
+  private hold(page: Page, bytes: Uint8Array, origins: Int32Array | null): void {
+    this.pageBytesHeld += bytes.length - page.bytes.length;
+    page.bytes = bytes;
+    page.view = new DataView(bytes.buffer);
+    page.origins = origins;
+  }
+
+  private pack(page: Page, number: number): void {
+    const { bytes: old, origins: former, slotBytes } = page;
+    const [bytes, origins] = [new Uint8Array(page.live * slotBytes), new Int32Array(page.live)];
+    for (let [start, count] = [0, 0]; count < page.live; start += slotBytes) {
+      if (!isLiveAt(old, start)) continue;
+      origins[count] = former === null ? start : former[start / slotBytes]!;
+      bytes.set(old.subarray(start, start + slotBytes), count * slotBytes);
+      count += 1;
+    }
+    if (page.isListed) this.unlist(page);
+    this.hold(page, bytes, origins);
+    this.list(page, number);
+  }
+
+  private unpack(page: Page, number: number): number {
+    const { bytes: old, slotBytes } = page;
+    const bytes = new Uint8Array(PAGE_BYTES);
+    page.origins?.forEach((origin, at) => {
+      bytes.set(old.subarray(at * slotBytes, (at + 1) * slotBytes), origin);
+    });
+    page.freed = 0;
+    for (let start = 0; start < page.fresh; start += slotBytes) {
+      if (isLiveAt(bytes, start)) continue;
+      bytes[start + 2] = page.freed & 0xff;
+      bytes[start + 3] = page.freed >> 8;
+      page.freed = (start >> GRANULE_SHIFT) + 1;
+    }
+    this.unlist(page);
+    this.hold(page, bytes, null);
+    this.list(page, number);
     return number;
   }
 
   /** Removes an empty page from its class, and caches or frees its memory. */
   private closePage(page: Page, number: number): void {
     if (page.isListed) this.unlist(page);
-    if (this.empty.length < EMPTY_PAGES_KEPT) {
+    if (this.empty.length < EMPTY_PAGES_KEPT && page.origins === null) {
       this.empty.push(number);
       return;
     }
-    page.hold(NO_PAGE);
+    this.hold(page, NO_PAGE, null);
     this.vacant.push(number);
-    this.pagesHeld -= 1;
   }
 
   private list(page: Page, number: number): void {
-    const first = this.firstPartial[page.sizeClass]!;
+    const first = this.firstListed[listOf(page)]!;
     page.previous = NONE;
     page.next = first;
     if (first !== NONE) this.pages[first]!.previous = number;
-    this.firstPartial[page.sizeClass] = number;
+    this.firstListed[listOf(page)] = number;
     page.isListed = true;
   }
 
   private unlist(page: Page): void {
-    if (page.previous === NONE) this.firstPartial[page.sizeClass] = page.next;
+    if (page.previous === NONE) this.firstListed[listOf(page)] = page.next;
     else this.pages[page.previous]!.next = page.next;
     if (page.next !== NONE) this.pages[page.next]!.previous = page.previous;
     page.isListed = false;

@@ -34,6 +34,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
     state.lastTickUs += due * TICK_MS * US_PER_MS;
     checkFreeSpace(state, ticks);
     leaveSlowDisk(state);
+    state.machine.packStrings();
   }
   expireCallers(state, nowUs);
   expireReads(state, nowUs);

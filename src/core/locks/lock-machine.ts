@@ -86,6 +86,7 @@ export class LockMachine extends MachineReader {
     state.events.clear();
     state.completions.clear();
     state.releasePassingNames();
+    state.store.packSparse();
     if (!state.isDrained) {
       state.checkedLocks.clear();
       state.checkedSessions.clear();
@@ -177,6 +178,11 @@ export class LockMachine extends MachineReader {
    */
   flushDigest(recordsMax: number): boolean {
     return flushDigest(this.state, recordsMax);
+  }
+
+  /** Frees some of the memory between strings, as the start of each entry does. */
+  packStrings(): void {
+    this.state.store.packSparse();
   }
 
   /** Rehashes up to `slotsMax` records between entries. Returns how many were corrupted. */

@@ -1,9 +1,16 @@
 /** A byte store gives back what was put in, keeps strings apart and reuses their room. */
 
 import t from 'tap';
-import { ByteStore, PAGE_BYTES, STRING_BYTES_MAX } from '../../../src/collections/byte-store.js';
+import {
+  ByteStore,
+  PAGE_BYTES,
+  SPARE_BYTES,
+  STRING_BYTES_MAX,
+} from '../../../src/collections/byte-store.js';
 import { Prng } from '../../../src/collections/prng.js';
 import { fc } from '../../repo/fast-check.js';
+
+const pagesOf = (store: ByteStore): number => store.bytesHeld / PAGE_BYTES;
 
 function stored(store: ByteStore, text: string): number {
   const bytes = Buffer.from(text);
@@ -138,10 +145,10 @@ t.test('memory is bounded by the live data, and empty pages serve any size', asy
     const least = 3_000 * (size + 2);
     t.ok(store.bytesUsed >= least && store.bytesUsed <= 1.25 * least + 3_000 * 7, `${size} bytes`);
     const pages = Math.ceil(store.bytesUsed / (PAGE_BYTES - STRING_BYTES_MAX));
-    t.ok(store.pageCount <= Math.max(pages, 4), `${store.pageCount} pages`, { pages });
+    t.ok(pagesOf(store) <= Math.max(pages, 4), `${pagesOf(store)} pages`, { pages });
     for (const handle of handles) store.release(handle);
     t.equal(store.bytesUsed, 0);
-    t.ok(store.pageCount <= 4, 'pages go back');
+    t.ok(pagesOf(store) <= 4, 'pages go back');
   }
 });
 
@@ -166,8 +173,8 @@ t.test('a page is opened only when no page of the class has room', async (t) => 
     }
     liveMax = Math.max(liveMax, handles.length);
     const pages = Math.ceil(liveMax / slotsInPage);
-    if (store.pageCount > pages) t.fail(`${store.pageCount} pages, wanted ${pages}`);
-    if (store.pageCount > pages) break;
+    if (pagesOf(store) > pages) t.fail(`${pagesOf(store)} pages, wanted ${pages}`);
+    if (pagesOf(store) > pages) break;
   }
   t.ok(liveMax > 1_500, 'many pages were in use');
   t.equal(new Set(handles).size, handles.length);
@@ -184,7 +191,37 @@ t.test('millions of cycles over thousands of names use the memory of one', async
     const place = prng.below(handles.length);
     if (handles[place] !== 0) store.release(handles[place]!);
     handles[place] = store.store(source, 0, prng.below(40));
-    if (cycle === 100_000) pagesAfterFirst = store.pageCount;
+    if (cycle === 100_000) pagesAfterFirst = pagesOf(store);
   }
-  t.ok(store.pageCount <= pagesAfterFirst + 1, `${store.pageCount} pages`, { pagesAfterFirst });
+  t.ok(pagesOf(store) <= pagesAfterFirst + 1, `${pagesOf(store)} pages`, { pagesAfterFirst });
+});
+
+t.test('after any history, the pages follow the strings, which keep their handles', async (t) => {
+  const store = new ByteStore();
+  const prng = new Prng(3);
+  const live = new Map<number, string>();
+  let serial = 0;
+  for (const length of [1_024, 760, 100, 1_024, 510, 760, 2_048, 1_024]) {
+    const count = Math.min(40_000, Math.floor((2 * SPARE_BYTES) / length));
+    for (let at = 0; at < count; at += 1) {
+      const text = `${++serial}`.padEnd(length - prng.below(4), '.');
+      const handle = stored(store, text);
+      if (live.has(handle)) t.fail('a handle was given out twice');
+      live.set(handle, text);
+    }
+    for (const [handle, text] of live) {
+      if (prng.below(Number.parseInt(text, 10) > serial - count ? 100 : 2) === 0) continue;
+      store.release(handle);
+      live.delete(handle);
+    }
+    for (let step = 0; step < 4; step += 1) store.packSparse();
+    t.ok(store.bytesHeld <= 2 * store.bytesUsed + SPARE_BYTES, `${store.bytesHeld} bytes`);
+    const isKept = ([handle, text]: [number, string]): boolean =>
+      `${Buffer.from(store.copyOf(handle))}` === text &&
+      store.equals(handle, Buffer.from(text), 0, text.length) &&
+      store.compareTo(handle, Buffer.from(text), 0, text.length) === 0;
+    t.ok(live.size > 50 && [...live].every(isKept), `the strings after those of ${length} bytes`);
+  }
+  for (const handle of live.keys()) store.release(handle);
+  t.strictSame([store.bytesUsed, pagesOf(store) <= 4], [0, true]);
 });

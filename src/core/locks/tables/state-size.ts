@@ -2,7 +2,7 @@
  * Estimates the memory that the lock state takes, in all and for each principal. The leader uses
  * the estimate to refuse new state before it is logged. Applying an entry never depends on it.
  */
-import { PAGE_BYTES } from '../../../collections/byte-store.js';
+import { SPARE_BYTES, STORE_BYTES_MAX } from '../../../collections/byte-store.js';
 import type { Command } from '../command.js';
 import type { MachineState } from '../machine-state.js';
 import type { ClaimTable } from './claim-table.js';
@@ -11,8 +11,6 @@ import { type PrincipalCounts, ROW_BYTES } from './usage.js';
 
 /** A lease or a wait needs these rows for each of its names. */
 export const NAME_ROW_BYTES = ROW_BYTES.claim + ROW_BYTES.lock;
-/** Every node has these pages anyway: one for each size class, and the cached empty ones. */
-const PAGES_SPARE = 32;
 
 /** Counts a new lease or wait for its principal, whose counts it returns. */
 export function chargeClaim(state: MachineState, claims: ClaimTable, row: number): PrincipalCounts {
@@ -52,8 +50,9 @@ export function metadataGrowth({ leases, store, access }: MachineState, renewal:
  */
 export function stateBytes(state: MachineState): number {
   const { store, locks, leases, waits, sessions, results, owners } = state;
-  // A page is freed only with its last string. Copies of the state have no such gaps.
-  const strings = Math.max(store.bytesUsed, ((store.pageCount - PAGES_SPARE) * PAGE_BYTES) / 2);
+  // The gaps in pages count only until they are packed. Copies of the state have no such gaps.
+  const heldBytes = store.isNearlyFull ? 2 * STORE_BYTES_MAX : store.bytesHeld - SPARE_BYTES;
+  const strings = Math.max(store.bytesUsed, heldBytes / 2);
   return (
     strings +
     locks.count * ROW_BYTES.lock +

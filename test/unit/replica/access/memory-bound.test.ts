@@ -2,6 +2,7 @@
 import t from 'tap';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
+import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
 import { type Caller, LoneLeader, outcomeOf, tally, times } from './lone-leader.js';
 
 const BOUND = 1 << 19;
@@ -108,4 +109,26 @@ t.test('a take-over works at the bound, but repeating it cannot outgrow it', asy
   t.ok(count > 10, `${count} take-overs`);
   t.equal(outcomeOf(reply), 'LIMIT memory');
   t.ok(stateBytes(node) < 1.15 * BOUND);
+});
+
+t.test('a few leases that are left of many count for no more than their size', async (t) => {
+  const node = new LoneLeader({ resultRetentionMs: 1_000 }, Infinity, null, 1, 12 << 20);
+  const send = (operations: PackValue[][]) =>
+    times(Math.ceil(operations.length / 500), (at) =>
+      node.root.burst(operations.slice(500 * at, 500 * (at + 1))),
+    ).flat();
+  const kept: Uint8Array[] = [];
+  let busy = send(times(4_000, (at) => node.acquire(`${at}`, { metadata, ttlMs: 600_000 }))).map(
+    ({ fields }) => fields[0] as Uint8Array,
+  );
+  for (const length of [890, 760, 630, 510, 440, 380]) {
+    kept.push(...busy.filter((_, at) => at % 200 === 0));
+    busy = busy.filter((_, at) => at % 200 !== 0);
+    const shorter = metadata.subarray(0, length);
+    send(busy.map((lease) => operationOf(Commands.Renew, { lease, metadata: shorter })));
+  }
+  send(busy.map(release));
+  node.pass(2_000);
+  t.ok(stateBytes(node) < 1 << 20, `${kept.length} leases count as ${stateBytes(node)} bytes`);
+  t.same(tally(send(kept.map(release))), { OK: kept.length });
 });
