@@ -179,6 +179,8 @@ assertLimit(BATCHES_IN_FLIGHT_MAX < LOG_APPENDS_PAUSE, 'the log queue holds ever
 
 /** Connections to a node that each principal with `settings` or `auth` may have beyond a quota. */
 export const OPERATOR_CONNECTIONS_RESERVE = 8;
+/** Only operators may take the last places in the table of disabled names. */
+export const OPERATOR_DISABLED_RESERVE = 32;
 
 /** A leader asks each other shard for changes this often; more often after one. */
 export const SYNC_POLL_MS = 500;

@@ -123,6 +123,15 @@ export class MachineReader {
   get idleBytes(): number {
     return idleBytes(this.state);
   }
+  /** True if there is a rule for exactly the name or prefix of this command. */
+  isDisabled({ bytes, nameOffset, nameBytes, isPrefix }: Command): boolean {
+    return this.state.disabled.find(bytes, nameOffset, nameBytes, isPrefix) !== undefined;
+  }
+  /** The principal that made each rule of the disabled names. */
+  get disablers(): number[] {
+    const { disabled } = this.state;
+    return Array.from({ length: disabled.count }, (_, at) => disabled.at(at).principal);
+  }
   metadataGrowth(renewal: Command): number {
     return metadataGrowth(this.state, renewal);
   }

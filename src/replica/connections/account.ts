@@ -34,6 +34,10 @@ export class Account {
     this.summedAt = -1;
   }
 
+  has(principal: number): boolean {
+    return this.principals.includes(principal);
+  }
+
   /**
    * Returns what the account's principals have in the applied state. A sum is reused within one
    * applied index.

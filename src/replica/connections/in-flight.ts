@@ -11,10 +11,11 @@ export const Tally = {
   Work: 6,
   /** The memory that the operations may add. */
   Bytes: 7,
+  Disables: 8,
 } as const;
 export type Tally = (typeof Tally)[keyof typeof Tally];
 
-const TALLIES = 8;
+const TALLIES = 9;
 const ZEROS: readonly number[] = Array.from({ length: TALLIES }, () => 0);
 
 interface EntryTallies {

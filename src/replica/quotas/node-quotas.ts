@@ -24,6 +24,7 @@ export const RETRY_LIMIT_MS = 1_000;
 const LIMIT_NAMES: Readonly<Record<string, string>> = {
   rate: 'requests a second',
   request: 'stored results of request ids',
+  disabled: 'disabled names',
 };
 
 /** Returns a message such as `the tenant shop has reached its limit of 500 leases`. */

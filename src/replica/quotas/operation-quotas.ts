@@ -32,6 +32,7 @@ import { InFlight, Tally } from '../connections/in-flight.js';
 import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
+import { overDisabledShare } from './disabled-share.js';
 import { bytesAddedBy, overMemory } from './memory-bound.js';
 import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
@@ -43,6 +44,7 @@ const WAITS = 1 << Tally.Waits;
 const SESSIONS = 1 << Tally.Sessions;
 const FREE_RESULTS = 1 << Tally.FreeResults;
 const SESSION_RESULTS = 1 << Tally.SessionResults;
+const DISABLES = 1 << Tally.Disables;
 const RETRY_IN_FLIGHT_MS = 50;
 const NO_ACCOUNTS: readonly Account[] = [];
 const NO_WAITERS: readonly number[] = [];
@@ -65,6 +67,7 @@ export function tryCharge(
   const bytes = bytesAddedBy(state);
   let excess = findExcess(state, bounding, tallies, waiters);
   if (bytes > 0) excess ??= overMemory(state, accounts);
+  if ((tallies & DISABLES) !== 0) excess ??= overDisabledShare(state, connection);
   if (excess !== null && isRedirected(state)) {
     // A redirect takes no lease, and stores a result only for a sequence.
     excess = findExcess(state, bounding, tallies & ~(ACQUIRES | WAITS | FREE_RESULTS), NO_WAITERS);
@@ -82,7 +85,12 @@ export function tryCharge(
     return false;
   }
   const index = raft.lastIndex + 1;
-  state.accounts.inFlight.add(index, tallies & (FREE_RESULTS | SESSION_RESULTS), 1, bytes);
+  state.accounts.inFlight.add(
+    index,
+    tallies & (FREE_RESULTS | SESSION_RESULTS | DISABLES),
+    1,
+    bytes,
+  );
   for (let at = 0; at < accounts.length; at += 1) {
     (accounts[at] as Account).inFlight.add(index, tallies, command.nameCount, bytes);
   }
@@ -110,6 +118,7 @@ function talliesOf(command: Command, { isRepeatable }: CommandRow): number {
   const tallies = (1 << Tally.Operations) | (isRepeatable ? 0 : resultTally(command.requestKind));
   if (kind === CommandKind.Acquire) return tallies | ACQUIRES;
   if (kind === CommandKind.SessionOpen) return tallies | SESSIONS;
+  if (kind === CommandKind.Disable) return tallies | DISABLES;
   // A cancel stores a result for a target that has not arrived.
   return kind === CommandKind.Cancel ? tallies | resultTally(command.targetKind) : tallies;
 }

@@ -11,7 +11,7 @@ import { OPERATOR_CONNECTIONS_RESERVE } from '../limits.js';
 
 const OWN_MACHINE = ['127.0.0.1', '::1'];
 
-function isOperator({ rights }: Identity): boolean {
+export function isOperator({ rights }: Identity): boolean {
   return rights.has('settings') || rights.has('auth');
 }
 
