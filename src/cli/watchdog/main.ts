@@ -31,7 +31,7 @@ import {
   type WatchdogSetup,
 } from './lines.js';
 import { readProcess } from './process-table.js';
-import { SignalWitness } from './signal-witness.js';
+import { DOUBT_MS, SignalWitness } from './signal-witness.js';
 import { ENDING_SIGNALS, killSelf } from './signals.js';
 
 function startBackstop(scope: JobScope): ChildProcess {
@@ -55,6 +55,8 @@ class Watchdog {
   private terminatedAt: Instant | null = null;
   private leftovers: Leftovers | null = null;
   private callerGone = false;
+  /** The signals that were not forwarded, although the job may not have received them. */
+  private readonly doubted = new Map<NodeJS.Signals, Instant>();
 
   constructor(
     private readonly setup: WatchdogSetup,
@@ -145,6 +147,11 @@ class Watchdog {
     const forward = (): void => {
       const isWitnessed = this.witness.has(signal, askedAt);
       this.witness.forget(signal);
+      const isOfSystemd = process.env['INVOCATION_ID'] !== undefined;
+      if (!isWitnessed) this.doubted.delete(signal);
+      else if (this.setup.marker === null && !isOfSystemd && !this.doubted.has(signal)) {
+        this.doubted.set(signal, askedAt);
+      }
       this.forward(signal, isWitnessed);
     };
     if (this.setup.marker === null && !ENDING_SIGNALS.includes(signal)) forward();
@@ -186,6 +193,11 @@ class Watchdog {
     if (this.deadline === null) return;
     const now = readInstant();
     this.checkDeadline(now);
+    for (const [signal, since] of this.doubted) {
+      if (this.phase !== 'running' || elapsedBetween(since, now) < DOUBT_MS) continue;
+      this.doubted.delete(signal);
+      this.forward(signal, false);
+    }
     if (this.phase === 'exited') {
       this.leftovers?.check(now);
       const since = this.leftovers?.terminatedAt ?? now;

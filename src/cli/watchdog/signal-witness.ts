@@ -17,6 +17,12 @@ const BUSY_TICKS = 5;
 /** Bounds the wait for a sender, and the time between two signals that count as one. */
 export const SENDER_MS_MAX = 1_000;
 
+/**
+ * A sender other than systemd may have signalled only the CLI and its children, as `pkill -P` does.
+ * A job that still runs after this long gets the signal after all.
+ */
+export const DOUBT_MS = 5_000;
+
 /** The ancestors of a process that are not asleep, with the processor time that each has used. */
 function awakeAncestorsOf(pid: number): Map<number, number> {
   const awake = new Map<number, number>();
@@ -45,17 +51,20 @@ async function sendersFinished(caller: number): Promise<void> {
 export class SignalWitness {
   /** When each signal last came from another process. */
   private readonly received = new Map<NodeJS.Signals, Instant>();
-  private readonly echoes = new Set<NodeJS.Signals>();
+  /** How often each signal is still to come back from this process itself. */
+  private readonly echoes = new Map<NodeJS.Signals, number>();
   private readonly caller = process.ppid;
   private queue = Promise.resolve();
 
   onSignal(signal: NodeJS.Signals): void {
-    if (!this.echoes.delete(signal)) this.received.set(signal, readInstant());
+    const echoes = this.echoes.get(signal) ?? 0;
+    if (echoes > 0) this.echoes.set(signal, echoes - 1);
+    else this.received.set(signal, readInstant());
   }
 
   /** Call before this process signals its own group. */
   expectEcho(signal: NodeJS.Signals): void {
-    this.echoes.add(signal);
+    this.echoes.set(signal, (this.echoes.get(signal) ?? 0) + 1);
   }
 
   /** True if the signal has come, and not long before `at` if that is given. */

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { readProcess, readProcFile } from '../../../src/cli/watchdog/process-table.js';
-import { SENDER_MS_MAX } from '../../../src/cli/watchdog/signal-witness.js';
+import { DOUBT_MS, SENDER_MS_MAX } from '../../../src/cli/watchdog/signal-witness.js';
 import { isAlive, stateOf } from '../../cluster/harness/process-state.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { compiledFile } from '../../repo/paths.js';
@@ -18,12 +18,15 @@ echo $$ > $1/pid; while [ ! -e $1/done ]; do sleep 0.02; done 2> /dev/null`;
 const SUPERVISOR = '"$@" & cli=$!; while read -r line; do eval "$line"; done; wait $cli';
 
 /** `wrapper` is a script that starts the job as "$@". */
-async function supervise(t: Test, wrapper = 'exec "$@"') {
+async function supervise(t: Test, wrapper = 'exec "$@"', unit?: string) {
   const directory = t.testdir({ log: '' });
   const job = ['/bin/sh', '-c', wrapper, 'sh', 'bash', '-c', JOB, 'bash', directory];
   const lock = [process.execPath, compiledFile('test/unit/cli/lock-run-process.ts'), '60000'];
   const args = ['-c', SUPERVISOR, 'bash', ...lock, ...job];
-  const supervisor = spawn('bash', args, { stdio: ['pipe', 'ignore', 'ignore'] });
+  const supervisor = spawn('bash', args, {
+    env: { ...process.env, INVOCATION_ID: unit },
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
   const read = (name: string): string =>
     existsSync(`${directory}/${name}`) ? readFileSync(`${directory}/${name}`, 'utf8') : '';
   const pid = await waitFor('the job', () => Number(read('pid')) || null);
@@ -33,8 +36,10 @@ async function supervise(t: Test, wrapper = 'exec "$@"') {
     waitFor(`${count} signals`, () => read('log').split('\n').length > count);
   /** Signals are forwarded in order, so USR1 comes after any second SIGTERM. */
   const finish = async (): Promise<string> => {
+    const count = (): number => read('log').split('USR1').length;
+    const before = count();
     run('kill -USR1 $cli');
-    await waitFor('USR1', () => read('log').includes('USR1'));
+    await waitFor('USR1', () => count() > before);
     run(`touch ${directory}/done; break`);
     await once(supervisor, 'exit');
     return read('log');
@@ -72,6 +77,22 @@ t.test('each signal to holdfast alone is forwarded, also after one to the job', 
   }
   t.equal(await finish(), 'TERM\nTERM\nTERM\nUSR1\n');
 });
+
+for (const [unit, log] of [
+  [undefined, 'USR1\nTERM\nUSR1\n'],
+  ['a unit', 'USR1\nUSR1\n'],
+]) {
+  t.test(`a signal to holdfast and its child, in ${unit ?? 'no unit'}`, async (t) => {
+    const { watchdog, run, untilLines, finish } = await supervise(t, undefined, unit);
+    const isDelivered = `grep -q '^ShdPnd:.0*$' /proc/$cli/status`;
+    run(`kill ${watchdog} $cli; until ${isDelivered}; do sleep 0.02; done; kill -USR1 $cli`);
+    await untilLines(1);
+    clock.advance(DOUBT_MS);
+    if (unit === undefined) await untilLines(2);
+    else await letRun(watchdog);
+    t.equal(await finish(), log);
+  });
+}
 
 for (const [targets, others] of [
   ['holdfast', ''],
