@@ -23,10 +23,16 @@ for unit in holdfast*.service; do
   grep -q '^TimeoutStartSec=' "$unit" || lines="$lines\nTimeoutStartSec=infinity"
   service=$(awk -v lines="$lines" '{ print ($0 == "Type=exec" ? lines : $0) }' "$unit")
   for option in "$@"; do
-    if grep -q "^$option:" "$file"; then continue; fi
+    # The option may be spelt in other ways, or be set by a variable, which would win.
+    pattern="^[^#]*${option%-*}[-_]\\{0,1\\}${option#*-}"
+    if grep -qis "$pattern" "$file" "$unit" /etc/default/holdfast; then continue; fi
+    if grep -q '^[^#:]*{' "$file" || ! grep -q '^[a-z][a-zA-Z_-]*:' "$file"; then
+      echo "$PWD/$file is not a plain list of options; add $option to it yourself" >&2
+      continue
+    fi
     if [ "$option" = auth-required ]; then
       settings=$(printf '%s\n' "$settings" 'auth-required: true')
-    elif ! grep -q '^MemoryMax=' "$unit"; then
+    else
       settings=$(printf '%s\n' "$settings" 'memory-max: 2GiB')
       service=$(printf '%s\n' "$service" | awk '{ print } $0 == "[Service]" { print "MemoryMax=2G" }')
     fi
