@@ -83,7 +83,7 @@ export class Standby implements Resolver<OwnedLease> {
       case ErrorCode.StaleLease:
       case ErrorCode.LeaseExpired:
         // The lock was granted while this process was paused or cut off.
-        return this.#wasQueued && error.details.leaseEnd !== 'max_hold';
+        return this.#wasQueued;
       case ErrorCode.WaitTimeout:
         return isUnlimited;
       case ErrorCode.BadRequest:

@@ -22,7 +22,7 @@ func (w *standby) goesOn(ctx context.Context, err error, isQueued bool) bool {
 		return false
 	case errors.Is(err, ErrLeaseLost):
 		// The lock was granted while this process was paused or cut off.
-		return isQueued && e.refusal.Cause != "max_hold"
+		return isQueued
 	case w.wasQueued:
 		return e.isTemporary() || errors.Is(err, ErrLimit)
 	}

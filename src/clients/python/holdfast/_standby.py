@@ -34,7 +34,7 @@ class Standby:
             return False
         if isinstance(error, LeaseLost):
             # The lock was granted while this process was paused or cut off.
-            return is_queued and error.details.get("cause") != "max_hold"
+            return is_queued
         if self._was_queued:
             return is_temporary(error) or isinstance(error, LimitExceeded)
         return self._outlasts_outages and is_temporary(error)

@@ -77,6 +77,17 @@ for (const [what, options] of Object.entries(WAITS)) {
   });
 }
 
+t.test('a grant that reached its maximum hold unseen is waited for again', async (t) => {
+  const { clock, network, shard, client, run, release } = await scene();
+  const acquiring = client.acquire(NAME, { ...FOREVER, holdMsMax: 2_000 });
+  await clock.advance(1_000);
+  shard.stop();
+  release();
+  await clock.advance(5_000);
+  network.down.clear();
+  t.equal((await run(acquiring)).state, 'held');
+});
+
 t.test('a lease is lost in an outage, though its session is kept for a wait', async (t) => {
   const { clock, client, run, stop, outage, places } = await scene();
   const lease = await run(client.acquire('other'));
