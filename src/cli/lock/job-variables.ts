@@ -6,27 +6,33 @@ import type { CommandInput } from '../../ops/terminal/command.js';
 import { typedPath, unquoted } from '../../ops/terminal/typed-value.js';
 import { NO_PROFILE } from '../profiles/profile-file.js';
 
+/**
+ * Undefined if the job takes the value from its profile. As a variable, it would also apply to the
+ * job's commands for other clusters.
+ */
+function passedOn(input: CommandInput, flag: string): string | undefined {
+  const getsProfile = input.text('profile') !== NO_PROFILE;
+  return getsProfile && input.isOfProfile?.(flag) === true ? undefined : input.text(flag);
+}
+
 /** The job may change its directory. Undefined for a pipe, which has been read already. */
 function fileOf(input: CommandInput, part: string): string | undefined {
   const variable = unquoted(process.env[`HOLDFAST_TLS_${part.toUpperCase()}`] ?? '');
-  const given = input.text(`tls-${part}`) ?? variable;
+  const given = passedOn(input, `tls-${part}`) ?? variable;
   const file = given && path.resolve(typedPath(`--tls-${part}`, given));
   return file && statSync(file, { throwIfNoEntry: false })?.isFile() !== false ? file : undefined;
 }
 
 /** `input` is a result of withProfile. */
 export function variablesForJob(input: CommandInput): Record<string, string> {
-  const profile = input.text('profile');
   const [cert, key] = [fileOf(input, 'cert'), fileOf(input, 'key')];
-  // A profile's certificate goes only to its endpoints, so the job must take it from the profile.
   // Without the token that a flag gave, the certificate would log the job in as somebody else.
-  const isOfFlags =
-    (profile ?? NO_PROFILE) === NO_PROFILE && tokenOriginOf(input, {}) === undefined;
+  const isCaller = cert && key && tokenOriginOf(input, {}) === undefined;
   const variables = {
-    HOLDFAST_PROFILE: profile,
+    HOLDFAST_PROFILE: input.text('profile'),
     HOLDFAST_TLS_CA: fileOf(input, 'ca'),
-    HOLDFAST_TLS_SERVER_NAME: input.text('tls-server-name'),
-    ...(isOfFlags && cert && key && { HOLDFAST_TLS_CERT: cert, HOLDFAST_TLS_KEY: key }),
+    HOLDFAST_TLS_SERVER_NAME: passedOn(input, 'tls-server-name'),
+    ...(isCaller && { HOLDFAST_TLS_CERT: cert, HOLDFAST_TLS_KEY: key }),
   };
   return Object.fromEntries(
     Object.entries(variables).filter((entry): entry is [string, string] => Boolean(entry[1])),

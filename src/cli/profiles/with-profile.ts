@@ -71,9 +71,11 @@ function defaultProfile(input: CommandInput, environment: NodeJS.ProcessEnv): [s
 /** The variables that a profile overrides if `--profile` names it. */
 function overriddenVariables(profile: Profile): string[] {
   const has = (key: string): boolean => Object.hasOwn(profile, key);
+  // A server name belongs to one cluster, so it goes even if the profile has none.
   const keys = [
     ...(IDENTITY.some(has) ? IDENTITY : []),
-    ...['tls-ca', 'tls-server-name'].filter(has),
+    ...['tls-ca'].filter(has),
+    'tls-server-name',
   ];
   return keys.flatMap((key) => VARIABLES[key] ?? []);
 }
@@ -112,6 +114,7 @@ export function withProfile(
   return {
     ...input,
     text: (key) => (key === 'profile' ? passedOn : (input.text(key) ?? stored(key))),
+    isOfProfile: (key) => !hasFlag(key) && stored(key) !== undefined,
     flag: (key) => input.flag(key) || stored(key) === 'true',
   };
 }

@@ -40,6 +40,8 @@ export interface ExampleSpec {
 }
 
 export interface CommandInput {
+  /** True if a profile, and not the command line, has given this flag. */
+  isOfProfile?(name: string): boolean;
   /** Positional arguments, in order. */
   readonly args: readonly string[];
   /** An option's value, or undefined if it was not given. */

@@ -7,8 +7,13 @@ import type { CommandInput } from '../../../src/ops/terminal/command.js';
 const TLS = { 'tls-ca': 'ca', 'tls-cert': 'crt', 'tls-key': 'key', 'tls-server-name': 'locks' };
 const TRUST = { HOLDFAST_TLS_CA: path.resolve('ca'), HOLDFAST_TLS_SERVER_NAME: 'locks' };
 
-function variablesOf(given: Record<string, string>): Record<string, string> {
-  return variablesForJob({ text: (name: string) => given[name] } as unknown as CommandInput);
+function variablesOf(
+  given: Record<string, string>,
+  ofProfile: string[] = [],
+): Record<string, string> {
+  const isOfProfile = (name: string) => ofProfile.includes(name);
+  const input = { text: (name: string) => given[name], isOfProfile };
+  return variablesForJob(input as unknown as CommandInput);
 }
 
 t.test('every TLS flag becomes a variable, with an absolute path', async (t) => {
@@ -17,8 +22,13 @@ t.test('every TLS flag becomes a variable, with an absolute path', async (t) => 
   t.strictSame(variablesOf({}), {});
 });
 
-t.test('a certificate stays out if it is a profile’s, or is not the caller', async (t) => {
-  t.strictSame(variablesOf({ ...TLS, profile: 'prod' }), { HOLDFAST_PROFILE: 'prod', ...TRUST });
+t.test('what a profile has given, the job takes from that profile', async (t) => {
+  const [given, profile] = [{ ...TLS, profile: 'prod' }, { HOLDFAST_PROFILE: 'prod' }];
+  t.strictSame(variablesOf(given, Object.keys(TLS)), profile);
+  t.strictSame(variablesOf(given, ['tls-cert', 'tls-key']), { ...profile, ...TRUST });
+});
+
+t.test('a certificate that is not the caller stays out', async (t) => {
   t.strictSame(variablesOf({ ...TLS, 'auth-token-file': 'token' }), TRUST);
 });
 
