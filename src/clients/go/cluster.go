@@ -17,6 +17,7 @@ var probeTime = time.Second
 
 type shardMap struct {
 	ClusterID string `json:"cluster_id"` // A released node does not send this.
+	Attached  bool
 	Shards    []struct {
 		Name      string
 		ClusterID string `json:"cluster_id"`
@@ -32,6 +33,16 @@ func (m *shardMap) clusters() (ids []string) {
 		ids = append(ids, shard.ClusterID)
 	}
 	return ids
+}
+
+// isOf is true if the node belongs to the deployment with these ids. A restored copy lists them too, but is detached.
+func (m *shardMap) isOf(known []string) bool {
+	for _, id := range m.clusters() {
+		if indexOf(known, id) >= 0 && (m.Attached || id == m.ClusterID) {
+			return true
+		}
+	}
+	return false
 }
 
 func (m *shardMap) names() (names []string) {
@@ -68,6 +79,9 @@ func (c *Client) checkCluster(ctx context.Context) (mismatch error) {
 		c.shards = map[string]string{}
 	}
 	known, results, count := found.clusters(), make(chan error), 0
+	if len(known) > 0 {
+		c.clusters.Store(&known)
+	}
 	for _, endpoint := range c.route(mainShard).sound() {
 		if endpoint != first.endpoint && len(known) > 0 {
 			count++

@@ -52,8 +52,9 @@ type connections struct {
 	closed      context.Context
 	answers     atomic.Int64
 	pool        pool
-	blocking    pool     // Requests that block have a pool of their own, so that they leave a connection for a renewal.
-	names       sync.Map // The key is an endpoint, and the value its *hostName.
+	blocking    pool                     // Requests that block have a pool of their own, so that they leave a connection for a renewal.
+	names       sync.Map                 // The key is an endpoint, and the value its *hostName.
+	clusters    atomic.Pointer[[]string] // The first check has found these ids. It is nil without any.
 
 	mu       sync.Mutex
 	attempts map[*request]func() // Each function interrupts its attempt.
@@ -62,7 +63,8 @@ type connections struct {
 func (c *connections) nameOf(endpoint string) *hostName {
 	name, ok := c.names.Load(endpoint)
 	if !ok {
-		name, _ = c.names.LoadOrStore(endpoint, &hostName{resolve: net.DefaultResolver.LookupHost})
+		canCheck := func() bool { return c.clusters.Load() != nil }
+		name, _ = c.names.LoadOrStore(endpoint, &hostName{resolve: net.DefaultResolver.LookupHost, canCheck: canCheck})
 	}
 	return name.(*hostName)
 }
@@ -120,7 +122,16 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 	conn := pool.take(r.endpoint, name, config)
 	var isSent atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
-	fault, err := exchange(httptrace.WithClientTrace(ctx, trace), conn, token, r)
+	traced, isInQuestion := httptrace.WithClientTrace(ctx, trace), false
+	fault, err := exchange(traced, conn, token, r)
+	if errors.Is(err, errUnconfirmed) {
+		// If the checked connection ends, the request's own dial refuses those addresses again.
+		if err = c.checkNode(ctx, conn, token); err == nil {
+			fault, err = exchange(traced, conn, token, r)
+		} else {
+			isInQuestion = true
+		}
+	}
 	if isSent.Load() && r.method != http.MethodGet && (fault == nil || fault.refusal.Outcome != "none") {
 		r.isInDoubt = true
 	}
@@ -140,10 +151,28 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 	if fault = explain(err); ctx.Err() != nil {
 		fault = newError("NO_QUORUM", "it did not answer in time")
 	}
-	if address == "" {
+	if isInQuestion {
+		// ErrTLS would end the retries, but the certificate may be a stranger's.
+		fault = newError("NO_QUORUM", "%s", fault.Message)
+	}
+	if address == "" || isInQuestion {
 		return name.explain(fault)
 	}
 	return fault
+}
+
+// checkNode connects to an address that DNS need not confirm. It fails unless the node is of the client's deployment.
+func (c *connections) checkNode(ctx context.Context, conn connection, token string) error {
+	var found shardMap
+	r := mapRequest(&found)
+	r.endpoint = conn.endpoint
+	fault, err := exchange(context.WithValue(ctx, checkingKey{}, true), conn, token, r)
+	if fault != nil {
+		return fmt.Errorf("it does not name its cluster: %s", fault.Message)
+	} else if err == nil && !found.isOf(*c.clusters.Load()) {
+		return errors.New("it is not known as a node of this client's cluster")
+	}
+	return err
 }
 
 // exchange returns a node's refusal, or else an error if there was no answer of a node.

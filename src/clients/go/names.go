@@ -2,6 +2,9 @@
 //
 // Every new connection looks its name up. If that fails or is slow, it uses the last good answer.
 // A lookup outlives the attempt that started it, and later attempts join it.
+//
+// An address that DNS has not confirmed may be another cluster's by now. It is dialled only to check
+// the node, and the connection carries no call unless the node belongs to the client's deployment.
 
 package holdfast
 
@@ -22,9 +25,19 @@ const (
 	nextAddressTime = 250 * time.Millisecond
 )
 
+// Where no node can be checked, the answer of a slow lookup counts as confirmed for this long.
+var lateAnswerTime = 10 * time.Second
+
+// errUnconfirmed means that DNS has not confirmed the addresses, so the node must be checked first.
+var errUnconfirmed = errors.New("the connection on which it was checked has ended")
+
+// checkingKey marks the context of the request that checks a node.
+type checkingKey struct{}
+
 // hostName is what the client knows of the host of one endpoint.
 type hostName struct {
-	resolve func(ctx context.Context, host string) ([]string, error)
+	resolve  func(ctx context.Context, host string) ([]string, error)
+	canCheck func() bool // Without a check, only addresses that DNS confirms are used.
 
 	mu        sync.Mutex
 	addresses []string      // This is the last good answer.
@@ -32,6 +45,7 @@ type hostName struct {
 	fault     string        // This says why the answer may be out of date.
 	lookup    chan struct{} // It is closed when the running lookup ends, and nil without one.
 	slowAt    instant
+	lateUntil instant // The answer of a slow lookup counts as confirmed until this time.
 }
 
 // dial returns a connection to the first address that accepts one, and that address.
@@ -89,21 +103,14 @@ func (n *hostName) find(ctx context.Context, host string) ([]string, error) {
 	if net.ParseIP(host) != nil {
 		return []string{host}, nil
 	}
-	n.mu.Lock()
-	if n.lookup == nil {
-		n.lookup, n.slowAt = make(chan struct{}), now()+lookupSlowTime
-		go n.lookUp(host)
-	}
-	lookup, until := n.lookup, forever
-	if len(n.addresses) > 0 {
-		until = n.slowAt
-	}
-	n.mu.Unlock()
-	await(ctx, ctx, lookup, until)
+	canCheck := n.canCheck()
+	isConfirmed := n.confirm(ctx, host, canCheck)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.addresses) == 0 {
+	if len(n.addresses) == 0 || (!isConfirmed && !canCheck) {
 		return nil, errors.New("the host name has no address")
+	} else if !isConfirmed && ctx.Value(checkingKey{}) == nil {
+		return nil, errUnconfirmed
 	}
 	addresses := append([]string(nil), n.addresses...)
 	sort.SliceStable(addresses, func(a, b int) bool {
@@ -112,12 +119,36 @@ func (n *hostName) find(ctx context.Context, host string) ([]string, error) {
 	return addresses, nil
 }
 
+// confirm looks the name up, and returns true if DNS has answered in time.
+func (n *hostName) confirm(ctx context.Context, host string, canCheck bool) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !canCheck && now() < n.lateUntil {
+		return true
+	}
+	if n.lookup == nil {
+		n.lookup, n.slowAt = make(chan struct{}), now()+lookupSlowTime
+		go n.lookUp(host)
+	}
+	lookup, until := n.lookup, forever
+	if canCheck && len(n.addresses) > 0 {
+		until = n.slowAt
+	}
+	n.mu.Unlock()
+	hasEnded := await(ctx, ctx, lookup, until)
+	n.mu.Lock()
+	return hasEnded && n.fault == ""
+}
+
 func (n *hostName) lookUp(host string) {
 	addresses, err := n.resolve(context.Background(), host)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err == nil {
 		n.addresses, n.fault = addresses, ""
+		if now() > n.slowAt {
+			n.lateUntil = now() + lateAnswerTime
+		}
 	} else {
 		n.fault = fmt.Sprint("the DNS lookup failed: ", err)
 	}
@@ -155,7 +186,7 @@ func (n *hostName) explain(e *Error) *Error {
 	if n.lookup != nil && (now() >= n.slowAt || len(n.addresses) == 0) {
 		fault = "DNS does not answer"
 	}
-	if fault != "" && len(n.addresses) > 0 {
+	if fault != "" && len(n.addresses) > 0 && n.canCheck() {
 		fault += ", so its last known address was used"
 	}
 	if fault != "" {

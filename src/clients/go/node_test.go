@@ -146,6 +146,7 @@ func waitFor(t *testing.T, what string, condition func() bool) {
 func TestMain(m *testing.M) {
 	os.Clearenv()
 	closeTime, probeTime, waitSilenceTime = 10*time.Minute, 10*time.Minute, 10*time.Minute
+	lateAnswerTime = 10 * time.Minute
 	node := httptest.NewServer(&fakeNode{})
 	defer node.Close()
 	os.Setenv("HOLDFAST_ENDPOINTS", node.URL)

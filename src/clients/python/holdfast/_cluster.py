@@ -7,6 +7,7 @@ from . import _clock
 from ._config import Endpoint
 from ._errors import BadRequest, HoldfastError, Json
 from ._http import Request
+from ._names import clusters_of
 from ._once import Once
 from ._scope import Job, Scope, block
 from ._threads import start_thread
@@ -14,11 +15,6 @@ from ._transport import Transport
 
 KNOWN_NAMES_MAX = 10_000
 PROBE_S = 1
-
-
-def _clusters_of(found: Json) -> set[str]:
-    """Return the ids of the node's cluster and of its shards. A released node may name none."""
-    return {each["cluster_id"] for each in [found, *found["shards"]] if "cluster_id" in each}
 
 
 class Cluster:
@@ -38,13 +34,14 @@ class Cluster:
             return
         transport = self._transport
         first = block(transport.call(self._scope, Request("GET", "/v1/shards", "shards"), timeout))
-        known, others = _clusters_of(first.body), {}
+        known, others = clusters_of(first.body), {}
+        transport.names.clusters = known
 
         def probe(endpoint: Endpoint) -> None:
             with suppress(HoldfastError):
                 request = Request("GET", "/v1/shards", "shards")
                 reply = transport.connections.send(self._scope, endpoint, request, PROBE_S)
-                others[endpoint] = _clusters_of(reply.body)
+                others[endpoint] = clusters_of(reply.body)
 
         unasked = [each for each in transport.routes["main"].sound() if each != first.endpoint]
         probes = [Job(partial(probe, each)) for each in unasked if known]

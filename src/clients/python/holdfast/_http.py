@@ -65,6 +65,8 @@ class Reply(NamedTuple):
 class _Connection(HTTPConnection):
     address: Address | None = None
     """The address of the host that has accepted the connection."""
+    is_in_question = False
+    """True while neither DNS nor the node has shown that this address is our deployment's."""
 
 
 class _Idle(NamedTuple):
@@ -105,7 +107,9 @@ class Connections:
             self._busy.add(connection)
             if connection.sock is None:
                 self._trim()
-                _connect(scope, connection, name, tls, timeout)
+                _connect(scope, connection, name, tls, timeout, bool(self._names.clusters))
+            if connection.is_in_question:
+                self._check_node(scope, connection, endpoint, token)
             sock = connection.sock
             limit += blocking_time(request, began)
             sock.settimeout(limit)
@@ -132,16 +136,32 @@ class Connections:
             scope.check()
             if self._answered_at < began:
                 self.drop_idle()
-            if connection.address is None:
-                raise name.explain(_explain(error)) from error
-            if not blocking_time(request, began):
+            if connection.is_in_question or not blocking_time(request, began):
                 name.note(connection.address, True)
-            raise _explain(error) from error
+            fault = _explain(error)
+            if connection.is_in_question:
+                # A TLSError would end the retries, but the certificate may be a stranger's.
+                fault = name.explain(Unavailable(str(fault)))
+            raise fault from error
         finally:
             if not is_kept or request.expects == STREAM:
                 self._busy.discard(connection)
             if not is_kept:
                 connection.close()
+
+    def _check_node(self, scope: Scope, connection: _Connection, to: Endpoint, token: str) -> None:
+        """Raise `ValueError` unless this very connection leads to the client's deployment."""
+        sock = connection.sock
+        with listening(lambda: shut_down(sock), scope.signals):
+            scope.check()
+            found = _exchange(connection, to, Request("GET", "/v1/shards", "shards"), token).body
+        if "error" in found:
+            raise ValueError(f"it does not name its cluster: {error_of(found['error'])}")
+        if not self._names.is_ours(found):
+            raise ValueError("it is not known as a node of this client's cluster")
+        if connection.sock is None:
+            raise ValueError("it closed the connection after naming its cluster")
+        connection.is_in_question = False
 
     def _trim(self) -> None:
         self.drop_idle(self._size() - len(self._busy))
@@ -163,9 +183,15 @@ class Connections:
 
 
 def _connect(
-    scope: Scope, connection: _Connection, name: Name, tls: ssl.SSLContext | None, timeout: float
+    scope: Scope,
+    connection: _Connection,
+    name: Name,
+    tls: ssl.SSLContext | None,
+    timeout: float,
+    can_check: bool,
 ) -> None:
-    addresses = name.addresses(scope, timeout)
+    addresses, is_confirmed = name.addresses(scope, timeout, can_check)
+    connection.is_in_question = not is_confirmed
     for address in addresses:
         began = _clock.now()
         try:

@@ -2,6 +2,9 @@
 
 Every new connection looks its name up. If that fails or is slow, it uses the last good answer. A
 lookup has a thread of its own, so it outlives the attempt that started it and blocks no other.
+
+An address that DNS has not confirmed may be another cluster's by now. A connection to it carries
+no call until the node has shown that it belongs to the client's deployment.
 """
 
 import ipaddress
@@ -10,12 +13,14 @@ from typing import Any
 
 from . import _clock
 from ._config import Endpoint
-from ._errors import Unavailable
+from ._errors import Json, Unavailable
 from ._scope import Job, Scope, block
 from ._threads import start_thread
 
 LOOKUP_SLOW_S = 0.3
 """After this time the last good answer is used."""
+LATE_ANSWER_S = 10
+"""Where no node can be checked, the answer of a slow lookup counts as confirmed for this long."""
 
 Address = tuple[socket.AddressFamily, Any]
 
@@ -29,17 +34,29 @@ class Name:
         self._silent: list[Address] = []
         """The addresses that have failed since they last answered, the latest last."""
         self._lookup: Job | None = None
-        self._slow_at = 0.0
+        self._slow_at = self._late_until = 0.0
         self._fault = ""
 
-    def addresses(self, scope: Scope, timeout: float) -> list[Address]:
-        """Return the addresses in the order in which to try them, or raise `Unavailable`."""
-        if not (self._addresses and _is_address(self._host)):
-            self._resolve(scope, _clock.now() + timeout)
-        if not self._addresses:
-            raise Unavailable(self._fault)
+    def addresses(
+        self, scope: Scope, timeout: float, can_check: bool
+    ) -> tuple[list[Address], bool]:
+        """Return the addresses in the order in which to try them, and whether DNS confirms them.
+
+        Unconfirmed ones are returned only to a caller that can check the node. Without any, this
+        raises `Unavailable`.
+        """
+        is_fixed = bool(self._addresses) and _is_address(self._host)
+        is_confirmed = is_fixed or (not can_check and _clock.now() < self._late_until)
+        can_keep = can_check and bool(self._addresses)
+        if not is_confirmed:
+            self._resolve(scope, _clock.now() + timeout, can_keep)
+            fault = self._fault
+            if not self._addresses or (fault and not can_keep):
+                raise Unavailable(fault)
+            is_confirmed = not fault
         silent = self._silent
-        return sorted(self._addresses, key=lambda a: silent.index(a) if a in silent else -1)
+        ordered = sorted(self._addresses, key=lambda a: silent.index(a) if a in silent else -1)
+        return ordered, is_confirmed
 
     def note(self, address: Address | None, is_silent: bool) -> None:
         if address and (is_silent or self._silent):
@@ -56,7 +73,7 @@ class Name:
             return error
         return type(error)(f"{error} ({self._fault}, so its last known address was used)")
 
-    def _resolve(self, scope: Scope, until: float) -> None:
+    def _resolve(self, scope: Scope, until: float, can_keep: bool) -> None:
         lookup = self._lookup
         if lookup is None or lookup.is_done:
             lookup, self._slow_at = Job(self._look_up), _clock.now() + LOOKUP_SLOW_S
@@ -68,7 +85,7 @@ class Name:
                 return self._look_up()
             self._lookup = lookup
         # The given scope may be that of a task, which cannot wait in this thread.
-        block(lookup.join(Scope(scope), min(until, self._slow_at) if self._addresses else until))
+        block(lookup.join(Scope(scope), min(until, self._slow_at) if can_keep else until))
         if not lookup.is_done:
             self._fault = "DNS does not answer"
 
@@ -76,6 +93,8 @@ class Name:
         try:
             found = socket.getaddrinfo(self._host, self._port, 0, socket.SOCK_STREAM)
             self._addresses, self._fault = list(dict.fromkeys((f[0], f[4]) for f in found)), ""
+            if _clock.now() > self._slow_at:
+                self._late_until = _clock.now() + LATE_ANSWER_S
         except (OSError, ValueError) as error:
             self._fault = f"the DNS lookup failed: {error}"
 
@@ -83,9 +102,21 @@ class Name:
 class Names:
     def __init__(self) -> None:
         self._names: dict[Endpoint, Name] = {}
+        self.clusters: set[str] = set()
+        """The ids that the client's first check has found. Without any, no node can be checked."""
 
     def of(self, endpoint: Endpoint) -> Name:
         return self._names.get(endpoint) or self._names.setdefault(endpoint, Name(endpoint))
+
+    def is_ours(self, found: Json) -> bool:
+        """Judge a node by its shard map. A restored copy lists our shards too, but is detached."""
+        ids = clusters_of(found) if found.get("attached") else {found.get("cluster_id", "")}
+        return bool(ids & self.clusters)
+
+
+def clusters_of(found: Json) -> set[str]:
+    """Return the ids of the node's cluster and of its shards. A released node may name none."""
+    return {each["cluster_id"] for each in [found, *found["shards"]] if "cluster_id" in each}
 
 
 def _is_address(host: str) -> bool:

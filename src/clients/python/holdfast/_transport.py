@@ -41,9 +41,9 @@ class Transport:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.lanes = lanes = Lanes()
-        self._names = Names()
-        self.connections = Connections(config, self._names, lambda: lanes.limit + 1)
-        self._blocking = Connections(config, self._names, lambda: LANES_MOST)
+        self.names = Names()
+        self.connections = Connections(config, self.names, lambda: lanes.limit + 1)
+        self._blocking = Connections(config, self.names, lambda: LANES_MOST)
         """Requests that block have a pool of their own, so that they leave one for a renewal."""
         self.routes: dict[str, Route] = defaultdict(lambda: Route(config.endpoints))
         self.workers = Workers()
@@ -109,7 +109,7 @@ class Transport:
                     refused_until = min(refused_until, _clock.now() + self._grace())
                 if once or (is_refused and _clock.now() >= refused_until):
                     break
-                if not self._names.of(endpoint).has_untried():
+                if not self.names.of(endpoint).has_untried():
                     patience = min(2 * patience, timeout)
                 pause += backoff(attempts // len(route.endpoints))
             await scope.sleep_until(min(deadline, _clock.now() + pause))

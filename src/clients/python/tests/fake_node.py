@@ -55,6 +55,8 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(409 if "error" in answer else 202 if "queued" in answer else 200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(data)))
+        if node.closes_connections:
+            self.send_header("Connection", "close")
         self.end_headers()
         self.wfile.write(data)
 
@@ -78,7 +80,7 @@ class Handler(BaseHTTPRequestHandler):
 
 class FakeNode(ThreadingHTTPServer):
     request_queue_size = 256
-    block_on_close = False
+    block_on_close = closes_connections = False
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
