@@ -211,10 +211,10 @@ function requestFor(route: Route, caller: MatrixCaller, field: string, place: Pl
   const values = Object.fromEntries(
     parameters.map(({ name, type }) => [name, known[name] ?? (type === 'count' ? 1 : 'x')]),
   );
+  if (route.isNamed) values['request_id'] = USED_ID;
   if (route.id === 'force-release') values['any'] = true;
   const headers = {
     ...bearer(caller.token),
-    'idempotency-key': USED_ID,
     'holdfast-session-secret': hex(caller.secret),
     'holdfast-deadline-ms': '60000',
   };
