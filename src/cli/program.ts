@@ -4,7 +4,7 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import { Command, CommanderError, Option } from 'commander';
+import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import type { ErrorDetails } from '../client/errors.js';
 import {
   type CommandInput,
@@ -63,6 +63,11 @@ function toOption(spec: OptionSpec): Option {
   // To commander `--no-x` would negate an option `--x`. Here it is a flag like any other.
   option.negate = false;
   if (spec.kind === 'list') option.argParser(collect);
+  if (spec.repeatAdvice === undefined) return option;
+  option.argParser((text: string, earlier: string | undefined) => {
+    if (earlier === undefined) return text;
+    throw new InvalidArgumentError(`It was given twice. ${spec.repeatAdvice}`);
+  });
   return option;
 }
 

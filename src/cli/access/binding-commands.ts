@@ -154,9 +154,12 @@ async function list(input: CommandInput): Promise<number> {
 const PRINCIPAL = { name: 'PRINCIPAL', summary: 'whom the callers log in as', isRequired: true };
 const OPTIONS = [
   optional('issuer', anyText('NAME'), 'the name from `auth issuer add`'),
-  optional('claim', anyText('CLAIM'), 'a claim, or a JSON Pointer to a nested one', 'sub'),
-  optional('value', anyText('TEXT'), 'the claim must be exactly this'),
-  optional('prefix', anyText('TEXT'), 'the claim must begin with this'),
+  // If only the last of two counted, the binding would admit more than was meant.
+  ...[
+    optional('claim', anyText('CLAIM'), 'a claim, or a JSON Pointer to a nested one', 'sub'),
+    optional('value', anyText('TEXT'), 'the claim must be exactly this'),
+    optional('prefix', anyText('TEXT'), 'the claim must begin with this'),
+  ].map((flag) => ({ ...flag, repeatAdvice: 'Add further claims with --and CLAIM=TEXT' })),
   repeated('and', anyText('CLAIM=TEXT'), 'this claim must be exactly this too; repeatable'),
   repeated('and-prefix', anyText('CLAIM=TEXT'), 'this claim must begin with this too; repeatable'),
   optional('uri', anyText('URI'), 'a client certificate must have exactly this URI name'),

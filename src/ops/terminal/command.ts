@@ -31,6 +31,8 @@ export interface OptionSpec {
   readonly summary: string;
   /** Shown in the help only; the command applies the default itself. */
   readonly defaultText?: string;
+  /** If set, the flag may be given only once, and this says what to do instead. */
+  readonly repeatAdvice?: string;
 }
 
 export interface ExampleSpec {

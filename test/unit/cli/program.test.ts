@@ -27,6 +27,7 @@ function spec(path: readonly string[], run: Work): CommandSpec {
     options: [
       { name: 'ttl-ms', kind: 'text', value: 'TIME', summary: 'a time', defaultText: '1s' },
       { name: 'setting', kind: 'list', value: 'N=V', summary: 'a setting' },
+      { name: 'claim', kind: 'text', value: 'C', summary: 'once', repeatAdvice: 'Give --and' },
       { name: 'force', kind: 'flag', value: '', summary: 'a flag' },
     ],
     examples: [{ args: 'thing a', description: 'do it to a' }],
@@ -63,6 +64,12 @@ t.test('words and options reach the command', async (t) => {
   t.same(input?.list('setting'), ['x=1', 'y=2']);
   t.equal(input?.flag('force'), true);
   t.equal(input?.output.isJson, false);
+});
+
+t.test('a flag whose last value alone would mislead may be given only once', async (t) => {
+  t.equal((await show(['thing', 'a', '--claim', 'x'])).inputs[0]?.text('claim'), 'x');
+  const twice = await show(['thing', 'a', '--claim', 'x', '--claim', 'y']);
+  matchExactly(t, twice, { status: ExitCode.Usage, err: /given twice. Give --and/, inputs: [] });
 });
 
 t.test('an option that is not given is absent', async (t) => {
