@@ -86,8 +86,12 @@ export function formatEvent(
   nowMs: number | null = null,
 ): string {
   const { revision, cluster_time: clusterTimeMs } = event;
-  const age = nowMs === null ? '' : `, ${formatDuration(nowMs - clusterTimeMs)} ago`;
   const { wall_time_ms: wallTimeMs } = event;
+  // Cluster time stands still in an outage, so the age could contradict the time of day.
+  const age =
+    nowMs === null || wallTimeMs !== undefined
+      ? ''
+      : `, ${formatDuration(nowMs - clusterTimeMs)} ago`;
   const day = wallTimeMs === undefined ? '' : `${new Date(wallTimeMs).toJSON()}  `;
   const time = `${day}at ${(clusterTimeMs / MS_PER_S).toFixed(3)} s${age}`;
   return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}${optionsOf(event)}`;
