@@ -44,7 +44,7 @@ t.test('nodes get certificates one at a time, and then TLS is required', async (
     await lease.renew({ deadlineMs: 60_000 });
     if (nodeId > 1) continue;
     const { out } = await runInProcess(['status'], cluster.endpointList);
-    t.match(out, /optional\n.* off\n.* off\n/);
+    t.match(out, /optional .*\n.* off .*\n.* off /);
   }
   await using secure = await connect({ endpoints, tls });
   const stream = await open(`${cluster.httpUrl(1)}/v1/locks/held/watch`);
