@@ -22,7 +22,7 @@ func (w *standby) goesOn(ctx context.Context, err error, isQueued bool) bool {
 		return false
 	case errors.Is(err, ErrLeaseLost):
 		// The lock was granted while this process was paused or cut off.
-		return isQueued
+		return isQueued || e.refusal.Cause == "session_expired"
 	case w.wasQueued:
 		return e.isTemporary() || errors.Is(err, ErrLimit)
 	}
@@ -33,7 +33,8 @@ func (w *standby) goesOn(ctx context.Context, err error, isQueued bool) bool {
 func (s *session) stateOf(p *pending) (wasQueued, isOpen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return p.isQueued, s.pending[p.RequestID] != nil && s.ctx.Err() == nil
+	// A request that blocks is not told that it is queued, but may be found still waiting.
+	return p.isQueued || p.waitingAt > 0, s.pending[p.RequestID] != nil && s.ctx.Err() == nil
 }
 
 // awaitCancel returns when the next request can no longer come to wait for this one.

@@ -28,13 +28,14 @@ class Standby:
 
     def goes_on(self, error: HoldfastError, pending: Pending | None) -> bool:
         """Return whether to queue again. `pending` is None if no request was made."""
-        is_queued = pending is not None and pending.is_queued
+        # A request that blocks is not told that it is queued, but may be found still waiting.
+        is_queued = pending is not None and pending.waiting_at > -math.inf
         self._was_queued |= is_queued
         if _clock.now() >= self.until or isinstance(error, TLSError):
             return False
         if isinstance(error, LeaseLost):
             # The lock was granted while this process was paused or cut off.
-            return is_queued
+            return is_queued or error.details.get("cause") == "session_expired"
         if self._was_queued:
             return is_temporary(error) or isinstance(error, LimitExceeded)
         return self._outlasts_outages and is_temporary(error)
