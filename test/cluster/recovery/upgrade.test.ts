@@ -129,8 +129,9 @@ async function upgradeAndBack(t: Test): Promise<void> {
   t.comment('one node first, compared by the commands of the runbook');
   await upgrade.change([CANARY], NEW_PROGRAM, HOLD);
   const commands = runbook();
-  t.ok(commands.length >= 2, 'the runbook has commands');
-  for (const line of commands) {
+  t.ok(commands.length > 0, 'the runbook has commands');
+  // Its script runs the second comparison, which deploy/upgrade tests.
+  for (const line of [...commands, ['verify']]) {
     const { status, out, err } = await upgrade.run(line);
     t.equal(status, 0, `holdfast ${line.join(' ')}: ${out}${err}`);
   }
@@ -168,8 +169,10 @@ async function upgradeAndBack(t: Test): Promise<void> {
   programs.set(CANARY, oldProgram);
   await cluster.terminate(CANARY);
   cluster.launchOnly(CANARY);
-  // By the others, or by itself when its own snapshot is of the new level already.
-  const refusal = /node 2 has feature level 1, wanted at least \d|which this build does not know/;
+  // By the others, or by itself when its own snapshot or log is of the new level already. This
+  // oldest build does not check the level of an entry, and stops at the first one of format 2.
+  const refusal =
+    /node 2 has feature level 1, wanted at least \d|which this build does not know|is well formed/;
   await waitFor('words of the refusal', () => refusal.test(cluster.output(CANARY)));
   await cluster.kill(CANARY);
   programs.set(CANARY, NEW_PROGRAM);
