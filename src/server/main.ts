@@ -15,6 +15,7 @@ import { LogError } from '../storage/log/log-error.js';
 import { killProcess } from '../storage/log/watchdog.js';
 import { hideNewFiles, permissionWarning } from '../storage/private-files.js';
 import { formatEndpoint } from '../wire/client/transport.js';
+import { tuneAllocator } from './allocator.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
 import { IoThreadsUnavailable } from './io-threads.js';
 import { SecurityRefused } from './security/security-record.js';
@@ -109,6 +110,7 @@ export async function serve(
   process.on('unhandledRejection', (error) => endByFault(logger, error));
   for (const warning of [...warnings, ...optionWarnings(options)]) logger.warn({}, warning);
   const stopRequest = new StopRequest(options.untilStdinEnds);
+  const stopTrimming = await tuneAllocator(logger);
   let node: RunningNode;
   const events: NodeEvents = {
     onRemoved: () => stopRequest.stop(REMOVED, 'refused'),
@@ -119,6 +121,7 @@ export async function serve(
     node = await startNode(options, logger, stopRequest.signal, events, names);
   } catch (error) {
     stopRequest.close();
+    await stopTrimming();
     return explainStart(error, logger, stopRequest);
   }
   const exposure = permissionWarning(options.dataDirectory);
@@ -133,6 +136,7 @@ export async function serve(
     killProcess();
   }, SHUTDOWN_MS_MAX);
   await node.close();
+  await stopTrimming();
   clearTimeout(deadline);
   stopRequest.close();
   logger.info({}, 'stopped');

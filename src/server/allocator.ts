@@ -1,0 +1,77 @@
+/**
+ * Makes glibc's allocator return free memory to the system. The node calls the C library itself,
+ * so that the settings hold however it was started.
+ *
+ * By default, glibc raises its threshold for mapped blocks to the largest block that was freed, up
+ * to 32 MiB. The large buffers of snapshots then come from the heap of each short-lived thread,
+ * where one small block keeps them resident for ever.
+ */
+import { messageOf } from '../collections/error-message.js';
+import type { Logger } from '../observe/logger.js';
+
+/** Parameters of mallopt(3). */
+const M_TRIM_THRESHOLD = -1;
+const M_MMAP_THRESHOLD = -3;
+const M_MMAP_MAX = -4;
+/** A block of this size or more is mapped by itself. It is glibc's initial value, but stays. */
+const MAPPED_BYTES_LEAST = 128 << 10;
+/** Further blocks come from a heap, because Linux allows a process only 65,530 mappings. */
+const MAPPED_BLOCKS_MAX = 32_768;
+/** Free space that a heap keeps at its end, so that passing buffers cause no system calls. */
+const SPARE_BYTES = 4 << 20;
+/** How often the free pages between the blocks of all heaps are returned. */
+const TRIM_MS = 20_000;
+
+/** Ends the periodic work, and resolves when no call is under way. */
+export type StopTrimming = () => Promise<void>;
+
+async function loadCalls(logger: Pick<Logger, 'warn'>) {
+  if (process.platform !== 'linux') return null;
+  const loaded = await import('koffi').catch((error: unknown) => {
+    const remedy = `install it, or set MALLOC_MMAP_THRESHOLD_=${MAPPED_BYTES_LEAST}`;
+    const text = `resident memory may grow, because the package koffi does not load: ${remedy}`;
+    if (!isSetByOperator()) logger.warn({ reason: messageOf(error).split('\n')[0] }, text);
+  });
+  if (loaded === undefined) return null;
+  try {
+    const library = loaded.default.load(null);
+    return {
+      mallopt: library.func('int mallopt(int, int)'),
+      trim: library.func('int malloc_trim(size_t)'),
+    };
+  } catch {
+    return null; // musl has neither function, and does not keep free memory.
+  }
+}
+
+function isSetByOperator(): boolean {
+  const { MALLOC_MMAP_THRESHOLD_: bytes, GLIBC_TUNABLES: tunables = '' } = process.env;
+  return bytes !== undefined || tunables.includes('glibc.malloc.mmap_threshold=');
+}
+
+/**
+ * The number of heaps is not limited. A serving thread would then share a heap's lock with a
+ * low-priority thread, and wait for it whenever the machine is short of CPU.
+ */
+export async function tuneAllocator(
+  logger: Pick<Logger, 'warn'>,
+  trimMs = TRIM_MS,
+): Promise<StopTrimming> {
+  const calls = await loadCalls(logger);
+  if (calls === null) return () => Promise.resolve();
+  if (!isSetByOperator()) {
+    calls.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_LEAST);
+    calls.mallopt(M_MMAP_MAX, MAPPED_BLOCKS_MAX);
+    calls.mallopt(M_TRIM_THRESHOLD, SPARE_BYTES);
+  }
+  let trimming = Promise.resolve();
+  // The call takes the lock of every heap in turn, so it runs on a thread of libuv's pool.
+  const trim = () => new Promise<void>((resolve) => calls.trim.async(0, () => resolve()));
+  const timer = setInterval(() => {
+    trimming = trimming.then(trim);
+  }, trimMs).unref();
+  return () => {
+    clearInterval(timer);
+    return trimming;
+  };
+}
