@@ -3,10 +3,15 @@
  * cleanup, so leases expire, sessions are abandoned and streams are cut.
  */
 import { once } from 'node:events';
+import https from 'node:https';
+import { text } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import { type Client, connect } from '../../src/client/index.js';
+import { messageOf } from '../../src/collections/error-message.js';
 import { Prng } from '../../src/collections/prng.js';
-import type { Cluster } from '../cluster/harness/cluster.js';
+import { ask, open } from '../cluster/harness/tls.js';
+import type { SoakCluster } from './soak-cluster.js';
 
 /** What was done, over all visitors. */
 export interface Visits {
@@ -28,37 +33,45 @@ export interface Visits {
   failures: number;
 }
 
-const ACTS_PER_CONNECTION = 200;
+const ACTS_PER_CONNECTION = 20;
 const HOT_NAMES = 8;
 const DEADLINE_MS = 10_000;
 
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+export function noVisits(): Visits {
+  const streams = { watches: 0, streams: 0, sockets: 0 };
+  return { operations: 0, waits: 0, abandoned: 0, sessions: 0, ...streams, calls: 0, failures: 0 };
+}
 
 export class Visitor {
   private readonly prng: Prng;
   private lastName = 0;
 
   constructor(
-    private readonly cluster: Cluster,
+    private readonly soak: SoakCluster,
     private readonly seed: number,
     private readonly visits: Visits,
   ) {
     this.prng = new Prng(seed);
   }
 
-  async visitUntil(isOver: () => boolean): Promise<void> {
-    while (!isOver()) {
+  async visitUntil(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
       try {
-        const client = await connect({ endpoints: this.cluster.endpoints });
+        const client = await connect({
+          endpoints: this.soak.cluster.endpoints,
+          tls: { ca: this.soak.ca },
+          authToken: () => this.soak.token,
+        });
         try {
-          for (let act = 0; act < ACTS_PER_CONNECTION && !isOver(); act += 1) {
+          for (let act = 0; act < ACTS_PER_CONNECTION && !signal.aborted; act += 1) {
             await this.act(client);
-            await pause(this.prng.below(20));
+            await pause(this.prng.below(600));
           }
         } finally {
           await client.close();
         }
-      } catch {
+      } catch (error) {
+        console.log(`visitor: ${messageOf(error)}`);
         this.visits.failures += 1;
         await pause(100);
       }
@@ -101,7 +114,7 @@ export class Visitor {
   }
 
   private async session(client: Client): Promise<void> {
-    const session = await client.openSession({ ttlMs: 1_000 });
+    const session = await client.openSession({ ttlMs: 3_000 });
     this.visits.sessions += 1;
     const leases = await Promise.all(
       [1, 2, 3].map(() => client.acquire(this.freshName(), { session, deadlineMs: DEADLINE_MS })),
@@ -124,29 +137,31 @@ export class Visitor {
     }
   }
 
+  private get credentials() {
+    return { ca: this.soak.ca, headers: { authorization: `Bearer ${this.soak.token}` } };
+  }
+
   private nodeUrl(): string {
-    const { nodeIds } = this.cluster;
-    return this.cluster.httpUrl(nodeIds[this.prng.below(nodeIds.length)] as number);
+    const { cluster } = this.soak;
+    return cluster.httpUrl(cluster.nodeIds[this.prng.below(cluster.nodeIds.length)] as number);
   }
 
   private async stream(): Promise<void> {
-    const cut = AbortSignal.timeout(200 + this.prng.below(1_000));
-    const headers = { accept: 'text/event-stream' };
+    const { ca, token } = this.soak;
+    const url = `${this.nodeUrl()}/v1/watch?prefix=churn%2F`;
+    const events = await open(url, { ca }, undefined, token);
+    if (events.statusCode !== 200) throw new Error(`a watch was answered ${await text(events)}`);
+    events.on('error', () => undefined).resume();
     this.visits.streams += 1;
-    try {
-      const url = `${this.nodeUrl()}/v1/watch?prefix=churn%2F`;
-      const answer = await fetch(url, { headers, signal: cut });
-      await answer.arrayBuffer();
-      throw new Error('a stream of events ended by itself');
-    } catch (error) {
-      if (!cut.aborted) throw error;
-    }
+    await pause(200 + this.prng.below(1_000));
+    events.destroy();
   }
 
   private async socket(): Promise<void> {
     const url = `${this.nodeUrl().replace('http', 'ws')}/v1/watch?prefix=churn%2F`;
-    const socket = new WebSocket(url);
+    const socket = new WebSocket(url, this.credentials);
     await once(socket, 'message', { signal: AbortSignal.timeout(DEADLINE_MS) });
+    socket.on('error', () => undefined);
     this.visits.sockets += 1;
     await pause(200 + this.prng.below(1_000));
     if (this.prng.below(2) === 0) socket.terminate();
@@ -156,19 +171,22 @@ export class Visitor {
   private async call(): Promise<void> {
     const url = this.nodeUrl();
     const name = encodeURIComponent(this.freshName());
-    const headers = { 'content-type': 'application/json', 'idempotency-key': `key ${name}` };
-    const body = JSON.stringify({ ttl_ms: 1_000 });
-    const asked = { method: 'POST', headers, body };
-    const answer = await fetch(`${url}/v1/locks/${name}/acquire`, asked);
-    const { lease_id: leaseId } = (await answer.json()) as { lease_id?: string };
-    if (leaseId === undefined) throw new Error(`acquire was answered ${answer.status}`);
+    const { ca, token } = this.soak;
+    const terms = { ttl_ms: 2_000, request_id: `${this.seed}-${this.lastName}` };
+    const { body } = await ask(`${url}/v1/locks/${name}/acquire`, { ca }, terms, token);
+    const { lease_id: leaseId } = JSON.parse(body) as { lease_id?: string };
+    if (leaseId === undefined) throw new Error(`an acquire was answered ${body}`);
     if (this.prng.below(4) === 0) {
       this.visits.abandoned += 1;
       return;
     }
-    const ended = await fetch(`${url}/v1/leases/${leaseId}`, { method: 'DELETE' });
-    await ended.arrayBuffer();
-    if (!ended.ok) throw new Error(`release was answered ${ended.status}`);
+    const options = { ...this.credentials, method: 'DELETE' };
+    const [ended] = await once(
+      https.request(`${url}/v1/leases/${leaseId}`, options).end(),
+      'response',
+    );
+    const answer = await text(ended);
+    if (ended.statusCode !== 200) throw new Error(`a release was answered ${answer}`);
     this.visits.calls += 1;
   }
 }

@@ -1,0 +1,91 @@
+/**
+ * The operator of a soak. In each round it replaces the callers' token and every node's
+ * certificate, moves the leadership to the next node, and reads old events from disk.
+ */
+import { renameSync, writeFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Client, connect } from '../../src/client/index.js';
+import { messageOf } from '../../src/collections/error-message.js';
+import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
+import type { Teardown } from '../clients/teardown.js';
+import { waitFor } from '../cluster/harness/wait-for.js';
+import type { SoakCluster } from './soak-cluster.js';
+
+const WHY = { actor: 'soak', reason: 'churn' };
+const CALLER = 'caller';
+const ROUND_MS_MAX = 20_000;
+/** Even in a short run, each node leads twice in each third. */
+const ROUNDS_LEAST = 30;
+/** Callers notice a new token only after a while, so a token is revoked two rounds later. */
+const TOKENS_VALID = 3;
+
+export class Operator {
+  readonly counts = { tokens: 0, certificates: 0, leaders: 0, historyReads: 0, failures: 0 };
+  private readonly tokens: string[] = [];
+
+  private constructor(
+    private readonly soak: SoakCluster,
+    private readonly client: Client,
+    private readonly roundMs: number,
+  ) {}
+
+  /** Turns authentication on, and gives the callers their first token. */
+  static async start(end: Teardown, soak: SoakCluster, runMs: number): Promise<Operator> {
+    const { cluster } = soak;
+    const { endpoints } = cluster;
+    await waitFor('the feature level', async () => {
+      return (await cluster.status(await cluster.leader())).featureLevel === FEATURE_LEVEL_MAX;
+    });
+    await using open = await connect({ endpoints, tls: { ca: soak.ca } });
+    await open.auth.grant(CALLER, { verbs: ['read', 'list', 'watch', 'lock', 'metrics'] }, WHY);
+    await open.auth.setPrincipal(CALLER, { roles: [CALLER] }, WHY);
+    await open.auth.setPrincipal('root', { roles: ['admin'] }, WHY);
+    const { token } = await open.auth.createToken('root', {}, WHY);
+    const credentials = { tls: { ca: soak.ca }, authToken: () => token };
+    cluster.credentials = credentials;
+    const client = await connect({ endpoints, ...credentials });
+    end.teardown(() => client.close());
+    await client.auth.enable({}, WHY);
+    const operator = new Operator(soak, client, Math.min(ROUND_MS_MAX, runMs / ROUNDS_LEAST));
+    await operator.replaceToken();
+    return operator;
+  }
+
+  async workUntil(signal: AbortSignal): Promise<void> {
+    const { cluster } = this.soak;
+    for (let round = 0; !signal.aborted; round += 1) {
+      const nodeId = cluster.nodeIds[round % cluster.nodeIds.length] as number;
+      await Promise.all([
+        this.work(nodeId).catch((error: unknown) => {
+          this.counts.failures += 1;
+          console.log(`operator: ${messageOf(error)}`);
+        }),
+        delay(this.roundMs, undefined, { signal }).catch(() => undefined),
+      ]);
+    }
+  }
+
+  private async work(nodeId: number): Promise<void> {
+    const { cluster } = this.soak;
+    await this.replaceToken();
+    await cluster.issueCertificates();
+    this.counts.certificates += cluster.nodeIds.length;
+    if ((await cluster.leader()) !== nodeId) await this.client.transferLeadership(nodeId);
+    this.counts.leaders += 1;
+    for await (const { events } of this.client.audit({ from: 'oldest' })) {
+      if (events.length > 0) break;
+    }
+    this.counts.historyReads += 1;
+  }
+
+  private async replaceToken(): Promise<void> {
+    const { token } = await this.client.auth.createToken(CALLER, {}, WHY);
+    const { tokenFile } = this.soak;
+    writeFileSync(`${tokenFile}.new`, token);
+    renameSync(`${tokenFile}.new`, tokenFile);
+    this.tokens.unshift(token);
+    for (const old of this.tokens.splice(TOKENS_VALID))
+      await this.client.auth.revokeToken(old, WHY);
+    this.counts.tokens += 1;
+  }
+}

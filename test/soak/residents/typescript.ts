@@ -1,0 +1,93 @@
+/** The TypeScript client's process in a soak; see resident.ts. Arguments: a rate and a token file. */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect } from '../../../src/client/index.js';
+import { messageOf } from '../../../src/collections/error-message.js';
+import { Prng } from '../../../src/collections/prng.js';
+import type { ResidentCounts } from '../resident.js';
+
+const BURSTS_PER_SECOND = 5;
+const WATCHERS = 12;
+const WATCH_MS = 20_000;
+
+const [rate = '', tokenFile = ''] = process.argv.slice(2);
+const options = {
+  endpoints: (process.env['HOLDFAST_ENDPOINTS'] ?? '').split(','),
+  tls: { ca: readFileSync(process.env['HOLDFAST_TLS_CA'] ?? '') },
+  authToken: () => readFileSync(tokenFile, 'utf8'),
+};
+const counts: ResidentCounts = { operations: 0, watches: 0, failures: 0 };
+const prng = new Prng(1);
+const ending = new AbortController();
+const client = await connect(options);
+let names = 0;
+
+async function repeat(step: () => Promise<void>): Promise<void> {
+  while (!ending.signal.aborted) {
+    try {
+      await step();
+    } catch (error) {
+      counts.failures += 1;
+      console.error(`TypeScript: ${messageOf(error)}`);
+      await delay(1_000);
+    }
+  }
+}
+
+/** Takes and releases a name that nobody has had before. One lease in eight has metadata. */
+async function lockOnce(): Promise<void> {
+  names += 1;
+  const metadata = names % 8 === 0 ? { metadata: 'm'.repeat(prng.below(1_024)) } : {};
+  const lease = await client.acquire(`bulk/${names}`, metadata);
+  await lease.release();
+  counts.operations += 2;
+}
+
+let dueMs = performance.now();
+/** Bursts that are late follow each other without a pause, until the schedule is met again. */
+async function burst(): Promise<void> {
+  dueMs += 1_000 / BURSTS_PER_SECOND;
+  await Promise.all(Array.from({ length: Number(rate) / 2 / BURSTS_PER_SECOND }, lockOnce));
+  await delay(Math.max(0, dueMs - performance.now()));
+}
+
+/** Each watch has a client of its own, so that closed clients must be freed too. */
+async function watch(): Promise<void> {
+  await using own = await connect(options);
+  const over = new AbortController();
+  const { signal } = over;
+  const end = (): void => over.abort();
+  const timer = setTimeout(end, WATCH_MS / 2 + prng.below(WATCH_MS));
+  try {
+    for await (const _ of own.watch('bell', { signal })) if (ending.signal.aborted) break;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+  counts.watches += 1;
+}
+
+/** Gives the watches of all three clients an event, and takes a session for it. */
+async function ring(): Promise<void> {
+  const session = await client.openSession({ ttlMs: 5_000 });
+  try {
+    await client.acquire('bell', { session, waitMs: 10_000 });
+  } finally {
+    await session.close();
+  }
+  await delay(4_000);
+}
+
+const report = (): void => console.log(JSON.stringify(counts));
+const held = await client.acquire('resident/typescript');
+const reports = setInterval(report, 1_000);
+const work = [burst, ring, ...Array.from({ length: WATCHERS }, () => watch)].map(repeat);
+await once(process.stdin.resume(), 'end');
+ending.abort();
+await Promise.all(work);
+clearInterval(reports);
+report();
+await held.renew();
+await client.close();
