@@ -7,7 +7,7 @@ import path from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 
 const VARIABLE = 'HOLDFAST_TEST_LEAK';
-const BYTES_PER_SECOND = 192 << 10;
+const BYTES_PER_SECOND = 512 << 10;
 const kept: unknown[] = [];
 
 const LEAKS = {
