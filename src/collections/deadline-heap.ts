@@ -7,7 +7,7 @@
  */
 
 import { assert } from './assert.js';
-import { ColumnGrowth } from './column-growth.js';
+import { type ColumnField, ColumnGrowth } from './column-growth.js';
 
 const CAPACITY_MIN = 64;
 /**
@@ -67,7 +67,7 @@ export class DeadlineHeap {
     assert(slot >= 0 && !this.has(slot), 'push a slot that is not in the heap');
     assert(deadline >= 0, 'push a deadline of 0 or more');
     if (slot >= this.bySlot.growAt) this.bySlot.grow(slot, [[this, 'positions']]);
-    if (this.end >= this.byPosition.growAt) this.growEntries();
+    if (this.end >= this.byPosition.growAt) this.byPosition.grow(this.end, this.entryColumns());
     const position = this.end;
     this.end += 1;
     this.keys[2 * position] = deadline;
@@ -97,6 +97,21 @@ export class DeadlineHeap {
     const position = this.positions[slot]!;
     this.keys[2 * position] = deadline;
     this.sift(position);
+  }
+
+  /** Gives the entry of `from`, if it has one, to the slot `to`, which has none. */
+  moveSlot(from: number, to: number): void {
+    if (!this.has(from)) return;
+    const at = 2 * this.positions[from]!;
+    const [deadline, order] = [this.keys[at]!, this.keys[at + 1]!];
+    this.remove(from);
+    this.push(to, deadline, order);
+  }
+
+  /** As ColumnGrowth.shrink. All slots in the heap are below `slotsInUse()`. */
+  *shrink(slotsInUse: () => number): Generator<number, void, void> {
+    yield* this.bySlot.shrink([[this, 'positions']], slotsInUse);
+    yield* this.byPosition.shrink(this.entryColumns(), () => this.end);
   }
 
   // The methods below pass positions, not deadlines: V8 boxes a double that is passed to a call it
@@ -177,10 +192,10 @@ export class DeadlineHeap {
     this.positions[slot] = to;
   }
 
-  private growEntries(): void {
-    this.byPosition.grow(this.end, [
+  private entryColumns(): ColumnField[] {
+    return [
       [this, 'keys'],
       [this, 'slots'],
-    ]);
+    ];
   }
 }

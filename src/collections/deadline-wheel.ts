@@ -7,7 +7,7 @@
  */
 
 import { assert } from './assert.js';
-import { ColumnGrowth, columnsOf } from './column-growth.js';
+import { type ColumnField, ColumnGrowth, columnsOf } from './column-growth.js';
 import { DeadlineHeap } from './deadline-heap.js';
 
 const CAPACITY_MIN = 64;
@@ -164,7 +164,23 @@ export class DeadlineWheel {
 
   /** Makes room for slots up to `slot`, so that a first push of a high slot need not. */
   reserve(slot: number): void {
-    const columns = columnsOf(this).filter(([, name]) => name !== 'first');
-    this.growth.grow(slot, columns);
+    this.growth.grow(slot, this.columns());
+  }
+
+  /** Gives the deadline of `from`, if it has one, to the slot `to`, which has its order by now. */
+  moveSlot(from: number, to: number): void {
+    if (!this.has(from)) return;
+    this.remove(from);
+    this.push(to, this.deadlines[from]!);
+  }
+
+  /** As ColumnGrowth.shrink. All slots with a deadline are below `slotsInUse()`. */
+  *shrink(slotsInUse: () => number): Generator<number, void, void> {
+    yield* this.growth.shrink(this.columns(), slotsInUse);
+    yield* this.near.shrink(slotsInUse);
+  }
+
+  private columns(): ColumnField[] {
+    return columnsOf(this).filter(([, name]) => name !== 'first');
   }
 }

@@ -5,6 +5,7 @@
  * Fibonacci hashing (Knuth, The Art of Computer Programming 3, 6.4) spreads similar hashes, and
  * lets a doubled table be filled in memory order. The table doubles gradually: each insert copies
  * the entries of a few home positions, and a hash's home decides which of the two tables has it.
+ * It shrinks in the same way.
  */
 
 import { assert } from './assert.js';
@@ -25,18 +26,23 @@ const HOMES_PER_INSERT = 64;
  */
 const CAPACITY_QUADRUPLED = 1 << 19;
 
-/** The two tables of a doubling. Hashes whose old home is below `copied` belong to the new one. */
+/** Below this load, `shrink` quarters the table. The inserts meanwhile cannot exceed LOAD_MAX. */
+const LOAD_MIN = 1 / 8;
+const CAPACITY_SHRUNK_MIN = 1_024;
+
+/** The two tables of a resize. Hashes whose old home is below `copied` belong to the new one. */
 class Doubling {
   readonly grown: Int32Array;
   readonly grownShift: number;
   copied = 0;
 
+  /** `times`: how often the table doubles; negative if it shrinks. */
   constructor(
     readonly old: Int32Array,
     readonly oldShift: number,
+    times: number,
   ) {
-    const times = old.length === 2 * CAPACITY_QUADRUPLED ? 2 : 1;
-    this.grown = new Int32Array(old.length << times);
+    this.grown = new Int32Array(old.length * 2 ** times);
     this.grownShift = oldShift - times;
   }
 }
@@ -109,6 +115,25 @@ export class HashIndex {
     return true;
   }
 
+  /** Points the entry of (hash, from) at the slot `to`, if there is such an entry. */
+  move(hash: number, from: number, to: number): void {
+    if (this.remove(hash, from)) this.insert(hash, to);
+  }
+
+  /** Makes a sparse table smaller. Each step yields the number of bytes that it read. */
+  *shrink(): Generator<number, void, void> {
+    for (;;) {
+      if (this.doubling === null) {
+        const positions = this.mask + 1;
+        if (positions <= CAPACITY_SHRUNK_MIN || this.entryCount >= positions * LOAD_MIN) return;
+        this.beginResize(-2);
+      } else {
+        this.copySome(this.doubling);
+        yield 8 * HOMES_PER_INSERT;
+      }
+    }
+  }
+
   private probe(): number {
     const entries = this.entries;
     const wanted = this.findHash;
@@ -155,8 +180,12 @@ export class HashIndex {
   private beginDoubling(): void {
     const { entries } = this;
     assert(entries.length < 2 * CAPACITY_MAX, 'keep a hash index below 2^27 positions');
+    this.beginResize(entries.length === 2 * CAPACITY_QUADRUPLED ? 2 : 1);
+  }
+
+  private beginResize(times: number): void {
     assert(this.doubling === null, 'finish one doubling before the next');
-    this.doubling = new Doubling(entries, this.shift);
+    this.doubling = new Doubling(this.entries, this.shift, times);
     this.countMax = Math.floor((this.doubling.grown.length / 2) * LOAD_MAX);
   }
 

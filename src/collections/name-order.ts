@@ -100,6 +100,16 @@ export class NameOrder {
     return true;
   }
 
+  /** Gives a name that is in the index another slot. */
+  setSlot(handle: number, slot: number): void {
+    const { store } = this;
+    this.seek(store.pageOf(handle), store.offsetOf(handle), store.lengthOf(handle), false);
+    const block = this.blocks[this.cursorBlock];
+    assert(block?.handles[this.cursorPosition] === handle, 'move a name that is in the index');
+    block.slots[this.cursorPosition] = slot;
+    this.cursorBlock = -1;
+  }
+
   /**
    * Moves the cursor to the first name ≥ the key, or > the key if `after` is set. An insert or a
    * remove invalidates the cursor.

@@ -1,4 +1,4 @@
-/** A bounded FIFO queue of numbers in a ring buffer. It doubles as it fills and never shrinks. */
+/** A bounded FIFO queue of numbers in a ring buffer. It doubles as it fills. */
 
 import { assert } from './assert.js';
 
@@ -37,6 +37,16 @@ export class FloatRing {
     this.head = (this.head + 1) & (this.items.length - 1);
     this.count -= 1;
     return item;
+  }
+
+  /** Gives up the room that the present numbers do not need. */
+  shrink(): void {
+    const { items, head, count } = this;
+    let capacity = CAPACITY_INITIAL;
+    while (capacity < count) capacity *= 2;
+    this.items = new Float64Array(capacity);
+    for (let at = 0; at < count; at += 1) this.items[at] = items[(head + at) & (items.length - 1)]!;
+    this.head = 0;
   }
 
   private grow(): void {

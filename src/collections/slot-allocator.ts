@@ -16,6 +16,8 @@ export const CAPACITY_PREALLOCATED = 1 << 22;
 const SPARE_SLOTS_MAX = 1 << 16;
 
 export class SlotAllocator {
+  /** The rows that may take memory in the columns. rowsWritten > highest. */
+  rowsWritten = 0;
   /** 1 for a live slot. */
   private liveFlags: Uint8Array;
   /** Where the next search for a free slot starts. */
@@ -39,16 +41,19 @@ export class SlotAllocator {
     return this.liveFlags.length;
   }
 
-  /** The greatest slot ever allocated, or -1. */
+  /** No slot above this one is live. Only `dropHighest` lowers it; -1 at first. */
   get highest(): number {
     return this.used - 1;
   }
 
+  /** New slots are below this one. It exceeds the live slots, so a search terminates. */
+  get roundEnd(): number {
+    return this.liveCount + Math.min(this.liveCount, SPARE_SLOTS_MAX) + 1;
+  }
+
   /** Returns a free slot, which is below `capacity` afterwards. */
   allocate(): number {
-    // The range is larger than the number of live slots, so the search terminates.
-    const roundEnd = this.liveCount + Math.min(this.liveCount, SPARE_SLOTS_MAX) + 1;
-    const { liveFlags, used } = this;
+    const { liveFlags, used, roundEnd } = this;
     let slot = this.next < roundEnd ? this.next : 0;
     while (slot < used && liveFlags[slot] === 1) slot = slot + 1 < roundEnd ? slot + 1 : 0;
     if (slot === used) this.extend();
@@ -69,8 +74,20 @@ export class SlotAllocator {
     return this.liveFlags[slot] === 1;
   }
 
+  /** Forgets the highest slot, which must be free. */
+  dropHighest(): void {
+    assert(this.used > 0 && !this.isLive(this.highest), 'drop a free slot');
+    this.used -= 1;
+    if (this.next > this.used) this.next = 0;
+    const { length } = this.liveFlags;
+    if (length > CAPACITY_INITIAL && 4 * this.used < length) {
+      this.liveFlags = this.liveFlags.slice(0, length >> 1);
+    }
+  }
+
   private extend(): void {
     this.used += 1;
+    this.rowsWritten = Math.max(this.rowsWritten, this.used);
     if (this.used <= this.liveFlags.length) return;
     const capacity = Math.min(2 * this.liveFlags.length, CAPACITY_MAX);
     assert(capacity > this.liveFlags.length, 'keep a table below 2^26 rows');

@@ -38,6 +38,27 @@ export function removeSlot(
   next[slot] = 0;
 }
 
+/**
+ * Points the neighbours of a row that has moved to `slot` at it. `bias` is what the list's links
+ * add to a slot: 1 in the lists above, and 0 in those that end with -1.
+ */
+export function relinkSlot(
+  first: Int32Array,
+  last: Int32Array,
+  head: number,
+  previous: Int32Array,
+  next: Int32Array,
+  slot: number,
+  bias: 0 | 1,
+): void {
+  const before = (previous[slot] as number) - bias;
+  const after = (next[slot] as number) - bias;
+  if (before < 0) first[head] = slot + bias;
+  else next[before] = slot + bias;
+  if (after < 0) last[head] = slot + bias;
+  else previous[after] = slot + bias;
+}
+
 /** The slot that `column` links to from `row`; -1 for none. */
 export function linkAt(column: Int32Array, row: number): number {
   return (column[row] as number) - 1;

@@ -29,6 +29,7 @@ import { ReplicaMetrics } from './metrics.js';
 import type { FetchedSnapshot, LogState } from './ports.js';
 import { Accounts } from './quotas/accounts.js';
 import { WorkMeter } from './quotas/operation-work.js';
+import { Shrinker } from './quotas/shrinker.js';
 import { AuditReads } from './read/audit-reads.js';
 import { Freshness } from './read/freshness.js';
 import { PendingReads } from './read/pending-reads.js';
@@ -53,6 +54,7 @@ export class ReplicaState {
   readonly access: AccessState;
   readonly accounts = new Accounts();
   readonly work = new WorkMeter();
+  readonly shrinker = new Shrinker();
   readonly counters = createCounters();
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();

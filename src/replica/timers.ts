@@ -34,7 +34,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
     state.lastTickUs += due * TICK_MS * US_PER_MS;
     checkFreeSpace(state, ticks);
     leaveSlowDisk(state);
-    state.machine.packStrings();
+    state.shrinker.onTick(state, ticks, nowUs);
   }
   expireCallers(state, nowUs);
   expireReads(state, nowUs);

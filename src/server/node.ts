@@ -31,6 +31,7 @@ import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { WorkerPool } from '../workers/pool.js';
 import { ChangeLog } from './change-log.js';
 import { MonotonicClock } from './clock.js';
+import { collectSoon } from './collect-garbage.js';
 import { levelToAnnounce } from './disk/directory-level.js';
 import { DiskSpace, spaceDevice } from './disk/disk-space.js';
 import { type EncryptionStatus, reportEncryption } from './disk/encryption.js';
@@ -173,6 +174,7 @@ export class Node {
       seed: randomInt(SEED_MAX),
       timers: options.timers,
       stateBytesMax: stateBytesMaxFor(this.memoryBytesMax),
+      onGarbage: collectSoon,
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
       log: traced === null ? opened.log : tracedLog(opened.log, traced),
       logState: opened.state,

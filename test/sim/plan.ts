@@ -3,7 +3,7 @@
  * own mix, so that rare combinations occur often enough.
  */
 
-import type { CompactionPolicy } from '../../src/replica/base/options.js';
+import type { CompactionPolicy, ShrinkPolicy } from '../../src/replica/base/options.js';
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
 import type { World } from './world.js';
 
@@ -36,6 +36,7 @@ export interface Plan {
   readonly compaction: CompactionPolicy;
   readonly chunkBytes: number;
   readonly applyStepsMax: number;
+  readonly shrinking: ShrinkPolicy | undefined;
   readonly stateBytesMax: number | undefined;
   /** Faults hit nodes while they make or fetch snapshots. */
   readonly huntsSnapshots: boolean;
@@ -113,6 +114,8 @@ export const MEMBERS_EVERY = 4;
 const FULL_DISKS_EVERY = 5;
 /** Not drawn either. In these seeds a turn applies one step, so most entries pause. */
 const PAUSES_EVERY = 7;
+/** Not drawn either. In these seeds the tables shrink whenever they can, so rows move. */
+const SHRINKS_EVERY = 5;
 /** Not drawn either. A prime, so that these seeds meet every other kind. */
 export const ACCESS_EVERY = 11;
 /** Time for an administrator to set up principals, on top of the drawn length of a run. */
@@ -227,6 +230,7 @@ function drawMix(seed: number, world: World): Plan {
     fsyncUs: isSlow ? [2_000, 20_000] : [100, 500],
     ...(huntsTails ? drawShortLog(world) : drawLog(world)),
     chunkBytes: pick(world, [100, 400, 10_000]),
+    shrinking: seed % SHRINKS_EVERY === 2 ? { everyMs: 50, spareRows: 0 } : undefined,
     applyStepsMax: seed % PAUSES_EVERY === 3 ? 1 : Number.POSITIVE_INFINITY,
     stateBytesMax: seed % FULL_MEMORY_EVERY === 0 ? 20_000 : undefined,
     huntsSnapshots: world.chance(0.5),

@@ -149,6 +149,7 @@ export interface SimClusterOptions {
   readonly compaction?: CompactionPolicy;
   /** Steps after which a turn pauses an entry; simulated time stands still during a turn. */
   readonly applyStepsMax?: number;
+  readonly shrinking?: ReplicaOptions['shrinking'];
   readonly stateBytesMax?: number | undefined;
   /** Bytes after which a chunk of a snapshot is closed. */
   readonly chunkBytes?: number;
@@ -429,6 +430,7 @@ export class SimCluster {
       logState,
       snapshots,
       compaction: this.options.compaction ?? DEFAULT_POLICY,
+      shrinking: this.options.shrinking,
       applyStepsMax: this.options.applyStepsMax ?? Number.POSITIVE_INFINITY,
       stateBytesMax: this.options.stateBytesMax,
       start,

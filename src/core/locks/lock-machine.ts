@@ -9,6 +9,7 @@
  */
 
 import { assert } from '../../collections/assert.js';
+import type { ShrinkPass } from '../../collections/sparse-slots.js';
 import type { Settings } from '../../schema/settings.js';
 import type { Command } from './command.js';
 import { dispatch } from './commands/dispatch.js';
@@ -25,6 +26,7 @@ import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
 import { DigestMode } from './tables/digest-column.js';
 import type { Table } from './tables/table.js';
+import { type ShrinkOptions, shrinkTables } from './tables/table-shrink.js';
 
 export class LockMachine extends MachineReader {
   /** True if the last command was abandoned, so that the next `apply` repeats it. */
@@ -183,6 +185,11 @@ export class LockMachine extends MachineReader {
   /** Frees some of the memory between strings, as the start of each entry does. */
   packStrings(): void {
     this.state.store.packSparse();
+  }
+
+  /** A pass that frees the memory of sparse tables. Take its steps only between two entries. */
+  shrinkTables(options: ShrinkOptions): ShrinkPass {
+    return shrinkTables(this.state, options);
   }
 
   /** Rehashes up to `slotsMax` records between entries. Returns how many were corrupted. */

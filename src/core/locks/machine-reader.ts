@@ -120,6 +120,14 @@ export class MachineReader {
   get stateBytes(): number {
     return stateBytes(this.state);
   }
+  /** The bytes of the pages that hold this node's strings. */
+  get stringBytesHeld(): number {
+    return this.state.store.bytesHeld;
+  }
+  /** A walk over a table's slots may have missed a record if this count has changed meanwhile. */
+  movesOf(table: 'locks' | 'sessions' | 'waits'): number {
+    return this.state[table].moves;
+  }
   get idleBytes(): number {
     return idleBytes(this.state);
   }

@@ -55,6 +55,10 @@ export interface ReplicaOptions {
   readonly applyStepsMax?: number;
   /** As leader, this node adds no lock state beyond this size. No bound by default. */
   readonly stateBytesMax?: number | undefined;
+  /** When sparse tables shrink; DEFAULT_SHRINKING by default. */
+  readonly shrinking?: ShrinkPolicy | undefined;
+  /** Called when much memory waits only for the garbage collector. */
+  onGarbage?(): void;
   /** The snapshot that this node starts from, null for index 0. */
   readonly start?: FetchedSnapshot | null;
   readonly peers: PeerPort;
@@ -87,4 +91,11 @@ export interface CompactionPolicy {
   readonly firstShare?: number;
   /** Entries before a snapshot that stay in the log. */
   readonly tailEntries: number;
+}
+
+export interface ShrinkPolicy {
+  /** The time from the end of a pass to the next one. */
+  readonly everyMs: number;
+  /** A table may keep this many rows more than it needs. */
+  readonly spareRows: number;
 }

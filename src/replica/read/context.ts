@@ -6,6 +6,7 @@ import type { BatchContext } from '../batches/context.js';
 import type { PendingBatch } from '../batches/pending.js';
 import type { Attachments } from '../connections/attachments.js';
 import type { ReplicaMetrics } from '../metrics.js';
+import type { Shrinker } from '../quotas/shrinker.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
 import type { DigestWork } from '../snapshot/digest-work.js';
 import type { AuditReads } from './audit-reads.js';
@@ -20,6 +21,7 @@ export interface ReadContext extends AccessContext, BatchContext {
   readonly audits: AuditReads;
   readonly freshness: Freshness;
   readonly attachments: Attachments;
+  readonly shrinker: Shrinker;
   readonly compaction: Compaction;
   readonly digestWork: DigestWork;
   readonly freeSpace: FreeSpace;

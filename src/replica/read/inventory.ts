@@ -41,6 +41,7 @@ export function answerInventory(
   const { rows, next, visits } = readPage(state, query, rightsOf(state, connection));
   state.reads.rowsScanned = visits;
   const cursor = next === null ? null : cursorText({ scope, position: next });
+  if (next !== null && isOfSlots(query.kind)) state.shrinker.pauseForListing(state.nowUs);
   const fields = [rows, cursor, options.nodeId, machine.revision, appliedIndex];
   const before = connection.out.length;
   encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, fields);
@@ -50,11 +51,17 @@ export function answerInventory(
 
 /**
  * A cursor holds a slot or a number that is valid only in this process, until the next snapshot
- * install. Used outside that scope it would silently skip rows.
+ * install or the next move of a row. Used outside that scope it would silently skip rows.
  */
-function scopeOf({ options, counters }: ReadContext, kind: InventoryKind): string {
+function scopeOf({ options, counters, machine }: ReadContext, kind: InventoryKind): string {
   const { nodeId, seed } = options;
-  return `${INVENTORY_KINDS[kind]}-${nodeId}-${seed}-${counters.snapshots_installed}`;
+  const scope = `${INVENTORY_KINDS[kind]}-${nodeId}-${seed}-${counters.snapshots_installed}`;
+  const moves = isOfSlots(kind) ? machine.movesOf(kind) : 0;
+  return moves === 0 ? scope : `${scope}-${moves}`;
+}
+
+function isOfSlots(kind: InventoryKind): kind is 'sessions' | 'waits' {
+  return kind === 'sessions' || kind === 'waits';
 }
 
 function readPage(

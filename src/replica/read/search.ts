@@ -33,12 +33,18 @@ import {
 import type { ReadContext } from './context.js';
 import { readHealth } from './status.js';
 
-/** The scans in progress. A scan restarts if a snapshot replaces its machine. */
-const SCANS = new WeakMap<Query, { readonly machine: LockMachine; readonly scan: LockSearch }>();
+/** The scans in progress. A scan restarts if a snapshot replaces its machine, or locks move. */
+const SCANS = new WeakMap<Query, Scanning>();
 const CURSOR = /^(-?\d{1,16}):(.+)$/s;
 /** The units of a scan's work that are charged as one row. */
 const WORK_PER_ROW = 2;
 const UTF8 = new TextEncoder();
+
+interface Scanning {
+  readonly machine: LockMachine;
+  readonly moves: number;
+  readonly scan: LockSearch;
+}
 
 interface Fault {
   readonly field: string;
@@ -62,14 +68,17 @@ export function answerSearch(state: ReadContext, read: PendingRead): number {
   }
   if (query.nameOffset >= 0) return reply(state, read, null);
   const known = SCANS.get(query);
-  const scan = known?.machine === machine ? known.scan : machine.search(criteria);
+  const moves = machine.movesOf('locks');
+  const scan =
+    known?.machine === machine && known.moves === moves ? known.scan : machine.search(criteria);
   const isRated = state.accounts.payersOf(connection.principal).length > 0;
   const work = scan.step(isRated ? SEARCH_WORK_RATED_MAX : SEARCH_WORK_MAX);
   state.reads.rowsScanned = work / WORK_PER_ROW;
   const cost = work * SEARCH_WORK_BYTES;
   const { result } = scan;
   if (result !== null) return cost + reply(state, read, result);
-  SCANS.set(query, { machine, scan });
+  SCANS.set(query, { machine, moves, scan });
+  state.shrinker.pauseForScan(state.nowUs);
   state.reads.postpone(read);
   state.options.turn.soon();
   return cost;

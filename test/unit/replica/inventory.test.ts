@@ -5,6 +5,7 @@ import { InnerConnection } from '../../../src/gateway/upstream/local-upstream.js
 import { ANONYMOUS_CALLER } from '../../../src/gateway/upstream/upstream-caller.js';
 import { LIST_ROWS_MAX } from '../../../src/limits.js';
 import { WATCH_OUT_BYTES_MAX } from '../../../src/replica/limits.js';
+import { DEFAULT_SHRINKING } from '../../../src/replica/quotas/shrinker.js';
 import { DEFAULT_POLICY } from '../../../src/replica/snapshot/compaction-state.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
@@ -21,9 +22,9 @@ const US_PER_MS = 1_000;
 const { Acquire, Inventory, SessionClose, SessionOpen, Unwatch, Watch } = CommandKind;
 
 /** A cluster with an actor at its leader and an operator at a follower. */
-function fixture(t: Test, compaction = DEFAULT_POLICY) {
+function fixture(t: Test, compaction = DEFAULT_POLICY, shrinking = DEFAULT_SHRINKING) {
   const world = new World(7);
-  const cluster = new SimCluster(world, { compaction });
+  const cluster = new SimCluster(world, { compaction, shrinking });
   t.teardown(() => cluster.close());
   world.run(5_000 * US_PER_MS, () => cluster.serving() !== undefined);
   const leader = cluster.serving() as SimNode;
@@ -172,4 +173,27 @@ t.test('connections and watches are listed per node, also without a majority', a
   const { rows } = page('connections', connections.cursor);
   matchExactly(t, rows, [{ connection: 2, client_name: null, unsent_bytes: backlogBytes }]);
   t.equal(page('sessions').code, ErrorCode.NoQuorum, 'what is replicated needs a read point');
+});
+
+t.test('sessions move only between listings, and stay attached', async (t) => {
+  const { actor, call, page, pass } = fixture(t, DEFAULT_POLICY, { everyMs: 50, spareRows: 0 });
+  const open = (at: number, ttlMs: number) =>
+    call(actor, [SessionOpen, `s${at}`, null, null, null, ttlMs]).fields[0];
+  for (let at = 0; at < 40; at += 1) open(at, 5_000);
+  const kept = [40, 41, 42].map((at) => open(at, 600_000));
+  const listed = (): unknown[] => {
+    const first = page('sessions', null, 1);
+    pass(1_000);
+    const rest = page('sessions', first.cursor);
+    return [...first.rows, ...rest.rows].map((row) => row['session_id']).slice(-3);
+  };
+  const stale = page('sessions', null, 1).cursor;
+  // The 40 are forgotten meanwhile.
+  for (let round = 0; round < 70; round += 1) {
+    t.strictSame(listed().sort(), kept.map(hexOf).sort(), `listing ${round}`);
+    if (round % 10 === 9) pass(3_000);
+  }
+  t.equal(page('sessions', stale).code, ErrorCode.Conflict, 'a cursor from before the moves');
+  const codes = kept.map((id, at) => call(actor, [Acquire, 1, id, null, null, `a${at}`]).code);
+  t.strictSame(codes, [0, 0, 0]);
 });

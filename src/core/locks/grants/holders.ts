@@ -81,7 +81,7 @@ export function claimLocks(
     if (options.capacity !== 0) locks.capacity[lock] = options.capacity;
     assert(fits(state, lock, options.mode, options.permits), 'I1: a lease fits the other holders');
     locks.permitsTaken[lock] = (locks.permitsTaken[lock] as number) + options.permits;
-    appendSlot(...endsOf(state, isDelay), lock, leases.previousOnLock, leases.nextOnLock, row);
+    appendSlot(...locks.endsOf(isDelay), lock, leases.previousOnLock, leases.nextOnLock, row);
     if (!isDelay) countHolder(state, lock, 1);
   }
 }
@@ -98,15 +98,11 @@ export function unclaimLocks(state: MachineState, lease: number): void {
   for (const row of leases.rowsOf(lease)) {
     const lock = leases.lock[row] as number;
     locks.permitsTaken[lock] = (locks.permitsTaken[lock] as number) - permits;
-    removeSlot(...endsOf(state, isDelay), lock, leases.previousOnLock, leases.nextOnLock, row);
+    removeSlot(...locks.endsOf(isDelay), lock, leases.previousOnLock, leases.nextOnLock, row);
     if (!isDelay) countHolder(state, lock, -1);
   }
   if (!isDelay) leases.unindexToken(lease);
   leases.clearOptions(lease);
-}
-
-function endsOf({ locks }: MachineState, isDelay: boolean): readonly [Int32Array, Int32Array] {
-  return isDelay ? [locks.firstDelay, locks.lastDelay] : [locks.firstShare, locks.lastShare];
 }
 
 function countHolder({ locks }: MachineState, lock: number, change: number): void {

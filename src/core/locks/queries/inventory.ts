@@ -1,8 +1,8 @@
 /**
  * Paged, read-only listings of all sessions and waits for operators, without secrets or lease ids.
  *
- * Pages follow slot order. A record keeps its slot, so one that outlives a listing appears exactly
- * once. Slots differ between nodes and change when a snapshot is installed.
+ * Pages follow slot order, so a record that outlives a listing appears exactly once. Slots differ
+ * between nodes, and change only when a snapshot is installed or a table shrinks.
  */
 
 import type { IdWords, Reading } from '../../../schema/rows/define.js';

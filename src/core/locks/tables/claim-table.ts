@@ -6,7 +6,7 @@
 
 import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
-import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
+import { appendSlot, linkAt, relinkSlot, removeSlot } from '../../../collections/slot-list.js';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
 import type { ColumnKey, LeaseOptions, OptionColumn } from '../../../schema/rows/lease-options.js';
 import { DEFAULT_OPTIONS, OPTION_COLUMNS, setOption } from '../../../schema/rows/lease-options.js';
@@ -153,6 +153,25 @@ export abstract class ClaimTable extends TableWithOptions {
     this.mode[primary] = 0;
     for (const { key } of OPTION_COLUMNS) this[key][primary] = 0;
     this.optionsCount -= 1;
+  }
+
+  /** For a row whose owner has moved to the slot `owner`. */
+  setOwner(primary: number, owner: number): void {
+    this.owner[primary] = owner + 1;
+  }
+
+  protected override relink(from: number, to: number): void {
+    if (this.flags[to] === 0) return;
+    if (this.isSetEntry(to)) {
+      let before = this.primaryOf(to);
+      while (this.nextRowOf(before) !== from) before = this.nextRowOf(before);
+      this.nextSetEntry[before] = to + 1;
+      return;
+    }
+    for (const row of this.rowsOf(to).slice(1)) this.primary[row] = to;
+    const owner = this.ownerOf(to);
+    if (owner === NONE) return;
+    relinkSlot(...this.ownerEnds(), owner, this.previousOfOwner, this.nextOfOwner, to, 1);
   }
 
   private writeOptions(slot: number, options: LeaseOptions): void {

@@ -30,6 +30,10 @@ const LISTED = 2;
 /** Each slot of a table is listed once at most, and a table has no more. */
 const LISTED_SLOTS_MAX = 1 << 26;
 
+/** The records that one step of `shrink` hashes, and the work of each (sparse-slots.ts). */
+const SHRINK_FLUSHES = 64;
+const FLUSH_WORK = 256;
+
 export class DigestColumn {
   /** Set before the table has a record. */
   mode: DigestMode = DigestMode.Incremental;
@@ -64,6 +68,26 @@ export class DigestColumn {
     if (this.states[slot] !== COUNTED) return;
     this.uncount(slot);
     this.states[slot] = ABSENT;
+  }
+
+  /** The record in `from` is now in `to`. It keeps its hash, so the scrub still checks it. */
+  move(from: number, to: number): void {
+    if (this.states[from] !== COUNTED) {
+      this.touch(to);
+      return;
+    }
+    this.hashes.copyWithin(to * 4, from * 4, from * 4 + 4);
+    this.states[to] = COUNTED;
+    this.states[from] = ABSENT;
+  }
+
+  /** Hashes the records that are listed now, and makes the list smaller. Yields its work. */
+  *shrink(): Generator<number, void, void> {
+    for (let left = this.listed.length; left > 0; left -= SHRINK_FLUSHES) {
+      this.flushUpTo(SHRINK_FLUSHES);
+      yield SHRINK_FLUSHES * FLUSH_WORK;
+    }
+    this.listed.shrink();
   }
 
   /** Changed records beyond those that may stay unhashed; 0 or less if there are none. */
@@ -114,6 +138,8 @@ export class DigestColumn {
   private flush(count: number): void {
     for (let i = 0; i < count; i += 1) {
       const slot = this.listed.shift();
+      // A move or a smaller column has taken the slot off the list.
+      if (this.states[slot] !== LISTED) continue;
       if (!this.source.isLive(slot)) {
         this.states[slot] = ABSENT;
         continue;

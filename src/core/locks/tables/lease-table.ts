@@ -5,6 +5,7 @@
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex } from '../../../collections/hash-index.js';
+import { relinkSlot } from '../../../collections/slot-list.js';
 import { ClaimTable } from './claim-table.js';
 import { CAPACITY_INITIAL, NONE } from './table.js';
 
@@ -132,6 +133,24 @@ export class LeaseTable extends ClaimTable {
     if (this.renewedAfter[slot] !== 0) this.renewedAfter[slot] = 0;
     if (this.deadlineFloor[slot] !== 0) this.deadlineFloor[slot] = 0;
     this.give(slot);
+  }
+
+  protected override relink(from: number, to: number): void {
+    super.relink(from, to);
+    const { locks, sessions } = this;
+    const lock = this.lock[to] as number;
+    if (locks.holder[lock] === from) locks.holder[lock] = to;
+    if (this.flags[to] !== 0) {
+      const ends = locks.endsOf(this.isDelay(this.primaryOf(to)));
+      relinkSlot(...ends, lock, this.previousOnLock, this.nextOnLock, to, 1);
+    }
+    if (this.isSetEntry(to)) return;
+    this.byId.move(this.id0[to] as number, from, to);
+    this.byToken.move((this.token[to] as number) >>> 0, from, to);
+    const session = this.session[to] as number;
+    if (session === NONE) return;
+    const { firstLease, lastLease } = sessions;
+    relinkSlot(firstLease, lastLease, session, this.previousInSession, this.nextInSession, to, 0);
   }
 
   /** Cluster time in ms of the grant or the last renewal of this lease itself. */

@@ -91,15 +91,34 @@ export class LockTable extends Table {
 
   /** The lock must have no waiters. */
   remove(slot: number): void {
-    const { store, seed0, seed1 } = this;
     const name = this.name[slot] as number;
-    const offset = store.offsetOf(name);
-    const length = store.lengthOf(name);
     this.leaveIdle(slot);
-    this.byName.remove(hashBytes(store.pageOf(name), offset, length, seed0, seed1), slot);
+    this.byName.remove(this.keyOf(name), slot);
     this.order.remove(name);
-    store.release(name);
+    this.store.release(name);
     this.give(slot);
+  }
+
+  private keyOf(name: number): number {
+    const { store, seed0, seed1 } = this;
+    return hashBytes(store.pageOf(name), store.offsetOf(name), store.lengthOf(name), seed0, seed1);
+  }
+
+  protected override relink(from: number, to: number): void {
+    const name = this.name[to] as number;
+    this.byName.move(this.keyOf(name), from, to);
+    this.order.setSlot(name, to);
+    if (this.isIdle[to] === 0) return;
+    const [previous, next] = [this.previousIdle[to] as number, this.nextIdle[to] as number];
+    if (previous === NONE) this.oldestIdle = to;
+    else this.nextIdle[previous] = to;
+    if (next === NONE) this.newestIdle = to;
+    else this.previousIdle[next] = to;
+  }
+
+  /** The columns with the first and the last row of a lock's delays, or of its holders. */
+  endsOf(isDelay: boolean): readonly [Int32Array, Int32Array] {
+    return isDelay ? [this.firstDelay, this.lastDelay] : [this.firstShare, this.lastShare];
   }
 
   /** The slot of the first waiter, or NONE. */

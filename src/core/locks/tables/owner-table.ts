@@ -57,6 +57,10 @@ export class OwnerTable extends Table {
     this.give(slot);
   }
 
+  protected override relink(from: number, to: number): void {
+    this.byName.move(this.keyOf(this.principal[to] as number, this.nameOf(to)), from, to);
+  }
+
   nameOf(slot: number): Uint8Array {
     return this.store.copyOf(this.name[slot] as number);
   }

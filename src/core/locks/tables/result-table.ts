@@ -8,6 +8,7 @@ import type { ByteStore } from '../../../collections/byte-store.js';
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes, hashPair } from '../../../collections/hash-index.js';
+import { relinkSlot } from '../../../collections/slot-list.js';
 import type { Jobs } from '../jobs.js';
 import type { Outcome } from '../outcome.js';
 import type { SessionTable } from './session-table.js';
@@ -224,15 +225,8 @@ export class ResultTable extends Table {
     const session = this.session[slot] as number;
     const free = this.free[slot] as number;
     if (free !== 0) {
-      const store = this.store;
-      const hash = this.freeHash(
-        this.principal[slot] as number,
-        store.pageOf(free),
-        store.offsetOf(free),
-        store.lengthOf(free),
-      );
-      this.byFree.remove(hash, slot);
-      store.release(free);
+      this.byFree.remove(this.freeHashAt(slot), slot);
+      this.store.release(free);
       this.freeCount -= 1;
       this.retentions.remove(slot);
     } else {
@@ -244,6 +238,31 @@ export class ResultTable extends Table {
     this.releaseBlob(slot);
     this.addUnits(slot, -1);
     this.give(slot);
+  }
+
+  private freeHashAt(slot: number): number {
+    const { store } = this;
+    const free = this.free[slot] as number;
+    const principal = this.principal[slot] as number;
+    return this.freeHash(principal, store.pageOf(free), store.offsetOf(free), store.lengthOf(free));
+  }
+
+  protected override relink(from: number, to: number): void {
+    const session = this.session[to] as number;
+    if (session === NONE) {
+      this.byFree.move(this.freeHashAt(to), from, to);
+      return;
+    }
+    this.bySequence.move(this.sequenceHash(to), from, to);
+    const { firstResult, lastResult } = this.sessions;
+    relinkSlot(firstResult, lastResult, session, this.previousInSession, this.nextInSession, to, 0);
+  }
+
+  /** For a record whose session has moved to the slot `session`. */
+  setSession(slot: number, session: number): void {
+    const wasIndexed = this.bySequence.remove(this.sequenceHash(slot), slot);
+    this.session[slot] = session;
+    if (wasIndexed) this.index(slot);
   }
 
   private unlink(slot: number, session: number): void {

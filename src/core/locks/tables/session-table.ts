@@ -110,6 +110,10 @@ export class SessionTable extends Table {
     this.give(slot);
   }
 
+  protected override relink(from: number, to: number): void {
+    this.byId.move(this.id0[to] as number, from, to);
+  }
+
   partsOf(slot: number): Uint8Array {
     const handle = this.parts[slot] as number;
     return handle === 0 ? NO_PARTS : this.store.copyOf(handle);

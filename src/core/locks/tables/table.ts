@@ -1,12 +1,13 @@
 /**
  * The base class of the tables: slot allocation, column growth and the digest contribution. Columns
- * are typed arrays, so records cost the garbage collector nothing. Slots are reused and differ
- * between nodes; they never identify a record.
+ * are typed arrays, so records cost the garbage collector nothing. Slots are reused, differ between
+ * nodes and may change between two entries; they never identify a record.
  */
 import type { ByteStore } from '../../../collections/byte-store.js';
-import { ColumnGrowth, columnsOf } from '../../../collections/column-growth.js';
+import { type ColumnField, ColumnGrowth, columnsOf } from '../../../collections/column-growth.js';
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
+import { HashIndex } from '../../../collections/hash-index.js';
 import { SlotAllocator } from '../../../collections/slot-allocator.js';
 import type { Job } from '../jobs.js';
 import { DigestColumn, type DigestSource } from './digest-column.js';
@@ -22,6 +23,8 @@ export abstract class Table implements DigestSource {
   readonly digest: DigestColumn;
   /** False at the early feature levels, whose hashes omit some fields. */
   isHashedWhole = false;
+  /** How often a record has changed its slot on this node. */
+  moves = 0;
   /** Every typed array of a table is a column, and grows with it. */
   private readonly growth = new ColumnGrowth(CAPACITY_INITIAL);
 
@@ -66,10 +69,46 @@ export abstract class Table implements DigestSource {
   }
 
   private grow(slot: number): void {
-    this.growth.grow(slot, [...columnsOf(this), ...columnsOf(this.digest)]);
-    for (const field of Object.values(this)) {
-      if (field instanceof DeadlineWheel) field.reserve(slot);
-    }
+    this.growth.grow(slot, this.columns());
+    for (const wheel of this.wheels()) wheel.reserve(slot);
+  }
+
+  private columns(): ColumnField[] {
+    return [...columnsOf(this), ...columnsOf(this.digest)];
+  }
+
+  private wheels(): DeadlineWheel[] {
+    return Object.values(this).filter((field) => field instanceof DeadlineWheel);
+  }
+
+  /**
+   * Returns a function that moves a record to a new slot, which it returns. It corrects the links
+   * that this table knows; row-moves.ts corrects the others.
+   */
+  mover(): (from: number) => number {
+    const [columns, own, wheels] = [this.columns(), columnsOf(this).length, this.wheels()];
+    return (from) => {
+      const to = this.slots.allocate();
+      this.growth.moveRow(columns, from, to, own);
+      this.digest.move(from, to);
+      for (const wheel of wheels) wheel.moveSlot(from, to);
+      this.relink(from, to);
+      this.slots.release(from);
+      this.moves += 1;
+      return to;
+    };
+  }
+
+  /** Corrects the indexes and lists of a record whose columns have moved to the slot `to`. */
+  protected abstract relink(from: number, to: number): void;
+
+  /** Frees the memory of the rows above the highest slot. Each step yields its work in bytes. */
+  *shrink(): Generator<number, void, void> {
+    const rowsInUse = (): number => this.slots.highest + 1;
+    yield* this.growth.shrink(this.columns(), rowsInUse);
+    for (const wheel of this.wheels()) yield* wheel.shrink(rowsInUse);
+    for (const field of Object.values(this)) if (field instanceof HashIndex) yield* field.shrink();
+    yield* this.digest.shrink();
   }
 
   protected give(slot: number): void {

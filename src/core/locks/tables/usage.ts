@@ -41,6 +41,17 @@ export class Usage {
     return counts;
   }
 
+  /** Forgets the principals that have nothing. Yields after each principal. */
+  *prune(): Generator<void, void, void> {
+    for (const [principal, counts] of this.principals) {
+      if (Object.values(counts).every((count) => count === 0)) {
+        this.principals.delete(principal);
+        this.lastPrincipal = -1;
+      }
+      yield;
+    }
+  }
+
   /** `units` is negative for results that are removed. */
   addResults(principal: number, isFree: boolean, units: number): void {
     const counts = this.of(principal);

@@ -5,6 +5,7 @@
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex } from '../../../collections/hash-index.js';
+import { relinkSlot } from '../../../collections/slot-list.js';
 import { ClaimTable } from './claim-table.js';
 import { CAPACITY_INITIAL, NONE } from './table.js';
 
@@ -55,6 +56,23 @@ export class WaitTable extends ClaimTable {
     const metadata = this.metadata[slot] as number;
     if (metadata !== 0) this.store.release(metadata);
     this.give(slot);
+  }
+
+  protected override relink(from: number, to: number): void {
+    super.relink(from, to);
+    const { locks, sessions } = this;
+    const lock = this.lock[to] as number;
+    const [before, after] = [this.previousInQueue[to] as number, this.nextInQueue[to] as number];
+    if (before === NONE) locks.setFirstWait(lock, to);
+    else this.nextInQueue[before] = to;
+    if (after === NONE) locks.setLastWait(lock, to);
+    else this.previousInQueue[after] = to;
+    if (this.isSetEntry(to)) return;
+    this.byPlace.move((this.place[to] as number) >>> 0, from, to);
+    const session = this.session[to] as number;
+    if (session === NONE) return;
+    const { firstWait, lastWait } = sessions;
+    relinkSlot(firstWait, lastWait, session, this.previousInSession, this.nextInSession, to, 0);
   }
 
   protected override ownerEnds(): readonly [Int32Array, Int32Array] {
