@@ -10,6 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
 import { Teardown } from '../clients/teardown.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
+import { Fleet } from './fleet.js';
 import { type Growth, growthOf, growthTable, type Sample } from './growth.js';
 import { Operator } from './operator.js';
 import { Resident } from './resident.js';
@@ -95,6 +96,19 @@ function growthFaults(growth: readonly Growth[], unfilled: readonly string[]): s
   return [...unfilled, ...grown.map(({ subject, measure }) => `${subject}: ${measure} grows`)];
 }
 
+/** What the nodes still have of their callers after every timeout has passed. */
+async function leftOver(soak: SoakCluster): Promise<string[]> {
+  let faults: string[] = [];
+  const isClean = async (): Promise<boolean> => {
+    faults = await soak.leftOver();
+    return faults.length === 0;
+  };
+  await waitFor('the callers to be gone', isClean, SETTLED_MS_MAX).catch((error: unknown) => {
+    if (faults.length === 0) throw error;
+  });
+  return faults;
+}
+
 async function run(): Promise<string[]> {
   await using end = new Teardown();
   for (const signal of ['SIGINT', 'SIGTERM']) {
@@ -109,19 +123,23 @@ async function run(): Promise<string[]> {
   const visitors = Array.from({ length: flags.visitors }, (_, number) => {
     return new Visitor(soak, flags.seed * 1_000 + number, visits).visitUntil(ending.signal);
   });
-  const others = Promise.all([...visitors, operator.workUntil(ending.signal)]);
+  const fleet = new Fleet(soak, operator.token);
+  const others = Promise.all([
+    ...visitors,
+    fleet.stayUntil(ending.signal),
+    operator.workUntil(ending.signal),
+  ]);
   const { growth, unfilled } = await observe(soak, residents);
   ending.abort();
   await others;
   const faults = (await Promise.all(residents.map((each) => each.stop()))).flat();
-  const isClean = async (): Promise<boolean> => (await soak.leftOver()).length === 0;
-  await waitFor('what the callers left to go', isClean).catch(() => undefined); // named below
-  faults.push(...(await soak.leftOver()));
+  faults.push(...(await leftOver(soak)));
   const settled = await soak.cluster.settled(SETTLED_MS_MAX);
   if (new Set(settled.map(({ digest }) => digest)).size !== 1) faults.push('the digests differ');
   console.log(growthTable(growth));
   for (const { name, counts } of residents) faults.push(...workFaults(name, { ...counts }));
   faults.push(...workFaults('visitors', { ...visits }));
+  faults.push(...workFaults('fleet', fleet.counts));
   faults.push(...workFaults('operator', { ...operator.counts }));
   console.log(`${operationsOf(residents)} operations in ${flags.minutes} minutes`);
   if (flags.ignoreGrowth) return faults;

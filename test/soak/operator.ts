@@ -27,6 +27,8 @@ export class Operator {
     private readonly soak: SoakCluster,
     private readonly client: Client,
     private readonly roundMs: number,
+    /** The administrator's. */
+    readonly token: string,
   ) {}
 
   /** Turns authentication on, and gives the callers their first token. */
@@ -46,7 +48,8 @@ export class Operator {
     const client = await connect({ endpoints, ...credentials });
     end.teardown(() => client.close());
     await client.auth.enable({}, WHY);
-    const operator = new Operator(soak, client, Math.min(ROUND_MS_MAX, runMs / ROUNDS_LEAST));
+    const roundMs = Math.min(ROUND_MS_MAX, runMs / ROUNDS_LEAST);
+    const operator = new Operator(soak, client, roundMs, token);
     await operator.replaceToken();
     return operator;
   }

@@ -6,7 +6,7 @@ import type { Teardown } from '../clients/teardown.js';
 import { Cluster } from '../cluster/harness/cluster.js';
 import { ask } from '../cluster/harness/tls.js';
 import { type Leak, leakEnvironment } from './leaks.js';
-import type { Subject } from './usage.js';
+import { type Subject, usageOf } from './usage.js';
 
 const SETTINGS = {
   leaseTtlMsLeast: 100,
@@ -16,9 +16,13 @@ const SETTINGS = {
   idleLocksMax: 16_384,
 };
 const NODE_WORDS = ['--snapshot-entries=1000', '--log-tail-entries=200', '--scrub-pause-s=60'];
+/** V8's young generation is such a bound too. Otherwise it would double at a random time. */
+const YOUNG_GENERATION = '--min-semi-space-size=16';
 /** The history's bound grows with the run, up to its default. */
 const HISTORY_MIB_PER_MINUTE = 6;
 const HISTORY_MIB_MAX = 512;
+/** Descriptors beyond those of a new node: its worker threads, and gateways' links to a leader. */
+const DESCRIPTORS_MORE_MAX = 32;
 /** The leak of each node, from node 1. */
 const LEAKS: readonly Leak[] = ['memory', 'descriptors', 'disk'];
 /** Gauges that are 0 when every caller has gone. A leak too small for the peaks shows here. */
@@ -37,6 +41,7 @@ export class SoakCluster {
   readonly tokenFile: string;
   readonly caFile: string;
   readonly ca: string;
+  private readonly descriptorsAtStart: number;
 
   private constructor(
     readonly cluster: Cluster,
@@ -45,6 +50,7 @@ export class SoakCluster {
     this.tokenFile = path.join(cluster.directory, 'token');
     this.caFile = path.join(cluster.certsDirectory, 'ca.crt');
     this.ca = readFileSync(this.caFile, 'utf8');
+    this.descriptorsAtStart = Math.max(...this.subjects.map((node) => usageOf(node).descriptors));
   }
 
   static async start(end: Teardown, minutes: number, isLeaking: boolean): Promise<SoakCluster> {
@@ -54,6 +60,7 @@ export class SoakCluster {
       tls: 'required',
       logLevel: 'warn',
       hasSourceMaps: false,
+      nodeFlags: [YOUNG_GENERATION],
       nodeArguments: () => [...NODE_WORDS, `--history-mib=${historyMib}`],
       nodeEnvironment: (nodeId) => leakEnvironment(isLeaking ? LEAKS[nodeId - 1] : undefined),
     });
@@ -93,10 +100,15 @@ export class SoakCluster {
   }
 
   /** What the nodes still have of their callers, a line each. */
-  leftOver(): Promise<string[]> {
-    return this.judgeNodes((metric) =>
+  async leftOver(): Promise<string[]> {
+    const descriptors = this.subjects.flatMap((node) => {
+      const more = usageOf(node).descriptors - this.descriptorsAtStart;
+      return more > DESCRIPTORS_MORE_MAX ? `${node.name}: left with ${more} more descriptors` : [];
+    });
+    const gauges = await this.judgeNodes((metric) =>
       PASSING.flatMap((name) => (metric(name) > 0 ? `left with ${metric(name)} ${name}` : [])),
     );
+    return [...descriptors, ...gauges];
   }
 
   private async judgeNodes(judge: (metric: (name: string) => number) => string[]) {
