@@ -9,7 +9,7 @@ import { open } from '../cluster/harness/tls.js';
 import type { SoakCluster } from './soak-cluster.js';
 
 const STREAMS_PER_NODE = 200;
-const REPLACE_MS = 1_000;
+const REPLACE_MS = 3_000;
 
 export class Fleet {
   readonly counts = { streams: 0, failures: 0 };

@@ -22,8 +22,8 @@ const SAMPLE_MS = 1_000;
 const PROGRESS_LINES = 90;
 /** Failures for each success: nodes that refuse everything are flat too. */
 const FAILURES_MAX = 0.01;
-/** The run must reach this share of the rate that was asked for. */
-const RATE_LEAST = 0.85;
+/** The run must reach this share of the rate that was asked for: 20 million in 90 minutes. */
+const RATE_LEAST = 0.93;
 const SETTLED_MS_MAX = 120_000;
 
 interface Flags {
@@ -43,8 +43,8 @@ function positive(text: string): number {
 
 const program = new Command('npm run soak --')
   .option('--minutes <n>', 'the length of the run', positive, 90)
-  .option('--rate <n>', 'operations a second of the TypeScript client', positive, 4_400)
-  .option('--visitors <n>', 'callers that connect and leave again', positive, 6)
+  .option('--rate <n>', 'operations a second of the TypeScript client', positive, 4_000)
+  .option('--visitors <n>', 'callers that connect and leave again', positive, 3)
   .option('--seed <n>', 'the seed of the visitors', positive, 1)
   .option('--samples <file>', 'write every sample to this file, as a line of JSON')
   .option('--plant-leaks', 'make nodes 1 to 3 and a client leak, so that the run must fail')

@@ -13,7 +13,7 @@ import type { SoakCluster } from './soak-cluster.js';
 
 const WHY = { actor: 'soak', reason: 'churn' };
 const CALLER = 'caller';
-const ROUND_MS_MAX = 20_000;
+const ROUND_MS_MAX = 30_000;
 /** Even in a short run, each node leads twice in each third. */
 const ROUNDS_LEAST = 30;
 /** Callers notice a new token only after a while, so a token is revoked two rounds later. */

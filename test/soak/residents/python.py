@@ -11,7 +11,7 @@ import holdfast
 
 CALLERS = 4
 WATCHERS = 48
-WATCH_SECONDS = 30
+WATCH_SECONDS = 60
 
 counts = {"operations": 0, "watches": 0, "failures": 0}
 counting = Lock()
@@ -39,14 +39,14 @@ def lock(client: holdfast.Client) -> None:
     number = next(names)
     name = "python/hot" if number % 4 == 0 else f"python/{number}"
     with client.lock(name, metadata="m" * random.randrange(1024)):
-        ending.wait(0.8)
+        ending.wait(1.5)
     count("operations", 2)
 
 
 def watch(client: holdfast.Client) -> None:
     with client.watch("bell") as events:
         seconds = WATCH_SECONDS * (0.5 + random.random())
-        for _ in itertools.islice(events, int(seconds / 2)):  # The bell rings every 2 s or so.
+        for _ in itertools.islice(events, int(seconds / 3)):  # An event comes every 3 s or so.
             if ending.is_set():
                 break
     count("watches")

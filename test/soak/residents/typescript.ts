@@ -1,5 +1,5 @@
 /** The TypeScript client's process in a soak; see resident.ts. Arguments: a rate and a token file. */
-import { once } from 'node:events';
+import { once, setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '../../../src/client/index.js';
@@ -7,9 +7,9 @@ import { messageOf } from '../../../src/collections/error-message.js';
 import { Prng } from '../../../src/collections/prng.js';
 import type { ResidentCounts } from '../resident.js';
 
-const BURSTS_PER_SECOND = 5;
-const WATCHERS = 12;
-const WATCH_MS = 20_000;
+const BURSTS_PER_SECOND = 4;
+const WATCHERS = 128;
+const WATCH_MS = 60_000;
 
 const [rate = '', tokenFile = ''] = process.argv.slice(2);
 const options = {
@@ -20,6 +20,7 @@ const options = {
 const counts: ResidentCounts = { operations: 0, watches: 0, failures: 0 };
 const prng = new Prng(1);
 const ending = new AbortController();
+setMaxListeners(WATCHERS, ending.signal);
 const client = await connect(options);
 let names = 0;
 
@@ -52,31 +53,30 @@ async function burst(): Promise<void> {
   await delay(Math.max(0, dueMs - performance.now()));
 }
 
-/** Each watch has a client of its own, so that closed clients must be freed too. */
 async function watch(): Promise<void> {
-  await using own = await connect(options);
   const over = new AbortController();
   const { signal } = over;
   const end = (): void => over.abort();
   const timer = setTimeout(end, WATCH_MS / 2 + prng.below(WATCH_MS));
+  ending.signal.addEventListener('abort', end);
   try {
-    for await (const _ of own.watch('bell', { signal })) if (ending.signal.aborted) break;
+    for await (const _ of client.watch('bell', { signal }));
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {
     clearTimeout(timer);
+    ending.signal.removeEventListener('abort', end);
   }
   counts.watches += 1;
 }
 
-/** Gives the watches of all three clients an event, and takes a session for it. */
+/** Gives all watches two events. It uses a new client, so closed clients must be freed too. */
 async function ring(): Promise<void> {
-  const session = await client.openSession({ ttlMs: 5_000 });
-  try {
-    await client.acquire('bell', { session, waitMs: 10_000 });
-  } finally {
-    await session.close();
-  }
+  await using own = await connect(options);
+  const session = await own.openSession({ ttlMs: 5_000 });
+  await own.acquire('bell', { session, waitMs: 10_000 });
+  await delay(2_000);
+  await session.close();
   await delay(4_000);
 }
 

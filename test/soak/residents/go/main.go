@@ -19,7 +19,7 @@ import (
 const (
 	callers   = 4
 	watchers  = 48
-	watchTime = 30 * time.Second
+	watchTime = 60 * time.Second
 )
 
 var operations, watches, failures, names atomic.Int64
@@ -33,7 +33,7 @@ func lock(_ context.Context, client *holdfast.Client) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	work := func(context.Context, *holdfast.Lease) error {
-		time.Sleep(800 * time.Millisecond)
+		time.Sleep(1500 * time.Millisecond)
 		return nil
 	}
 	err := client.WithLock(ctx, name, work, holdfast.WithMetadata(strings.Repeat("m", rand.Intn(1024))))
