@@ -18,12 +18,18 @@ const WAIT = defaulted('wait', TIME, '10m', 'how long to wait for each node');
 
 async function run(input: CommandInput): Promise<number> {
   const waitMs = WAIT.read(input);
-  const { peers, leastIndex, clusterId, credentials } = await readSnapshotSources(input);
+  const { peers, leastIndex, clusterId, credentials, timeoutMs } = await readSnapshotSources(input);
   const { demandSnapshot } = await import('../../ops/recovery/request-snapshot.js');
   const snapshots: object[] = [];
   const lines: string[] = [];
   for (const address of peers) {
-    const made = demandSnapshot(address, leastIndex, waitMs, clusterId, credentials);
+    const made = demandSnapshot(address, leastIndex, waitMs, {
+      clusterId,
+      credentials,
+      silenceMs: timeoutMs,
+      onNote: (text) => input.output.note(text),
+      onProgress: input.output.onProgress,
+    });
     const { nodeId, index, bytes } = await made.catch(({ message, cause }: Error) => {
       if (cause instanceof CredentialsRefused)
         throw new HoldfastError(ErrorCode.Forbidden, { message });
@@ -44,7 +50,8 @@ export const snapshotCommand: CommandSpec = {
     'Each node in turn takes a snapshot that includes everything acknowledged before the command ' +
     'started, unless it already has one. Nodes also take snapshots as their logs grow; taking ' +
     'one before a planned restart shortens the replay. The command stops at the first node that ' +
-    'is unreachable, belongs to another cluster than --endpoints, or takes no snapshot in time.',
+    'is unreachable, is silent for --timeout, belongs to another cluster than --endpoints, or ' +
+    'takes no snapshot in time. While it waits, it says for what on the standard error.',
   arguments: [],
   options: [
     optional(

@@ -24,6 +24,9 @@ export interface PeerCallOptions {
   readonly errorPrefix: string;
 }
 
+/** The node did not answer in time, or the connection ended. Another attempt may succeed. */
+export class ConnectionLost extends Error {}
+
 async function connect(address: NodeEndpoint, options: PeerCallOptions): Promise<Socket> {
   const { credentials, answerMsMax, errorPrefix } = options;
   const dialling = new AbortController();
@@ -32,7 +35,8 @@ async function connect(address: NodeEndpoint, options: PeerCallOptions): Promise
   try {
     return await openNodeSocket(address, credentials, dialling.signal);
   } catch (error) {
-    const Kind = error instanceof CredentialsRefused ? CredentialsRefused : Error;
+    const Other = dialling.signal.aborted ? ConnectionLost : Error;
+    const Kind = error instanceof CredentialsRefused ? CredentialsRefused : Other;
     throw new Kind(errorPrefix + (error as Error).message);
   } finally {
     clearTimeout(timer);
@@ -48,7 +52,11 @@ export class PeerCall {
     socket: Socket,
     private readonly options: PeerCallOptions,
   ) {
+    let Ended: new (message: string) => Error = ConnectionLost;
     this.link = new PeerSocket(socket, {
+      onViolation: () => {
+        Ended = Error;
+      },
       onBody: (bytes, start, end) => {
         const reply = decodePeerHelloReply(bytes, start, end);
         if (reply?.verdict !== PeerVerdict.Unauthenticated) {
@@ -58,7 +66,7 @@ export class PeerCall {
         return false;
       },
       onEnd: (reason) => {
-        this.ended ??= new Error(options.errorPrefix + reason);
+        this.ended ??= new Ended(options.errorPrefix + reason);
         this.waiting?.reject(this.ended);
       },
     });

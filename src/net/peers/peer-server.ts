@@ -117,7 +117,7 @@ export class PeerServer implements InboundPeerOwner {
       this.server.listen({ host, port }, () => {
         this.server.off('error', reject);
         this.server.on('error', (error) => this.log.note(`the peer port failed: ${error.message}`));
-        this.sweepTimer = setInterval(() => this.sweep(), PEER_HANDSHAKE_MS_MAX / 4);
+        this.sweepTimer = setInterval(() => this.sweepAfterReading(), PEER_HANDSHAKE_MS_MAX / 4);
         this.sweepTimer.unref();
         resolve((this.server.address() as net.AddressInfo).port);
       });
@@ -293,9 +293,14 @@ export class PeerServer implements InboundPeerOwner {
     this.acceptor.prove(peer.socket);
   }
 
-  /** Closes the connections whose handshake is overdue. */
-  private sweep(): void {
+  /** After a stall, timers run before the hellos that have arrived meanwhile are read. */
+  private sweepAfterReading(): void {
     const now = performance.now();
+    setImmediate(() => this.sweep(now));
+  }
+
+  /** Closes the connections whose handshake was overdue at `now`. */
+  private sweep(now: number): void {
     for (const peer of this.peers) {
       const isLate = peer.nodeId === 0 && now - peer.sinceMs > PEER_HANDSHAKE_MS_MAX;
       if (isLate) this.acceptor.drop(peer.socket, 'timeout');

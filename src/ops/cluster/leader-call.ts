@@ -11,7 +11,7 @@ import type { ClusterOptions } from './cluster-options.js';
 import { errorAt, NodeCall, type SearchResult } from './node-call.js';
 
 const RETRY_MS = 100;
-/** Time for one handshake, and for one run of the work. */
+/** Time for one handshake and the work. It doubles when a leader answers but is too slow. */
 const NODE_TIMEOUT_MS = 2_000;
 const CHECK_TIMEOUT_MS = 1_000;
 
@@ -35,6 +35,14 @@ export class ShardFound extends Error {
   }
 }
 
+interface LeaderWork {
+  /** Lets a follower do the work when its leader cannot be reached. */
+  readonly isRead?: boolean;
+  /** Rejects with ShardFound instead of working in a cluster with shards. */
+  readonly stopsAtShard?: boolean | undefined;
+  readonly onRetry?: (error: HoldfastError) => void;
+}
+
 /**
  * Runs `work` on a connection to the leader, and retries after errors that a new leader or a pause
  * may resolve. Any other error rejects at once.
@@ -44,21 +52,21 @@ export class ShardFound extends Error {
  * connection is refused.
  *
  * @param work may run several times, so it must be idempotent
- * @param isRead lets a follower do the work when its leader cannot be reached
- * @param stopsAtShard rejects with ShardFound instead of working in a cluster with shards
  */
 export async function withLeader<T>(
   options: ClusterOptions,
   work: (call: NodeCall) => Promise<T>,
-  { isRead = false, stopsAtShard = options.stopsAtShard } = {},
+  { isRead = false, stopsAtShard = options.stopsAtShard, onRetry }: LeaderWork = {},
 ): Promise<T> {
   const { timeoutMs, isTimeoutGiven } = options;
   const started = performance.now();
   const elapsedMs = (): number => performance.now() - started;
-  const nodeMs = (): number => Math.max(1, Math.min(timeoutMs - elapsedMs(), NODE_TIMEOUT_MS));
+  let attemptMs = NODE_TIMEOUT_MS;
+  const nodeMs = (): number => Math.max(1, Math.min(timeoutMs - elapsedMs(), attemptMs));
   const candidates = [...options.endpoints];
   let lastError: HoldfastError | undefined;
   do {
+    const attemptStartMs = elapsedMs();
     const { call, findings } = await NodeCall.search('leader', candidates, nodeMs, options);
     try {
       const shard = call?.handshake.shard;
@@ -68,6 +76,9 @@ export async function withLeader<T>(
       return await work(call);
     } catch (error) {
       if (!(error instanceof HoldfastError) || !RETRYABLE_CODES.has(error.number)) throw error;
+      // A timer may fire a little early.
+      const isTimeUp = elapsedMs() - attemptStartMs >= attemptMs - ROUND_MS_MIN;
+      if (isTimeUp && call !== undefined && isLeader(call.handshake)) attemptMs *= 2;
       // Silence in a round that the timeout cut short says less than an earlier answer.
       const isCutShort = timeoutMs - elapsedMs() < ROUND_MS_MIN && error.details.silent;
       if (isCutShort && lastError !== undefined) break;
@@ -77,6 +88,7 @@ export async function withLeader<T>(
       call?.close();
     }
     if (!isTimeoutGiven && elapsedMs() > HOPELESS_MS && isHopeless(lastError)) break;
+    if (timeoutMs - elapsedMs() > RETRY_MS && !isHopeless(lastError)) onRetry?.(lastError);
     // The first node may be cut off from the others, so the next round starts with another.
     candidates.push(...candidates.splice(0, 1));
     await delay(Math.max(0, Math.min(RETRY_MS, timeoutMs - elapsedMs())));

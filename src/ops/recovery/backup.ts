@@ -37,6 +37,7 @@ import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { PEER_VERSION } from '../../wire/peer/messages.js';
 import { RestoreRefused } from './restore-refused.js';
 import type { Placement } from './taken-addresses.js';
+import { WaitNotes } from './wait-notes.js';
 import { demandEmpty, isDiskFailure, writeWhole } from './whole-directory.js';
 
 export interface BackupPlan {
@@ -57,7 +58,7 @@ export interface BackupPlan {
   readonly reachMs?: number;
   /** With these the backup is encrypted. A node that encrypts gives none without them. */
   readonly masterKeys?: MasterKeys | null;
-  /** Called once if the backup has to wait. */
+  /** Called when the backup has to wait, and then from time to time. */
   readonly onNote: (text: string) => void;
   readonly onProgress?: OnProgress;
   /** Called with the layout in the saved state, once that is verified. */
@@ -114,6 +115,7 @@ function keyNeededBy(address: string): LogError {
 async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null): Promise<Given> {
   const { peers, leastIndex, waitMs, reachMs = waitMs, clusterId, credentials } = plan;
   const startedMs = performance.now();
+  const notes = new WaitNotes(plan.onNote);
   let isReached = false;
   for (let round = 0; ; round += 1) {
     plan.onProgress?.({ step: 'waiting for a snapshot' });
@@ -160,6 +162,7 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
     }
     const why = isReached ? '' : `: ${reasons.join('; ')}`;
     if (round === 1) plan.onNote(`waiting for a snapshot of index ${leastIndex}${why}`);
+    else notes.stillWaiting(`a snapshot of index ${leastIndex}: ${reasons.join('; ')}`);
     await delay(BACKUP_ROUND_MS);
   }
 }

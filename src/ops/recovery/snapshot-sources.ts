@@ -21,6 +21,7 @@ import { BASE_PORT_DEFAULT, localNodes } from '../local-cluster/layout.js';
 import type { CommandInput } from '../terminal/command.js';
 import { parseEndpoint } from '../terminal/flag-values.js';
 import { OptionError } from '../terminal/option-error.js';
+import { WaitNotes } from './wait-notes.js';
 
 export interface SnapshotSources {
   /** 32 hexadecimal digits. */
@@ -50,7 +51,9 @@ export async function readSnapshotSources(input: CommandInput): Promise<Snapshot
   const text = input.text('peers');
   const named = text === undefined ? undefined : parseEndpointList('--peers', text);
   const options = readClusterOptions(input);
-  const { leastIndex, peers: learnt } = await withLeader(options, ask, { isRead: true });
+  const notes = new WaitNotes((note) => input.output.note(note));
+  const onRetry = ({ message }: Error): void => notes.stillWaiting(`the leader: ${message}`);
+  const { leastIndex, peers: learnt } = await withLeader(options, ask, { isRead: true, onRetry });
   return {
     clusterId: options.cluster.id ?? '',
     leastIndex,

@@ -3,16 +3,29 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
+import { PEER_HANDSHAKE_MS_MAX } from '../../../src/net/limits.js';
 import { judgeBackup } from '../../../src/net/peers/membership.js';
+import { NO_CREDENTIALS } from '../../../src/net/peers/node-socket.js';
+import { PeerCall } from '../../../src/net/peers/peer-call.js';
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
+import { checksum } from '../../../src/net/peers/peer-socket.js';
 import { fetchSnapshot } from '../../../src/net/peers/snapshot-client.js';
 import { type BackupPlan, takeBackup } from '../../../src/ops/recovery/backup.js';
+import { demandSnapshot } from '../../../src/ops/recovery/request-snapshot.js';
 import { checkBackup } from '../../../src/storage/backup/backup-directory.js';
 import { snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile, SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { encodeBootstrap } from '../../../src/wire/disk/bootstrap-record.js';
-import { PEER_VERSION } from '../../../src/wire/peer/messages.js';
+import type { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
+import {
+  decodePeerHelloReply,
+  encodePeerHello,
+  PEER_VERSION,
+  type PeerHelloReply,
+  PeerKind,
+  PeerVerdict,
+} from '../../../src/wire/peer/messages.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { bootstrapRecordOf, flipAt } from '../storage/scrub/scrub-fixture.js';
@@ -172,4 +185,71 @@ t.test('a link to an empty directory receives the backup', async (t) => {
   fs.symlinkSync(`${to}-real`, to);
   await takeBackup(plan);
   t.strictSame(checkBackup(`${to}-real`).faults, []);
+});
+
+t.test('`snapshot` outlasts a lost connection, and says what it waits for', async (t) => {
+  const { server, address } = await node(t);
+  const makeSnapshot = server.onSnapshotWanted!;
+  const notes: string[] = [];
+  let polls = 0;
+  server.onSnapshotWanted = (leastIndex) => {
+    polls += 1;
+    useVirtualTime(t).stall(polls === 1 ? 3_000 : 11_000);
+    if (polls === 1) for (const peer of server['peers']) peer.link.destroy('a test');
+    if (polls === 3) makeSnapshot(leastIndex);
+  };
+  const made = await demandSnapshot(address, 150, 60_000, { onNote: (text) => notes.push(text) });
+  t.equal(made.index, INDEX);
+  const named = `the node at 127.0.0.1:${address.port}`;
+  t.strictSame(notes, [
+    `after 3 s, waiting for ${named} to answer`,
+    `after 14 s, waiting for ${named} to take a snapshot of index 150`,
+  ]);
+});
+
+t.test('`snapshot` gives up on a node that stays silent', async (t) => {
+  const { server, address } = await node(t);
+  let polls = 0;
+  server.onSnapshotWanted = () => {
+    polls += 1;
+    useVirtualTime(t).stall(3_000);
+    for (const peer of server['peers']) peer.link.destroy('a test');
+  };
+  await t.rejects(demandSnapshot(address, 150, 60_000, { silenceMs: 5_000 }), /Look at the node/);
+  t.equal(polls, 2);
+});
+
+t.test('a backup that waits for long says so again', async (t) => {
+  const { server, plan, notes } = await node(t);
+  const makeSnapshot = server.onSnapshotWanted!;
+  let polls = 0;
+  server.onSnapshotWanted = (leastIndex) => {
+    polls += 1;
+    if (polls === 3) useVirtualTime(t).stall(30_000);
+    if (polls === 4) makeSnapshot(leastIndex);
+  };
+  await takeBackup({ ...plan, waitMs: 60_000 });
+  t.match(notes, [/^waiting for a snapshot/, /^after 30 s, waiting for a snapshot of index 150: /]);
+});
+
+t.test('a node that has stalled reads a hello before it judges it overdue', async (t) => {
+  const { server, address, hello } = await node(t);
+  const call = await PeerCall.open(address, {
+    credentials: NO_CREDENTIALS,
+    answerMsMax: 60_000,
+    errorPrefix: '',
+  });
+  t.teardown(() => call.close());
+  await waitFor('the connection', () => server.connectionCount === 1);
+  const own = { ...hello, diskId: DISK_ID };
+  // In the phase of the event loop in which the node's timers run.
+  const reply = await new Promise<PeerHelloReply>((resolve, reject) => {
+    setTimeout(() => {
+      const encode = (out: OutBuffer) => encodePeerHello(out, own, checksum, PeerKind.BackupHello);
+      call.ask(encode, decodePeerHelloReply).then(resolve, reject);
+      useVirtualTime(t).stall(2 * PEER_HANDSHAKE_MS_MAX);
+      useVirtualTime(t).advance(0);
+    }, 1);
+  });
+  t.equal(reply.verdict, PeerVerdict.Welcome);
 });

@@ -16,6 +16,7 @@ import {
 import { encodeFields, encodeRefusal } from '../../../src/wire/client/reply.js';
 import type { Endpoint } from '../../../src/wire/client/transport.js';
 import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 interface Script {
   readonly nodeId: number;
@@ -150,3 +151,16 @@ await t.test('a lost request is NO_QUORUM, and the leader is asked again', async
 });
 
 t.equal(sockets.filter((socket) => !socket.destroyed).length, 0, 'no connection is left open');
+
+await t.test('a leader that answers slowly gets more of the timeout in each round', async (t) => {
+  const time = useVirtualTime(t);
+  const retries: string[] = [];
+  const slowWork = (call: NodeCall): Promise<unknown> => {
+    const answered = whoAnswers(call);
+    time.advance(5_000);
+    return answered;
+  };
+  const onRetry = ({ code }: { code: string }): void => void retries.push(code);
+  t.equal(await withLeader(network({ n3: nodes(3) }, 'n3'), slowWork, { onRetry }), LEADER);
+  t.strictSame(retries, ['NO_QUORUM', 'NO_QUORUM']);
+});
