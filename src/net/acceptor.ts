@@ -98,8 +98,12 @@ export class Acceptor implements OpenPort {
     return count;
   }
 
+  /** See `PortPolicy.onSocketWork`. */
+  readonly onWork = (): void => this.options.policy.onSocketWork?.();
+
   /** Takes a socket that the listener has just accepted. */
   accept(socket: Socket): void {
+    this.onWork();
     // 'close' follows every error.
     socket.on('error', () => undefined);
     const { port, policy, threads, handshakeMs = TLS_HANDSHAKE_MS_MAX } = this.options;
@@ -125,6 +129,7 @@ export class Acceptor implements OpenPort {
 
   /** Stops tracking a connection. */
   release(socket: ByteSocket): void {
+    this.onWork();
     const entry = this.accepted.get(socket);
     if (entry === undefined) return;
     const { source } = entry;
@@ -284,6 +289,9 @@ export class Acceptor implements OpenPort {
     entry.timer = undefined;
     assert(!entry.isServed, 'acceptor: a connection is served once');
     entry.isServed = true;
+    this.onWork();
+    // When thousands of callers leave at once, each step of closing is a long phase of its own.
+    entry.socket.on('end', this.onWork).on('finish', this.onWork);
     this.options.serve(entry.socket);
   }
 

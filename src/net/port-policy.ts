@@ -48,6 +48,8 @@ export interface PortPolicy {
   /** Counts and logs a refusal. `detail` is for the operator only. */
   onRefused(port: PortName, refusal: DropReason, address: string, detail?: string): void;
   addPort(port: OpenPort): void;
+  /** Called for work on a socket, since thousands of ready sockets delay the node's timers. */
+  onSocketWork?(): void;
 }
 
 /** Plain text, and no restriction. */

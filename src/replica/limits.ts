@@ -33,8 +33,27 @@ export const BATCH_GAP_US_MAX = 5_000;
 /** … and while a large batch is in flight, which keeps the nodes busy meanwhile. */
 export const BATCH_BUSY_GAP_US_MAX = 15_000;
 
+/** A node sends heartbeats between sockets once its ticks are this far beyond their interval. */
+export const BUSY_SLACK_TICKS = 2;
+/** It stops when it has had no tick for this long, so that a stuck leader is replaced. */
+export const BUSY_BEATS_MS_MAX = 3_000;
+
 /** Client connections a node accepts. Full: the new one is closed with OVERLOADED. */
 export const CONNECTIONS_MAX = 10_000;
+/** When an operation has waited this long for its commit, the leader admits less new work. */
+export const SHED_WAIT_MS = 1_000;
+/** How often it adjusts the number of undecided operations that it allows. */
+export const SHED_REVIEW_MS = 250;
+/** The least such number, so that a request from each connection is deferred and not refused. */
+export const SHED_PENDING_LEAST = CONNECTIONS_MAX;
+/** Steps of a compaction's lag. Each halves the rate of new work. */
+export const COMPACTION_LAG_MAX = 6;
+/** The rate of new work at the last step. */
+export const THROTTLE_BYTES_PER_S_LEAST = 256 * 1_024;
+/** New work may be this far ahead of that rate. More: OVERLOADED. */
+export const THROTTLE_DEBT_MS_MAX = 1_000;
+/** How long a member's report of its lag is valid. */
+export const LAG_REPORT_MS_MAX = 3_000;
 /** Bytes of unsent replies on one connection. Past it: stop reading; past twice it: close. */
 export const CONNECTION_OUT_BYTES_MAX = 8 << 20;
 /** Queued acquires awaiting a result on one connection. Full: LIMIT `waits`. */

@@ -101,8 +101,9 @@ export interface SnapshotPort {
   /**
    * Writes a draft of the state at `index` by replaying the log, then calls onDraft. If `live` is
    * given, it may be copied during the call instead.
+   * @param isUrgent somebody waits for it, so it does not yield the CPU to other work
    */
-  make(index: number, live: LockMachine | null): void;
+  make(index: number, live: LockMachine | null, isUrgent: boolean): void;
   /** Publishes the draft at `index`; the log before `logFrom` may then be dropped. */
   keep(index: number, logFrom: number): void;
   /** The draft at `index` is wrong: its digest is not `digest`. */

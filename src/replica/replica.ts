@@ -21,6 +21,7 @@ import { ALL_RIGHTS } from './connections/rights.js';
 import type { WaitWatchers } from './connections/wait-watchers.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
+import { beatIfBusy } from './heartbeats.js';
 import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
@@ -181,6 +182,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   }
 
   connectionClosed(connection: Connection): void {
+    this.onSocketWork();
     this.state.connections.delete(connection);
     this.state.access.unreviewed.delete(connection);
     this.state.attachments.detach(connection);
@@ -209,6 +211,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     }
     if (message.kind === MessageKind.HeartbeatReply) {
       state.freeSpace.onReport(message.from, message.freeMiB);
+      state.throttle.onReport(message.from, message.hintIndex, state.options.clock.nowUs());
     }
     state.raft.step(message);
     const isOfTerm = message.term === state.raft.term;
@@ -267,6 +270,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   runTimers(): void {
     onTick(this.state, this.state.options.clock.nowUs());
     this.sync.onTick();
+  }
+
+  /** Call for any work on a socket, even inside a turn. Sends heartbeats if the tick is overdue. */
+  onSocketWork(): void {
+    beatIfBusy(this.state, this.state.options.clock.nowUs());
   }
 
   /** How long no tick is needed, in ms, unless there is input before; 0 unless the node is idle. */

@@ -19,6 +19,8 @@ import type { ReplicaOptions } from './base/options.js';
 import { ClusterClock } from './batches/cluster-clock.js';
 import { Pacer } from './batches/pacer.js';
 import { type PendingBatch, PendingBatches } from './batches/pending.js';
+import { Shedder } from './batches/shedder.js';
+import { Throttle } from './batches/throttle.js';
 import { Attachments } from './connections/attachments.js';
 import type { Connection } from './connections/connection.js';
 import { WaitWatchers } from './connections/wait-watchers.js';
@@ -75,6 +77,8 @@ export class ReplicaState {
   open: PendingBatch;
   readonly pending = new PendingBatches();
   readonly pacer = new Pacer();
+  readonly shedder = new Shedder();
+  readonly throttle = new Throttle();
   readonly clusterClock = new ClusterClock();
   readonly freeSpace = new FreeSpace();
   readonly reads = new PendingReads();
@@ -104,6 +108,8 @@ export class ReplicaState {
   lastProposedUs = 0;
   lastKeptUs = 0;
   lastTickUs = 0;
+  /** When heartbeats were last sent without a tick. */
+  lastBusyBeatUs = 0;
   /** When this node last heard the leader or saw its commit index move, even while far behind. */
   lastCommitUs = 0;
   lastCommitIndex = 0;

@@ -35,6 +35,9 @@ export function onTick(state: ReplicaState, nowUs: number): void {
     checkFreeSpace(state, ticks);
     leaveSlowDisk(state);
     state.shrinker.onTick(state, ticks, nowUs);
+    const { pending, open } = state;
+    state.shedder.onTick(nowUs, pending.oldestUs, pending.operations + open.count);
+    state.throttle.onTick(state.compaction.lag, nowUs);
   }
   expireCallers(state, nowUs);
   expireReads(state, nowUs);

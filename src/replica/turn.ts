@@ -4,7 +4,7 @@
  */
 import { assert } from '../collections/assert.js';
 import { Role } from '../core/raft/effects.js';
-import { type Message, MessageKind } from '../core/raft/message.js';
+import type { Message } from '../core/raft/message.js';
 import { APPEND_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../limits.js';
 import { levelIn, stampOf } from '../wire/disk/entry.js';
 import { advanceReview } from './access/review.js';
@@ -12,9 +12,9 @@ import { newestMembers } from './base/context.js';
 import { closeWhenDue, refuseOpenBatch } from './batches/batching.js';
 import { flushConnections, replyNotLeader } from './connections/replies.js';
 import { deliverToWatches } from './events/watch-delivery.js';
+import { beatIfBusy, sendWithReports } from './heartbeats.js';
 import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from './limits.js';
 import { answerAudits } from './read/audit.js';
-import { carriesCommit, committedBound } from './read/freshness.js';
 import { answerReads, beginReadRound } from './read/reads.js';
 import { compactWhenDue } from './snapshot/compaction.js';
 import { onOffer } from './snapshot/install.js';
@@ -37,6 +37,8 @@ export function runTurn(state: ReplicaState): void {
   // Apply waits for an access review to end, and then needs a turn of its own.
   if (access.isServingPutOff) options.turn.soon();
   else if (!isApplyPutOff(state)) applyCommitted(state);
+  // A node that is short of CPU may need many heartbeat intervals for one turn.
+  beatIfBusy(state, options.clock.nowUs());
   access.isServingPutOff = !advanceReview(state);
   if (access.isServingPutOff) options.turn.soon();
   else serveAppliedState(state);
@@ -132,10 +134,7 @@ function carryOutEffects(state: ReplicaState): void {
   const { raft, options } = state;
   const { effects } = raft;
   for (let i = 0; i < effects.messages.length; i += 1) {
-    const message = effects.messages[i] as Message;
-    if (message.kind === MessageKind.HeartbeatReply) message.freeMiB = state.freeSpace.ownMib;
-    else if (carriesCommit(message)) message.hintIndex = committedBound(raft);
-    options.peers.send(message);
+    sendWithReports(state, effects.messages[i] as Message);
   }
   if (effects.hasAppend) handToLog(state);
   if (effects.messagesWhenDurable.length > 0) {

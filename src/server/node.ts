@@ -388,6 +388,7 @@ export class Node {
       shards: () => this.replica.shards,
       ownShard: () => this.replica.shards.self,
       meter: this.metrics,
+      onSocketWork: () => this.replica.onSocketWork(),
       scrub: this.scrub,
       zones: this.peers.zones,
       memberPoll: new MemberPoll(this.replica, this.peers.forwarding),
@@ -407,6 +408,7 @@ export class Node {
         this.server.revalidateBackups();
       },
       warnings: () => this.callers.warnings,
+      onSocketWork: () => this.replica.onSocketWork(),
       checkExpiries: () => {
         this.callers.check();
         this.server.revalidateBackups();

@@ -36,6 +36,8 @@ export interface CompactionTask {
   readonly baseIndex: number;
   /** The state at `index`; if given, the log is not replayed. */
   readonly image?: StateImage | null;
+  /** Runs at the node's own priority, and without rests. */
+  readonly isUrgent?: boolean;
   /** ID_BYTES of the cluster. */
   readonly clusterId: Uint8Array;
   /** Settings of the bootstrap record. */
@@ -121,7 +123,7 @@ function copy(task: CompactionTask, image: StateImage, nowMs: () => number): Dra
   });
   const draft = newDraft(task);
   try {
-    const machine = copyRows(task, image, draft, new Pace(nowMs));
+    const machine = copyRows(task, image, draft, task.isUrgent ? null : new Pace(nowMs));
     return { machine, term, draft, builtMs: nowMs() };
   } catch (error) {
     if (!(error instanceof FailedWrite)) removeSnapshot(draft.directory);
@@ -131,13 +133,13 @@ function copy(task: CompactionTask, image: StateImage, nowMs: () => number): Dra
 
 /**
  * Writes the image's rows and restores a machine from them, so that corruption shows in the digest.
- * It paces itself, because images are used only under heavy load.
+ * Unless it is urgent it paces itself, because images are used only under heavy load.
  */
 function copyRows(
   task: CompactionTask,
   image: StateImage,
   draft: SnapshotFiles,
-  pace: Pace,
+  pace: Pace | null,
 ): LockMachine {
   const restorer = new MachineRestorer(
     wordsOf(task.clusterId),
@@ -146,7 +148,7 @@ function copyRows(
   );
   openImage(image).writeSnapshot(task.chunkBytes, (chunk) => {
     restorer.add(chunk);
-    do pace.restWhenDue();
+    do pace?.restWhenDue();
     while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE));
     if (restorer.fault !== '') throw new Error(`the state in memory: ${restorer.fault}`);
     draft.add(chunk);

@@ -1,6 +1,6 @@
 /**
- * A pool of one low-priority thread for snapshot and history jobs. An idle thread is ended, because
- * its heap is as large as the state.
+ * A pool of one thread for snapshot and history jobs, at low priority unless a snapshot is urgent.
+ * An idle thread is ended, because its heap is as large as the state.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
@@ -41,6 +41,9 @@ export class WorkerPool {
   private pool: Piscina | null = null;
   private readonly guard = new TerminationGuard();
   private jobs = 0;
+  /** The priority that the newest compaction asked for, and that of the thread. */
+  private wantedNice = NICE;
+  private threadNice = NICE;
   private idleMs = IDLE_MS;
   private idleTimer: NodeJS.Timeout | undefined;
   private isClosed = false;
@@ -49,6 +52,7 @@ export class WorkerPool {
 
   /** Writes a draft. Rejects with FailedWrite if a write failed. */
   async compact(task: CompactionTask): Promise<CompactionResult> {
+    this.wantedNice = task.isUrgent ? 0 : NICE;
     this.idleMs = task.image ? IDLE_BETWEEN_COPIES_MS : IDLE_MS;
     return receivedFrom((await this.carryOut('compact', task)) as Written<CompactionResult>);
   }
@@ -85,14 +89,19 @@ export class WorkerPool {
   private async carryOut(name: string, task: unknown): Promise<unknown> {
     if (this.isClosed) throw new Error('the pool of workers is closed');
     clearTimeout(this.idleTimer);
-    if (this.pool === null) setFlagsFromString(YOUNG_GENERATION_FLAG);
+    // A thread cannot regain its priority without a privilege, so it is replaced.
+    if (this.jobs === 0 && this.threadNice !== this.wantedNice) this.endThread();
+    if (this.pool === null) {
+      setFlagsFromString(YOUNG_GENERATION_FLAG);
+      this.threadNice = this.wantedNice;
+    }
     this.pool ??= new Piscina({
       filename: new URL('./jobs.js', import.meta.url).href,
       minThreads: 0,
       maxThreads: 1,
       maxQueue: QUEUE_MAX,
       idleTimeout: IDLE_BETWEEN_COPIES_MS,
-      niceIncrement: NICE,
+      niceIncrement: this.threadNice,
       workerData: { terminationCells: this.guard.cells },
     });
     this.jobs += 1;
@@ -105,7 +114,7 @@ export class WorkerPool {
   }
 
   private endThread(): void {
-    if (this.pool !== null) this.ended = this.pool.destroy();
+    if (this.pool !== null) this.ended = Promise.all([this.ended, this.pool.destroy()]).then();
     this.pool = null;
   }
 }

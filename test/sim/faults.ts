@@ -198,7 +198,8 @@ export class Faults {
 
   pause(victim: SimNode): Undo {
     const fromUs = this.world.nowUs;
-    this.cluster.pause(victim);
+    if (this.stalls.length % 2 === 0) this.cluster.pause(victim);
+    else this.cluster.keepBusy(victim);
     // Known from the start, so that a run that ends meanwhile knows it too.
     this.stalls.push({ nodeId: victim.nodeId, fromUs, untilUs: Number.POSITIVE_INFINITY });
     return () => this.resume(victim);

@@ -302,6 +302,17 @@ export class SimCluster {
     if (node.replica !== null) node.isPaused = true;
   }
 
+  /** Like a pause, but the node is working through ready sockets, so it can send heartbeats. */
+  keepBusy(node: SimNode): void {
+    this.pause(node);
+    const work = (): void => {
+      if (!node.isPaused) return;
+      node.replica?.onSocketWork();
+      this.world.after(TICK_MS * US_PER_MS, work);
+    };
+    work();
+  }
+
   /** Lets it go on: it sees all that has waited at once. */
   resume(node: SimNode): void {
     if (!node.isPaused) return;

@@ -65,7 +65,8 @@ export class Message {
   reject = false;
   /**
    * AppendReply that rejects: the highest index that may match, and the term there. Append,
-   * Heartbeat: the leader's uncapped commit index, which Raft only carries.
+   * Heartbeat: the leader's uncapped commit index. HeartbeatReply: the lag of the sender's
+   * compaction. Raft only carries these two.
    */
   hintIndex = 0;
   hintTerm = 0;

@@ -62,7 +62,7 @@ import {
   sendNow,
 } from './state.js';
 import { deferFollowers } from './thrifty-replication.js';
-import { isLeaderDiskSlow, tick } from './timers.js';
+import { isLeaderDiskSlow, signsOfLife, tick } from './timers.js';
 import { beginTransfer } from './transfer.js';
 
 export interface RaftOptions {
@@ -230,6 +230,11 @@ export class Raft {
   /** What the leader knows of each other member. */
   get progress(): readonly Readonly<Progress>[] {
     return this.state.progress;
+  }
+
+  /** Messages that only say that this node is alive. The host sends them when it cannot tick. */
+  signsOfLife(): Message[] {
+    return signsOfLife(this.state);
   }
 
   /** One unit of time (TICK_MS) has passed. */

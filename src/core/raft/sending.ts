@@ -3,7 +3,7 @@
  * §10.2.1).
  */
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX } from '../../limits.js';
-import { Entry, type EntryKind, MessageKind } from './message.js';
+import { Entry, type EntryKind, type Message, MessageKind } from './message.js';
 import type { Progress } from './progress.js';
 import { newMessage, progressOf, type RaftState, sendNow } from './state.js';
 
@@ -133,6 +133,13 @@ export function beatInterval(state: RaftState): void {
   broadcastHeartbeat(state);
 }
 
+export function heartbeatTo(state: RaftState, progress: Progress): Message {
+  const message = newMessage(state, MessageKind.Heartbeat, progress.nodeId);
+  // Capped at matchIndex: the follower's later entries may be from another leader.
+  message.commit = Math.min(progress.matchIndex, state.commitIndex);
+  return message;
+}
+
 /** Leader: sends heartbeats, which also ask for confirmation of the newest read round. */
 export function broadcastHeartbeat(state: RaftState): void {
   // A read on a deferred follower needs the deferred entries.
@@ -140,10 +147,7 @@ export function broadcastHeartbeat(state: RaftState): void {
   const rounds = state.readRounds;
   const newest = rounds[rounds.length - 1];
   for (let i = 0; i < state.progress.length; i += 1) {
-    const progress = state.progress[i] as Progress;
-    const message = newMessage(state, MessageKind.Heartbeat, progress.nodeId);
-    // Capped at matchIndex: the follower's later entries may be from another leader.
-    message.commit = Math.min(progress.matchIndex, state.commitIndex);
+    const message = heartbeatTo(state, state.progress[i] as Progress);
     message.context = newest === undefined ? 0 : newest.round;
     sendNow(state, message);
   }

@@ -6,9 +6,10 @@ import { DEFERRED_TICKS_MAX, SLOW_EXCHANGE_TIMEOUTS_MAX } from '../limits.js';
 import { Role } from './effects.js';
 import { becomeFollower, campaignPreVote, checkQuorum } from './election.js';
 import { mayCampaign } from './membership.js';
+import { type Message, MessageKind } from './message.js';
 import { abortOverdueReads } from './read-index.js';
-import { beatInterval, sendDeferred } from './sending.js';
-import type { RaftState } from './state.js';
+import { beatInterval, heartbeatTo, sendDeferred } from './sending.js';
+import { newMessage, type RaftState } from './state.js';
 
 export function tick(state: RaftState): void {
   state.ticks += 1;
@@ -49,6 +50,16 @@ function tickLeader(state: RaftState): void {
   if (state.ticks % DEFERRED_TICKS_MAX === 0) sendDeferred(state);
   state.heartbeatElapsed += 1;
   if (state.heartbeatElapsed >= heartbeatTicks) beatInterval(state);
+}
+
+/**
+ * A leader's heartbeats, or a follower's answer to one. They confirm no read round and acknowledge
+ * no entry, so each says no more than a late duplicate of an earlier message.
+ */
+export function signsOfLife(state: RaftState): Message[] {
+  if (state.role === Role.Leader) return state.progress.map((each) => heartbeatTo(state, each));
+  if (state.role !== Role.Follower || state.leaderId === 0) return [];
+  return [newMessage(state, MessageKind.HeartbeatReply, state.leaderId)];
 }
 
 /** The target finishes a write, stores the rest of the log, and stores its term: three commits. */

@@ -90,6 +90,8 @@ export interface HttpGatewayOptions extends NodeRoutesOptions, ShardRouterOption
   /** The dashboard's files by path. */
   readonly assets: ReadonlyMap<string, Asset>;
   readonly logger: Pick<Logger, 'error'>;
+  /** Called for each request, on every engine. See `PortPolicy.onSocketWork`. */
+  onSocketWork?(): void;
 }
 
 /** Orchestrators and scrapers use names that the operator may not know, so any Host will do. */
@@ -157,6 +159,7 @@ export class HttpGateway {
   }
 
   private guard(call: HttpCall, work: () => void): void {
+    this.options.onSocketWork?.();
     call.onError = (error) => failCall(call, error, this.nodeInfo(), this.options.logger);
     call.guard(work);
   }

@@ -96,6 +96,7 @@ export class IoThread implements SocketThread {
     for (let waits = 0; !this.isOver && !this.orders.put(order, slot, bytes, length); waits += 1) {
       if (waits === IO_STALL_MS_MAX) this.fail(STALLED);
       this.wake();
+      this.policy.onSocketWork?.();
       this.orders.waitForReader(1);
     }
     if (this.isWakeDue) return;

@@ -59,7 +59,9 @@ export function closeWhenDue(state: BatchContext): void {
     return;
   }
   if (open.openedUs === 0) open.openedUs = nowUs;
-  const waitUs = pacer.waitUs(nowUs, open.count, state.pending.operations);
+  // A throttled batch is still closed as often as a pulse, so that leases expire on time.
+  const throttledUs = Math.min(state.throttle.waitUs(nowUs), nextPulseUs(state) - nowUs);
+  const waitUs = Math.max(throttledUs, pacer.waitUs(nowUs, open.count, state.pending.operations));
   if (waitUs > 0) state.options.turn.after(waitUs);
   else closeBatch(state, nowUs);
 }
@@ -95,8 +97,13 @@ export function refuseOpenBatch(state: BatchContext): void {
 }
 
 /** An idle leader proposes empty entries to advance cluster time while deadlines exist (I8). */
-export function pulseDueUs({ machine, lastProposedUs }: BatchContext): number {
+export function pulseDueUs(state: BatchContext): number {
+  const { machine } = state;
   if (!machine.hasDeadlines) return Number.POSITIVE_INFINITY;
+  return nextPulseUs(state);
+}
+
+function nextPulseUs({ lastProposedUs }: BatchContext): number {
   return lastProposedUs + (PULSE_MS - PULSE_EARLY_MS) * US_PER_MS;
 }
 
@@ -152,6 +159,7 @@ function propose(state: BatchContext, kind: EntryKind): void {
   const index = raft.propose(kind, data, nowUs - state.lastProposedUs <= THRIFTY_GAP_US_MAX);
   assert(index > 0, 'propose: this node leads');
   state.lastProposedUs = nowUs;
+  state.throttle.hasRenewal = false;
   state.counters.proposed_entries += 1;
   state.counters.proposed_operations += operations;
   if (operations === 0) return;

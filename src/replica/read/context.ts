@@ -27,5 +27,7 @@ export interface ReadContext extends AccessContext, BatchContext {
   readonly freeSpace: FreeSpace;
   readonly meters: ReplicaMetrics;
   readonly lastCommitUs: number;
+  readonly lastTickUs: number;
+  lastBusyBeatUs: number;
   readonly ledTerm: number;
 }

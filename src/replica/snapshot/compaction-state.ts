@@ -9,6 +9,7 @@ import {
   SNAPSHOT_LOG_BYTES,
 } from '../../limits.js';
 import type { CompactionPolicy } from '../base/options.js';
+import { COMPACTION_LAG_MAX } from '../limits.js';
 
 /** Flushing updates the digest, Making writes the draft, Ending publishes or discards it. */
 export const Phase = { Idle: 0, Flushing: 1, Making: 2, Ending: 3, Fetching: 4 } as const;
@@ -50,6 +51,8 @@ export class Compaction {
   liveDigest = '';
   /** A backup or a low disk waits for a snapshot of this index or later; 0: neither does. */
   wantedIndex = 0;
+  /** True from a snapshot that lagged until one that is not due to heavy load. */
+  hasLagged = false;
   private entriesSince = 0;
   private bytesSince = 0;
   /** Counting began at a start or an install, perhaps at the same entry as on another node. */
@@ -85,6 +88,17 @@ export class Compaction {
     if (this.bytesSince >= logBytes) return true;
     const shareOfBytes = this.bytesSince / logBytes;
     return this.isFirstCount && shareOfBytes >= Math.max(firstShare, this.entriesSince / entries);
+  }
+
+  /**
+   * How far the log has outgrown the snapshot in progress: 0 until the next one is due by bytes,
+   * and COMPACTION_LAG_MAX from twice those bytes on.
+   */
+  get lag(): number {
+    if (this.phase !== Phase.Making && this.phase !== Phase.Ending) return 0;
+    const excess = this.bytesSince / Math.max(this.policy.logBytes, this.snapshotBytes) - 1;
+    if (excess < 0) return 0;
+    return Math.min(COMPACTION_LAG_MAX, 1 + Math.floor(excess * (COMPACTION_LAG_MAX - 1)));
   }
 
   /** True if a requested snapshot can be made at `appliedIndex`. */

@@ -31,11 +31,13 @@ export function compactWhenDue(state: SnapshotContext): void {
   const { snapshots_discarded, snapshots_failed, records_flipped } = state.counters;
   const isDoubted = snapshots_discarded + snapshots_failed + records_flipped > 0;
   const mayCopy = compaction.isHeavyLoad && !isDoubted;
+  compaction.hasLagged &&= compaction.isHeavyLoad;
+  const isUrgent = compaction.hasLagged || compaction.isWanted(state.appliedIndex);
   compaction.restartCount();
   // Requesters poll, so a failed snapshot is not retried at once.
   compaction.wantedIndex = 0;
   // What is applied was handed to the log before: once sealed, it is on this node's disk.
-  snapshots.make(state.appliedIndex, mayCopy ? state.machine : null);
+  snapshots.make(state.appliedIndex, mayCopy ? state.machine : null, isUrgent);
 }
 
 export function onDraft(state: SnapshotContext, draft: SnapshotDraft | null): void {
@@ -66,6 +68,10 @@ export function onKept(state: SnapshotContext, index: number, firstIndex: number
     'kept: it is the draft',
   );
   assert(firstIndex <= index + 1, 'kept: no gap between snapshot and log');
+  if (compaction.lag > 0) {
+    compaction.hasLagged = true;
+    state.counters.snapshots_lagging += 1;
+  }
   compaction.phase = Phase.Idle;
   raft.compact(firstIndex - 1);
 }

@@ -23,6 +23,7 @@ import { closeIfFull, isLogBehind } from '../batches/batching.js';
 import { replyFault } from '../connections/bad-request.js';
 import type { Connection } from '../connections/connection.js';
 import { replyNotLeader, replyOutcome, replyRefusal } from '../connections/replies.js';
+import { beatIfBusy } from '../heartbeats.js';
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../limits.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
 import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
@@ -54,6 +55,7 @@ export function admitFrame(
 ): boolean {
   const { frame } = state;
   const nowUs = state.options.clock.nowUs();
+  beatIfBusy(state, nowUs);
   followAccess(state);
   reviewConnection(state, connection);
   if (frame.open(bytes, start, end) === 0) {
@@ -119,7 +121,9 @@ function admitOperation(
   const isHigh = row.priority === 'high';
   const hasAccounts = connection.accounts.length > 0;
   if (hasAccounts && refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
-  if (isOverloaded(state, isHigh)) {
+  const isShed = isOverloaded(state, isHigh);
+  if (isShed) state.counters.shed_operations += 1;
+  if (isShed || (state.throttle.lag > 0 && isOverThrottle(state, row, nowUs))) {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_OVERLOADED_MS);
     return;
   }
@@ -166,12 +170,23 @@ function refuseAboveLevel(
 /** Commands of high priority have a reserve, so they are rejected last. */
 function isOverloaded(state: ReadContext, hasReserve: boolean): boolean {
   const { writer, open, pending } = state;
-  const reserve = hasReserve ? PENDING_RESERVE : 0;
-  if (pending.operations + open.count >= PENDING_REQUESTS_MAX + reserve) return true;
+  const limit = hasReserve ? PENDING_REQUESTS_MAX + PENDING_RESERVE : state.shedder.limit;
+  if (pending.operations + open.count >= limit) return true;
   const share = hasReserve ? BATCH_RESERVE_SHARE : 1;
   const isBatchFull =
     writer.count >= BATCH_OPERATIONS_MAX * share || writer.length >= BATCH_BYTES_MAX * share;
   return isBatchFull && isLogBehind(state);
+}
+
+/** While compaction lags, only commands of high priority and those of operators have no limit. */
+function isOverThrottle(state: ReadContext, row: CommandRow, nowUs: number): boolean {
+  const { throttle, frame, command } = state;
+  if (command.kind === CommandKind.Renew || command.kind === CommandKind.SessionRenew) {
+    throttle.hasRenewal = true;
+  }
+  if (row.priority === 'high' || row.isAdmin) return false;
+  state.counters.throttled_operations += 1;
+  return !throttle.tryAdmit(frame.operationEnd - frame.operationStart, nowUs);
 }
 
 /** Rejects an operation that this node cannot serve, with the reason and the leader if known. */

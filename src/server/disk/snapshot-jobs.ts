@@ -22,7 +22,10 @@ export type Step =
   /** Makes all appends so far durable in sealed segments. */
   | { readonly kind: 'seal' }
   /** Returns a CompactionResult. */
-  | ({ readonly kind: 'compact' } & Pick<CompactionTask, 'index' | 'baseIndex' | 'image'>)
+  | ({ readonly kind: 'compact' } & Pick<
+      CompactionTask,
+      'index' | 'baseIndex' | 'image' | 'isUrgent'
+    >)
   | { readonly kind: 'directory'; readonly job: DirectoryJob; readonly index: number }
   /** Returns the first index that is left. */
   | { readonly kind: 'drop'; readonly before: number }
@@ -51,7 +54,12 @@ export interface JobOptions {
  * Writes a draft of the state at `index`, from its image or else from the log. A failed write ends
  * the node (I10); other failures are logged and retried later.
  */
-export function* makeDraft(options: JobOptions, index: number, image: StateImage | null): Job {
+export function* makeDraft(
+  options: JobOptions,
+  index: number,
+  image: StateImage | null,
+  isUrgent = false,
+): Job {
   const { snapshotSender, events, logger } = options;
   yield { kind: 'seal' };
   let made: CompactionResult;
@@ -61,6 +69,7 @@ export function* makeDraft(options: JobOptions, index: number, image: StateImage
       index,
       baseIndex: snapshotSender.index,
       image,
+      isUrgent,
     }) as CompactionResult;
   } catch (error) {
     if (error instanceof FailedWrite) throw error;

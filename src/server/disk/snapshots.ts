@@ -63,8 +63,8 @@ export class NodeSnapshots implements SnapshotPort {
     return this.jobsUnderWay > 0;
   }
 
-  make(index: number, live: LockMachine | null): void {
-    this.begin(makeDraft(this.jobs, index, live && this.images.tryTake(live)));
+  make(index: number, live: LockMachine | null, isUrgent = false): void {
+    this.begin(makeDraft(this.jobs, index, live && this.images.tryTake(live), isUrgent));
   }
 
   keep(index: number, logFrom: number): void {

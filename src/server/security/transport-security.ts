@@ -39,6 +39,7 @@ export interface SecuredNode {
   /** Called every second, for what depends on the wall clock. */
   checkExpiries(): void;
   warnings(): readonly string[];
+  onSocketWork?(): void;
 }
 
 export class TransportSecurity implements PortPolicy {
@@ -110,6 +111,10 @@ export class TransportSecurity implements PortPolicy {
     this.node = node;
     this.review();
     demandSafeSetup(this.options, this.record);
+  }
+
+  onSocketWork(): void {
+    this.node?.onSocketWork?.();
   }
 
   /** The replicated state or the membership has changed. The turn that changed it ends first. */

@@ -80,6 +80,7 @@ class NodeResponsePort implements ResponsePort {
     if (status !== NO_CONTENT) fields.push('content-length', String(Buffer.byteLength(body)));
     const { request, response, head } = this;
     const { acceptor, shares } = this.host;
+    acceptor.onWork();
     const { socket } = request;
     const accepted = acceptedSocketOf(socket);
     if (provesCaller(head.path, status, headers)) shares.prove(accepted, head.identity);

@@ -30,7 +30,7 @@ const EMPTY_LINES_BYTES = 8;
 const NO_BYTES: Buffer = Buffer.alloc(0);
 
 export interface SimpleHost {
-  readonly acceptor: Pick<Acceptor, 'count' | 'drop'>;
+  readonly acceptor: Pick<Acceptor, 'count' | 'drop' | 'onWork'>;
   readonly shares: ConnectionShares;
   /** A connection is in it until it closes or is passed on. */
   readonly connections: Set<SimpleConnection>;
@@ -203,6 +203,7 @@ export class SimpleConnection implements ResponsePort {
 
   /** Writes the last bytes of a response. */
   private finish(last: string | Uint8Array): void {
+    this.host.acceptor.onWork();
     this.call = null;
     this.body = NO_BYTES;
     this.closesOnHangUp = false;
@@ -218,6 +219,7 @@ export class SimpleConnection implements ResponsePort {
   }
 
   private flushStream(): void {
+    this.host.acceptor.onWork();
     if (this.unsent !== '' && this.socket.write(this.takeChunk())) this.onWritable?.();
   }
 

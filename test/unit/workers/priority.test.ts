@@ -1,0 +1,38 @@
+/** A snapshot that somebody waits for is not made on a thread that a busy machine starves. */
+import { readdirSync } from 'node:fs';
+import { access } from 'node:fs/promises';
+import { getPriority } from 'node:os';
+import t from 'tap';
+import type { CompactionTask } from '../../../src/workers/compaction.js';
+import { WorkerPool } from '../../../src/workers/pool.js';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import { useVirtualTime } from '../virtual-time.js';
+
+const skip = (process.platform !== 'linux' || getPriority() > 9) && 'needs thread priorities';
+
+function lowThreads(): number {
+  return readdirSync('/proc/self/task').filter((id) => {
+    try {
+      return getPriority(Number(id)) > getPriority();
+    } catch {
+      return false; // It has just ended.
+    }
+  }).length;
+}
+
+t.test('an urgent compaction replaces the thread of low priority', { skip }, async (t) => {
+  // The idle thread is then never ended.
+  useVirtualTime(t);
+  // As in a node, libuv's own threads exist already, and do not inherit the low priority.
+  await access('.');
+  const pool = new WorkerPool();
+  t.teardown(() => pool.close());
+  // The job fails, since there is no log, but it has run on the thread.
+  const task = { dataDirectory: t.testdir({}), index: 2, baseIndex: 1 } as CompactionTask;
+  await t.rejects(pool.compact(task), /snapshot/);
+  t.equal(lowThreads(), 1);
+  await t.rejects(pool.compact({ ...task, isUrgent: true }), /snapshot/);
+  await waitFor('the thread of low priority to end', () => lowThreads() === 0);
+  await t.rejects(pool.compact(task), /snapshot/);
+  t.equal(lowThreads(), 1, 'routine work yields again');
+});
