@@ -20,16 +20,19 @@ export interface ClosedLoopOptions {
   readonly sessionTtlMs: number;
   /** Prefix of every lock name, so that two loads on one cluster do not collide. */
   readonly stem?: string;
+  /** Codes that are no errors. */
+  readonly refusalCodes?: readonly number[];
 }
 
 export class ClosedLoop implements Load, FleetHandler {
-  readonly meter = new Meter();
+  readonly meter: Meter;
   private readonly fleet: Fleet;
   private readonly names: RoundRobin;
   private isStopping = false;
 
   constructor(options: ClosedLoopOptions) {
     const { inflight } = options;
+    this.meter = new Meter(options.refusalCodes);
     this.fleet = new Fleet(
       {
         ...options,
@@ -65,6 +68,12 @@ export class ClosedLoop implements Load, FleetHandler {
 
   close(): Promise<void> {
     return this.fleet.close();
+  }
+
+  /** Closes every connection at once; sessions and leases stay. */
+  leave(): void {
+    this.isStopping = true;
+    this.fleet.leave();
   }
 
   /** The next operation's latency starts where this one's ended, so no time goes unmeasured. */

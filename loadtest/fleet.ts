@@ -36,6 +36,8 @@ export interface Leader {
   readonly port: number;
   /** For a cluster with TLS and authentication. */
   readonly credentials?: LoadCredentials | undefined;
+  /** With this, `port` is the HTTP port. */
+  readonly transport?: 'websocket';
   /** Called with the reason when the node loses leadership, which invalidates the run. */
   onLost(why: string): void;
 }
@@ -221,7 +223,7 @@ export class Lane {
     this.hasHandshake = new Promise((resolve) => {
       this.onHandshakeDone = resolve;
     });
-    const { host, port, credentials } = fleet.options.leader;
+    const { host, port, credentials, transport } = fleet.options.leader;
     this.connection = new RawConnection(
       host,
       port,
@@ -229,7 +231,7 @@ export class Lane {
         onReply: (reader, bytes) => this.onReply(reader, bytes),
         onClose: () => this.onClose(),
       },
-      credentials,
+      transport ?? credentials,
     );
   }
 

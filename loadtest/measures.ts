@@ -50,6 +50,13 @@ const HTTP: Definitions = {
   http_over_etcd: ['HTTP ÷ etcd’s JSON gateway', OPS, `etcd.${OPS}`],
 };
 
+const OVERLOAD: Definitions = {
+  ops_per_second: ['operations a second', `overload.${OPS}`],
+  operations: ['operations', 'overload.operations'],
+  elections: ['elections', 'overload.elections'],
+  lost_leases: ['leases that the quiet client lost', 'overload.lost_leases'],
+};
+
 const BY_PROFILE: Readonly<Record<string, Definitions>> = {
   fleet: threadDefinitions('', 'bare.'),
   http: HTTP,
@@ -198,6 +205,7 @@ function definitionsOf(report: Report): Definitions {
   if (profile === 'connections') return connectionDefinitions(report);
   if (profile === 'load-curve') return curveDefinitions(report['curve'] as CurvePoint[]);
   if (profile === 'languages') return languageDefinitions();
+  if (profile === 'overload') return OVERLOAD;
   if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };
   return { ...COMMON, ...BY_PROFILE[profile] };
 }

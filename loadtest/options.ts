@@ -66,6 +66,14 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   latency: closed('one connection, one in flight', 1, 1),
   unpipelined: closed('256 connections, one in flight each', 256, 256),
   connections: steady('CPU and memory with 1,000 to 9,990 connections, one in flight each', 0, 10),
+  overload: {
+    ...closed(
+      '9,990 connections at full load: elections, and a quiet client’s leases',
+      9_990,
+      9_990,
+    ),
+    durationS: 300,
+  },
   fleet: steady('1,000 shipped clients, one in flight each; beside a bare echo server', 1_000, 10),
   idle: { ...closed('CPU of five nodes without a client', 0, 0), inflight: null, durationS: 20 },
   interview: {
@@ -112,6 +120,8 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   },
 };
 
+const TRANSPORTS = ['tcp', 'tls', 'websocket'] as const;
+
 export interface BenchOptions {
   readonly profile: string;
   readonly durationS: number;
@@ -125,6 +135,8 @@ export interface BenchOptions {
   readonly snapshotEntries: number | null;
   /** Null: the nodes' default, and watch-fanout uses TCP. */
   readonly httpEngine: 'node' | 'uws' | 'both' | null;
+  /** How the load of `overload` connects. */
+  readonly transport: (typeof TRANSPORTS)[number];
   /** For the nodes of this build only; null for their default. */
   readonly ioThreads: number | null;
   /** Replicated settings that differ from the defaults. */
@@ -163,6 +175,7 @@ const OWN_NODES = [
   'snapshot',
   'idle',
   'connections',
+  'overload',
   'security',
   'shards',
   'tenants',
@@ -179,6 +192,7 @@ export const DRIVEN_FROM_HERE = [
   'client',
   'idle',
   'connections',
+  'overload',
   'fleet',
   'load-curve',
   'http',
@@ -227,6 +241,7 @@ Options:
                     ${SYSTEM_KEYS.join(', ')}
   --http-engine E   node, uws, or both in turns with their ratio; for http, http-fleet, and
                     watch-fanout, whose watchers then use WebSockets
+  --transport T     for overload: ${TRANSPORTS.join(', ')}
   --json FILE       the report as JSON; with -, on the standard output instead of the text
   --hgrm FILE       the whole latency distribution
   --html FILE       where the page is written (also --plot)
@@ -248,6 +263,7 @@ const WORDS = {
   leases: { type: 'string' },
   'snapshot-entries': { type: 'string' },
   'http-engine': { type: 'string' },
+  transport: { type: 'string' },
   'io-threads': { type: 'string' },
   'warm-up': { type: 'string' },
   setting: { type: 'string', multiple: true },
@@ -298,6 +314,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
       leases: number('leases', defaults.leases ?? LEASES_DEFAULT),
       snapshotEntries: number('snapshot-entries', defaults.snapshotEntries ?? null),
       httpEngine: parseEngine(values['http-engine'], profile, values.endpoints),
+      transport: TRANSPORTS.find((each) => each === values.transport) ?? 'tcp',
       ioThreads: parseThreads(values['io-threads'] ?? 'auto'),
       settings: Object.fromEntries((values.setting ?? []).map(parseSetting)),
       warmUpS: number('warm-up', defaults.warmUpS ?? null),
@@ -338,6 +355,9 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('nodes', !ANY_SIZE.includes(profile), `only for ${ANY_SIZE.join(', ')}`);
   refuse('nodes', !isCurve && values.nodes?.includes(',') === true, `${profile} takes one size`);
   refuse('nodes', !/^[135](,[135])*$/.test(values.nodes ?? ''), 'each size is 1, 3 or 5');
+  refuse('transport', profile !== 'overload', 'only for the profile overload');
+  const isTransport = TRANSPORTS.some((each) => each === values.transport);
+  refuse('transport', !isTransport, `one of ${TRANSPORTS.join(', ')}`);
   refuse('rates', !isCurve, 'only for the profile load-curve');
   refuse('rate', isCurve, 'load-curve takes --rates');
   refuse('rate', defaults.rate === null, `${profile} is not an open loop`);
@@ -378,6 +398,7 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('leases', options.leases, defaults.leases ?? LEASES_DEFAULT),
     ...flag('snapshot-entries', options.snapshotEntries, defaults.snapshotEntries),
     ...flag('http-engine', options.httpEngine),
+    ...flag('transport', options.transport, 'tcp'),
     ...flag('systems', options.systems?.text ?? null),
   ];
 }

@@ -12,6 +12,7 @@ import { References } from './references/references.js';
 import { type Report, reportOf, rounded } from './report.js';
 import type { Judged, OnNodes, Round, Runner } from './run.js';
 import { curveRound } from './run-curve.js';
+import { overloadRound } from './run-overload.js';
 import { securityRound } from './run-security.js';
 import { shardsRound } from './run-shards.js';
 import { tenantsRound } from './run-tenants.js';
@@ -64,6 +65,7 @@ export async function runRound(
     security: securityRound,
     shards: shardsRound,
     tenants: tenantsRound,
+    overload: overloadRound,
     'load-curve': curveRound,
   }[profile];
   const references = new References(options, round.warmUps);
