@@ -6,11 +6,13 @@ import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { hasVerb } from '../../replica/access/authorize.js';
 import type { AccessGate } from '../../replica/access/gate.js';
 import { type Identity, NOBODY } from '../../replica/connections/identity.js';
+import { isBeyondShare } from '../../replica/quotas/share.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { Verb } from '../../schema/verbs.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { FORWARD_SLACK_MS, HTTP_CONFIRMING_MAX } from '../limits.js';
+import { tenantKeyOf } from '../upstream/caller-pools.js';
 import { type LocalReplica, LocalUpstream } from '../upstream/local-upstream.js';
 import { NODE_CALLER, type UpstreamCaller } from '../upstream/upstream-caller.js';
 import { answerError, answerOverloaded, type NodeInfo } from './answer.js';
@@ -47,6 +49,8 @@ export class Authentication {
   private upstream: LocalUpstream | null = null;
   /** The number of calls that wait for a linearizable read. */
   private confirming = 0;
+  /** … by tenant. All callers without valid credentials count as one. */
+  private readonly confirmingOf = new Map<string, number>();
 
   constructor(
     private readonly replica: GatedReplica,
@@ -139,21 +143,34 @@ export class Authentication {
       const retryMs = identity === NOBODY ? access.failedLoginRetryMs(peer) : 0;
       if (retryMs > 0) this.answerOverRate(call, retryMs);
       else answerError(call, this.nodeInfo(), code, message, reason ? { reason } : {});
-    } else if (this.confirming >= HTTP_CONFIRMING_MAX) {
+    } else if (this.isFull(tenantKeyOf(identity))) {
       answerOverloaded(call, this.nodeInfo());
     } else {
       call.mayWait = false;
       call.credential = null;
       if (method === 'POST' || method === 'DELETE') call.holdBody();
-      this.confirm(call);
+      this.confirm(call, tenantKeyOf(identity));
     }
   }
 
+  private isFull(tenant: string): boolean {
+    const own = this.confirmingOf.get(tenant) ?? 0;
+    const { confirming } = this;
+    return confirming >= HTTP_CONFIRMING_MAX || isBeyondShare(own, confirming, HTTP_CONFIRMING_MAX);
+  }
+
+  private count(tenant: string, change: 1 | -1): void {
+    this.confirming += change;
+    const own = (this.confirmingOf.get(tenant) ?? 0) + change;
+    if (own === 0) this.confirmingOf.delete(tenant);
+    else this.confirmingOf.set(tenant, own);
+  }
+
   /** This node may not yet have applied the token or the grant that the caller was just given. */
-  private confirm(call: HttpCall): void {
-    this.confirming += 1;
+  private confirm(call: HttpCall, tenant: string): void {
+    this.count(tenant, 1);
     const finish = (isConfirmed: boolean): void => {
-      this.confirming -= 1;
+      this.count(tenant, -1);
       const fail = (): number =>
         answerError(call, this.nodeInfo(), ErrorCode.NoQuorum, 'credentials cannot be checked now');
       if (!call.isOver) call.guard(() => (isConfirmed ? this.retry(call) : fail()));
