@@ -1,6 +1,7 @@
 /**
  * I6 across shards, judged by their logs. A free-form id is decided once while its result is
  * retained. A call in a session takes a new sequence at each shard, so its metadata identifies it.
+ * Such a call asks again if it was granted from the queue, and that lease ended before it knew.
  */
 import { CommandKind, Commands } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
@@ -35,6 +36,8 @@ interface Decision {
   readonly keptUntilUs: number;
   /** The locks that it decides the request for. */
   readonly names: readonly string[];
+  /** For a call in a session that was queued: its place. */
+  readonly place?: number | undefined;
 }
 
 /** A client that knows of no shards names no lock. That cancels only for the shard's own locks. */
@@ -50,11 +53,18 @@ export class Requests {
   /** Results that a shard has returned for a name that it no longer owned. */
   foreignReplays = 0;
   private readonly decisions = new Map<string, Decision>();
+  /** The tokens that were granted from a queue, by site and place. */
+  private readonly grants = new Map<Site, Map<number, number>>();
 
   constructor(private readonly names: Names) {}
 
   /** Call it before `names` has the entry. */
   onEntry(site: Site, entry: LedgerEntry): void {
+    const grants = this.grants.get(site) ?? new Map<number, number>();
+    this.grants.set(site, grants);
+    for (const { place, outcome } of entry.completions) {
+      if (outcome.code === OutcomeCode.Ok) grants.set(place, outcome.token);
+    }
     if (entry.outcomes.length === 0) return;
     const retentionUs = (site.machine.settings.resultRetentionMs - 1) * 1_000;
     const keptUntilUs = entry.madeUs + retentionUs / CLOCK_RATE_MAX;
@@ -84,7 +94,7 @@ export class Requests {
     site: Site,
     entry: LedgerEntry,
     fields: readonly unknown[],
-    { code, replay }: SeenOutcome,
+    { code, replay, revision }: SeenOutcome,
   ): void {
     const field = (name: string): unknown => fieldOf(fields, Commands.Acquire, name);
     const name = textOf(field('name')) ?? '';
@@ -92,7 +102,10 @@ export class Requests {
     if (replay || (code !== OutcomeCode.Ok && code !== OutcomeCode.Queued)) return;
     const tag = textOf(field('metadata'));
     if (tag !== undefined && typeof fields[REQUEST_ELEMENT] === 'number') {
-      this.decide(`${tag} for ${name}`, entry, { site, keptUntilUs: Infinity, names: [name] });
+      const id = `${tag} for ${name}`;
+      if (this.hasLostGrant(this.decisions.get(id), name)) this.decisions.delete(id);
+      const place = code === OutcomeCode.Queued ? revision : undefined;
+      this.decide(id, entry, { site, keptUntilUs: Infinity, names: [name], place });
     }
     const expected = field('expected_revision');
     if (typeof expected !== 'number') return;
@@ -100,6 +113,13 @@ export class Requests {
     const say = (): string =>
       `${name} counts as unchanged since ${expected}, despite token ${last}`;
     this.conditions.demand(last <= expected, say);
+  }
+
+  private hasLostGrant(first: Decision | undefined, name: string): boolean {
+    if (first?.place === undefined) return false;
+    const granted = this.grants.get(first.site)?.get(first.place);
+    const { tenures } = this.names.of(name);
+    return tenures.some(({ token, untilUs }) => token === granted && untilUs < Infinity);
   }
 
   private decide(id: string, entry: LedgerEntry, decision: Decision): void {
