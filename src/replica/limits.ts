@@ -215,3 +215,5 @@ export const SYNC_NAME_BYTES_MAX = 96;
 export const SYNC_REVOKED_MAX = 256;
 /** While this many changes wait for another shard, only those that narrow access are taken. */
 export const SYNC_JOURNAL_MAX = 4_096;
+/** Tenants share this many more, of disabled names and made in one shard. Full: LIMIT `changes`. */
+export const SYNC_TENANT_CHANGES_MAX = 1_024;

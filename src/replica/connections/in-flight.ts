@@ -12,10 +12,11 @@ export const Tally = {
   /** The memory that the operations may add. */
   Bytes: 7,
   Disables: 8,
+  Enables: 9,
 } as const;
 export type Tally = (typeof Tally)[keyof typeof Tally];
 
-const TALLIES = 9;
+const TALLIES = 10;
 const ZEROS: readonly number[] = Array.from({ length: TALLIES }, () => 0);
 
 interface EntryTallies {

@@ -8,6 +8,8 @@ import type { Accounts } from './accounts.js';
 
 /** A limit that an operation would exceed. `key` names its account, and is '' for the cluster. */
 export interface Excess {
+  /** True if a share is exceeded, although the field may have a quota as well. */
+  readonly isShare?: boolean;
   readonly field: string;
   readonly key: string;
   readonly retryAfterMs?: number;

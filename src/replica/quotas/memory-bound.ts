@@ -2,8 +2,9 @@
  * Refuses new leases, waits and sessions before the lock state outgrows the nodes' memory. All
  * nodes have the same state, so they would all be killed together.
  *
- * It also refuses a renewal that lengthens metadata, and a take-over well beyond the bound. Nothing
- * else is refused, so callers can keep their leases, and they and operators can always make room.
+ * It also refuses a renewal that lengthens metadata, a take-over well beyond the bound, and more
+ * stored results of a tenant whose results crowd out the others. Nothing else is refused, so
+ * callers can keep their leases, and they and operators can always make room.
  */
 import { NAME_ROW_BYTES } from '../../core/locks/tables/state-size.js';
 import { ROW_BYTES } from '../../core/locks/tables/usage.js';
@@ -23,6 +24,12 @@ const SHORT_METADATA_BYTES = 64;
  * A take-over leaves a session behind. It saves leases, so it may exceed the bound by this factor.
  */
 const TAKE_OVER_MARGIN = 1.125;
+
+/** A tenant's results may always take this part of the bound, and seven eighths of what is free. */
+const RESULTS_SHARE_LEAST = 1 / 64;
+const RESULTS_SHARE_OF_FREE = 7;
+/** Short metadata takes up to this much with its header and rounding. */
+const SHORT_METADATA_SLOT_BYTES = 80;
 
 /** Returns the bytes that a command may add, or 0 if the memory bound never refuses it. */
 export function bytesAddedBy({ machine, command }: QuotaContext): number {
@@ -69,6 +76,29 @@ export function overMemory(state: QuotaContext, accounts: readonly Account[]): E
     if (account.hasShare && isBeyondShare(bytesOf(state, account), total, limit)) {
       return { field: 'memory', key: account.key };
     }
+  }
+  return null;
+}
+
+/**
+ * Cancels, releases and take-overs pass the bound, but store results. This returns the tenant whose
+ * results would leave the others no room. All tallies must be settled first.
+ */
+export function overResultBytes(state: QuotaContext, accounts: readonly Account[]): Excess | null {
+  const limit = state.options.stateBytesMax;
+  for (let at = 0; limit !== undefined && at < accounts.length; at += 1) {
+    const account = accounts[at] as Account;
+    if (!account.hasShare) continue;
+    const used = account.counts(state.machine.usage, state.appliedIndex);
+    const { inFlight } = account;
+    const coming = inFlight.count(Tally.FreeResults) + inFlight.count(Tally.SessionResults);
+    const own = (used.freeResults + used.sessionResults + coming) * RESULT_UNIT_BYTES;
+    if (own < limit * RESULTS_SHARE_LEAST) continue;
+    // No renewal with short metadata is refused, so its room is kept free too.
+    const promised = coming * RESULT_UNIT_BYTES + used.leases * SHORT_METADATA_SLOT_BYTES;
+    const free = limit - countedBytes(state) - promised;
+    if (own >= RESULTS_SHARE_OF_FREE * free)
+      return { field: 'results', key: account.key, isShare: true };
   }
   return null;
 }

@@ -25,14 +25,16 @@ const LIMIT_NAMES: Readonly<Record<string, string>> = {
   rate: 'requests a second',
   request: 'stored results of request ids',
   disabled: 'disabled names',
+  changes: 'changes that have not reached every shard',
 };
 
 /** Returns a message such as `the tenant shop has reached its limit of 500 leases`. */
-function describeExcess({ accounts }: QuotaContext, { field, key, limit }: Excess): string {
+function describeExcess({ accounts }: QuotaContext, excess: Excess): string {
+  const { field, key, limit, isShare = false } = excess;
   const [scope = '', subject = ''] = key.split(/:(.*)/s);
   // A lock's key has one character for each byte of its name.
   const who = scope === 'lock' ? 'the lock' : `the ${key.replace(':', ' ') || 'cluster'}`;
-  const quota = key === '' ? {} : accounts.quotaOf(scope as QuotaScope, subject);
+  const quota = key === '' || isShare ? {} : accounts.quotaOf(scope as QuotaScope, subject);
   const value = limit ?? quota[field as keyof QuotaRecord];
   const what = LIMIT_NAMES[field] ?? field;
   if (value === undefined) return `${who} has reached its share of the cluster’s ${what}`;

@@ -33,7 +33,7 @@ import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
 import { overDisabledShare } from './disabled-share.js';
-import { bytesAddedBy, overMemory } from './memory-bound.js';
+import { bytesAddedBy, overMemory, overResultBytes } from './memory-bound.js';
 import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
@@ -44,7 +44,9 @@ const WAITS = 1 << Tally.Waits;
 const SESSIONS = 1 << Tally.Sessions;
 const FREE_RESULTS = 1 << Tally.FreeResults;
 const SESSION_RESULTS = 1 << Tally.SessionResults;
+const RESULTS = FREE_RESULTS | SESSION_RESULTS;
 const DISABLES = 1 << Tally.Disables;
+const ENABLES = 1 << Tally.Enables;
 const RETRY_IN_FLIGHT_MS = 50;
 const NO_ACCOUNTS: readonly Account[] = [];
 const NO_WAITERS: readonly number[] = [];
@@ -67,7 +69,9 @@ export function tryCharge(
   const bytes = bytesAddedBy(state);
   let excess = findExcess(state, bounding, tallies, waiters);
   if (bytes > 0) excess ??= overMemory(state, accounts);
-  if ((tallies & DISABLES) !== 0) excess ??= overDisabledShare(state, connection);
+  const isPassing = bytes === 0 || command.kind === CommandKind.SessionTakeOver;
+  if (isPassing && (tallies & RESULTS) !== 0) excess ??= overResultBytes(state, bounding);
+  if ((tallies & (DISABLES | ENABLES)) !== 0) excess ??= overDisabledShare(state, connection);
   if (excess !== null && isRedirected(state)) {
     // A redirect takes no lease, and stores a result only for a sequence.
     excess = findExcess(state, bounding, tallies & ~(ACQUIRES | WAITS | FREE_RESULTS), NO_WAITERS);
@@ -85,12 +89,7 @@ export function tryCharge(
     return false;
   }
   const index = raft.lastIndex + 1;
-  state.accounts.inFlight.add(
-    index,
-    tallies & (FREE_RESULTS | SESSION_RESULTS | DISABLES),
-    1,
-    bytes,
-  );
+  state.accounts.inFlight.add(index, tallies & (RESULTS | DISABLES | ENABLES), 1, bytes);
   for (let at = 0; at < accounts.length; at += 1) {
     (accounts[at] as Account).inFlight.add(index, tallies, command.nameCount, bytes);
   }
@@ -119,6 +118,7 @@ function talliesOf(command: Command, { isRepeatable }: CommandRow): number {
   if (kind === CommandKind.Acquire) return tallies | ACQUIRES;
   if (kind === CommandKind.SessionOpen) return tallies | SESSIONS;
   if (kind === CommandKind.Disable) return tallies | DISABLES;
+  if (kind === CommandKind.Enable) return tallies | ENABLES;
   // A cancel stores a result for a target that has not arrived.
   return kind === CommandKind.Cancel ? tallies | resultTally(command.targetKind) : tallies;
 }
@@ -196,8 +196,7 @@ function overQuota(state: QuotaContext, account: Account, tallies: number): Exce
     return { field: 'leases', key };
   if (reaches(Tally.Waits, used.waits + moreNames, quota.waits)) return { field: 'waits', key };
   if (reaches(Tally.Sessions, used.sessions, quota.sessions)) return { field: 'sessions', key };
-  if (quota.results === undefined || (tallies & (FREE_RESULTS | SESSION_RESULTS)) === 0)
-    return null;
+  if (quota.results === undefined || (tallies & RESULTS) === 0) return null;
   const coming = inFlight.count(Tally.FreeResults) + inFlight.count(Tally.SessionResults);
   const bound = withReserves(quota.results, reservesOf(state.command.kind));
   return used.freeResults + used.sessionResults + coming >= bound

@@ -25,6 +25,8 @@ const READERS = 250;
 const WAITERS = 100;
 /** Requests that a load sends at once. */
 const BURST = 4;
+const FILL_BURST = 500;
+const FILL_PAUSE_MS = 250;
 const LONG_MS = 3_600_000;
 const LONG = { ttlMs: LONG_MS, metadata: 'm'.repeat(limits.METADATA_BYTES_MAX) };
 const WHY = { actor: 'noisy', reason: 'a load' };
@@ -144,6 +146,33 @@ export class NoisyTenant {
       await this.send(Commands.Acquire, { ...fields, waitMs: LONG_MS }, { request }),
     );
     await this.send(Commands.Cancel, { target: request });
+  }
+
+  /** Disables names until its share of their table is used up. Resolves with their number. */
+  async fillDisabled(): Promise<number> {
+    for (let count = 0; ; ) {
+      const fields = { name: nameOf(`disabled/${count}`), ...WHY };
+      const reply = await this.link.call(
+        operationOf(Commands.Disable, fields, { request: this.id() }),
+      );
+      if (reply.code === ErrorCode.Limit && reply.fields[0] === 'disabled') return count;
+      if (reply.fields[0] === 'rate') await this.link.pause(reply.retryAfterMs);
+      else if (checked(Commands.Disable, reply).code === ErrorCode.Ok) count += 1;
+    }
+  }
+
+  /** Cancels requests that it never made, until it may store no more results. */
+  async fillResults(): Promise<void> {
+    const cancel = (): Promise<Reply> => {
+      const target = this.id().padEnd(limits.REQUEST_ID_BYTES_MAX, '.');
+      return this.link.call(operationOf(Commands.Cancel, { target }));
+    };
+    for (;;) {
+      const replies = await Promise.all(Array.from({ length: FILL_BURST }, cancel));
+      const refused = replies.filter(({ code }) => code === ErrorCode.Limit);
+      if (refused.some(({ fields }) => fields[0] === 'results')) return;
+      if (refused.length > 0) await this.link.pause(FILL_PAUSE_MS);
+    }
   }
 
   /** Watches its prefix while it causes events. */

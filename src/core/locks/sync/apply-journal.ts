@@ -18,11 +18,11 @@ const CONFLICT_KEY_BYTES_MAX = 128;
 
 /** Returns the writes that had an effect. */
 export function store(state: MachineState, command: Command, facts: Facts): Write[] {
-  const attributionOf = (key: string): SharedChange['attribution'] =>
+  const disablerOf = (key: string): SharedChange | undefined =>
     journalOf(state.access)
       .filter(({ attribution, writes }) => attribution && writes[0]?.[0] === key)
-      .at(-1)?.attribution;
-  return writesBetween(...observe(state, () => storeFacts(state, command, facts, attributionOf)));
+      .at(-1);
+  return writesBetween(...observe(state, () => storeFacts(state, command, facts, disablerOf)));
 }
 
 function reportConflicts(state: MachineState, command: Command, merged: Merged): void {

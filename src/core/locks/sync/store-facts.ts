@@ -31,14 +31,16 @@ import {
   partsOf,
   type TokenFact,
 } from './facts.js';
+import type { SharedChange } from './journal.js';
 import { settingsOf } from './read-facts.js';
+import { authorOf } from './sync-state.js';
 
 interface Storing {
   readonly state: MachineState;
   readonly change: Change;
   readonly command: Command;
-  /** The actor and the reason with which a name is disabled. */
-  attributionOf(key: string): readonly [string, string] | undefined;
+  /** The change that has disabled a name. */
+  disablerOf(key: string): SharedChange | undefined;
 }
 
 type Store = (storing: Storing, key: string, value: FactValue) => void;
@@ -132,7 +134,7 @@ function storePolicy({ state, change }: Storing, key: string, value: FactValue):
 }
 
 function storeDisabled(
-  { state, command, attributionOf }: Storing,
+  { state, command, disablerOf }: Storing,
   key: string,
   value: FactValue,
 ): void {
@@ -149,8 +151,11 @@ function storeDisabled(
     disabled.remove(known);
     return;
   }
-  const [actor, reason] = (attributionOf(key) ?? ['', '']).map(keep) as [number, number];
-  const made = { revision: event.revision, since: state.now, principal: PRINCIPAL_CLUSTER };
+  const disabler = disablerOf(key);
+  const [actor, reason] = (disabler?.attribution ?? ['', '']).map(keep) as [number, number];
+  // The name counts against its tenant's share in every shard.
+  const principal = disabler === undefined ? PRINCIPAL_CLUSTER : authorOf(state.access, disabler);
+  const made = { revision: event.revision, since: state.now, principal };
   disabled.add({ name, isPrefix, ...made, actor, reason });
 }
 
@@ -197,10 +202,10 @@ export function storeFacts(
   state: MachineState,
   command: Command,
   facts: Facts,
-  attributionOf: Storing['attributionOf'],
+  disablerOf: Storing['disablerOf'],
 ): void {
   const change = new Change(state.access, state.featureLevel);
-  const storing = { state, change, command, attributionOf };
+  const storing = { state, change, command, disablerOf };
   for (const key of [...facts.keys()].sort(compareKeys)) {
     STORES[kindOf(key)](storing, key, facts.get(key) ?? null);
   }

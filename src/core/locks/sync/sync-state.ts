@@ -6,7 +6,9 @@ import {
   type ShardRecord,
   shardNumbered,
 } from '../../../schema/shards/layout.js';
+import { ANONYMOUS } from '../../../schema/verbs.js';
 import type { AccessTable } from '../access/access-table.js';
+import { PRINCIPAL_BUILT_IN, PRINCIPAL_CLUSTER } from '../command.js';
 import type { MachineState } from '../machine-state.js';
 import {
   covers,
@@ -74,6 +76,12 @@ export function isAbreast(state: SyncView): boolean {
 
 export function journalOf(access: AccessTable): SharedChange[] {
   return inOrder([...access.all('change').values()].map(({ change }) => change));
+}
+
+/** This shard's number for the principal that made a change; the cluster's if it is gone. */
+export function authorOf(access: AccessTable, { principal }: SharedChange): number {
+  if (principal === ANONYMOUS) return PRINCIPAL_BUILT_IN;
+  return access.get('principal', principal)?.number ?? PRINCIPAL_CLUSTER;
 }
 
 export function addToJournal({ access, now }: SyncView, change: SharedChange): void {

@@ -132,3 +132,49 @@ t.test('a few leases that are left of many count for no more than their size', a
   t.ok(stateBytes(node) < 1 << 20, `${kept.length} leases count as ${stateBytes(node)} bytes`);
   t.same(tally(send(kept.map(release))), { OK: kept.length });
 });
+
+type Flood = (node: LoneLeader, caller: Caller) => void;
+
+/** Requests that the bound itself lets pass. Each leaves a stored result or longer metadata. */
+const FLOODS: Record<string, Flood> = {
+  cancels: (node, caller) => {
+    const cancel = () => operationOf(Commands.Cancel, { target: node.id().padEnd(64, '.') });
+    for (let round = 0; round < 6; round += 1) caller.burst(times(500, cancel));
+  },
+  'take-overs': (node, caller) => {
+    const open = operationOf(Commands.SessionOpen, { metadata }, { request: node.id() });
+    let [session, secret] = caller.call(open).fields as [Uint8Array, Uint8Array];
+    for (let round = 0; round < 600; round += 1) {
+      const head = { request: node.id(), session };
+      const reply = caller.call(operationOf(Commands.SessionTakeOver, { secret }, head));
+      if (reply.code !== 0) return;
+      [session, secret] = reply.fields as [Uint8Array, Uint8Array];
+    }
+  },
+  'leases, then cancels, then short metadata': (node, caller) => {
+    const leases: Uint8Array[] = [];
+    for (let round = 0; round < 8; round += 1) {
+      const replies = caller.burst(times(500, () => node.acquire(node.id(), { ttlMs: 600_000 })));
+      for (const { code, fields } of replies) if (code === 0) leases.push(fields[0] as Uint8Array);
+      node.pass(1_500);
+    }
+    FLOODS['cancels']?.(node, caller);
+    const short = { metadata: new Uint8Array(64) };
+    const renewals = leases.map((lease) => operationOf(Commands.Renew, { lease, ...short }));
+    if (caller.burst(renewals).some(({ code }) => code !== 0)) throw new Error('a renewal failed');
+  },
+};
+
+for (const [name, flood] of Object.entries(FLOODS)) {
+  t.test(`a tenant cannot fill the bound with ${name}`, async (t) => {
+    const node = bounded().enable();
+    const [noisy, quiet] = ['noisy', 'quiet'].map((each) => node.connect(node.principal(each)));
+    flood(node, noisy as Caller);
+    t.ok(stateBytes(node) > BOUND / 2, `${stateBytes(node) / BOUND} of the bound`);
+    const { code, fields } = (quiet as Caller).call(node.acquire('quiet'));
+    t.equal(code, 0);
+    const head = { request: node.id() };
+    const lease = fields[0] as Uint8Array;
+    t.equal(quiet?.call(operationOf(Commands.Release, { lease }, head)).code, 0);
+  });
+}

@@ -4,6 +4,7 @@
  */
 import { setImmediate as yieldToLoad } from 'node:timers/promises';
 import t from 'tap';
+import { MIB } from '../../../../src/collections/units.js';
 import { COMMAND_ROWS, Commands } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
@@ -137,4 +138,19 @@ t.test('the load has every command and primitive, and only its rate holds it bac
   }
   const limits = sent.map(({ reply }) => reply).filter(({ code }) => code === ErrorCode.Limit);
   t.strictSame([...new Set(limits.map(outcomeOf))], ['LIMIT rate']);
+});
+
+t.test('with its shares used up, another tenant and the operator go on', async (t) => {
+  // The results that the quota allows would exceed this memory bound.
+  const { options } = Reflect.get(node.replica, 'state');
+  options.stateBytesMax = node.replica.summary().counters['state_bytes']! + MIB;
+  const [disabled] = await Promise.all([noisy.fillDisabled(), runTurns()]);
+  t.equal(disabled, 168);
+  await Promise.all([noisy.fillResults(), runTurns()]);
+  const other = node.connect(tokenOf('other', 'other/'));
+  for (const each of [other, node.root]) {
+    const name = `other/${node.id()}`;
+    t.equal(outcomeOf(each.call(node.acquire(name))), 'OK');
+    t.equal(outcomeOf(node.ask(Commands.Disable, { name }, each)), 'OK');
+  }
 });
