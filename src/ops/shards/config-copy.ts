@@ -5,6 +5,7 @@ import { differingRecords } from '../../core/locks/shards/shared-config.js';
 import type { ShardConfigPage } from '../../replica/read/shard-reads.js';
 import { recordName } from '../../replica/read/sync-status.js';
 import { Commands } from '../../schema/commands.js';
+import { DETACHED_REQUEST } from '../../schema/shards/layout.js';
 import { type Config, type ConfigChange, configChanges, widenings } from './config-changes.js';
 import type { ShardLink } from './link.js';
 import { conflict, within } from './refusal.js';
@@ -45,11 +46,15 @@ function named(keys: readonly string[]): string[] {
   return more > 0 ? [...first, `and ${more} more`] : first;
 }
 
-/** Resolves with the refusals. */
-async function send(link: ShardLink, changes: readonly ConfigChange[]): Promise<unknown[]> {
+/**
+ * Resolves with the refusals. Changes for a detached shard get CONFLICT once it has rejoined,
+ * because they could then undo later ones.
+ */
+async function send({ link, map }: Shard, changes: readonly ConfigChange[]): Promise<unknown[]> {
+  const idPrefix = map.attached ? '' : DETACHED_REQUEST;
   const refusals: unknown[] = [];
   for (const [command, fields] of changes) {
-    await link.change(command, fields as never).catch((error) => {
+    await link.change(command, fields as never, idPrefix).catch((error) => {
       if (!isHoldfastError(error, 'BAD_REQUEST') && !isHoldfastError(error, 'LIMIT')) throw error;
       refusals.push(error);
     });
@@ -93,7 +98,7 @@ export async function takeRevocations(from: Shard, to: Shard): Promise<void> {
   const changes = valid
     .filter((id) => ids.has(id))
     .map((subject): ConfigChange => [Commands.TokenRevoke, { subject }]);
-  await send(to.link, changes);
+  await send(to, changes);
 }
 
 /** Makes the configuration of `to` that of `from`. Resolves with the number of changes it takes. */
@@ -112,12 +117,12 @@ export async function copyConfig(
     const { additions, removals } = configChanges(present.config, wanted.config);
     count ||= additions.length + removals.length;
     if (isDryRun || additions.length + removals.length === 0) return count;
-    refusals = await send(to.link, additions);
+    refusals = await send(to, additions);
     // The operator's credentials work there now, and the removals may revoke those used so far.
     if (to.link.operator !== set.operator) {
       to.link = set.link(to.link.addresses, set.operator, to.link.clusterId);
     }
-    refusals.push(...(await send(to.link, removals)));
+    refusals.push(...(await send(to, removals)));
   }
   const context = `the configuration of ${nameOf(from)} cannot be copied`;
   throw within(context, refusals[0] ?? conflict('it keeps changing'));

@@ -52,14 +52,17 @@ export class ShardLink {
     return this.leader.addresses.clusterId ?? '';
   }
 
-  /** Resolves with the fields of the reply. A retry keeps its request id. */
+  /** Resolves with the fields of the reply. A retry keeps its request id, which has `idPrefix`. */
   async change<Row extends CommandRow>(
     command: Row,
     fields: Omit<Arguments<Row>, 'actor' | 'reason'>,
+    idPrefix = '',
   ): Promise<readonly unknown[]> {
     const { actor, reason, clock } = this.operator;
     const all = { ...fields, actor, reason } as unknown as Arguments<Row>;
-    const operation = operationOf(command, all, { request: clock.randomId() });
+    const id = clock.randomId();
+    const request = idPrefix === '' ? id : idPrefix + Buffer.from(id).toString('hex');
+    const operation = operationOf(command, all, { request });
     return (await this.send(command, operation)).fields;
   }
 

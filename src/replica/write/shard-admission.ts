@@ -2,17 +2,19 @@
  * Rejects the commands that a shard must not log. Ownership itself is decided when an entry is
  * applied.
  */
+import { startsWithText } from '../../collections/byte-text.js';
 import { CommandKind, isConfigChange, mayNarrow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { WITHIN } from '../../schema/shards/commands.js';
-import { liveShards } from '../../schema/shards/layout.js';
+import { DETACHED_REQUEST, liveShards } from '../../schema/shards/layout.js';
 import { Cell } from '../../schema/shards/table.js';
 import type { Connection } from '../connections/connection.js';
 import { replyRefusal } from '../connections/replies.js';
 import { DETACHED, replyMoving } from '../connections/shard-replies.js';
 import { SYNC_JOURNAL_MAX, SYNC_POLL_MS } from '../limits.js';
+import { othersNameChanges } from '../quotas/disabled-share.js';
 import { isDecided } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 
@@ -31,12 +33,15 @@ function isPaused({ machine: { shards, now }, command }: ReadContext): boolean {
   return false;
 }
 
+const REJOINED = 'this change was meant for a detached shard, which has rejoined meanwhile';
 const JOURNAL_FULL = 'too many changes have not reached every shard; see holdfast shard list';
 
 /** A token or a principal can always be revoked. Their number bounds these changes. */
-function isJournalFull({ machine, command: { kind } }: ReadContext): boolean {
+function isJournalFull({ machine, command: { kind } }: ReadContext, caller: Connection): boolean {
   if (kind === CommandKind.TokenRevoke || kind === CommandKind.PrincipalRemove) return false;
-  return machine.access.all('change').size >= SYNC_JOURNAL_MAX * (mayNarrow(kind) ? 2 : 1);
+  const { size } = machine.access.all('change');
+  const bound = SYNC_JOURNAL_MAX * (mayNarrow(kind) ? 2 : 1);
+  return size >= bound && size - othersNameChanges(machine, caller) >= bound;
 }
 
 /** Replies and returns true if the command may not be logged. A decided retry always may. */
@@ -57,7 +62,12 @@ export function refuseInShard(
     return true;
   }
   if (!isConfigChange(row) || row.isInternal || isDecided(state, command)) return false;
-  if (isJournalFull(state)) {
+  const { bytes, requestOffset, requestBytes } = command;
+  if (shards.isAttached && startsWithText(bytes, requestOffset, requestBytes, DETACHED_REQUEST)) {
+    replyRefusal(state, connection, correlation, ErrorCode.Conflict, REJOINED);
+    return true;
+  }
+  if (isJournalFull(state, connection)) {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, JOURNAL_FULL, SYNC_POLL_MS);
     return true;
   }

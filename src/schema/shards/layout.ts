@@ -14,6 +14,8 @@ export const FEATURE_LEVEL_SYNC = 10;
 export const SHARDS_MAX = 64;
 export const PREFIXES_MAX = 256;
 export const PAUSE_MS_MAX = 60_000;
+/** A change of the configuration whose request id begins with this is only for a detached shard. */
+export const DETACHED_REQUEST = 'holdfast-detached:';
 /** The name of shard 0, the original cluster. */
 export const MAIN = 'main';
 export const SHARD_NAME = /^[a-z][a-z0-9-]{0,31}$/;

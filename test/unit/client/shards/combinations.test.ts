@@ -96,6 +96,35 @@ t.test('a rejoin that is run again keeps the grace period', async (t) => {
   t.same([second.restored, second.graceMs], [['a'], 300_000]);
 });
 
+t.test('a stalled rejoin changes nothing once another one has finished', async (t) => {
+  const world = loneShards();
+  const { main, a, b, network } = world;
+  world.join();
+  const setRate = ({ node }: LoneShard, rateMax: number): void =>
+    node.change(Commands.QuotaSet, { scope: 'lock', subject: 'x', rateMax });
+  for (const shard of [main, b]) setRate(shard, 10);
+  restore(world, a, 6, 0);
+  const fresh = network.servers.get(a.address) as LoneShard;
+  const rejoin = (set: ShardSet) => rejoinShards(set, { ...NOW, graceMs: 0 });
+  const stalled = operate(world, b, (set) => {
+    const { link } = set.demand(1);
+    const change = link.change.bind(link);
+    link.change = async (...request) => {
+      link.change = change;
+      await withShards(set.operator, [[b.address]], rejoin);
+      for (const shard of [main, b, fresh]) setRate(shard, 20);
+      // The source is not asked again in time to repair the shard.
+      await change(...request);
+      throw new Error('killed');
+    };
+    return rejoin(set).catch((error) => error.message);
+  });
+  t.match(await stalled, /has rejoined meanwhile/);
+  const config = ({ node }: LoneShard) =>
+    Reflect.get(node.replica, 'state').machine.sharedConfig(node.unixMs);
+  t.strictSame(config(fresh), config(main));
+});
+
 t.test(
   'tokens rise if main was ahead of the clock, and is restored without a backup of its own',
   async (t) => {
