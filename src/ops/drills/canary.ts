@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { TIMER_MS_MAX } from '../../client/bounds.js';
 import type { Client } from '../../client/client.js';
 import { CleanupStack } from '../../server/cleanup-stack.js';
 import { withClient } from '../cluster/client-holder.js';
@@ -95,8 +96,13 @@ export async function repeatCanary(
     const begunMs = performance.now();
     runs += 1;
     if (!(await play())) failed += 1;
-    const restMs = Math.max(0, everyMs - (performance.now() - begunMs));
-    await delay(restMs, undefined, { signal }).catch(() => undefined); // An abort ends the loop.
+    // A timer of more than 24.8 days would fire at once, so a long pause has several.
+    let restMs = Math.max(0, everyMs - (performance.now() - begunMs));
+    do {
+      const partMs = Math.min(restMs, TIMER_MS_MAX);
+      await delay(partMs, undefined, { signal }).catch(() => undefined); // An abort ends the loop.
+      restMs -= partMs;
+    } while (restMs > 0 && !signal.aborted);
   }
   return { runs, failed };
 }

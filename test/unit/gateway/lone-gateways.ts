@@ -8,7 +8,11 @@ import { shardNumbered } from '../../../src/schema/shards/layout.js';
 import { type LoneShard, loneShards } from '../client/shards/lone-shards.js';
 
 /** Resolves with the address. The replica's clock stands still. */
-async function serve(t: Test, { node, clusterId }: LoneShard): Promise<string> {
+export async function serve(
+  t: Test,
+  shard: Pick<LoneShard, 'node' | 'clusterId'>,
+): Promise<string> {
+  const { node, clusterId } = shard;
   const { replica } = node;
   let server!: NodeServer;
   const engine: HttpEngine = {

@@ -1,9 +1,15 @@
 /** A cluster of one replica in this process, with a virtual clock and a disk that is instant. */
+import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import type { Entry } from '../../../../src/core/raft/message.js';
 import { hashToken, newToken } from '../../../../src/net/bearer-token.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../../../../src/replica/base/origin.js';
 import { Connection } from '../../../../src/replica/connections/connection.js';
-import type { HistoryPort, SecurityPort, ShardLinkPort } from '../../../../src/replica/ports.js';
+import type {
+  FetchedSnapshot,
+  HistoryPort,
+  SecurityPort,
+  ShardLinkPort,
+} from '../../../../src/replica/ports.js';
 import { Replica } from '../../../../src/replica/replica.js';
 import { Commands, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
@@ -142,8 +148,16 @@ export class LoneLeader {
     this.lead();
   }
 
+  /** Leads again with an empty log after a snapshot of `machine`. */
+  startFrom(machine: LockMachine): void {
+    this.log.length = 0;
+    this.start(false, { index: machine.appliedIndex, term: this.term, bytes: 1, machine });
+    this.lead();
+  }
+
   /** Starts again from the log, of which nothing is known to be committed. It does not lead yet. */
-  start(wasAuthEnabled: boolean): void {
+  start(wasAuthEnabled: boolean, start: FetchedSnapshot | null = null): void {
+    const base = start?.index ?? 0;
     const diskId = new Uint8Array(16).fill(this.idByte);
     const { log } = this;
     const termStarts = log.filter(({ term }, at) => term !== log[at - 1]?.term);
@@ -161,6 +175,7 @@ export class LoneLeader {
       settings: { ...defaultSettings(), ...this.settings },
       featureLevel: this.featureLevel,
       seed: 1,
+      start,
       history: this.history,
       applyStepsMax: this.applyStepsMax,
       stateBytesMax: this.stateBytesMax,
@@ -174,7 +189,8 @@ export class LoneLeader {
         close: () => Promise.resolve(),
       },
       logState: {
-        ...{ hardState: { term: this.term, votedFor: 0 }, firstIndex: 1, lastIndex: log.length },
+        ...{ hardState: { term: this.term, votedFor: 0 }, firstIndex: base + 1 },
+        lastIndex: base + log.length,
         ...{ termStarts, memberships: [], tail: [...log], commitIndex: 0 },
       },
       peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
