@@ -2,6 +2,7 @@
 import t from 'tap';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { openLog } from '../../../src/storage/log/log.js';
+import { makeRing, RingReader, RingWriter } from '../../../src/storage/log/request-ring.js';
 import { snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import { HistoryReader } from '../../../src/workers/history-reader.js';
@@ -15,6 +16,24 @@ const TAIL = 10;
 const HISTORY_BYTES = 2 ** 30;
 
 for (const edge of EDGES) {
+  t.test(`the ring to the log thread passes ${edge} bytes`, async (t) => {
+    const [ring, position] = [makeRing(), edge - 5_000];
+    new Int32Array(ring, 0, 2).fill(position | 0);
+    const [writer, reader] = [new RingWriter(ring), new RingReader(ring)];
+    for (const end of [writer, reader]) Object.assign(end, { position });
+    const frames = numbersFrom(1, 10).map((number) => new Uint8Array(999).fill(number));
+    for (const frame of frames) {
+      writer.bytes.set(frame, writer.tryBegin(frame.length));
+      writer.end();
+    }
+    const taken = frames.map(() => {
+      const frame = new Uint8Array(reader.peek());
+      reader.take(frame);
+      return frame;
+    });
+    t.strictSame([taken, reader.peek()], [frames, -1]);
+  });
+
   t.test(`a data directory passes ${edge}`, async (t) => {
     const dataDirectory = t.testdir({});
     const open = async () => {
