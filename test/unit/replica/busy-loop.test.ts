@@ -25,7 +25,7 @@ t.test('a leader that reads sockets for two seconds on end keeps its term', asyn
   cluster.resume(leader);
   pass(SECOND_US);
   t.strictSame(terms(), before);
-  t.equal(cluster.serving(), leader);
+  t.equal(cluster.serving()?.nodeId, leader.nodeId);
   t.ok(leader.replica!.status().counters['busy_heartbeats']! > 0);
 });
 
@@ -45,8 +45,8 @@ t.test('a leader whose timers never run again is replaced', async (t) => {
   const { cluster, leader, pass } = start();
   cluster.keepBusy(leader);
   pass(BUSY_BEATS_MS_MAX * 1_000 + 2 * SECOND_US);
-  t.ok(cluster.serving());
-  t.not(cluster.serving(), leader);
+  t.type(cluster.serving()?.nodeId, 'number');
+  t.not(cluster.serving()?.nodeId, leader.nodeId);
 });
 
 t.test('a node whose timers are on time sends nothing more', async (t) => {

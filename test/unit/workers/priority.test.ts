@@ -1,4 +1,5 @@
 /** A snapshot that somebody waits for is not made on a thread that a busy machine starves. */
+import assert from 'node:assert';
 import { readdirSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { getPriority } from 'node:os';
@@ -32,6 +33,7 @@ t.test('an urgent compaction replaces the thread of low priority', { skip }, asy
   await t.rejects(pool.compact(task), /snapshot/);
   t.equal(lowThreads(), 1);
   await t.rejects(pool.compact({ ...task, isUrgent: true }), /snapshot/);
+  assert(pool['ended'] !== undefined, 'the thread was kept');
   await waitFor('the thread of low priority to end', () => lowThreads() === 0);
   await t.rejects(pool.compact(task), /snapshot/);
   t.equal(lowThreads(), 1, 'routine work yields again');
