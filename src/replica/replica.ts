@@ -21,7 +21,6 @@ import { ALL_RIGHTS } from './connections/rights.js';
 import type { WaitWatchers } from './connections/wait-watchers.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
-import { beatIfBusy } from './heartbeats.js';
 import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
@@ -53,6 +52,7 @@ import { idleMs, onTick } from './timers.js';
 import { notifyMembers, onLogDurable, runTurn } from './turn.js';
 import { admitFrame } from './write/admission.js';
 import { APPLY_READ, applyRead } from './write/apply.js';
+import { beatIfBusy } from './write/heartbeats.js';
 
 export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   private readonly state: ReplicaState;

@@ -12,7 +12,6 @@ import { newestMembers } from './base/context.js';
 import { closeWhenDue, refuseOpenBatch } from './batches/batching.js';
 import { flushConnections, replyNotLeader } from './connections/replies.js';
 import { deliverToWatches } from './events/watch-delivery.js';
-import { beatIfBusy, sendWithReports } from './heartbeats.js';
 import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from './limits.js';
 import { answerAudits } from './read/audit.js';
 import { answerReads, beginReadRound } from './read/reads.js';
@@ -20,6 +19,7 @@ import { compactWhenDue } from './snapshot/compaction.js';
 import { onOffer } from './snapshot/install.js';
 import type { HeldMessages, ReplicaState } from './state.js';
 import { applyCommitted } from './write/apply.js';
+import { beatIfBusy, sendWithReports } from './write/heartbeats.js';
 
 export function runTurn(state: ReplicaState): void {
   const { options, raft, clusterClock, access } = state;

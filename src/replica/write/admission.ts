@@ -23,7 +23,6 @@ import { closeIfFull, isLogBehind } from '../batches/batching.js';
 import { replyFault } from '../connections/bad-request.js';
 import type { Connection } from '../connections/connection.js';
 import { replyNotLeader, replyOutcome, replyRefusal } from '../connections/replies.js';
-import { beatIfBusy } from '../heartbeats.js';
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../limits.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
 import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
@@ -32,6 +31,7 @@ import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
 import { SEND_HELLO_FIRST } from '../read/sync-answers.js';
 import { makeRoomForToken } from './expired-tokens.js';
+import { beatIfBusy } from './heartbeats.js';
 import { addSender } from './sender.js';
 import { refuseInShard } from './shard-admission.js';
 

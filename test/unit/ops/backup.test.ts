@@ -229,7 +229,10 @@ t.test('a backup that waits for long says so again', async (t) => {
     if (polls === 4) makeSnapshot(leastIndex);
   };
   await takeBackup({ ...plan, waitMs: 60_000 });
-  t.match(notes, [/^waiting for a snapshot/, /^after 30 s, waiting for a snapshot of index 150: /]);
+  matchExactly(t, notes, [
+    /^waiting for a snapshot/,
+    /^after 30 s, waiting for a snapshot of index 150: /,
+  ]);
 });
 
 t.test('a node that has stalled reads a hello before it judges it overdue', async (t) => {

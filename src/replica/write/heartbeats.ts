@@ -2,14 +2,14 @@
  * Heartbeats, and answers to them, that do not wait for the tick timer. Node.js runs no timer until
  * it has handled every ready socket, and thousands of them take longer than an election timeout.
  */
-import { US_PER_MS } from '../collections/units.js';
-import { type Message, MessageKind } from '../core/raft/message.js';
-import { TICK_MS } from '../limits.js';
-import type { BaseContext } from './base/context.js';
-import type { FreeSpace } from './base/free-space.js';
-import { BUSY_BEATS_MS_MAX, BUSY_SLACK_TICKS } from './limits.js';
-import { carriesCommit, committedBound } from './read/freshness.js';
-import type { Compaction } from './snapshot/compaction-state.js';
+import { US_PER_MS } from '../../collections/units.js';
+import { type Message, MessageKind } from '../../core/raft/message.js';
+import { TICK_MS } from '../../limits.js';
+import type { BaseContext } from '../base/context.js';
+import type { FreeSpace } from '../base/free-space.js';
+import { BUSY_BEATS_MS_MAX, BUSY_SLACK_TICKS } from '../limits.js';
+import { carriesCommit, committedBound } from '../read/freshness.js';
+import type { Compaction } from '../snapshot/compaction-state.js';
 
 export interface HeartbeatContext extends BaseContext {
   readonly freeSpace: FreeSpace;
