@@ -6,7 +6,7 @@
  * to 32 MiB. The large buffers of snapshots then come from the heap of each short-lived thread,
  * where one small block keeps them resident for ever.
  */
-import { messageOf } from '../collections/error-message.js';
+import { loadCLibrary } from '../net/c-library.js';
 import type { Logger } from '../observe/logger.js';
 
 /** Parameters of mallopt(3). */
@@ -27,14 +27,13 @@ export type StopTrimming = () => Promise<void>;
 
 async function loadCalls(logger: Pick<Logger, 'warn'>) {
   if (process.platform !== 'linux') return null;
-  const loaded = await import('koffi').catch((error: unknown) => {
+  const library = await loadCLibrary();
+  if (typeof library === 'string') {
     const remedy = `install it, or set MALLOC_MMAP_THRESHOLD_=${MAPPED_BYTES_LEAST}`;
-    const text = `resident memory may grow, because the package koffi does not load: ${remedy}`;
-    if (!isSetByOperator()) logger.warn({ reason: messageOf(error).split('\n')[0] }, text);
-  });
-  if (loaded === undefined) return null;
+    if (!isSetByOperator()) logger.warn({}, `memory may grow, because ${library}; ${remedy}`);
+    return null;
+  }
   try {
-    const library = loaded.default.load(null);
     return {
       mallopt: library.func('int mallopt(int, int)'),
       trim: library.func('int malloc_trim(size_t)'),

@@ -1,4 +1,4 @@
-/** Judges the samples of a soak. The first third fills the bounds, and the other two are compared. */
+/** Judges the samples of a soak. The first third fills the bounds; the others are compared. */
 import type { Usage } from './usage.js';
 
 /** How far the last third's peak may be above the middle third's. */

@@ -1,7 +1,7 @@
 /**
- * `npm run soak`: compresses months of uptime. Five secured nodes serve a long-lived process of each
- * client, visitors that come and go, and an operator. The run fails if any process or data
- * directory keeps growing. It reads /proc, so it needs Linux.
+ * `npm run soak`: compresses months of uptime. Five secured nodes serve a long-lived process of
+ * each client, visitors that come and go, and an operator. The run fails if any process or
+ * data directory keeps growing. It reads /proc, so it needs Linux.
  *
  *     npm run soak -- --minutes 90
  */

@@ -1,4 +1,4 @@
-/** The TypeScript client's process in a soak; see resident.ts. Arguments: a rate and a token file. */
+/** The TypeScript client's process in a soak; see resident.ts. It takes a rate and a token file. */
 import { once, setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { growthOf } from '../soak/growth.js';
+import { growthOf } from './growth.js';
 
 /** Which measures grow, in a run with one sample of the given size in each second. */
 function growing(sizes: readonly number[], runMs = sizes.length * 1_000): string[] {
