@@ -42,8 +42,8 @@ t.test('a test or long command in no tier is a problem, and so is a stale row', 
   for (const file of ['test/unit/cli/a.spec.ts', 'test/unit/cli/a.test.js', 'src/a.test.ts']) {
     matchExactly(t, tableProblems(rows, [...files, file], scripts), [/would never run/]);
   }
-  const withScript = { ...scripts, soak: 'node src/tools/exec.mjs test/long/new.ts' };
-  matchExactly(t, tableProblems(rows, files, withScript), [/^npm run soak is in no tier/]);
+  const withScript = { ...scripts, fresh: 'node src/tools/exec.mjs test/long/new.ts' };
+  matchExactly(t, tableProblems(rows, files, withScript), [/^npm run fresh is in no tier/]);
   const without = (name: string) => rows.filter((row: Job) => row.name !== name);
   matchExactly(t, tableProblems(without('check lint')), [/^check lint is in no tier/]);
   const more = parseTable('unit/gone/ | quick\nnpm run gone | long:a\ncluster/admin | long:a');
