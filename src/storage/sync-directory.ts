@@ -1,5 +1,6 @@
 /** Syncs a directory. Without this, a crash can lose a new or renamed file even after its fsync. */
 import fs from 'node:fs';
+import path from 'node:path';
 
 export function syncDirectory(directory: string): void {
   const handle = fs.openSync(directory, 'r');
@@ -7,5 +8,26 @@ export function syncDirectory(directory: string): void {
     fs.fsyncSync(handle);
   } finally {
     fs.closeSync(handle);
+  }
+}
+
+/**
+ * Syncs a directory and those above it on the same file system. Any of them may be new, and a
+ * directory that is lost takes everything below it along.
+ */
+export function syncPath(directory: string): void {
+  let level = fs.realpathSync(directory);
+  const { dev } = fs.statSync(level);
+  syncDirectory(level);
+  while (level !== path.dirname(level)) {
+    level = path.dirname(level);
+    try {
+      if (fs.statSync(level).dev !== dev) return;
+      syncDirectory(level);
+    } catch (error) {
+      // A directory that this user may not read cannot be synced, and is none of its own making.
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== 'EACCES' && code !== 'EPERM') throw error;
+    }
   }
 }

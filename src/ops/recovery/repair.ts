@@ -83,6 +83,7 @@ function makeAside(dataDirectory: string): string {
     const directory = path.join(dataDirectory, `${ASIDE}-${number}`);
     if (fs.existsSync(directory)) continue;
     fs.mkdirSync(directory);
+    syncDirectory(dataDirectory);
     return directory;
   }
 }

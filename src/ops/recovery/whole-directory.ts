@@ -11,7 +11,7 @@ import { FailedWrite } from '../../storage/failed-write.js';
 import { ifThere } from '../../storage/if-exists.js';
 import { makeDirectories, UNFINISHED_MARK } from '../../storage/log/directories.js';
 import { firstMissing, giveTo, ownerFor } from '../../storage/ownership.js';
-import { syncDirectory } from '../../storage/sync-directory.js';
+import { syncDirectory, syncPath } from '../../storage/sync-directory.js';
 import { SET_FILE } from './backup-set.js';
 import { RestoreRefused } from './restore-refused.js';
 
@@ -86,7 +86,7 @@ function moveEntries(whole: string, draft: string, target: string): void {
       fs.renameSync(from, path.join(target, name));
       moved.unshift(path.join(target, name));
     }
-    syncDirectory(target);
+    syncPath(target);
   } catch (error) {
     for (const entry of moved) fs.rmSync(entry, { recursive: true, force: true });
     throw error;
@@ -108,7 +108,7 @@ async function write(target: string, fill: (draft: string) => Promise<string>): 
     if (!isReplaced) return moveEntries(whole, draft, target);
     syncDirectory(path.dirname(whole));
     fs.renameSync(whole, target);
-    syncDirectory(parent);
+    syncPath(parent);
   } finally {
     fs.rmSync(draft, { recursive: true, force: true });
   }

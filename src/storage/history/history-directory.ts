@@ -2,9 +2,13 @@
  * The `history/` directory, which retains dropped segments (by hard link) and old snapshots (by
  * rename) for the audit stream. A node never needs it to start. Files only move into it, so a
  * reader that looks in the live directories first and here second misses none.
+ *
+ * Each part appears and disappears by one durable rename, so a crash leaves no gap and no half of a
+ * part, which the scrub would report as damage.
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { messageOf } from '../../collections/error-message.js';
 import { freeBytesIn } from '../free-space.js';
 import { ifThere } from '../if-exists.js';
 import { listSegments, segmentDirectory } from '../log/segment-files.js';
@@ -13,6 +17,7 @@ import { readManifest } from '../snapshots/snapshot-files.js';
 import { syncDirectory } from '../sync-directory.js';
 
 const DATA = 'data.mdb';
+const RECURSIVE = { recursive: true, force: true } as const;
 
 /** Where a replay may begin. */
 export interface HistoryBase {
@@ -40,7 +45,36 @@ function logDirectory(dataDirectory: string): string {
   return path.join(dataDirectory, 'log');
 }
 
-/** Skips empty segment directories, which a crash between mkdir and link leaves. */
+/** Where a part of the history is while it is being built or deleted. */
+function draftDirectory(dataDirectory: string): string {
+  return path.join(historyDirectory(dataDirectory), 'draft');
+}
+
+/** Where the whole history is while it is being deleted. */
+function wipedDirectory(dataDirectory: string): string {
+  return `${historyDirectory(dataDirectory)}.old`;
+}
+
+/** At start: deletes what an interrupted change has left. A failure is only reported to `note`. */
+export function removeHistoryLeftovers(dataDirectory: string, note: (text: string) => void): void {
+  for (const leftover of [wipedDirectory(dataDirectory), draftDirectory(dataDirectory)]) {
+    try {
+      if (fs.existsSync(leftover)) fs.rmSync(leftover, RECURSIVE);
+    } catch (error) {
+      note(`${leftover} could not be deleted: ${messageOf(error)}`);
+    }
+  }
+}
+
+/** Durably renames `directory`, if it exists, to `aside`. Returns `aside`, to be deleted. */
+function setAside(directory: string, aside: string): string {
+  fs.rmSync(aside, RECURSIVE);
+  ifThere(() => fs.renameSync(directory, aside), undefined);
+  syncDirectory(path.dirname(directory));
+  return aside;
+}
+
+/** Skips empty segment directories, which a crash of version 0.2.0 could leave. */
 function listIfThere(directory: string): number[] {
   const firsts = ifThere(() => listSegments(directory), []);
   return firsts.filter((first) =>
@@ -65,14 +99,16 @@ export function keepSegments(dataDirectory: string, before: number): void {
   const firsts = listSegments(log);
   const dropped = firsts.filter((_, at) => (firsts[at + 1] ?? Number.POSITIVE_INFINITY) <= before);
   if (dropped.length === 0) return;
+  const draft = draftDirectory(dataDirectory);
   fs.mkdirSync(history, { recursive: true });
   for (const first of dropped) {
     const directory = segmentDirectory(history, first);
-    fs.mkdirSync(directory, { recursive: true });
-    const file = path.join(directory, DATA);
-    if (fs.existsSync(file)) continue;
-    fs.linkSync(path.join(segmentDirectory(log, first), DATA), file);
-    syncDirectory(directory);
+    if (fs.existsSync(path.join(directory, DATA))) continue;
+    for (const leftover of [draft, directory]) fs.rmSync(leftover, RECURSIVE);
+    fs.mkdirSync(draft);
+    fs.linkSync(path.join(segmentDirectory(log, first), DATA), path.join(draft, DATA));
+    syncDirectory(draft);
+    fs.renameSync(draft, directory);
   }
   syncDirectory(history);
   syncDirectory(dataDirectory);
@@ -90,6 +126,8 @@ export function keepSnapshots(dataDirectory: string, index: number): void {
       continue;
     }
     fs.mkdirSync(path.dirname(to), { recursive: true });
+    syncDirectory(history);
+    syncDirectory(dataDirectory);
     fs.renameSync(from, to);
     syncDirectory(path.dirname(to));
     syncDirectory(path.dirname(from));
@@ -177,11 +215,11 @@ function dropOldest(dataDirectory: string, bases: readonly HistoryBase[]): boole
   const dropped = firsts.filter((first, at) => {
     return own.has(first) && (firsts[at + 1] ?? Number.POSITIVE_INFINITY) <= base.index + 1;
   });
-  for (const first of dropped) {
-    fs.rmSync(segmentDirectory(history, first), { recursive: true, force: true });
-  }
+  const remove = (part: string): void =>
+    fs.rmSync(setAside(part, draftDirectory(dataDirectory)), RECURSIVE);
+  for (const first of dropped) remove(segmentDirectory(history, first));
   const gone = bases.slice(0, kept).filter(({ directory }) => directory.startsWith(history));
-  for (const { directory } of gone) removeSnapshot(directory);
+  for (const { directory } of gone) remove(directory);
   return dropped.length + gone.length > 0;
 }
 
@@ -206,21 +244,19 @@ export async function cutHistory(dataDirectory: string, damaged: readonly string
   const segments = ifThere(() => listSegments(history), []).map((at) =>
     segmentDirectory(history, at),
   );
+  const remove = (part: string): Promise<void> =>
+    fs.promises.rm(setAside(part, draftDirectory(dataDirectory)), RECURSIVE);
   for (const directory of segments.slice(0, segments.findLastIndex(isDamaged) + 1)) {
-    await fs.promises.rm(directory, { recursive: true, force: true });
+    await remove(directory);
   }
   const bases = new Set(historyBases(dataDirectory).map(({ directory }) => directory));
   for (const index of listSnapshots(history)) {
     const directory = snapshotPath(history, index);
-    if (bases.has(directory) && !isDamaged(directory)) continue;
-    // Delete the manifest first, so that a partly deleted snapshot is not taken for a base.
-    await fs.promises.rm(path.join(directory, 'MANIFEST'), { force: true });
-    await fs.promises.rm(directory, { recursive: true, force: true });
+    if (!bases.has(directory) || isDamaged(directory)) await remove(directory);
   }
 }
 
 /** Deletes the whole history. */
 export function wipeHistory(dataDirectory: string): void {
-  fs.rmSync(historyDirectory(dataDirectory), { recursive: true, force: true });
-  syncDirectory(dataDirectory);
+  fs.rmSync(setAside(historyDirectory(dataDirectory), wipedDirectory(dataDirectory)), RECURSIVE);
 }

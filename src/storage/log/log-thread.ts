@@ -2,23 +2,18 @@
  * The log thread, the only writer of the LMDB files. After an error it reports to the main thread
  * and writes nothing more, because the disk's contents are unknown after a failed fsync.
  */
-import fs from 'node:fs';
-import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { messageOf } from '../../collections/error-message.js';
-import { type EncryptEvents, encryptFiles } from '../encryption/encrypt-files.js';
-import { writeKeysFile } from '../encryption/keys-file.js';
-import { syncDirectory } from '../sync-directory.js';
 import { giveBallastBack } from './ballast.js';
 import {
   GroupCommit,
   type GroupEvents,
   type OpenedDirectory,
-  openDirectory,
   type RequestSource,
 } from './group-commit.js';
 import { LogError } from './log-error.js';
+import { type OpeningEvents, openFiles, prepareDirectories } from './opening.js';
 import { type LogReply, type LogRequest, RequestReader, type ThreadOptions } from './protocol.js';
 import { RingReader } from './request-ring.js';
 import { freeBytesOf, SpaceGuard } from './space-guard.js';
@@ -86,7 +81,7 @@ class RingSource implements RequestSource {
 }
 
 /** Reports results to the main thread. */
-class PortEvents implements GroupEvents, EncryptEvents {
+class PortEvents implements GroupEvents, OpeningEvents {
   private readonly space: SpaceGuard;
 
   constructor(directory: string) {
@@ -102,6 +97,10 @@ class PortEvents implements GroupEvents, EncryptEvents {
     post({ kind: 'note', text });
   }
 
+  onProgress(index: number): void {
+    post({ kind: 'progress', index });
+  }
+
   onDurable(appendId: number): void {
     post(appendId);
   }
@@ -115,45 +114,13 @@ class PortEvents implements GroupEvents, EncryptEvents {
   }
 }
 
-function prepareDirectories(directory: string): void {
-  fs.mkdirSync(path.join(directory, 'log'), { recursive: true });
-  syncDirectory(directory);
-  syncDirectory(path.dirname(path.resolve(directory)));
-}
-
-/**
- * Verifies and opens the data directory. Only a sound one is encrypted or gets a new master key.
- * KEYS is durable before any file needs it, and older versions are locked out before one changes.
- */
-function openUnderKeys(options: ThreadOptions, events: PortEvents): OpenedDirectory {
-  const { directory, keyPlan } = options;
-  const onProgress = (index: number): void => post({ kind: 'progress', index });
-  const opened = openDirectory({ ...options, keys: keyPlan?.keys }, { onProgress });
-  if (!keyPlan?.change) return opened;
-  const { keys, change } = keyPlan;
-  if (change.during === null) {
-    writeKeysFile(directory, change.after);
-    return opened;
-  }
-  writeKeysFile(directory, change.during);
-  opened.state.markEncrypted();
-  opened.state.close();
-  opened.log.close();
-  encryptFiles(directory, keys, events);
-  writeKeysFile(directory, change.after);
-  return openDirectory({ ...options, keys: { ...keys, acceptsPlain: false } }, { onProgress });
-}
-
 /** Opens the data directory and reports its contents to the main thread. */
 function open(options: ThreadOptions, source: RequestSource): GroupCommit {
   prepareDirectories(options.directory);
   // Created before LMDB writes, because on a full disk it must release the ballast first.
   const events = new PortEvents(options.directory);
-  const { state, log, memberships, tail, ...rest } = openUnderKeys(options, events);
-  const { term, votedFor, diskId, bootstrapRecord } = state.current;
-  const { firstIndex, lastIndex } = log;
-  const found = { term, votedFor, diskId, bootstrapRecord, firstIndex, lastIndex };
-  post({ kind: 'opened', ...found, ...rest, memberships, tail }, [tail.bytes]);
+  const { state, log, found } = openFiles(options, events);
+  post({ kind: 'opened', ...found }, [found.tail.bytes]);
   return new GroupCommit(source, events, state, log);
 }
 

@@ -12,11 +12,13 @@ import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import type { DataKeys } from '../encryption/cipher.js';
 import { planKeys, unlockDirectory } from '../encryption/directory-keys.js';
 import type { MasterKeys } from '../encryption/master-key.js';
+import { removeHistoryLeftovers } from '../history/history-directory.js';
 import { LOG_SILENCE_MS_MAX, LOG_THREAD_HEAP_MIB_MAX } from '../limits.js';
 import { openSnapshots } from '../snapshots/snapshot-directory.js';
 import { DATA_DIRECTORY_MODE, isUnfinished, makeDirectories } from './directories.js';
 import { DirectoryLock } from './directory-lock.js';
 import { LogError, LogErrorCode } from './log-error.js';
+import type { OpeningPlan } from './opening.js';
 import {
   type LogReply,
   type LogRequest,
@@ -288,21 +290,25 @@ export async function openLog(options: LogOptions): Promise<OpenedLogPort> {
   }
 }
 
-async function openLocked(options: LogOptions, lock: DirectoryLock): Promise<OpenedLogPort> {
-  const segmentBytesMax = options.segmentBytesMax ?? SEGMENT_BYTES_MAX;
-  const { directory, nodeId, masterKeys = null } = options;
+/** Chooses the keys and the snapshot that a locked directory is opened with. */
+export function planOpening(options: Omit<LogOptions, 'onFatal'>): {
+  readonly plan: OpeningPlan;
+  readonly snapshot: SnapshotManifest | null;
+} {
+  const { directory, nodeId, masterKeys = null, segmentBytesMax = SEGMENT_BYTES_MAX } = options;
   const keyPlan = planKeys(directory, masterKeys);
-  const ring = makeRing();
+  removeHistoryLeftovers(directory, (text) => options.onNote?.(text));
   const snapshot = openSnapshots(directory, (text) => options.onNote?.(text), keyPlan?.keys);
   const base = snapshot && { index: snapshot.index, term: snapshot.term };
-  const threadOptions: ThreadOptions = {
-    directory,
-    nodeId,
-    segmentBytesMax,
-    snapshot: base,
-    keyPlan,
-    ring,
-  };
+  return { plan: { directory, nodeId, segmentBytesMax, snapshot: base, keyPlan }, snapshot };
+}
+
+async function openLocked(options: LogOptions, lock: DirectoryLock): Promise<OpenedLogPort> {
+  const { nodeId, masterKeys = null } = options;
+  const { plan, snapshot } = planOpening(options);
+  const { keyPlan } = plan;
+  const ring = makeRing();
+  const threadOptions: ThreadOptions = { ...plan, ring };
   const worker = new Worker(new URL('./log-thread.js', import.meta.url), {
     workerData: threadOptions,
     // The tail of the log and a read answer are all that lives on the thread's heap.

@@ -121,10 +121,10 @@ export function openSnapshots(
   }
   for (const index of listSnapshots(dataDirectory)) {
     const directory = snapshotPath(dataDirectory, index);
-    if (!fs.existsSync(path.join(directory, 'MANIFEST'))) {
-      removeSnapshot(directory);
-      continue;
-    }
+    if (!fs.existsSync(path.join(directory, 'MANIFEST'))) removeSnapshot(directory);
+  }
+  for (const index of listSnapshots(dataDirectory)) {
+    const directory = snapshotPath(dataDirectory, index);
     const damage = faultOf(directory, keys);
     if (damage === null) return readManifest(directory) as SnapshotManifest;
     note(`damaged snapshot ${directory}: ${damage}`);
