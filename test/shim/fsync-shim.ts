@@ -8,17 +8,16 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { projectFile, projectRoot } from '../repo/paths.js';
 
-const source = projectFile('test/shim/fsync-shim.c');
-const library = path.join(projectRoot, 'dist-test/shim/fsync-shim.so');
-
 /** True where the shim can be built and preloaded. */
 export function hasShim(): boolean {
   if (process.platform !== 'linux') return false;
   return spawnSync('cc', ['--version'], { stdio: 'ignore' }).status === 0;
 }
 
-/** Compiles the shim unless it is newer than its source. Returns the path of the library. */
-export function buildShim(): string {
+/** Compiles a shim unless it is newer than its source. Returns the path of the library. */
+export function buildShim(name = 'fsync-shim'): string {
+  const source = projectFile(`test/shim/${name}.c`);
+  const library = path.join(projectRoot, `dist-test/shim/${name}.so`);
   const built = fs.statSync(library, { throwIfNoEntry: false });
   if (built !== undefined && built.mtimeMs >= fs.statSync(source).mtimeMs) return library;
   fs.mkdirSync(path.dirname(library), { recursive: true });

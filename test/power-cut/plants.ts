@@ -1,0 +1,72 @@
+/** Missing flushes that the check must notice, each in a patched copy of the product. */
+import fs from 'node:fs';
+import path from 'node:path';
+import { buildImage, type Patch } from '../sim/planted/image.js';
+import { makeScratch, type RunOptions, run } from './run.js';
+import { BRIEF } from './scenario.js';
+
+export interface Plant extends Patch {
+  readonly name: string;
+  /** What the check must report. Any other fault does not count. */
+  readonly finding: RegExp;
+}
+
+const LMDB_OPTION = { file: 'storage/log/environment.ts', find: 'overlappingSync: false,' };
+
+export const PLANTS: readonly Plant[] = [
+  {
+    name: 'the log is not flushed',
+    ...LMDB_OPTION,
+    replace: "overlappingSync: false, noSync: directory.includes('/log/segment-'),",
+    finding: /: lost entry/,
+  },
+  {
+    name: 'a vote is not flushed',
+    ...LMDB_OPTION,
+    replace: "overlappingSync: false, noSync: directory.endsWith('/state'),",
+    finding: /: lost vote/,
+  },
+  {
+    name: 'a snapshot is not flushed',
+    file: 'storage/snapshots/snapshot-files.ts',
+    find: 'fs.fsyncSync(handle);',
+    replace: '',
+    finding: /the newest whole snapshot is|: lost snapshot/,
+  },
+  {
+    name: 'the directory of a new segment is not flushed',
+    file: 'storage/log/environment.ts',
+    find: 'fs.renameSync(draft, directory);\n    syncDirectory(parent);',
+    replace:
+      "fs.renameSync(draft, directory);\nif (!parent.endsWith('/log')) syncDirectory(parent);",
+    finding: /: lost entry/,
+  },
+  {
+    name: 'the directory of the snapshots is not flushed',
+    file: 'storage/snapshots/snapshot-directory.ts',
+    find: 'syncDirectory(path.dirname(to));',
+    replace: '',
+    finding: /the newest whole snapshot is|: lost snapshot/,
+  },
+  {
+    name: 'LMDB has noMetaSync',
+    ...LMDB_OPTION,
+    replace: 'overlappingSync: false, noMetaSync: true,',
+    finding: /: lost (entry|vote)/,
+  },
+];
+
+/** Resolves with the first fault that shows the plant, or null if there is none. */
+export async function hunt(plant: Plant, options: RunOptions): Promise<string | null> {
+  const image = buildImage(`power-cut-${process.pid}`, [plant]);
+  const recording = makeScratch();
+  try {
+    const program = path.join(image, 'src/cli/main.js');
+    const isEnough = (faults: readonly string[]) => faults.some((each) => plant.finding.test(each));
+    const quiet = { scenario: BRIEF, real: 0, program, isEnough, say: () => undefined };
+    const { faults } = await run(recording, { ...options, ...quiet });
+    return faults.find((fault) => plant.finding.test(fault)) ?? null;
+  } finally {
+    for (const made of [image, recording]) fs.rmSync(made, { recursive: true, force: true });
+  }
+}

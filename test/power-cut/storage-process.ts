@@ -1,0 +1,58 @@
+/** Checks states in a process of its own, because LMDB may crash on a damaged file. */
+import { fork } from 'node:child_process';
+import path from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { messageOf } from '../../src/collections/error-message.js';
+import { compiledFile } from '../repo/paths.js';
+import { type Cut, Replay } from './replay.js';
+
+interface Task {
+  readonly recording: string;
+  readonly cuts: readonly Cut[];
+}
+
+export interface Verdict {
+  /** Null if the state held. */
+  readonly fault: string | null;
+  readonly isEncrypted: boolean;
+}
+
+const PROGRAM = compiledFile('test/power-cut/storage-process.ts');
+
+/** Calls `onVerdict` for each cut in turn, until it returns false or a state ends the process. */
+export function checkStates<Each extends Cut>(
+  recording: string,
+  cuts: readonly Each[],
+  onVerdict: (cut: Each, verdict: Verdict) => boolean,
+): Promise<void> {
+  const child = fork(PROGRAM, { execArgv: [] });
+  let done = 0;
+  child.send({ recording, cuts } satisfies Task);
+  child.on('message', (verdict: Verdict) => {
+    if (!child.killed && !onVerdict(cuts[done++]!, verdict)) child.kill('SIGKILL');
+  });
+  return new Promise((resolve) => {
+    child.once('close', (status, signal) => {
+      const fault = `crash: opening it ended the process with ${signal ?? status}`;
+      if (!child.killed && done < cuts.length)
+        onVerdict(cuts[done]!, { fault, isEncrypted: false });
+      resolve();
+    });
+  });
+}
+
+async function serve({ recording, cuts }: Task): Promise<void> {
+  const { checkState } = await import('./storage-check.js');
+  const replay = new Replay(recording);
+  for (const cut of cuts) {
+    const checked = checkState(replay, cut, path.join(recording, 'state'));
+    const fault = await checked.then(() => null, messageOf);
+    const isEncrypted = replay.promises(cut.disk).keys.current !== undefined;
+    await new Promise((sent) => process.send?.({ fault, isEncrypted } satisfies Verdict, sent));
+    // lmdb frees a closed environment from a timer.
+    await setImmediate();
+  }
+  process.disconnect();
+}
+
+if (process.argv[1] === PROGRAM) process.once('message', (task: Task) => void serve(task));
