@@ -19,19 +19,26 @@ interface Change {
 
 /** A sparse file: beyond `head` it has only zeros. */
 export class Content {
+  /** `head` is the start of this, and the rest is zeros. */
+  private room: Buffer;
+
   constructor(
     public head: Buffer = Buffer.alloc(0),
     public size = 0,
-  ) {}
+  ) {
+    this.room = head;
+  }
 
   resize(size: number): void {
+    this.head.subarray(size).fill(0);
     this.head = this.head.subarray(0, size);
     this.size = size;
   }
 
   write(offset: number, bytes: Buffer): void {
     const end = offset + bytes.length;
-    if (end > this.head.length) this.head = Buffer.concat([this.head], end);
+    if (end > this.room.length) this.room = Buffer.concat([this.head], 2 * end);
+    if (end > this.head.length) this.head = this.room.subarray(0, end);
     bytes.copy(this.head, offset);
     this.size = Math.max(this.size, end);
   }

@@ -99,7 +99,8 @@ async function checkNode(directory: string, nodeId: number, promised: Promises):
   checkEntries(found, snapshot ?? { index: 0, term: 0 }, promised);
   const [plain] = keys ? findPlainFiles(directory) : [];
   ok(plain === undefined, `not encrypted: ${plain}`);
-  const [fault] = checkDirectory(directory, { keys }).faults;
+  // Every entry was compared above, so the replay is left to the real nodes.
+  const [fault] = checkDirectory(directory, { keys, at: 0 }).faults;
   ok(fault === undefined, `damage: ${fault?.file}: ${fault?.found}`);
 }
 

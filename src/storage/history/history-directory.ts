@@ -17,6 +17,7 @@ import { readManifest } from '../snapshots/snapshot-files.js';
 import { syncDirectory } from '../sync-directory.js';
 
 const DATA = 'data.mdb';
+const NOT_RENAMED: readonly unknown[] = ['EBUSY', 'EXDEV', 'ENOSPC', 'EDQUOT'];
 const RECURSIVE = { recursive: true, force: true } as const;
 
 /** Where a replay may begin. */
@@ -66,10 +67,18 @@ export function removeHistoryLeftovers(dataDirectory: string, note: (text: strin
   }
 }
 
-/** Durably renames `directory`, if it exists, to `aside`. Returns `aside`, to be deleted. */
+/**
+ * Durably renames `directory`, if it exists, to `aside`. Returns the path to delete, which is
+ * `directory` itself for a mount point, or on a disk that is too full for a new name.
+ */
 function setAside(directory: string, aside: string): string {
   fs.rmSync(aside, RECURSIVE);
-  ifThere(() => fs.renameSync(directory, aside), undefined);
+  try {
+    ifThere(() => fs.renameSync(directory, aside), undefined);
+  } catch (error) {
+    if (NOT_RENAMED.includes((error as NodeJS.ErrnoException).code)) return directory;
+    throw error;
+  }
   syncDirectory(path.dirname(directory));
   return aside;
 }
