@@ -62,9 +62,8 @@ function phaseAfter(note: Note, phase: Topic | null): Topic | null {
   }
   if (note.is === 'discarding') return note.isInstall ? 'installation' : 'truncation';
   if (note.is === 'killed') return 'after a kill';
-  const isStarting = phase === 'first start' || phase === 'restore';
-  const isOver = note.is === 'discarded' || note.is === 'recovered';
-  return isOver || (isStarting && note.is === 'appending') ? null : phase;
+  if (phase === 'restore' && note.is === 'appending') return null;
+  return ['bootstrapped', 'discarded', 'recovered'].includes(note.is) ? null : phase;
 }
 
 type Moment = Omit<PlannedCut, 'seed'>;

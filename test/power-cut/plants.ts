@@ -3,10 +3,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { buildImage, type Patch } from '../sim/planted/image.js';
 import { makeScratch, type RunOptions, run } from './run.js';
-import { BRIEF } from './scenario.js';
+import { ALONE } from './scenario.js';
 
 export interface Plant extends Patch {
   readonly name: string;
+  readonly also?: Patch;
   /** What the check must report. Any other fault does not count. */
   readonly finding: RegExp;
 }
@@ -23,7 +24,14 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a vote is not flushed',
     ...LMDB_OPTION,
-    replace: "overlappingSync: false, noSync: directory.endsWith('/state'),",
+    replace: "overlappingSync: false, noSync: directory.endsWith('/.'),",
+    also: {
+      file: 'storage/log/state-store.ts',
+      find: 'this.save({ ...this.state, term, votedFor });',
+      replace: `this.environment.close();
+        this.environment = Environment.open(this.environment.directory + '/.');
+        this.save({ ...this.state, term, votedFor });`,
+    },
     finding: /: lost vote/,
   },
   {
@@ -58,12 +66,12 @@ export const PLANTS: readonly Plant[] = [
 
 /** Resolves with the first fault that shows the plant, or null if there is none. */
 export async function hunt(plant: Plant, options: RunOptions): Promise<string | null> {
-  const image = buildImage(`power-cut-${process.pid}`, [plant]);
+  const image = buildImage(`power-cut-${process.pid}`, plant.also ? [plant, plant.also] : [plant]);
   const recording = makeScratch();
   try {
     const program = path.join(image, 'src/cli/main.js');
     const isEnough = (faults: readonly string[]) => faults.some((each) => plant.finding.test(each));
-    const quiet = { scenario: BRIEF, real: 0, program, isEnough, say: () => undefined };
+    const quiet = { scenario: ALONE, real: 0, program, isEnough, say: () => undefined };
     const { faults } = await run(recording, { ...options, ...quiet });
     return faults.find((fault) => plant.finding.test(fault)) ?? null;
   } finally {

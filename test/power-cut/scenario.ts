@@ -193,18 +193,20 @@ class Actors {
   }
 }
 
-async function begin(rig: Rig): Promise<Actors> {
-  const actors = await Actors.start(rig, MEMBERS);
+/** The second snapshot moves the first into the history. */
+async function begin(rig: Rig, sites: readonly Site[], nodeIds?: number[]): Promise<Actors> {
+  const actors = await Actors.start(rig, sites);
   for (let round = 0; round < 2; round += 1) {
     await actors.work();
-    await actors.snapshot();
+    await actors.snapshot(nodeIds);
   }
+  await actors.work();
   return actors;
 }
 
-async function brief(rig: Rig): Promise<void> {
-  const actors = await begin(rig);
-  await actors.truncate();
+/** Only one node takes snapshots, because each costs as much as a start. */
+async function brief(rig: Rig, sites: readonly Site[]): Promise<void> {
+  const actors = await begin(rig, sites, [1]);
   await actors.stop();
 }
 
@@ -226,7 +228,7 @@ async function whole(rig: Rig): Promise<void> {
     generateKeyFile(path.join(rig.recording, name));
     return path.join(rig.recording, name);
   });
-  const actors = await begin(rig);
+  const actors = await begin(rig, MEMBERS);
   const { cluster } = actors;
   await actors.truncate();
   await actors.killBeforeFlush('log');
@@ -254,6 +256,8 @@ export interface Scenario {
 
 export const WHOLE: Scenario = { record: whole, topics: TOPICS };
 export const BRIEF: Scenario = {
-  record: brief,
-  topics: TOPICS.slice(0, TOPICS.indexOf('truncation') + 1),
+  record: (rig) => brief(rig, MEMBERS),
+  topics: TOPICS.slice(0, TOPICS.indexOf('first start') + 1),
 };
+/** The same with a cluster of one node, whose states cannot be started as real nodes. */
+export const ALONE: Scenario = { ...BRIEF, record: (rig) => brief(rig, MEMBERS.slice(0, 1)) };

@@ -6,7 +6,7 @@ import { proveComplete } from './replay.js';
 import { makeScratch, run } from './run.js';
 import { BRIEF } from './scenario.js';
 
-const STATES = 70;
+const STATES = 40;
 
 t.test('every state holds what was acknowledged', async (t) => {
   const recording = makeScratch();

@@ -1,6 +1,6 @@
 /**
  * The trace: every change and flush of the recorded files, and every acknowledgement, in one order.
- * A record is, in little-endian: u32 bytes of the payload, u32 kind, u64 inode, u64 offset, payload.
+ * A record is, little-endian: u32 bytes of the payload, u32 kind, u64 inode, u64 offset, payload.
  * test/shim/write-recorder.c writes all kinds but Note, whose payload is JSON.
  */
 import fs from 'node:fs';
