@@ -28,11 +28,13 @@ function isPlainSegment(directory: string): boolean | null {
   }
 }
 
-function isPlainChunk(file: string): boolean {
+/** Null if it begins with zeros, as a chunk can whose write a power cut interrupted. */
+function isPlainChunk(file: string): boolean | null {
   const head = new Uint8Array(ENVELOPE_HEADER_BYTES);
   const handle = fs.openSync(file, 'r');
   try {
-    return fs.readSync(handle, head) > 0 && !looksEncrypted(head);
+    if (fs.readSync(handle, head) === 0) return false;
+    return head.every((byte) => byte === 0) ? null : !looksEncrypted(head);
   } finally {
     fs.closeSync(handle);
   }
@@ -47,7 +49,7 @@ function findAt(location: string, isAside: boolean): string[] {
   const name = path.basename(location);
   const mayBePlain = isAside || name.startsWith('damaged-');
   try {
-    if (name.startsWith('chunk-')) return isPlainChunk(location) ? [location] : [];
+    if (name.startsWith('chunk-')) return (isPlainChunk(location) ?? isAside) ? [location] : [];
     if (name.startsWith('segment-')) return (isPlainSegment(location) ?? isAside) ? [location] : [];
     return DIRECTORIES.test(name) ? findIn(location, mayBePlain) : [];
   } catch (error) {
