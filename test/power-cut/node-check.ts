@@ -9,7 +9,7 @@ import { Hopeless, waitFor } from '../cluster/harness/wait-for.js';
 import type { Promises } from './promises.js';
 import type { Cut, Replay } from './replay.js';
 import type { Rig } from './rig.js';
-import { TTL_MS } from './scenario.js';
+import { callAdmitted, TTL_MS } from './scenario.js';
 import { clusterOf, siteOf } from './sites.js';
 
 const START_MS_MAX = 90_000;
@@ -38,7 +38,7 @@ async function start(cluster: Cluster, replay: Replay, cuts: readonly Cut[]): Pr
 async function checkLocks(cluster: Cluster, { held, released, token }: Promises): Promise<void> {
   const caller = new LeaderCaller(cluster);
   const acquire = (name: string, waitMs = 0) =>
-    caller.call(acquireOperation(`again-${name}`, name, TTL_MS, waitMs));
+    callAdmitted(caller, acquireOperation(`again-${name}`, name, TTL_MS, waitMs));
   try {
     // It waits, because a restored cluster grants nothing during its grace.
     const next = grantIn(await acquire('after-the-cut', START_MS_MAX)).token;
@@ -46,8 +46,8 @@ async function checkLocks(cluster: Cluster, { held, released, token }: Promises)
     const checks = [...held.keys(), ...released].map(async (name) => {
       const { code, fields } = await acquire(name);
       const holder = code === OutcomeCode.LockBusy ? fields[HOLDER_TOKEN] : undefined;
-      ok(holder === held.get(name), `lost operation: ${name} has ${holder}, not ${held.get(name)}`);
       ok(holder !== undefined || code === OutcomeCode.Ok, `${name} was answered with ${code}`);
+      ok(holder === held.get(name), `lost operation: ${name} has ${holder}, not ${held.get(name)}`);
     });
     const failed = (await Promise.allSettled(checks)).find(({ status }) => status === 'rejected');
     if (failed?.status === 'rejected') throw failed.reason;

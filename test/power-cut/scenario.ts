@@ -4,9 +4,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { demandSnapshot } from '../../src/ops/recovery/request-snapshot.js';
 import { Commands } from '../../src/schema/commands.js';
-import { OutcomeCode } from '../../src/schema/errors.js';
+import { ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { generateKeyFile } from '../../src/storage/encryption/master-key.js';
 import { operationOf } from '../../src/wire/client/encode.js';
+import type { Reply } from '../../src/wire/client/reply-decoder.js';
+import type { PackValue } from '../../src/wire/msgpack/writer.js';
 import { acquireOperation, grantIn, releaseOperation } from '../cluster/acceptance/operations.js';
 import { endpointOf, RawConnection } from '../cluster/acceptance/raw-connection.js';
 import type { Cluster } from '../cluster/harness/cluster.js';
@@ -23,6 +25,16 @@ import type { KeyFiles } from './trace.js';
 /** No lease ends by itself during a run. */
 export const TTL_MS = 3_600_000;
 const SNAPSHOT_MS_MAX = 60_000;
+const ADMISSION_MS_MAX = 90_000;
+
+/** A leader that is short of CPU sheds requests, which says nothing about the locks. */
+export function callAdmitted(caller: LeaderCaller, operation: PackValue[]): Promise<Reply> {
+  const ask = async (): Promise<Reply | null> => {
+    const reply = await caller.call(operation);
+    return reply.code === ErrorCode.Overloaded ? null : reply;
+  };
+  return waitFor('a request to be admitted', ask, ADMISSION_MS_MAX);
+}
 
 /** The clients and the operator of one recorded cluster. */
 class Actors {
@@ -161,13 +173,16 @@ class Actors {
   private async visit(caller: LeaderCaller, metadata: Buffer, releases: boolean): Promise<void> {
     const [site, name] = [this.site(1), this.newName()];
     const fields = { name, ttl_ms: TTL_MS, wait_ms: 60_000, metadata };
-    const reply = await caller.call(operationOf(Commands.Acquire, fields, { request: name }));
+    const reply = await callAdmitted(
+      caller,
+      operationOf(Commands.Acquire, fields, { request: name }),
+    );
     const { token, leaseId } = grantIn(reply);
     this.rig.note(site, { is: 'granted', name, token });
     this.token = Math.max(this.token, token);
     if (!releases) return;
     this.rig.note(site, { is: 'releasing', name });
-    const { code } = await caller.call(releaseOperation(`end-${name}`, leaseId));
+    const { code } = await callAdmitted(caller, releaseOperation(`end-${name}`, leaseId));
     ok(code === OutcomeCode.Ok, `a release was answered with ${code}`);
     this.rig.note(site, { is: 'released', name });
   }
