@@ -172,7 +172,7 @@ class Actors {
 
   private async visit(caller: LeaderCaller, metadata: Buffer, releases: boolean): Promise<void> {
     const [site, name] = [this.site(1), this.newName()];
-    const fields = { name, ttl_ms: TTL_MS, wait_ms: 60_000, metadata };
+    const fields = { name, ttlMs: TTL_MS, waitMs: 60_000, metadata };
     const reply = await callAdmitted(
       caller,
       operationOf(Commands.Acquire, fields, { request: name }),
