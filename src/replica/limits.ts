@@ -52,6 +52,8 @@ export const COMPACTION_LAG_MAX = 6;
 export const THROTTLE_BYTES_PER_S_LEAST = 256 * 1_024;
 /** New work may be this far ahead of that rate. More: OVERLOADED. */
 export const THROTTLE_DEBT_MS_MAX = 1_000;
+/** In overload, a tenant is served while it uses less than this part of what is allowed. */
+export const LIGHT_TENANT_SHARE = 1 / 16;
 /** How long a member's report of its lag is valid. */
 export const LAG_REPORT_MS_MAX = 3_000;
 /** Bytes of unsent replies on one connection. Past it: stop reading; past twice it: close. */

@@ -27,6 +27,7 @@ import {
   readRules,
 } from './queries/lock-state.js';
 import {
+  idEndedBy,
   type LeaseReading,
   type LookupState,
   listOwnLeases,
@@ -242,6 +243,10 @@ export class MachineReader {
    */
   sessionSlot(id0: number, id1: number, id2: number, id3: number): number {
     return this.state.sessions.find(id0, id1, id2, id3);
+  }
+
+  idEndedBy(command: Command): string | null {
+    return idEndedBy(this.state, command);
   }
 
   mayUseSession(slot: number, principal: number): boolean {

@@ -34,6 +34,8 @@ export class Accounts {
   readonly acquires = new Map<string, InFlight>();
   /** Maps a session's slot to the log index of a request that was admitted to free a result. */
   readonly freeing = new Map<number, number>();
+  /** Maps a lease or session to the log index of a request that was admitted to end it. */
+  readonly ending = new Map<string, number>();
   /** Maps a principal and an owner to the log index of their newest acquire in flight. */
   readonly owners = new Map<string, number>();
   /** Maps a principal to the number of records that its latest deadlock search visited. */
@@ -145,6 +147,7 @@ export class Accounts {
       if (inFlight.isEmpty) this.acquires.delete(name);
     }
     for (const [slot, at] of this.freeing) if (at <= index) this.freeing.delete(slot);
+    for (const [id, at] of this.ending) if (at <= index) this.ending.delete(id);
     for (const [owner, at] of this.owners) if (at <= index) this.owners.delete(owner);
     for (const account of this.unused) {
       account.inFlight.settle(index);

@@ -12,7 +12,7 @@ import { METADATA_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { Account } from '../connections/account.js';
 import { Tally } from '../connections/in-flight.js';
-import type { Excess, QuotaContext } from './context.js';
+import { type Excess, type QuotaContext, settledIndex } from './context.js';
 import { isBeyondShare } from './share.js';
 
 /** The sizes of sessions and results are not tracked, so a tenant is charged for large ones. */
@@ -97,10 +97,19 @@ export function overResultBytes(state: QuotaContext, accounts: readonly Account[
     // No renewal with short metadata is refused, so its room is kept free too.
     const promised = coming * RESULT_UNIT_BYTES + used.leases * SHORT_METADATA_SLOT_BYTES;
     const free = limit - countedBytes(state) - promised;
-    if (own >= RESULTS_SHARE_OF_FREE * free)
-      return { field: 'results', key: account.key, isShare: true };
+    if (own < RESULTS_SHARE_OF_FREE * free) continue;
+    return tryEnding(state) ? null : { field: 'results', key: account.key, isShare: true };
   }
   return null;
+}
+
+/** A lease or session can always be ended, but by only one request in flight. */
+function tryEnding(state: QuotaContext): boolean {
+  const id = state.machine.idEndedBy(state.command);
+  const { ending } = state.accounts;
+  if (id === null || (ending.get(id) ?? 0) > settledIndex(state)) return false;
+  ending.set(id, state.raft.lastIndex + 1);
+  return true;
 }
 
 function bytesOf({ machine, appliedIndex }: QuotaContext, account: Account): number {

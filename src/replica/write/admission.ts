@@ -7,7 +7,7 @@ import { US_PER_MS } from '../../collections/units.js';
 import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
 import { Role } from '../../core/raft/effects.js';
-import { CONNECTION_REQUESTS_MAX, PENDING_REQUESTS_MAX, PENDING_RESERVE } from '../../limits.js';
+import { CONNECTION_REQUESTS_MAX } from '../../limits.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { isLoggedCommand } from '../../schema/define.js';
@@ -19,11 +19,11 @@ import { mayRunCommand, needsNoHello, replyDenied } from '../access/authorize.js
 import { followAccess, reviewConnection } from '../access/review.js';
 import { unsafeChange } from '../access/safe-changes.js';
 import { isServing } from '../base/context.js';
-import { closeIfFull, isLogBehind } from '../batches/batching.js';
+import { closeIfFull } from '../batches/batching.js';
 import { replyFault } from '../connections/bad-request.js';
 import type { Connection } from '../connections/connection.js';
 import { replyNotLeader, replyOutcome, replyRefusal } from '../connections/replies.js';
-import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../limits.js';
+import { CONNECTION_WAITS_MAX } from '../limits.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
 import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
 import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
@@ -32,6 +32,7 @@ import { admitQuery } from '../read/queries.js';
 import { SEND_HELLO_FIRST } from '../read/sync-answers.js';
 import { makeRoomForToken } from './expired-tokens.js';
 import { beatIfBusy } from './heartbeats.js';
+import { chargeThrottle, isOverThrottle, isShed } from './overload.js';
 import { addSender } from './sender.js';
 import { refuseInShard } from './shard-admission.js';
 
@@ -40,10 +41,6 @@ const RETRY_SOON_MS = 20;
 const RETRY_OVERLOADED_MS = 50;
 /** Disk space is freed by an operator or a snapshot, so an earlier retry is pointless. */
 const RETRY_NO_SPACE_MS = 1_000;
-/**
- * While the log is behind, renewals and releases may grow a batch to this multiple of its limits.
- */
-const BATCH_RESERVE_SHARE = 1.5;
 
 /** Admits one frame's requests. Returns false on a protocol error: close the connection. */
 export function admitFrame(
@@ -121,9 +118,10 @@ function admitOperation(
   const isHigh = row.priority === 'high';
   const hasAccounts = connection.accounts.length > 0;
   if (hasAccounts && refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
-  const isShed = isOverloaded(state, isHigh);
-  if (isShed) state.counters.shed_operations += 1;
-  if (isShed || (state.throttle.lag > 0 && isOverThrottle(state, row, nowUs))) {
+  const isBehind = isShed(state, connection, isHigh);
+  if (isBehind) state.counters.shed_operations += 1;
+  const isThrottled = state.throttle.lag > 0;
+  if (isBehind || (isThrottled && isOverThrottle(state, connection, row, nowUs))) {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_OVERLOADED_MS);
     return;
   }
@@ -133,6 +131,7 @@ function admitOperation(
   }
   if (state.machine.shards.isSharded && refuseInShard(state, connection, correlation, row)) return;
   if (!tryCharge(state, connection, correlation, row)) return;
+  if (isThrottled) chargeThrottle(state, connection, row, nowUs);
   if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);
   if (row.isAdmin) addSender(state, connection, row);
   writer.addOperation(
@@ -165,28 +164,6 @@ function refuseAboveLevel(
   const code = ErrorCode.UnsupportedVersion;
   replyRefusal(state, connection, correlation, code, text, -1, field.name, reason);
   return true;
-}
-
-/** Commands of high priority have a reserve, so they are rejected last. */
-function isOverloaded(state: ReadContext, hasReserve: boolean): boolean {
-  const { writer, open, pending } = state;
-  const limit = hasReserve ? PENDING_REQUESTS_MAX + PENDING_RESERVE : state.shedder.limit;
-  if (pending.operations + open.count >= limit) return true;
-  const share = hasReserve ? BATCH_RESERVE_SHARE : 1;
-  const isBatchFull =
-    writer.count >= BATCH_OPERATIONS_MAX * share || writer.length >= BATCH_BYTES_MAX * share;
-  return isBatchFull && isLogBehind(state);
-}
-
-/** While compaction lags, only commands of high priority and those of operators have no limit. */
-function isOverThrottle(state: ReadContext, row: CommandRow, nowUs: number): boolean {
-  const { throttle, frame, command } = state;
-  if (command.kind === CommandKind.Renew || command.kind === CommandKind.SessionRenew) {
-    throttle.hasRenewal = true;
-  }
-  if (row.priority === 'high' || row.isAdmin) return false;
-  state.counters.throttled_operations += 1;
-  return !throttle.tryAdmit(frame.operationEnd - frame.operationStart, nowUs);
 }
 
 /** Rejects an operation that this node cannot serve, with the reason and the leader if known. */

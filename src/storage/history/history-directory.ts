@@ -53,7 +53,7 @@ function draftDirectory(dataDirectory: string): string {
 
 /** Where the whole history is while it is being deleted. */
 function wipedDirectory(dataDirectory: string): string {
-  return `${historyDirectory(dataDirectory)}.old`;
+  return `${historyDirectory(dataDirectory)}.deleting`;
 }
 
 /** At start: deletes what an interrupted change has left. A failure is only reported to `note`. */

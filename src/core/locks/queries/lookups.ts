@@ -1,10 +1,13 @@
 /** Read-only queries of a principal's own requests and leases. */
 
+import { CommandKind } from '../../../schema/commands.js';
 import type { IdWords } from '../../../schema/rows/define.js';
+import type { Command } from '../command.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { ResultState } from '../tables/result-table.js';
+import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
 import { type HolderReading, readHolder } from './lock-state.js';
 
@@ -168,4 +171,21 @@ export function listOwnLeases(
     return { leases, nextToken: token[lease] as number, visits };
   }
   return { leases, nextToken: null, visits };
+}
+
+/** Names the live lease or session that a release or a close would end. Null if there is none. */
+export function idEndedBy(state: MachineState, command: Command): string | null {
+  const { leases, sessions, access } = state;
+  const { kind, principal } = command;
+  if (kind === CommandKind.Release) {
+    const id = [command.lease0, command.lease1, command.lease2, command.lease3] as const;
+    const lease = leases.find(...id);
+    const isOwn = lease !== NONE && access.mayUse(leases.principal[lease] as number, principal);
+    return isOwn ? `lease ${id}` : null;
+  }
+  if (kind !== CommandKind.SessionClose) return null;
+  const id = [command.session0, command.session1, command.session2, command.session3] as const;
+  const session = sessions.find(...id);
+  if (session === NONE || sessions.state[session] !== SessionState.Live) return null;
+  return access.mayUse(sessions.principal[session] as number, principal) ? `session ${id}` : null;
 }

@@ -178,3 +178,31 @@ for (const [name, flood] of Object.entries(FLOODS)) {
     t.equal(quiet?.call(operationOf(Commands.Release, { lease }, head)).code, 0);
   });
 }
+
+/** A tenant with leases and sessions, whose results others have left no room for. */
+function crowdedOut() {
+  const node = new LoneLeader({}, Infinity, null, 1, BOUND).enable();
+  const tenant = node.connect(node.principal('tenant'));
+  const leases = tenant.burst(times(200, () => node.acquire(node.id(), { ttlMs: 600_000 })));
+  const open = () => operationOf(Commands.SessionOpen, {}, { request: node.id() });
+  const sessions = tenant.burst(times(5, open));
+  for (const name of ['b', 'c', 'd', 'e']) fill(node, node.connect(node.principal(name)), name);
+  const idsOf = (replies: typeof leases) => replies.map(({ fields }) => fields[0] as Uint8Array);
+  const end = (lease: Uint8Array) =>
+    operationOf(Commands.Release, { lease }, { request: node.id() });
+  return { node, tenant, leases: idsOf(leases), sessions: idsOf(sessions), end };
+}
+
+t.test('a tenant can release and close what it has, however much the others hold', async (t) => {
+  const { node, tenant, leases, sessions, end } = crowdedOut();
+  const close = (session: Uint8Array) =>
+    operationOf(Commands.SessionClose, {}, { session, request: node.id() });
+  t.same(tally(tenant.burst([...sessions.map(close), ...leases.map(end)])), { OK: 205 });
+});
+
+t.test('repeated releases of one lease cannot fill the bound', async (t) => {
+  const { tenant, leases, end } = crowdedOut();
+  const repeat = () => tally(tenant.burst(times(100, () => end(leases[0] as Uint8Array))));
+  t.same(repeat(), { OK: 1, 'LIMIT results': 99 });
+  t.same(repeat(), { 'LIMIT results': 100 });
+});
