@@ -8,6 +8,7 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
+import { messageOf } from '../../src/collections/error-message.js';
 import { Teardown } from '../clients/teardown.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { Fleet } from './fleet.js';
@@ -53,6 +54,11 @@ const program = new Command('npm run soak --')
 if (process.platform !== 'linux') program.error('The soak reads /proc, so it needs Linux.');
 const flags = program.opts<Flags>();
 const runMs = flags.minutes * 60_000;
+try {
+  if (flags.samples !== undefined) writeFileSync(flags.samples, '');
+} catch (error) {
+  program.error(`--samples cannot be written: ${messageOf(error)}`);
+}
 
 /** Samples every process until the run is over, and notes which bounds are full after a third. */
 async function observe(soak: SoakCluster, residents: readonly Resident[]) {
@@ -60,7 +66,6 @@ async function observe(soak: SoakCluster, residents: readonly Resident[]) {
   const startedMs = performance.now();
   let unfilled: string[] | null = null;
   let lines = 0;
-  if (flags.samples !== undefined) writeFileSync(flags.samples, '');
   for (let atMs = 0; atMs < runMs; atMs = performance.now() - startedMs) {
     const subjects = [...soak.subjects, ...residents];
     const usage = Object.fromEntries(subjects.map((each) => [each.name, usageOf(each)]));

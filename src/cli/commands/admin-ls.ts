@@ -226,7 +226,7 @@ export const adminListCommand: CommandSpec = {
     'exactly the nodes in --endpoints are queried, which needs no leader. A node that does not ' +
     'answer is named on standard error, or in `unreachable` with --json; the command succeeds if ' +
     'at least one answers. Secrets and lease ids are never shown. Exits with 1 (CONFLICT) if the ' +
-    'leader changes between two pages; run it again.\n\n' +
+    'leader changes between two pages, or moves its rows after a peak; run it again.\n\n' +
     'Sessions and waits cover all shards. Connections and watches name their shard, and ' +
     '--all-shards queries every node of every shard for them.',
   arguments: [

@@ -122,6 +122,8 @@ export const backupCommand: CommandSpec = {
     'directory gets its final name last, so a backup that exists is complete. The cluster keeps ' +
     'serving throughout. A peer from another cluster than that of --endpoints is never backed ' +
     'up. With a key the backup is encrypted, and a node that encrypts gives none without one.\n\n' +
+    'While the node is busy or silent, the command says what it waits for, and goes on for as ' +
+    'long as --wait allows.\n\n' +
     'In a cluster with shards it saves one shard, and names those that it leaves out. With ' +
     '--all-shards it saves each shard in a subdirectory of that name. If one of them fails, so ' +
     'does the command, and the others are kept in DIR.partial-… instead of DIR. Without shards, ' +

@@ -66,7 +66,9 @@ export async function demandSnapshot(
       if (isAnswer) answeredMs = nowMs();
       const mayAnswer = error instanceof ConnectionLost && nowMs() - answeredMs < silenceMs;
       if (!(isAnswer || mayAnswer) || nowMs() - startedMs >= waitMs) {
-        throw new Error(`Look at ${node}: ${messageOf(error)}`, { cause: error });
+        const silence = `it has not answered for ${Math.round(nowMs() - answeredMs)} ms; last: `;
+        const reason = `${error instanceof ConnectionLost ? silence : ''}${messageOf(error)}`;
+        throw new Error(`Look at ${node}: ${reason}`, { cause: error });
       }
       const what = isAnswer ? `take a snapshot of index ${leastIndex}` : 'answer';
       notes.stillWaiting(`${node} to ${what}`);

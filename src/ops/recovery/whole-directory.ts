@@ -106,9 +106,9 @@ async function write(target: string, fill: (draft: string) => Promise<string>): 
     const whole = await fill(draft);
     giveTo(owner, whole);
     if (!isReplaced) return moveEntries(whole, draft, target);
-    syncDirectory(path.dirname(whole));
+    syncPath(whole);
     fs.renameSync(whole, target);
-    syncPath(parent);
+    syncPath(target);
   } finally {
     fs.rmSync(draft, { recursive: true, force: true });
   }
