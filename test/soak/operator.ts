@@ -1,13 +1,15 @@
 /**
  * The operator of a soak. In each round it replaces the callers' token and every node's
- * certificate, moves the leadership to the next node, and reads old events from disk.
+ * certificate, moves the leadership to the next node, and makes that node as large as it gets.
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, connect } from '../../src/client/index.js';
 import { messageOf } from '../../src/collections/error-message.js';
+import { demandSnapshot } from '../../src/ops/recovery/request-snapshot.js';
 import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import type { Teardown } from '../clients/teardown.js';
+import { endpointOf } from '../cluster/acceptance/raw-connection.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import type { SoakCluster } from './soak-cluster.js';
 
@@ -18,9 +20,17 @@ const ROUND_MS_MAX = 30_000;
 const ROUNDS_LEAST = 30;
 /** Callers notice a new token only after a while, so a token is revoked two rounds later. */
 const TOKENS_VALID = 3;
+const SNAPSHOT_MS_MAX = 60_000;
 
 export class Operator {
-  readonly counts = { tokens: 0, certificates: 0, leaders: 0, historyReads: 0, failures: 0 };
+  readonly counts = {
+    tokens: 0,
+    certificates: 0,
+    leaders: 0,
+    historyReads: 0,
+    snapshots: 0,
+    failures: 0,
+  };
   private readonly tokens: string[] = [];
 
   private constructor(
@@ -75,10 +85,24 @@ export class Operator {
     this.counts.certificates += cluster.nodeIds.length;
     if ((await cluster.leader()) !== nodeId) await this.client.transferLeadership(nodeId);
     this.counts.leaders += 1;
+    await this.causePeak(nodeId);
+  }
+
+  /**
+   * A read of the history and a snapshot each copy the state. If they coincided only by chance, the
+   * peak of a third would depend more on that chance than on any growth.
+   */
+  private async causePeak(leaderId: number): Promise<void> {
+    const { cluster, ca } = this.soak;
     for await (const { events } of this.client.audit({ from: 'oldest' })) {
       if (events.length > 0) break;
     }
     this.counts.historyReads += 1;
+    const { appliedIndex } = await cluster.status(leaderId);
+    const credentials = { tls: { ca }, isTlsRequired: true, token: Buffer.from(this.token) };
+    const peer = endpointOf(cluster.peerEndpoint(leaderId));
+    await demandSnapshot(peer, appliedIndex, SNAPSHOT_MS_MAX, { credentials });
+    this.counts.snapshots += 1;
   }
 
   private async replaceToken(): Promise<void> {

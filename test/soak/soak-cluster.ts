@@ -15,7 +15,7 @@ const SETTINGS = {
   endedLeasesMax: 16_384,
   idleLocksMax: 16_384,
 };
-const NODE_WORDS = ['--snapshot-entries=1200', '--log-tail-entries=200', '--scrub-pause-s=60'];
+const NODE_WORDS = ['--snapshot-entries=1200', '--log-tail-entries=200', '--scrub-pause-s=5'];
 /** V8's young generation is such a bound too. Otherwise it would double at a random time. */
 const YOUNG_GENERATION = '--min-semi-space-size=16';
 /** The history's bound grows with the run, up to its default. */

@@ -10,7 +10,7 @@ import { WebSocket } from 'ws';
 import { type Client, connect } from '../../src/client/index.js';
 import { messageOf } from '../../src/collections/error-message.js';
 import { Prng } from '../../src/collections/prng.js';
-import { ask, open } from '../cluster/harness/tls.js';
+import { open } from '../cluster/harness/tls.js';
 import type { SoakCluster } from './soak-cluster.js';
 
 /** What was done, over all visitors. */
@@ -171,22 +171,28 @@ export class Visitor {
   private async call(): Promise<void> {
     const url = this.nodeUrl();
     const name = encodeURIComponent(this.freshName());
-    const { ca, token } = this.soak;
-    const terms = { ttl_ms: 2_000, request_id: `${this.seed}-${this.lastName}` };
-    const { body } = await ask(`${url}/v1/locks/${name}/acquire`, { ca }, terms, token);
-    const { lease_id: leaseId } = JSON.parse(body) as { lease_id?: string };
-    if (leaseId === undefined) throw new Error(`an acquire was answered ${body}`);
+    const terms = { ttl_ms: 5_000, request_id: `${this.seed}-${this.lastName}` };
+    const { lease_id: leaseId } = await this.ask('POST', `${url}/v1/locks/${name}/acquire`, terms);
     if (this.prng.below(4) === 0) {
       this.visits.abandoned += 1;
       return;
     }
-    const options = { ...this.credentials, method: 'DELETE' };
-    const [ended] = await once(
-      https.request(`${url}/v1/leases/${leaseId}`, options).end(),
-      'response',
-    );
-    const answer = await text(ended);
-    if (ended.statusCode !== 200) throw new Error(`a release was answered ${answer}`);
+    await this.ask('DELETE', `${url}/v1/leases/${leaseId}`);
     this.visits.calls += 1;
+  }
+
+  /** Like any HTTP caller, it repeats a request that meets a change of leader. */
+  private async ask(method: string, url: string, body?: object): Promise<{ lease_id?: string }> {
+    const untilMs = performance.now() + DEADLINE_MS;
+    for (;;) {
+      const request = https.request(url, { ...this.credentials, method });
+      if (body !== undefined) request.setHeader('content-type', 'application/json');
+      const [response] = await once(request.end(body && JSON.stringify(body)), 'response');
+      const answer = JSON.parse(await text(response));
+      if (response.statusCode === 200) return answer;
+      const mayRepeat = answer.error?.retryable === true && performance.now() < untilMs;
+      if (!mayRepeat) throw new Error(`${method} was answered ${JSON.stringify(answer)}`);
+      await pause(100);
+    }
   }
 }
