@@ -157,10 +157,14 @@ export class Connection {
     });
   }
 
-  /** Sends an operation that is not retried. The listener must settle its call. */
+  /**
+   * Sends an operation that is not retried. The listener must settle its call. A caller that has
+   * awaited something may find the connection ended, and then the request fails at once.
+   */
   request(operation: PackValue[], deadlineMs: number): Promise<Reply> {
     const call = new Call(this.#context, { operation, deadlineMs, isLogged: false });
-    this.send(call);
+    if (this.isClosed) call.fail(this.#endError(ErrorCode.NoQuorum));
+    else this.send(call);
     return call.result;
   }
 
@@ -241,14 +245,17 @@ export class Connection {
     this.endReason = reason;
     this.#batch = [];
     // A connection that never opened has sent nothing, so no outcome is in doubt.
-    const number = this.wasOpen ? ErrorCode.UnknownOutcome : ErrorCode.NoQuorum;
-    const what = this.wasOpen ? 'ended' : 'was not made';
-    const message = `connection to ${this.address} ${what}: ${reason}`;
-    const error = new HoldfastError(number, { message, retryable: true });
+    const error = this.#endError(this.wasOpen ? ErrorCode.UnknownOutcome : ErrorCode.NoQuorum);
     this.#hello.fail(error);
     this.#renewal?.stop();
     this.#renewing?.fail(error);
     this.listener.onClosed(this, this.takeUnanswered(), error);
+  }
+
+  #endError(number: number): HoldfastError {
+    const what = this.wasOpen ? 'ended' : 'was not made';
+    const message = `connection to ${this.address} ${what}: ${this.endReason}`;
+    return new HoldfastError(number, { message, retryable: true });
   }
 }
 

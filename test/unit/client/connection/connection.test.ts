@@ -270,3 +270,17 @@ t.test('calls come back in the order they were sent, unsent ones without an effe
   bench.connection.close('again');
   t.equal(bench.lost.length, 2);
 });
+
+t.test('a request on a connection that has ended fails without waiting', async (t) => {
+  const bench = new Bench();
+  bench.open();
+  await bench.connection.handshake;
+  bench.connection.close('the token was revoked');
+  let failure = 'none';
+  bench.connection.request([6, 1], 60_000).catch((error) => {
+    failure = `${error.code}: ${error.message}`;
+  });
+  await settle();
+  t.equal(failure, 'NO_QUORUM: connection to n:1 ended: the token was revoked');
+  t.same(bench.writes, []);
+});
