@@ -8,6 +8,8 @@ import type { OptionalKeys } from '../src/storage/encryption/cipher.js';
 import { historySegments } from '../src/storage/history/history-directory.js';
 import { Environment } from '../src/storage/log/environment.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../src/storage/log/record.js';
+import { readIdentity } from '../src/storage/scrub/state-check.js';
+import { tailRecordsAfter } from '../src/storage/scrub/tail-records.js';
 import { EntryReader } from '../src/wire/disk/entry.js';
 import { arrayHeaderBytes, unsignedAt } from '../src/wire/msgpack/reader.js';
 
@@ -43,24 +45,25 @@ export function visitLog(
   const segments = historySegments(dataDirectory);
   let entries = 0;
   let lastIndex = 0;
+  const take = (index: number, stored: Uint8Array | null): void => {
+    const record = stored === null ? '' : header.open(keys, index, stored);
+    if (typeof record === 'string') throw new Error(`the record of index ${index} is damaged`);
+    const data = record.subarray(RECORD_HEADER_BYTES);
+    // A no-op of a new leader has no entry header.
+    if (reader.open(data)) {
+      while (reader.next()) visit(data, reader.start, reader.end);
+    }
+    entries += 1;
+    lastIndex = index;
+  };
   for (const directory of segments.values()) {
     const environment = Environment.open(directory);
-    for (const index of environment.keys()) {
-      const stored = environment.get(index);
-      const record = stored === null ? '' : header.open(keys, index, stored);
-      if (typeof record === 'string') {
-        throw new Error(`the record of index ${index} is damaged`);
-      }
-      const data = record.subarray(RECORD_HEADER_BYTES);
-      // A no-op of a new leader has no entry header.
-      if (reader.open(data)) {
-        while (reader.next()) visit(data, reader.start, reader.end);
-      }
-      entries += 1;
-      lastIndex = index;
-    }
+    for (const index of environment.keys()) take(index, environment.get(index));
     environment.close();
   }
+  const tail = tailRecordsAfter(dataDirectory, readIdentity(dataDirectory).state, lastIndex);
+  if (typeof tail === 'string') throw new Error(`the write-ahead tail is damaged: ${tail}`);
+  for (const [index, stored] of tail) take(index, stored);
   return { firstIndex: [...segments.keys()][0] ?? 1, lastIndex, entries };
 }
 

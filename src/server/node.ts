@@ -27,6 +27,7 @@ import { staggeredPolicy } from '../replica/snapshot/compaction-state.js';
 import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import type { OpenedLogPort } from '../storage/log/log.js';
 import { SnapshotSender } from '../storage/snapshots/snapshot-sender.js';
+import { FEATURE_LEVEL_TAIL } from '../storage/tail/write-ahead-tail.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { WorkerPool } from '../workers/pool.js';
 import { ChangeLog } from './change-log.js';
@@ -170,7 +171,10 @@ export class Node {
       withAddresses: (member) => this.peers.addresses.current(member),
       onMembers: (now) => this.onMembers(now),
       featureLevel,
-      onFeatureLevel: (level) => this.peers.links.setFeatureLevel(level),
+      onFeatureLevel: (level) => {
+        this.peers.links.setFeatureLevel(level);
+        if (options.usesWriteAheadTail && level >= FEATURE_LEVEL_TAIL) void opened.log.useTail();
+      },
       seed: randomInt(SEED_MAX),
       timers: options.timers,
       stateBytesMax: stateBytesMaxFor(this.memoryBytesMax),

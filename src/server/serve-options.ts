@@ -81,6 +81,8 @@ export interface ServeOptions extends NodeAddresses {
   readonly redactsNames: boolean;
   /** False when no disk space is reserved against a full disk. */
   readonly hasBallast: boolean;
+  /** False when every acknowledgement must follow an LMDB commit. */
+  readonly usesWriteAheadTail: boolean;
   /** The full OTLP/HTTP URL for spans; null disables tracing. */
   readonly spansUrl: string | null;
   /** Why the OpenTelemetry variables are ignored; absent when they are not. */

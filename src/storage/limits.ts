@@ -11,6 +11,12 @@ export const LOG_SILENCE_MS_MAX = 20_000;
 export const LOG_RING_BYTES = 4 << 20;
 /** Bytes that the log thread puts into one transaction before it commits. */
 export const LOG_GROUP_BYTES_MAX = 16 << 20;
+/** Blocks of 4 KiB in the write-ahead tail. When it is full, its records go into LMDB. */
+export const TAIL_BLOCKS = 256;
+/** A group that needs more blocks than this goes straight into LMDB. */
+export const TAIL_FRAME_BLOCKS_MAX = 16;
+/** The tail's records also go into LMDB after this long without a request. */
+export const TAIL_SILENCE_MS = 500;
 
 /** Rows of a snapshot that are read between two turns. */
 export const SNAPSHOT_ROWS_AT_ONCE = 500;
@@ -21,3 +27,4 @@ export const BACKUP_ROUND_MS = 200;
 
 assertLimit((LOG_RING_BYTES & (LOG_RING_BYTES - 1)) === 0, 'the ring is a power of two');
 assertLimit(BATCH_BYTES_MAX <= LOG_RING_BYTES / 4, 'a typical batch fits the ring');
+assertLimit(TAIL_BLOCKS <= 256, 'the number of a block of the tail fits one byte');

@@ -10,6 +10,7 @@ import type { Note, TraceRecord } from './trace.js';
 
 export const TOPICS = [
   'append',
+  'LMDB commit',
   'vote',
   'snapshot',
   'segment roll',
@@ -43,7 +44,8 @@ const PATH_TOPICS: readonly (readonly [RegExp, Topic])[] = [
   [/\/incoming-/, 'installation'],
   [/\/snapshots/, 'snapshot'],
   [/\/state\/data\.mdb$/, 'vote'],
-  [/\/log\/segment-\d+\/data\.mdb$/, 'append'],
+  [/\/log\/segment-\d+\/data\.mdb$/, 'LMDB commit'],
+  [/\/log\/tail$/, 'append'],
   [/\/log(\/|$)/, 'segment roll'],
 ];
 const NOTE_TOPICS: Partial<Record<Note['is'], Topic>> = {

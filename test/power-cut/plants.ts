@@ -1,18 +1,21 @@
-/** Missing flushes that the check must notice, each in a patched copy of the product. */
+/** Errors in the order of writes and flushes that the check must notice, each in a patched copy of the product. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { buildImage, type Patch } from '../sim/planted/image.js';
 import { makeScratch, type RunOptions, run } from './run.js';
-import { ALONE } from './scenario.js';
+import { ALONE, OVERFLOWING, type Scenario, TRUNCATING } from './scenario.js';
 
 export interface Plant extends Patch {
   readonly name: string;
   readonly also?: Patch;
+  /** What is recorded; ALONE by default. */
+  readonly scenario?: Scenario;
   /** What the check must report. Any other fault does not count. */
   readonly finding: RegExp;
 }
 
 const LMDB_OPTION = { file: 'storage/log/environment.ts', find: 'overlappingSync: false,' };
+const TAIL = 'storage/tail/write-ahead-tail.ts';
 
 export const PLANTS: readonly Plant[] = [
   {
@@ -62,6 +65,36 @@ export const PLANTS: readonly Plant[] = [
     replace: 'overlappingSync: false, noMetaSync: true,',
     finding: /: lost (entry|vote)/,
   },
+  {
+    name: 'the tail is not flushed',
+    file: 'storage/tail/tail-file.ts',
+    find: 'const { O_RDWR, O_DSYNC, O_DIRECT } = fs.constants;',
+    replace: 'const { O_RDWR, O_DIRECT } = fs.constants; const O_DSYNC = 0;',
+    finding: /: lost entry/,
+  },
+  {
+    name: 'a stale frame is replayed after a truncation',
+    file: 'storage/log/segmented-log.ts',
+    find: 'this.tail?.endLap();',
+    replace: '',
+    scenario: TRUNCATING,
+    finding: /is missing before the tail/,
+  },
+  {
+    name: 'a stale frame is replayed as a part of the next lap',
+    file: TAIL,
+    find: 'if (this.block === 0) this.lap += 1;',
+    replace: 'this.lap = 1;',
+    finding: /the frame at block \d+ is malformed/,
+  },
+  {
+    name: 'the tail is reused before LMDB has its records',
+    file: TAIL,
+    find: 'if (blocksFor(run) >',
+    replace: 'if (blocksFor(run) > this.blocks - this.block) this.rewind();\nif (blocksFor(run) >',
+    scenario: OVERFLOWING,
+    finding: /is missing before the tail|: lost entry/,
+  },
 ];
 
 /** Resolves with the first fault that shows the plant, or null if there is none. */
@@ -71,7 +104,13 @@ export async function hunt(plant: Plant, options: RunOptions): Promise<string | 
   try {
     const program = path.join(image, 'src/cli/main.js');
     const isEnough = (faults: readonly string[]) => faults.some((each) => plant.finding.test(each));
-    const quiet = { scenario: ALONE, real: 0, program, isEnough, say: () => undefined };
+    const quiet = {
+      scenario: plant.scenario ?? ALONE,
+      real: 0,
+      program,
+      isEnough,
+      say: () => undefined,
+    };
     const { faults } = await run(recording, { ...options, ...quiet });
     return faults.find((fault) => plant.finding.test(fault)) ?? null;
   } finally {

@@ -24,6 +24,8 @@ export class Rig {
   readonly traceFile: string;
   /** The keys that each disk's next process is given. */
   readonly keys = new Map<string, KeyFiles>();
+  /** The disks whose next node has the write-ahead tail turned off. */
+  readonly withoutTail = new Set<string>();
   readonly clusters = new Map<readonly Site[], Cluster>();
   isRecording = true;
 
@@ -65,7 +67,8 @@ export class Rig {
       nodeArguments: (nodeId) => {
         const site = sites[nodeId - 1]!;
         const keys = keyArguments(this.keys.get(site.disk) ?? {});
-        return ['--data', this.directoryOf(site), ...FLAGS, ...keys];
+        const tail = this.withoutTail.has(site.disk) ? ['--no-write-ahead-tail'] : [];
+        return ['--data', this.directoryOf(site), ...FLAGS, ...keys, ...tail];
       },
       nodeEnvironment: (nodeId) => ({
         ...steady,

@@ -6,6 +6,7 @@ import { demandSnapshot } from '../../src/ops/recovery/request-snapshot.js';
 import { Commands } from '../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { generateKeyFile } from '../../src/storage/encryption/master-key.js';
+import { TAIL_BLOCKS } from '../../src/storage/limits.js';
 import { operationOf } from '../../src/wire/client/encode.js';
 import type { Reply } from '../../src/wire/client/reply-decoder.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
@@ -69,6 +70,12 @@ class Actors {
     caller.close();
   }
 
+  /** Writes more frames than the write-ahead tail holds, and then groups too large for it. */
+  async overflowTail(): Promise<void> {
+    await this.work(0.6 * TAIL_BLOCKS, 2);
+    await this.work(2, 150);
+  }
+
   /** Also rolls the segment, and moves the older log and snapshot into the history. */
   async snapshot(nodeIds = this.cluster.runningIds): Promise<void> {
     await this.cluster.settled();
@@ -83,7 +90,7 @@ class Actors {
     await this.work(1);
   }
 
-  /** Gives the leader a tail that nobody else has, in two segments, and then replaces it. */
+  /** Gives the leader entries that nobody else has, in two segments, and then replaces them. */
   async truncate(): Promise<void> {
     const { cluster } = this;
     const leader = await cluster.leader();
@@ -245,12 +252,17 @@ async function whole(rig: Rig): Promise<void> {
   });
   const actors = await begin(rig, MEMBERS);
   const { cluster } = actors;
+  await actors.overflowTail();
+  rig.withoutTail.add(MEMBERS[2]!.disk);
+  await actors.restart(3);
   await actors.truncate();
+  rig.withoutTail.clear();
   await actors.killBeforeFlush('log');
   await actors.killBeforeFlush('history');
   await actors.install(await cluster.follower());
   await actors.backUp(MOUNTED_BACKUP, {});
   for (const nodeId of cluster.nodeIds) await actors.restart(nodeId, { current: first });
+  await actors.overflowTail();
   await actors.snapshot();
   await actors.killBeforeFlush('snapshots');
   await actors.killBeforeFlush('history/snapshots');
@@ -276,3 +288,20 @@ export const BRIEF: Scenario = {
 };
 /** The same with a cluster of one node, whose states cannot be started as real nodes. */
 export const ALONE: Scenario = { ...BRIEF, record: (rig) => brief(rig, MEMBERS.slice(0, 1)) };
+
+function oneStep(
+  sites: readonly Site[],
+  step: 'overflowTail' | 'truncate',
+  topic: Topic,
+): Scenario {
+  const record = async (rig: Rig): Promise<void> => {
+    const actors = await Actors.start(rig, sites);
+    await actors.work();
+    await actors[step]();
+    await actors.stop();
+  };
+  return { record, topics: [topic] };
+}
+
+export const OVERFLOWING = oneStep(MEMBERS.slice(0, 1), 'overflowTail', 'append');
+export const TRUNCATING = oneStep(MEMBERS, 'truncate', 'truncation');

@@ -8,7 +8,7 @@ import { openSimLog } from './sim-log.js';
 import { World } from './world.js';
 
 /** A world that runs by itself, since the suite waits with promises. */
-function makeStorage(segmentBytesMax: number) {
+function makeStorage(segmentBytesMax: number, usesTail = false) {
   const world = new World(1);
   const disk = new SimDisk();
   disk.segmentBytesMax = segmentBytesMax;
@@ -18,6 +18,7 @@ function makeStorage(segmentBytesMax: number) {
   return {
     open: () => {
       const { log, state } = openSimLog(world, disk, 1);
+      if (usesTail) log.useTail();
       const setEvents = (events: typeof log.events): void => {
         log.events = events;
       };
@@ -29,4 +30,7 @@ function makeStorage(segmentBytesMax: number) {
 t.test('with small segments', async (t) => logConformance(t, () => makeStorage(2_000), 20));
 t.test('with segments of full size', async (t) =>
   logConformance(t, () => makeStorage(64 << 20), 10),
+);
+t.test('with a write-ahead tail', async (t) =>
+  logConformance(t, () => makeStorage(20_000, true), 20),
 );

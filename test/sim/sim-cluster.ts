@@ -22,6 +22,7 @@ import { FailedWrite } from '../../src/storage/failed-write.js';
 import { LogError } from '../../src/storage/log/log-error.js';
 import { decodeState } from '../../src/storage/log/state-record.js';
 import { openSnapshots } from '../../src/storage/snapshots/snapshot-directory.js';
+import { FEATURE_LEVEL_TAIL } from '../../src/storage/tail/write-ahead-tail.js';
 import { DeviceError, PowerCut } from './devices/media.js';
 import { Ledger } from './ledger.js';
 import { writeOrigin } from './saved-state.js';
@@ -435,6 +436,10 @@ export class SimCluster {
       onMembers: (newest) => known.change(newest),
       settings: this.settings,
       featureLevel: node.featureLevel,
+      onFeatureLevel: (level) => {
+        // Every fourth start has the tail turned off.
+        if (level >= FEATURE_LEVEL_TAIL && (node.nodeId + life) % 4 !== 0) log.useTail();
+      },
       seed: world.prng.nextU32(),
       timers: this.options.timers,
       log: this.listened(node, log),

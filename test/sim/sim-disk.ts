@@ -6,6 +6,7 @@ import { Entry, type EntryKind } from '../../src/core/raft/message.js';
 import { listSnapshots, snapshotPath } from '../../src/storage/snapshots/snapshot-directory.js';
 import { SimFile } from './devices/files.js';
 import { Media, type StoredEnvironment } from './devices/media.js';
+import { framedPlace } from './devices/tail.js';
 import type { World } from './world.js';
 
 const SEGMENT_BYTES_MAX = 64 << 20;
@@ -31,6 +32,7 @@ export class SimDisk {
   readonly directory = `${this.media.root}/data`;
 
   readonly logDirectory = `${this.directory}/log`;
+  private readonly framedPlace = framedPlace(this.directory);
   /** The environment in which a record was found last: the next one is mostly there, too. */
   private lastFound = '';
 
@@ -45,7 +47,7 @@ export class SimDisk {
       this.lastFound = directory;
       return record;
     }
-    return undefined;
+    return media.environments.get(this.framedPlace)?.values.get(index);
   }
 
   /** Term of the entry that is durable at `index`, 0 when none is. */
@@ -67,6 +69,7 @@ export class SimDisk {
     this.isCovered = false;
     const found: { place: string; stored: StoredEnvironment; key: number }[] = [];
     for (const [place, stored] of this.media.environments) {
+      if (place === this.framedPlace) continue;
       for (const key of stored.values.keys()) found.push({ place, stored, key });
     }
     const kind = found.filter(({ place }) => place.endsWith('/state') === isState);

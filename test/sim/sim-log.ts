@@ -28,6 +28,8 @@ import type { World } from './world.js';
 const HELD_POLL_US = 1_000;
 /** Steps of the media that a group of append requests can take before it is surely done. */
 const STEPS_MAX = 8;
+/** A small tail, so that a run sees many laps. */
+const TAIL_BLOCKS = 8;
 
 /** What a start found. */
 export interface OpenedSimLog {
@@ -104,8 +106,7 @@ class Group implements RequestSource, GroupEvents {
   }
 
   release(): void {
-    this.orders = 0;
-    this.fromIndex = 0;
+    // Each request has memory of its own.
   }
 
   beforeWrite(): void {
@@ -116,6 +117,8 @@ class Group implements RequestSource, GroupEvents {
     const { log, orders } = this;
     if (this.fromIndex > 0) log.noteStored(this.fromIndex);
     this.tell.push(() => log.tellDurable(appendId, orders));
+    this.orders = 0;
+    this.fromIndex = 0;
   }
 
   onRead(readId: number, records: OpenedDirectory['tail']): void {
@@ -164,6 +167,11 @@ export class SimLog implements LogPort {
   /** As LmdbLog.dropBefore. */
   dropBefore(before: number, done: (firstIndex: number) => void): void {
     this.put({ kind: 'drop', callId: this.call(done), before });
+  }
+
+  /** As LmdbLog.useTail. */
+  useTail(): void {
+    this.put({ kind: 'tail', callId: this.call(() => undefined), blocks: TAIL_BLOCKS });
   }
 
   noteStored(fromIndex: number): void {

@@ -220,6 +220,10 @@ export const SERVE_ROWS = {
     'no-ballast',
     'reserve no disk space against a full disk; for development and tests',
   ),
+  noWriteAheadTail: toggle(
+    'no-write-ahead-tail',
+    'acknowledge a write only after its LMDB commit, which makes a lone request slower',
+  ),
   spansUrl: optional(
     'otlp-endpoint',
     { placeholder: 'URL', parse: parseCollectorUrl },

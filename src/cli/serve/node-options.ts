@@ -105,6 +105,7 @@ export function readServeOptions(
     compaction: readCompaction(flags, errors),
     scrub: { bytesPerSecond: flags.scrubBytesPerSecond, pauseMs: flags.scrubPauseMs },
     hasBallast: !flags.noBallast,
+    usesWriteAheadTail: !flags.noWriteAheadTail,
     ...readSpans(flags.spansUrl, environment),
   };
   // The two lists have become `addresses.members`.

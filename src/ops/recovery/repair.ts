@@ -30,6 +30,7 @@ import { createSegment } from '../../storage/log/segmented-log.js';
 import type { StateRecord } from '../../storage/log/state-record.js';
 import type { OnProgress } from '../../storage/progress.js';
 import { logDirectory } from '../../storage/scrub/paths.js';
+import { readIdentity } from '../../storage/scrub/state-check.js';
 import { loadSnapshot } from '../../storage/snapshots/restore.js';
 import {
   incomingPath,
@@ -39,6 +40,7 @@ import {
   snapshotPath,
 } from '../../storage/snapshots/snapshot-directory.js';
 import { syncDirectory } from '../../storage/sync-directory.js';
+import { createTail } from '../../storage/tail/write-ahead-tail.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
@@ -157,6 +159,8 @@ export function adoptSnapshot(
   moveInto(aside, logDirectory(dataDirectory));
   fs.mkdirSync(logDirectory(dataDirectory));
   syncDirectory(dataDirectory);
+  const { state } = readIdentity(dataDirectory);
+  if (state?.hasTail) createTail(logDirectory(dataDirectory), state.diskId);
   createSegment(logDirectory(dataDirectory), index + 1, SEGMENT_BYTES_MAX).close();
   return aside;
 }

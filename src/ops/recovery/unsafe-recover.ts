@@ -19,7 +19,8 @@ import { dataFile } from '../../storage/log/environment.js';
 import type { OnProgress } from '../../storage/progress.js';
 import { checkDirectory, type DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { FaultKind } from '../../storage/scrub/fault.js';
-import { listLog } from '../../storage/scrub/paths.js';
+import { listLog, logDirectory } from '../../storage/scrub/paths.js';
+import { tailPath } from '../../storage/tail/tail-file.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -208,9 +209,9 @@ async function recoverLocked(plan: RecoverPlan) {
 
 /** When the log of a data directory was last written, in seconds since 1970. */
 function lastWrittenAt(dataDirectory: string): number {
-  const times = listLog(dataDirectory).map(
-    ({ directory }) => fs.statSync(dataFile(directory)).mtimeMs,
-  );
+  const segments = listLog(dataDirectory).map(({ directory }) => dataFile(directory));
+  const files = [...segments, tailPath(logDirectory(dataDirectory))];
+  const times = files.map((file) => fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0);
   return Math.floor(Math.max(0, ...times) / MS_PER_S);
 }
 

@@ -1,7 +1,9 @@
-/** Finds the segments and snapshots in a data directory that are not encrypted. It needs no key. */
+/** Finds the files of a data directory whose records are not encrypted. It needs no key. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { PageDamage, PageFile } from '../scrub/page-file.js';
+import { hasPlainRecords } from '../tail/frames.js';
+import { TAIL_FILE } from '../tail/tail-file.js';
 import { ENVELOPE_HEADER_BYTES, looksEncrypted } from './cipher.js';
 
 const DIRECTORIES = /^(log|history|snapshots|(damaged|snapshot|incoming|draft)-\d+)$/;
@@ -51,6 +53,7 @@ function findAt(location: string, isAside: boolean): string[] {
   try {
     if (name.startsWith('chunk-')) return (isPlainChunk(location) ?? isAside) ? [location] : [];
     if (name.startsWith('segment-')) return (isPlainSegment(location) ?? isAside) ? [location] : [];
+    if (name === TAIL_FILE) return hasPlainRecords(fs.readFileSync(location)) ? [location] : [];
     return DIRECTORIES.test(name) ? findIn(location, mayBePlain) : [];
   } catch (error) {
     // A stray file or another user's directory must not keep a node from starting.
@@ -59,7 +62,7 @@ function findAt(location: string, isAside: boolean): string[] {
   }
 }
 
-/** The paths of the segments and chunks that may hold plain text, sorted. */
+/** The paths of the segments, tails and chunks that may hold plain text, sorted. */
 export function findPlainFiles(dataDirectory: string): string[] {
   return findIn(dataDirectory, false).sort();
 }

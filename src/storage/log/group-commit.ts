@@ -8,6 +8,7 @@ import type { Entry } from '../../core/raft/message.js';
 import { LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../../limits.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { LOG_GROUP_BYTES_MAX } from '../limits.js';
+import { BLOCK_BYTES } from '../tail/frames.js';
 import { corruptLog } from './log-error.js';
 import { type LogRequest, type PackedRecords, packRecords, RequestReader } from './protocol.js';
 import { listSegments } from './segment-files.js';
@@ -18,7 +19,7 @@ import { type LogBase, openSegmentedLog, type TermStart, type VerifyEvents } fro
 export interface RequestSource {
   /** The next request, or null if none waits. Its bytes are valid until release(). */
   next(): RequestReader | LogRequest | null;
-  /** Every append request returned so far is on disk. */
+  /** Every append request returned so far is in LMDB. */
   release(): void;
 }
 
@@ -50,11 +51,23 @@ export class GroupCommit {
       const item = this.source.next();
       if (item === null) {
         if (this.durableAppendId < 0) return true;
-        this.commit();
+        this.endGroup();
       } else if (item instanceof RequestReader) this.addRequest(item);
       else if (!this.handle(item)) return false;
-      if (this.groupBytes >= LOG_GROUP_BYTES_MAX) this.commit();
+      if (this.groupBytes >= LOG_GROUP_BYTES_MAX) this.endGroup();
     }
+  }
+
+  /** True while the tail has records that LMDB lacks. */
+  get isTailAhead(): boolean {
+    return this.log.hasPending;
+  }
+
+  /** Puts everything that was appended into LMDB. */
+  commit(): void {
+    this.endGroup();
+    this.log.commit();
+    this.source.release();
   }
 
   private addRequest(request: RequestReader): void {
@@ -71,13 +84,24 @@ export class GroupCommit {
     this.durableAppendId = request.appendId;
   }
 
-  private commit(): void {
+  private endGroup(): void {
     if (this.durableAppendId < 0) return;
-    this.log.commit();
+    this.log.persist();
     this.events.onDurable(this.durableAppendId);
     this.durableAppendId = -1;
     this.groupBytes = 0;
-    this.source.release();
+    if (!this.log.hasPending) this.source.release();
+  }
+
+  /** The file is durable before the mark that requires it, and the mark before the first frame. */
+  private useTail(blocks: number): void {
+    const { hasTail, diskId } = this.state.current;
+    if (this.log.tail === null) {
+      this.events.beforeWrite(blocks * BLOCK_BYTES);
+      this.log.addTail(diskId, blocks);
+    }
+    if (!hasTail) this.state.markTail();
+    this.log.usesTail = true;
   }
 
   /** Returns false after a close request. */
@@ -100,6 +124,7 @@ export class GroupCommit {
     }
     if (request.kind === 'drop') this.log.dropBefore(request.before);
     else if (request.kind === 'seal') this.log.seal();
+    else if (request.kind === 'tail') this.useTail(request.blocks);
     else this.state.saveBootstrapRecord(request.record);
     this.events.onDone(request.callId, this.log.firstIndex);
     return true;
@@ -167,7 +192,8 @@ export function openDirectory(options: DirectoryOptions, events: VerifyEvents): 
   // A bootstrapped node always has a segment. Without its log it must not vote.
   if (!hasLog && state.current.bootstrapRecord !== null)
     throw corruptLog(logDirectory, 'no segment is there');
-  const verified = openSegmentedLog(logDirectory, segmentBytesMax, snapshot, events, keys);
+  const { current } = state;
+  const verified = openSegmentedLog(logDirectory, segmentBytesMax, snapshot, events, keys, current);
   const { log, termStarts, commitIndex, memberships } = verified;
   return { state, log, termStarts, commitIndex, memberships, tail: readTail(log) };
 }

@@ -1,10 +1,11 @@
 /**
- * The log thread, the only writer of the LMDB files. After an error it reports to the main thread
+ * The log thread, the only writer of the log's files. After an error it reports to the main thread
  * and writes nothing more, because the disk's contents are unknown after a failed fsync.
  */
 import { setImmediate } from 'node:timers/promises';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { messageOf } from '../../collections/error-message.js';
+import { TAIL_SILENCE_MS } from '../limits.js';
 import { giveBallastBack } from './ballast.js';
 import {
   GroupCommit,
@@ -18,7 +19,7 @@ import { type LogReply, type LogRequest, RequestReader, type ThreadOptions } fro
 import { RingReader } from './request-ring.js';
 import { freeBytesOf, SpaceGuard } from './space-guard.js';
 
-/** Memory for the append requests of one group; what does not fit is allocated. */
+/** Memory for the append requests that LMDB lacks; what does not fit is allocated. */
 const ARENA_BYTES = 4 << 20;
 /** Minimum time between two turns of the thread's event loop. */
 const LOOP_ROUND_MS = 1_000;
@@ -27,7 +28,7 @@ function post(reply: LogReply, transfer: ArrayBuffer[] = []): void {
   parentPort!.postMessage(reply, transfer);
 }
 
-/** A bump allocator that is reset after each group. */
+/** A bump allocator that is reset after each LMDB commit. */
 class Arena {
   private readonly bytes = new Uint8Array(ARENA_BYTES);
   private used = 0;
@@ -66,9 +67,9 @@ class RingSource implements RequestSource {
     this.arena.release();
   }
 
-  /** Blocks until a request arrives. */
-  wait(): void {
-    this.ring.wait();
+  /** Blocks until a request arrives. False if none has within `timeoutMs`. */
+  wait(timeoutMs?: number): boolean {
+    return this.ring.wait(timeoutMs);
   }
 
   private takeRequest(): LogRequest {
@@ -135,7 +136,7 @@ async function serve(group: GroupCommit, source: RingSource): Promise<void> {
       await setImmediate();
       roundAtMs = performance.now();
     }
-    source.wait();
+    if (!source.wait(group.isTailAhead ? TAIL_SILENCE_MS : undefined)) group.commit();
   }
 }
 

@@ -13,7 +13,7 @@ import type { DataKeys } from '../encryption/cipher.js';
 import { planKeys, unlockDirectory } from '../encryption/directory-keys.js';
 import type { MasterKeys } from '../encryption/master-key.js';
 import { removeHistoryLeftovers } from '../history/history-directory.js';
-import { LOG_SILENCE_MS_MAX, LOG_THREAD_HEAP_MIB_MAX } from '../limits.js';
+import { LOG_SILENCE_MS_MAX, LOG_THREAD_HEAP_MIB_MAX, TAIL_BLOCKS } from '../limits.js';
 import { openSnapshots } from '../snapshots/snapshot-directory.js';
 import { DATA_DIRECTORY_MODE, isUnfinished, makeDirectories } from './directories.js';
 import { DirectoryLock } from './directory-lock.js';
@@ -152,6 +152,14 @@ export class LmdbLog implements LogPort {
   /** Resolves when all appends so far are in sealed segments, which other threads may read. */
   async seal(): Promise<void> {
     await this.call((callId) => ({ kind: 'seal', callId }));
+  }
+
+  /**
+   * From now on, small groups are acknowledged from the write-ahead tail. Versions without one can
+   * never open the directory again. Idempotent.
+   */
+  async useTail(): Promise<void> {
+    await this.call((callId) => ({ kind: 'tail', callId, blocks: TAIL_BLOCKS }));
   }
 
   /** Stores the bootstrap record with term and vote; resolves when it is durable. */

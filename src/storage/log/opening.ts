@@ -4,6 +4,7 @@ import path from 'node:path';
 import { type EncryptEvents, encryptFiles } from '../encryption/encrypt-files.js';
 import { writeKeysFile } from '../encryption/keys-file.js';
 import { syncDirectory, syncPath } from '../sync-directory.js';
+import { createTail } from '../tail/write-ahead-tail.js';
 import { type OpenedDirectory, openDirectory } from './group-commit.js';
 import type { OpenedLog, ThreadOptions } from './protocol.js';
 import type { VerifyEvents } from './verify.js';
@@ -43,6 +44,8 @@ function openUnderKeys(options: OpeningPlan, events: OpeningEvents): OpenedDirec
   opened.state.markEncrypted();
   opened.state.close();
   opened.log.close();
+  // The tail keeps plain records of earlier laps.
+  if (opened.log.tail) createTail(path.join(directory, 'log'), opened.state.current.diskId);
   encryptFiles(directory, keys, events);
   writeKeysFile(directory, change.after);
   return openDirectory({ ...options, keys: { ...keys, acceptsPlain: false } }, events);

@@ -35,6 +35,7 @@ export type LogRequest =
     }
   | { readonly kind: 'drop'; readonly callId: number; readonly before: number }
   | { readonly kind: 'seal'; readonly callId: number }
+  | { readonly kind: 'tail'; readonly callId: number; readonly blocks: number }
   | { readonly kind: 'bootstrap'; readonly callId: number; readonly record: Uint8Array }
   | { readonly kind: 'close' };
 

@@ -137,9 +137,9 @@ export class RingReader {
     this.advance(ALIGNMENT);
   }
 
-  /** Sleeps until there is a frame. The thread does nothing else meanwhile. */
-  wait(): void {
-    Atomics.wait(this.control, WRITTEN, this.position | 0);
+  /** Sleeps until there is a frame; false after `timeoutMs`. The thread does nothing meanwhile. */
+  wait(timeoutMs = Number.POSITIVE_INFINITY): boolean {
+    return Atomics.wait(this.control, WRITTEN, this.position | 0, timeoutMs) !== 'timed-out';
   }
 
   private advance(bytes: number): void {

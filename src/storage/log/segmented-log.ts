@@ -3,7 +3,8 @@
  * thrown here ends the node (I10).
  */
 import { assert } from '../../collections/assert.js';
-import { ENVELOPE_BYTES, type OptionalKeys } from '../encryption/cipher.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
+import { createTail, WriteAheadTail } from '../tail/write-ahead-tail.js';
 import { Environment } from './environment.js';
 import { corruptLog } from './log-error.js';
 import {
@@ -42,13 +43,20 @@ export class Segment {
 interface Pending {
   readonly index: number;
   readonly record: Uint8Array;
+  /** The record as it is written, which is encrypted if there are keys. */
+  readonly stored: Uint8Array;
 }
 
 export class SegmentedLog {
   private active: Environment;
   private reader: Environment | null = null;
-  /** Appended and not yet durable: the records lastIndex - pending.length + 1 … lastIndex. */
+  /** Appended and not yet in LMDB: the records lastIndex - pending.length + 1 … lastIndex. */
   private readonly pending: Pending[] = [];
+  /** How many of the pending records are durable in the tail. */
+  private framed = 0;
+  /** Null until the directory has a tail. One that is not in use must still be ended. */
+  tail: WriteAheadTail | null = null;
+  usesTail = false;
   private readonly header = new RecordHeader();
 
   /**
@@ -78,9 +86,18 @@ export class SegmentedLog {
     return this.newest.last;
   }
 
-  /**
-   * Adds the record of `index`; it is durable after commit. The record's checksums are set here.
-   */
+  /** True while LMDB lacks records. Their memory must not be reused until then. */
+  get hasPending(): boolean {
+    return this.pending.length > 0;
+  }
+
+  /** Durably creates the tail, of this many blocks. */
+  addTail(diskId: Uint8Array, blocks: number): void {
+    const empty = createTail(this.directory, diskId, blocks);
+    this.tail = new WriteAheadTail(this.directory, diskId, empty);
+  }
+
+  /** Adds the record of `index`, and sets its checksums. It is durable after persist or commit. */
   append(index: number, record: Uint8Array): void {
     assert(index === this.lastIndex + 1, 'log: indexes are contiguous');
     const term = termOfRecord(record);
@@ -88,23 +105,34 @@ export class SegmentedLog {
     if (this.newest.bytes >= this.segmentBytesMax) this.roll(index);
     this.lastCrc = sealRecord(record, this.lastCrc);
     this.lastTerm = term;
-    this.pending.push({ index, record });
+    const stored = encryptRecord(this.keys, index, record);
+    this.pending.push({ index, record, stored });
     this.newest.last = index;
-    this.newest.bytes += storedBytes(record.length + (this.keys ? ENVELOPE_BYTES : 0));
+    this.newest.bytes += storedBytes(stored.length);
   }
 
-  /** Makes everything appended durable, in one transaction. */
+  /** Makes everything appended durable: in the tail if it fits there, and otherwise in LMDB. */
+  persist(): void {
+    const { pending, framed } = this;
+    if (framed === pending.length) return;
+    const values = pending.slice(framed).map(({ stored }) => stored);
+    const run = { first: pending[framed]!.index, values };
+    if (this.usesTail && this.tail?.tryWrite(run, !this.keys)) this.framed = pending.length;
+    else this.commit();
+  }
+
+  /** Makes everything appended durable in LMDB, in one transaction. */
   commit(): void {
     if (this.pending.length === 0) return;
     assert(this.pending[0]!.index >= this.newest.first, 'log: a commit stays in one segment');
     assert(this.pending.at(-1)!.index === this.lastIndex, 'log: a commit ends at the last index');
     this.assertPendingChain();
     this.active.commit(() => {
-      for (const { index, record } of this.pending) {
-        this.active.put(index, encryptRecord(this.keys, index, record));
-      }
+      for (const { index, stored } of this.pending) this.active.put(index, stored);
     });
     this.pending.length = 0;
+    this.framed = 0;
+    this.tail?.rewind();
   }
 
   /**
@@ -114,8 +142,7 @@ export class SegmentedLog {
   truncate(from: number): void {
     if (from > this.lastIndex) return;
     assert(from >= this.firstIndex, 'log: no truncation below the first index');
-    this.commit();
-    this.closeReader();
+    this.prepareRemoval();
     while (this.segments.length > 1 && this.newest.first >= from) this.removeNewest();
     if (this.newest.last >= from) this.removeRecords(from);
     this.lastCrc = from > this.firstIndex ? this.headerOf(from - 1).crc : CHAIN_START;
@@ -128,8 +155,7 @@ export class SegmentedLog {
    * first, and one always exists. If a crash interrupts this, the next open completes it.
    */
   reset(base: number): void {
-    this.commit();
-    this.closeReader();
+    this.prepareRemoval();
     while (this.segments.length > 1) this.removeNewest();
     const oldest = this.newest;
     if (oldest.last >= oldest.first) this.removeRecords(oldest.first);
@@ -178,6 +204,7 @@ export class SegmentedLog {
   close(): void {
     this.closeReader();
     this.active.close();
+    this.tail?.close();
   }
 
   private get newest(): Segment {
@@ -190,6 +217,12 @@ export class SegmentedLog {
     this.active.close();
     this.active = createSegment(this.directory, first, this.segmentBytesMax);
     this.segments.push(new Segment(first, first - 1, 0));
+  }
+
+  private prepareRemoval(): void {
+    this.commit();
+    this.tail?.endLap();
+    this.closeReader();
   }
 
   private removeNewest(): void {

@@ -7,9 +7,10 @@ import { crc32 } from 'node:zlib';
 import { viewOf } from './record.js';
 import { getU64, setU64 } from './u64.js';
 
-const FORMAT = 1;
-/** The same layout in an encrypted directory, which versions without encryption thus refuse. */
-const FORMAT_ENCRYPTED = 2;
+/** The format is 1 plus these marks. A version refuses a directory with a mark that it lacks. */
+const ENCRYPTED = 1;
+const HAS_TAIL = 2;
+const FORMAT_MAX = 1 + ENCRYPTED + HAS_TAIL;
 const HEADER_BYTES = 41;
 const DISK_ID = 21;
 const NO_BOOTSTRAP_RECORD = 0xffff_ffff;
@@ -27,6 +28,8 @@ export interface StateRecord {
   readonly bootstrapRecord: Uint8Array | null;
   /** True if the directory's log and snapshots are encrypted. This record never is. */
   readonly isEncrypted?: boolean;
+  /** True if the log has a write-ahead tail, and is incomplete without it. */
+  readonly hasTail?: boolean;
 }
 
 /** The bytes of `state`, checksum included. */
@@ -34,7 +37,7 @@ export function encodeState(state: StateRecord): Uint8Array {
   const bootstrapRecord = state.bootstrapRecord ?? new Uint8Array(0);
   const bytes = new Uint8Array(HEADER_BYTES + bootstrapRecord.length);
   const view = viewOf(bytes);
-  view.setUint8(4, state.isEncrypted === true ? FORMAT_ENCRYPTED : FORMAT);
+  view.setUint8(4, 1 + (state.isEncrypted ? ENCRYPTED : 0) + (state.hasTail ? HAS_TAIL : 0));
   setU64(view, 5, state.term);
   view.setUint32(13, state.votedFor);
   view.setUint32(17, state.nodeId);
@@ -51,9 +54,8 @@ export function decodeState(bytes: Uint8Array): StateRecord | string {
   const view = viewOf(bytes);
   if (crc32(bytes.subarray(4)) !== view.getUint32(0)) return 'has a wrong checksum';
   const format = view.getUint8(4);
-  const isEncrypted = format === FORMAT_ENCRYPTED;
-  if (format !== FORMAT && !isEncrypted)
-    return `has format ${format}, wanted ${FORMAT} or ${FORMAT_ENCRYPTED}`;
+  if (format < 1 || format > FORMAT_MAX) return `has format ${format}, wanted 1 to ${FORMAT_MAX}`;
+  const marks = format - 1;
   const length = view.getUint32(37);
   const wanted = length === NO_BOOTSTRAP_RECORD ? 0 : length;
   if (bytes.length !== HEADER_BYTES + wanted) return 'has a bootstrap record of the wrong length';
@@ -63,6 +65,7 @@ export function decodeState(bytes: Uint8Array): StateRecord | string {
     nodeId: view.getUint32(17),
     diskId: bytes.slice(DISK_ID, DISK_ID + DISK_ID_BYTES),
     bootstrapRecord: length === NO_BOOTSTRAP_RECORD ? null : bytes.slice(HEADER_BYTES),
-    ...(isEncrypted ? { isEncrypted } : {}),
+    ...((marks & ENCRYPTED) !== 0 && { isEncrypted: true }),
+    ...((marks & HAS_TAIL) !== 0 && { hasTail: true }),
   };
 }

@@ -98,6 +98,10 @@ export class StateStore {
     this.save({ ...this.state, isEncrypted: true });
   }
 
+  markTail(): void {
+    this.save({ ...this.state, hasTail: true });
+  }
+
   close(): void {
     this.environment.close();
   }

@@ -6,6 +6,8 @@
 import fs from 'node:fs';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { tailPath } from '../tail/tail-file.js';
+import { readWriteAheadTail, type TailOwner, WriteAheadTail } from '../tail/write-ahead-tail.js';
 import { Environment, findDamage } from './environment.js';
 import { corruptLog } from './log-error.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from './record.js';
@@ -157,6 +159,42 @@ function verifyAll(
   return { segments, verifier };
 }
 
+/**
+ * Verifies the records that only the tail has, and commits them to the newest segment. They are
+ * copied as they are stored, so that a plain segment gets no encrypted record.
+ */
+function replayTail(
+  directory: string,
+  owner: TailOwner,
+  { segments, verifier }: Verified,
+): WriteAheadTail | null {
+  const file = tailPath(directory);
+  const found = readWriteAheadTail(directory, owner);
+  if (found === null) return null;
+  if (typeof found === 'string') throw corruptLog(file, found);
+  const next = verifier.last + 1;
+  if (found.first > next) throw corruptLog(file, `index ${next} is missing before the tail`);
+  const lacking = found.values.slice(next - found.first);
+  const segment = segments.at(-1)!;
+  for (const stored of lacking) {
+    const record = verifier.check(stored);
+    if (typeof record === 'string') {
+      throw corruptLog(file, `the record of index ${verifier.last + 1} ${record}`);
+    }
+    verifier.accept(record);
+    segment.last = verifier.last;
+    segment.bytes += storedBytes(stored.length);
+  }
+  if (lacking.length > 0) {
+    const environment = Environment.open(segmentDirectory(directory, segment.first));
+    environment.commit(() => {
+      for (const [at, stored] of lacking.entries()) environment.put(next + at, stored);
+    });
+    environment.close();
+  }
+  return new WriteAheadTail(directory, owner.diskId, found);
+}
+
 /** The term at `index`, 0 when the log does not hold it. */
 function termIn(verifier: Verifier, firstIndex: number, index: number): number {
   if (index < firstIndex || index > verifier.last) return 0;
@@ -176,6 +214,7 @@ export function openSegmentedLog(
   base: LogBase | null,
   events: VerifyEvents,
   keys?: OptionalKeys,
+  owner: TailOwner | null = null,
 ): VerifiedLog {
   fs.rmSync(`${directory}/draft`, { recursive: true, force: true });
   const baseIndex = base === null ? 0 : base.index;
@@ -185,8 +224,10 @@ export function openSegmentedLog(
     firsts = [baseIndex + 1];
   }
   const { segments, verifier } = verifyAll(directory, firsts, baseIndex, events, keys);
+  const tail = owner && replayTail(directory, owner, { segments, verifier });
   const { lastCrc, term, termStarts, commitIndex, memberships } = verifier;
   const log = new SegmentedLog(directory, segments, lastCrc, term, segmentBytesMax, keys);
+  log.tail = tail;
   const isBehind = base === null || log.firstIndex > baseIndex;
   if (isBehind || termIn(verifier, log.firstIndex, baseIndex) === base.term) {
     return { log, termStarts, commitIndex, memberships };

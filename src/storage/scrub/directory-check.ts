@@ -7,6 +7,7 @@ import fs from 'node:fs';
 import { hexOf } from '../../collections/bytes.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import type { OnProgress } from '../progress.js';
+import { tailPath } from '../tail/tail-file.js';
 import { FaultKind, type ScrubFault } from './fault.js';
 import {
   listHistory,
@@ -23,9 +24,11 @@ import {
   checkSegment,
   describeMissing,
   INITIAL_POINT,
+  RecordChain,
 } from './segment-check.js';
 import { checkSnapshot } from './snapshot-check.js';
 import { type Identity, readIdentity, statePath } from './state-check.js';
+import { type StoredRecord, tailRecordsAfter } from './tail-records.js';
 
 /** Faults beyond this many are only counted. */
 export const FAULTS_REPORTED_MAX = 64;
@@ -146,6 +149,24 @@ class DirectoryCheck {
     chain.end = point;
     return chain;
   }
+
+  /** Extends `log` by the records that only the write-ahead tail has, and returns them. */
+  checkTail(dataDirectory: string, { state }: Identity, log: SegmentChain): StoredRecord[] {
+    if (log.segments === 0) return [];
+    const file = tailPath(logDirectory(dataDirectory));
+    const onFault = (index: number, found: string) => this.fault(FaultKind.Log, file, index, found);
+    const records = tailRecordsAfter(dataDirectory, state, log.end.index);
+    if (typeof records === 'string') {
+      onFault(0, records);
+      return [];
+    }
+    const isOldest = log.end.index < log.first;
+    const chain = new RecordChain(log.end, { onFault }, isOldest, this.options.keys);
+    for (const [index, stored] of records) chain.take(index, stored);
+    this.committedIndex = Math.max(this.committedIndex, chain.commitIndex);
+    log.end = chain.point;
+    return records;
+  }
 }
 
 interface SegmentChain {
@@ -234,12 +255,13 @@ export function checkDirectory(
     check.fault(FaultKind.History, kept.at(-1)!.directory, history.end.index + 1, found);
   }
   const log = check.checkChain(own, isJoined ? history.end : null, check.startIndex + 1);
+  const tail = check.checkTail(dataDirectory, identity, log);
   checkStart(check, dataDirectory, log, identity);
   const { snapshots, committedIndex, faults, remarks, bytes } = check;
   const lastIndex = log.segments === 0 ? 0 : log.end.index;
   const at = options.at ?? Number.POSITIVE_INFINITY;
   const { keys, onProgress } = options;
-  const task = { dataDirectory, keys, snapshots, committedIndex, lastIndex, onProgress };
+  const task = { dataDirectory, keys, snapshots, tail, committedIndex, lastIndex, onProgress };
   const replay =
     bootstrapRecord === null ? null : replayDirectory({ ...task, bootstrapRecord }, check, { at });
   return {

@@ -18,6 +18,7 @@ import { readManifest } from '../snapshots/snapshot-files.js';
 import { FaultKind, type ScrubFault } from './fault.js';
 import { PageDamage, PageFile } from './page-file.js';
 import { listHistory, listLog, type SegmentPath, type SnapshotPath } from './paths.js';
+import type { StoredRecord } from './tail-records.js';
 
 /** The values by which two nodes' states are compared. */
 export interface StatePoint {
@@ -47,6 +48,8 @@ export interface ReplayTask {
   readonly bootstrapRecord: BootstrapRecord;
   /** The intact snapshots, ascending. */
   readonly snapshots: readonly SnapshotPath[];
+  /** The records after those of the segments. */
+  readonly tail: readonly StoredRecord[];
   readonly committedIndex: number;
   /** The last entry that is there, 0 without one. */
   readonly lastIndex: number;
@@ -64,25 +67,29 @@ interface StoredEntry {
 }
 
 /** The consecutive entries after `from`, up to the first damage. */
-function* entriesAfter({ dataDirectory, keys }: ReplayTask, from: number): Generator<StoredEntry> {
-  const segmentPaths = [...listHistory(dataDirectory), ...listLog(dataDirectory)];
+function* entriesAfter(task: ReplayTask, from: number): Generator<StoredEntry> {
   const header = new RecordHeader();
   let last = from;
-  for (const [at, segment] of segmentPaths.entries()) {
-    const next = segmentPaths[at + 1]?.first ?? Number.POSITIVE_INFINITY;
-    if (next <= last + 1) continue;
-    if (segment.first > last + 1) return;
-    for (const [index, stored] of recordsOf(segment)) {
-      if (index <= last) continue;
-      const record = header.open(keys, index, stored);
-      if (index !== last + 1 || typeof record === 'string') return;
-      last = index;
-      yield { index, term: header.term, data: record.subarray(RECORD_HEADER_BYTES) };
-    }
+  for (const [index, stored] of recordsFrom(task, from + 1)) {
+    if (index <= last) continue;
+    const record = header.open(task.keys, index, stored);
+    if (index !== last + 1 || typeof record === 'string') return;
+    last = index;
+    yield { index, term: header.term, data: record.subarray(RECORD_HEADER_BYTES) };
   }
 }
 
-function* recordsOf({ directory }: SegmentPath): Generator<readonly [number, Uint8Array]> {
+/** Skips the segments that end before `first`. */
+function* recordsFrom({ dataDirectory, tail }: ReplayTask, first: number): Generator<StoredRecord> {
+  const segmentPaths = [...listHistory(dataDirectory), ...listLog(dataDirectory)];
+  for (const [at, segment] of segmentPaths.entries()) {
+    if ((segmentPaths[at + 1]?.first ?? Number.POSITIVE_INFINITY) > first)
+      yield* recordsOf(segment);
+  }
+  yield* tail;
+}
+
+function* recordsOf({ directory }: SegmentPath): Generator<StoredRecord> {
   let file: PageFile;
   try {
     file = PageFile.open(directory);

@@ -41,7 +41,7 @@ export interface SegmentReading {
   readonly hasChanged: boolean;
 }
 
-class RecordChain {
+export class RecordChain {
   records = 0;
   commitIndex = 0;
   isGapExplained = false;

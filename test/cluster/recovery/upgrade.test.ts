@@ -169,10 +169,10 @@ async function upgradeAndBack(t: Test): Promise<void> {
   programs.set(CANARY, oldProgram);
   await cluster.terminate(CANARY);
   cluster.launchOnly(CANARY);
-  // By the others, or by itself when its own snapshot or log is of the new level already. This
-  // oldest build does not check the level of an entry, and stops at the first one of format 2.
+  // By the others, or by itself when its own files are of the new level already. This oldest
+  // build does not check the level of an entry, and stops at the first one of format 2.
   const refusal =
-    /node 2 has feature level 1, wanted at least \d|which this build does not know|is well formed/;
+    /level 1, wanted at least \d|which this build does not know|is well formed|has format 3/;
   await waitFor('words of the refusal', () => refusal.test(cluster.output(CANARY)));
   await cluster.kill(CANARY);
   programs.set(CANARY, NEW_PROGRAM);

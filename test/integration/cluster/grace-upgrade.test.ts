@@ -82,8 +82,8 @@ async function upgrade(t: Test): Promise<void> {
   await cluster.terminate(NODES);
   upgraded.delete(NODES);
   cluster.launchOnly(NODES);
-  t.equal(await cluster.ended(NODES), 'status 78');
-  t.match(cluster.output(NODES), `feature level ${FEATURE_LEVEL_MAX}; this build knows up to 4`);
+  t.equal(await cluster.ended(NODES), 'status 74');
+  t.match(cluster.output(NODES), 'the record has format 3, wanted 1');
 }
 
 testWithOldBuild(t, 'a restored cluster of feature level 4 moves to the newest level', upgrade);

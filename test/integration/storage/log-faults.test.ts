@@ -12,11 +12,15 @@ const WRITER = 'test/unit/storage/log/log-writer.ts';
 const SILENCE_MS = 3_000;
 
 t.test('on a disk that fails or fills up the node ends and never retries', async (t) => {
-  for (const code of ['EIO', 'ENOSPC'] as const) {
+  const cases = ['on', 'off'].flatMap((tail) => [
+    [tail, 'EIO'] as const,
+    [tail, 'ENOSPC'] as const,
+  ]);
+  for (const [tail, code] of cases) {
     const directory = t.testdir({ data: {} });
     const shim = new Shim(directory);
     const words = [path.join(directory, 'data'), '2000', '4'];
-    const child = new Child(t, WRITER, words, shim.environment);
+    const child = new Child(t, WRITER, words, { ...shim.environment, LOG_WRITER_TAIL: tail });
     await child.reach('durable', 20);
     shim.fail(code);
     const { signal } = await child.ended;
@@ -36,9 +40,9 @@ t.test('a disk that stays silent ends the node, one that is slow does not', asyn
   const words = [path.join(directory, 'data'), '2000', '4', String(64 << 20), String(SILENCE_MS)];
   const child = new Child(t, WRITER, words, shim.environment);
   await child.reach('durable', 20);
-  shim.delay(100);
+  shim.delay(200);
   const slow = child.last('durable');
-  // At most four entries a commit, of 200 ms: slow for longer than it may be silent.
+  // At most four entries a write, of 200 ms: slow for longer than it may be silent.
   await child.reach('durable', slow + 80);
   shim.hold();
   const { signal } = await child.ended;

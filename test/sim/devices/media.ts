@@ -192,7 +192,11 @@ function install(): void {
 type Call = (...words: unknown[]) => unknown;
 
 /** Replaces `target[name]` for paths of simulated media; the real one keeps all others. */
-function divert(target: object, name: string, answer: (media: Media, words: unknown[]) => unknown) {
+export function divert(
+  target: object,
+  name: string,
+  answer: (media: Media, words: unknown[]) => unknown,
+) {
   const real = Reflect.get(target, name) as Call;
   const diverted = function (this: unknown, ...words: unknown[]): unknown {
     const [path] = words;

@@ -62,8 +62,20 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'storage: an order is told durable before its commit',
     file: 'storage/log/group-commit.ts',
-    find: 'this.log.commit();\n    this.events.onDurable(this.durableAppendId);',
-    replace: 'this.events.onDurable(this.durableAppendId);\n    this.log.commit();',
+    find: 'this.log.persist();\n    this.events.onDurable(this.durableAppendId);',
+    replace: 'this.events.onDurable(this.durableAppendId);\n    this.log.persist();',
+  },
+  {
+    name: 'storage: a cut leaves its records in the write-ahead tail',
+    file: 'storage/log/segmented-log.ts',
+    find: 'this.tail?.endLap();',
+    replace: '',
+  },
+  {
+    name: 'storage: a start ignores the write-ahead tail',
+    file: 'storage/log/verify.ts',
+    find: 'found.values.slice(next - found.first)',
+    replace: 'found.values.slice(0, 0)',
   },
   {
     name: 'storage: a wiped disk is let in by its old node id',

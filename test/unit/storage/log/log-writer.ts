@@ -2,7 +2,8 @@
  * A process that writes to a log until it is killed, for the tests of crashes and of bad disks.
  *
  * Arguments: directory, bytes of an entry, append requests in flight, [segment bytes, [silence
- * ms]]. Prints `open <last index>` and then `durable <last index>` for each notice.
+ * ms]]. Prints `open <last index>` and then `durable <last index>` for each notice. It uses the
+ * write-ahead tail unless LOG_WRITER_TAIL is `off`.
  */
 import { writeSync } from 'node:fs';
 import { openLog } from '../../../../src/storage/log/log.js';
@@ -33,6 +34,7 @@ async function main(): Promise<void> {
     segmentBytesMax: Number(segmentBytes ?? 64 << 20),
     silenceMsMax: Number(silenceMs ?? 20_000),
   });
+  if (process.env['LOG_WRITER_TAIL'] !== 'off') await log.useTail();
   let last = state.lastIndex;
   let appendId = last;
   const give = () => {

@@ -11,7 +11,7 @@ import { sized } from '../../../repo/size.js';
 
 let directories = 0;
 
-function makeStorage(directory: string, segmentBytesMax: number) {
+function makeStorage(directory: string, segmentBytesMax: number, usesTail = false) {
   directories += 1;
   const own = path.join(directory, String(directories));
   return {
@@ -22,6 +22,7 @@ function makeStorage(directory: string, segmentBytesMax: number) {
         segmentBytesMax,
         onFatal: (reason) => t.fail(reason),
       });
+      if (usesTail) await log.useTail();
       return { log, state, setEvents: log.setEvents.bind(log) };
     },
   };
@@ -36,4 +37,9 @@ t.test('the log conforms with segments of full size', async (t) => {
   const directory = t.testdir({});
   logConformance(t, () => makeStorage(directory, 64 << 20), sized(1, 3));
   t.teardown(() => fs.rmSync(directory, { recursive: true, force: true }));
+});
+
+t.test('the log conforms with a write-ahead tail', async (t) => {
+  const directory = t.testdir({});
+  logConformance(t, () => makeStorage(directory, 20_000, true), sized(1, 6));
 });

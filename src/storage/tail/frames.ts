@@ -1,0 +1,187 @@
+/**
+ * The disk format of the write-ahead tail, which must never change. A frame is whole blocks of 4
+ * KiB. Each of its 512-byte sectors has, big-endian: u32 CRC of the rest, u64 lap, u8 first block
+ * of the frame, u8 blocks of the frame, u8 1 if it has unencrypted records, a zero, and 496 bytes
+ * of payload. The payload is u64 first index, u32 count, and each stored record after its u32
+ * length. The CRC's seed is the CRC of the disk id, xor blocks of the file × 2^16 + sector number.
+ */
+import { crc32 } from 'node:zlib';
+import { TAIL_BLOCKS, TAIL_FRAME_BLOCKS_MAX } from '../limits.js';
+import { viewOf } from '../log/record.js';
+import { getU64, setU64 } from '../log/u64.js';
+
+export const SECTOR_BYTES = 512;
+export const BLOCK_BYTES = 4_096;
+export const FRAME_BYTES_MAX = TAIL_FRAME_BLOCKS_MAX * BLOCK_BYTES;
+const SECTORS_PER_BLOCK = BLOCK_BYTES / SECTOR_BYTES;
+
+/** Offsets in a sector. */
+const LAP = 4;
+const FRAME = 12;
+const BLOCKS = 13;
+const IS_PLAIN = 14;
+const PAYLOAD = 16;
+const SECTOR_PAYLOAD_BYTES = SECTOR_BYTES - PAYLOAD;
+const BLOCK_PAYLOAD_BYTES = SECTORS_PER_BLOCK * SECTOR_PAYLOAD_BYTES;
+
+/** Offsets in a payload. */
+const COUNT = 8;
+const RECORDS = 12;
+const LENGTH_BYTES = 4;
+
+/** Consecutive records from the index `first` on, as LMDB stores them. */
+export interface Run {
+  readonly first: number;
+  readonly values: readonly Uint8Array[];
+}
+
+export const EMPTY_RUN: Run = { first: 0, values: [] };
+
+export interface TailContents extends Run {
+  /** The highest lap of any sector. Only its frames count. */
+  readonly lap: number;
+  readonly blocks: number;
+}
+
+/** A sector is valid only at its own place, in a file of this size on this disk. */
+function saltOf(diskId: Uint8Array, fileBlocks: number): number {
+  return crc32(diskId) ^ (fileBlocks << 16);
+}
+
+/** The blocks that a frame of these records needs. */
+export function blocksFor({ values }: Run): number {
+  let bytes = RECORDS;
+  for (const value of values) bytes += LENGTH_BYTES + value.length;
+  return Math.ceil(bytes / BLOCK_PAYLOAD_BYTES);
+}
+
+export class FrameEncoder {
+  private readonly salt: number;
+  private readonly view: DataView;
+  private readonly payload = new Uint8Array(TAIL_FRAME_BLOCKS_MAX * BLOCK_PAYLOAD_BYTES);
+  private readonly payloadView = viewOf(this.payload);
+  /** For each sector: its share of the payload, and the bytes that its checksum covers. */
+  private readonly parts: readonly { readonly share: Uint8Array; readonly checked: Uint8Array }[];
+
+  /** @param target FRAME_BYTES_MAX bytes, whose beginning receives each frame */
+  constructor(
+    private readonly target: Uint8Array,
+    diskId: Uint8Array,
+    fileBlocks: number,
+  ) {
+    this.salt = saltOf(diskId, fileBlocks);
+    this.view = viewOf(target);
+    this.parts = Array.from({ length: FRAME_BYTES_MAX / SECTOR_BYTES }, (_, at) => ({
+      share: this.payload.subarray(at * SECTOR_PAYLOAD_BYTES, (at + 1) * SECTOR_PAYLOAD_BYTES),
+      checked: target.subarray(at * SECTOR_BYTES + LAP, (at + 1) * SECTOR_BYTES),
+    }));
+  }
+
+  /** Encodes the frame that begins at `block`, and returns its length in bytes. */
+  encode(lap: number, block: number, run: Run, isPlain: boolean): number {
+    const { target, view } = this;
+    const blocks = blocksFor(run);
+    this.payload.fill(0, this.pack(run), blocks * BLOCK_PAYLOAD_BYTES);
+    for (let sector = 0; sector < blocks * SECTORS_PER_BLOCK; sector += 1) {
+      const { share, checked } = this.parts[sector]!;
+      const at = sector * SECTOR_BYTES;
+      setU64(view, at + LAP, lap);
+      target[at + FRAME] = block;
+      target[at + BLOCKS] = blocks;
+      target[at + IS_PLAIN] = Number(isPlain);
+      target.set(share, at + PAYLOAD);
+      view.setUint32(at, crc32(checked, (this.salt ^ (block * SECTORS_PER_BLOCK + sector)) >>> 0));
+    }
+    return blocks * BLOCK_BYTES;
+  }
+
+  /** Returns where the payload ends. */
+  private pack({ first, values }: Run): number {
+    setU64(this.payloadView, 0, first);
+    this.payloadView.setUint32(COUNT, values.length);
+    let at = RECORDS;
+    for (const value of values) {
+      this.payloadView.setUint32(at, value.length);
+      this.payload.set(value, at + LENGTH_BYTES);
+      at += LENGTH_BYTES + value.length;
+    }
+    return at;
+  }
+}
+
+/** The contents of a new file, in which each block is an empty frame of lap 0. */
+export function emptyTail(diskId: Uint8Array, blocks: number): Uint8Array {
+  const bytes = new Uint8Array(blocks * BLOCK_BYTES);
+  const frame = new Uint8Array(FRAME_BYTES_MAX);
+  const encoder = new FrameEncoder(frame, diskId, blocks);
+  for (let block = 0; block < blocks; block += 1) {
+    bytes.set(frame.subarray(0, encoder.encode(0, block, EMPTY_RUN, false)), block * BLOCK_BYTES);
+  }
+  return bytes;
+}
+
+function sectorsOf(bytes: Uint8Array): Uint8Array[] {
+  return Array.from({ length: Math.floor(bytes.length / SECTOR_BYTES) }, (_, at) =>
+    bytes.subarray(at * SECTOR_BYTES, (at + 1) * SECTOR_BYTES),
+  );
+}
+
+function lapOf(sector: Uint8Array): number {
+  return getU64(viewOf(sector), LAP);
+}
+
+/** The records of one whole frame. Null if they exceed it. */
+export function decodeFrame(frame: Uint8Array): Run | null {
+  const joined = Buffer.concat(sectorsOf(frame).map((sector) => sector.subarray(PAYLOAD)));
+  const payload = new Uint8Array(joined);
+  const view = viewOf(payload);
+  const values: Uint8Array[] = [];
+  for (let left = view.getUint32(COUNT), at = RECORDS; left > 0; left -= 1) {
+    const start = at + LENGTH_BYTES;
+    if (start > payload.length) return null;
+    at = start + view.getUint32(at);
+    if (at > payload.length) return null;
+    values.push(payload.subarray(start, at));
+  }
+  return { first: getU64(view, 0), values };
+}
+
+/**
+ * The records of the newest lap, or a description of the damage. A power cut leaves each sector of
+ * the last frame wholly old or wholly new. Such a frame was never acknowledged, and is dropped. A
+ * wrong checksum is never the result of a power cut.
+ */
+export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents | string {
+  const blocks = bytes.length / BLOCK_BYTES;
+  if (!Number.isInteger(blocks) || blocks < 1 || blocks > TAIL_BLOCKS) {
+    return `it has ${bytes.length} bytes, wanted ${TAIL_BLOCKS * BLOCK_BYTES}`;
+  }
+  const salt = saltOf(diskId, blocks);
+  const sectors = sectorsOf(bytes);
+  const damaged = sectors.findIndex(
+    (sector, at) => crc32(sector.subarray(LAP), (salt ^ at) >>> 0) !== viewOf(sector).getUint32(0),
+  );
+  if (damaged >= 0) return `sector ${damaged} has a wrong checksum`;
+  const lap = Math.max(...sectors.map(lapOf));
+  const frames = sectors.map((sector) => (lapOf(sector) === lap ? sector[FRAME]! : -1));
+  const values: Uint8Array[] = [];
+  let [first, block] = [0, 0];
+  while (block < blocks) {
+    const start = block * SECTORS_PER_BLOCK;
+    const end = start + sectors[start]![BLOCKS]! * SECTORS_PER_BLOCK;
+    if (end === start || frames.slice(start, end).some((frame) => frame !== block)) break;
+    const run = decodeFrame(bytes.subarray(start * SECTOR_BYTES, end * SECTOR_BYTES));
+    if (values.length === 0) first = run?.first ?? 0;
+    if (run?.first !== first + values.length) return `the frame at block ${block} is malformed`;
+    values.push(...run.values);
+    block = end / SECTORS_PER_BLOCK;
+  }
+  // A frame is begun only when the one before it is durable.
+  if (frames.some((frame) => frame > block)) return `the frame at block ${block} is incomplete`;
+  return { lap, blocks, first, values };
+}
+
+/** True if a sector of any lap has a part of an unencrypted record. */
+export function hasPlainRecords(bytes: Uint8Array): boolean {
+  return sectorsOf(bytes).some((sector) => sector[IS_PLAIN] === 1);
+}

@@ -1,0 +1,239 @@
+/** A log with a write-ahead tail on real files. A copy of an open directory stands for a kill. */
+import fs from 'node:fs';
+import path from 'node:path';
+import t from 'tap';
+import { adoptSnapshot } from '../../../../src/ops/recovery/repair.js';
+import { unlockDirectory } from '../../../../src/storage/encryption/directory-keys.js';
+import { generateKeyFile, type MasterKeys } from '../../../../src/storage/encryption/master-key.js';
+import { findPlainFiles } from '../../../../src/storage/encryption/plain-files.js';
+import { GroupCommit } from '../../../../src/storage/log/group-commit.js';
+import { planOpening } from '../../../../src/storage/log/log.js';
+import { openFiles } from '../../../../src/storage/log/opening.js';
+import {
+  type LogRequest,
+  requestBytes,
+  unpackEntries,
+  writeRequest,
+} from '../../../../src/storage/log/protocol.js';
+import { checkDirectory } from '../../../../src/storage/scrub/directory-check.js';
+import { listLog } from '../../../../src/storage/scrub/paths.js';
+import {
+  incomingPath,
+  snapshotPath,
+} from '../../../../src/storage/snapshots/snapshot-directory.js';
+import { readManifest } from '../../../../src/storage/snapshots/snapshot-files.js';
+import { BLOCK_BYTES } from '../../../../src/storage/tail/frames.js';
+import type { SnapshotManifest } from '../../../../src/wire/disk/snapshot-manifest.js';
+import { makeEntries, plain, type RequestFields } from '../../../conformance/log-driver.js';
+import { filesContaining, storedIn } from '../encryption/disk-contents.js';
+import { flipAt, makeFixture } from '../scrub/scrub-fixture.js';
+import { lockEntry, machineWith } from '../snapshots/snapshot-maker.js';
+
+const ignore = (): void => undefined;
+const EVENTS = { beforeWrite: ignore, onDurable: ignore, onRead: ignore, onDone: ignore };
+const BLOCKS = 32;
+const root = t.testdir({});
+const keysOf = (name: string, previous?: MasterKeys): MasterKeys => {
+  const current = generateKeyFile(path.join(root, name));
+  return { current, previous: previous ? [previous.current] : [], problems: [] };
+};
+const TEMPLATE = await makeFixture(t, { directory: path.join(root, 'template'), last: 10 });
+
+function copyOf(directory: string): string {
+  const copy = fs.mkdtempSync(path.join(root, 'copy-'));
+  fs.cpSync(directory, copy, { recursive: true });
+  return copy;
+}
+
+/** The log thread's work, on this thread and without its timer. */
+function open(directory: string, masterKeys: MasterKeys | null = null) {
+  const { plan } = planOpening({ directory, nodeId: 1, masterKeys, segmentBytesMax: 1 << 20 });
+  const { state, log, found } = openFiles(plan, { ...EVENTS, onNote: ignore, onProgress: ignore });
+  const queue: LogRequest[] = [];
+  const source = { next: () => queue.shift() ?? null, release: ignore };
+  const group = new GroupCommit(source, EVENTS, state, log);
+  const ask = (request: LogRequest): unknown => queue.push(request) && group.run();
+  const append = (fields: RequestFields): void => {
+    const none = { resetTo: 0, truncateFrom: 0, entries: [], hardState: null, commitIndex: 0 };
+    const request = { ...none, ...fields, appendId: 1 };
+    const bytes = new Uint8Array(requestBytes(request));
+    writeRequest(bytes, new DataView(bytes.buffer), 0, request);
+    ask(bytes.buffer);
+  };
+  const kill = (): string => {
+    const copy = copyOf(directory);
+    ask({ kind: 'close' });
+    return copy;
+  };
+  return { found, ask, append, kill };
+}
+
+function withTail(masterKeys: MasterKeys | null = null) {
+  const opened = open(copyOf(TEMPLATE), masterKeys);
+  opened.ask({ kind: 'tail', callId: 1, blocks: BLOCKS });
+  return opened;
+}
+
+/** Entries 1 to 10 are in LMDB, and each of 11 to 13 is in a frame. */
+function killed(masterKeys: MasterKeys | null = null): string {
+  const { append, kill } = withTail(masterKeys);
+  for (const index of [11, 12, 13]) append({ entries: [lockEntry(index)], commitIndex: index - 1 });
+  return kill();
+}
+
+function recordsInLmdb(directory: string): number {
+  return listLog(directory).flatMap((segment) => storedIn(segment.directory)).length;
+}
+
+/** The entries that a start finds. */
+function entriesOf(directory: string, masterKeys: MasterKeys | null = null): string[] {
+  const { found, ask } = open(directory, masterKeys);
+  ask({ kind: 'close' });
+  return plain(unpackEntries(found.tail));
+}
+
+const ALL = plain(Array.from({ length: 13 }, (_, at) => lockEntry(at + 1)));
+const KILLED = killed();
+const tailOf = (directory: string): string => path.join(directory, 'log/tail');
+
+t.test('a start moves into LMDB what only the tail has', async (t) => {
+  const directory = copyOf(KILLED);
+  t.equal(recordsInLmdb(directory), 10);
+  t.strictSame(entriesOf(directory), ALL);
+  t.equal(recordsInLmdb(directory), 13);
+  t.strictSame(entriesOf(directory), ALL, 'and the next start adds nothing');
+});
+
+t.test('verify and unsafe-recover see those entries without a start', async (t) => {
+  const { faults, log, committedIndex, replay } = checkDirectory(KILLED);
+  t.strictSame([faults, log.last, committedIndex], [[], 13, 12]);
+  t.equal(replay?.end.digest, machineWith(13).digest());
+});
+
+t.test('a start that does not use the tail replays it, and then writes only LMDB', async (t) => {
+  const { append, kill } = open(copyOf(KILLED));
+  append({ entries: [lockEntry(14)] });
+  t.equal(recordsInLmdb(kill()), 14);
+});
+
+t.test('LMDB gets everything with a large group, a full tail, a read or a seal', async (t) => {
+  const small = (index: number) => ({ entries: makeEntries(index, index, 1) });
+  const causes: Record<string, (log: ReturnType<typeof open>) => unknown> = {
+    large: ({ append }) => append({ entries: makeEntries(12, 43, 1, 2_000) }),
+    full: ({ append }) => Array.from({ length: BLOCKS }, (_, at) => append(small(12 + at))),
+    read: ({ ask }) => ask({ kind: 'read', readId: 1, from: 1, to: 1, bytesMax: 1 }),
+    seal: ({ ask }) => ask({ kind: 'seal', callId: 2 }),
+  };
+  for (const [name, cause] of Object.entries(causes)) {
+    const log = withTail();
+    log.append(small(11));
+    cause(log);
+    const last = ['read', 'seal'].includes(name) ? 11 : 43;
+    log.append(small(last + 1));
+    const directory = log.kill();
+    t.strictSame([recordsInLmdb(directory), entriesOf(directory).length], [last, last + 1], name);
+  }
+});
+
+t.test('entries that were removed do not come back from the tail', async (t) => {
+  for (const usesTail of [true, false]) {
+    for (const removal of [{ truncateFrom: 12 }, { resetTo: 11 }]) {
+      const { ask, append, kill } = open(copyOf(KILLED));
+      if (usesTail) ask({ kind: 'tail', callId: 1, blocks: BLOCKS });
+      append(removal);
+      t.strictSame(entriesOf(kill()), 'resetTo' in removal ? [] : ALL.slice(0, 11));
+    }
+  }
+});
+
+t.test('a damaged or missing tail is LOG_CORRUPT, and verify names it', async (t) => {
+  const harms: Record<string, (file: string) => void> = {
+    'sector 0 has a wrong checksum': (file) => flipAt(file, 60),
+    'sector 23 has a wrong checksum': (file) => flipAt(file, 3 * BLOCK_BYTES - 1),
+    'it has 0 bytes': (file) => fs.truncateSync(file),
+    'the file is missing': (file) => fs.rmSync(file),
+  };
+  for (const [found, harm] of Object.entries(harms)) {
+    const directory = copyOf(KILLED);
+    harm(tailOf(directory));
+    const { faults } = checkDirectory(directory);
+    t.match(
+      faults.map((f) => `${f.kind} ${f.file} ${f.found}`).join(),
+      `log ${tailOf(directory)} ${found}`,
+    );
+    t.throws(() => open(directory), { code: 'LOG_CORRUPT', message: found });
+    t.equal(recordsInLmdb(directory), 10, 'nothing was replayed');
+  }
+});
+
+t.test('a tail that does not continue LMDB is LOG_CORRUPT', async (t) => {
+  const { ask, append, kill } = withTail();
+  append({ entries: makeEntries(11, 13, 1) });
+  ask({ kind: 'read', readId: 1, from: 1, to: 1, bytesMax: 1 });
+  append({ entries: makeEntries(14, 14, 1) });
+  const other = tailOf(kill());
+  const [behind, forked] = [copyOf(KILLED), copyOf(KILLED)];
+  entriesOf(forked);
+  for (const [directory, message] of [
+    [behind, 'index 11 is missing before the tail'],
+    [forked, 'the record of index 14 does not follow'],
+  ] as const) {
+    fs.copyFileSync(other, tailOf(directory));
+    t.equal(checkDirectory(directory).faults[0]?.file, tailOf(directory));
+    t.throws(() => open(directory), { code: 'LOG_CORRUPT', message });
+  }
+});
+
+t.test('repair gives the directory a new tail', async (t) => {
+  const options = { directory: path.join(root, 'other'), snapshots: [20], last: 30 };
+  const source = snapshotPath(await makeFixture(t, options), 20);
+  const directory = copyOf(KILLED);
+  flipAt(tailOf(directory), 60);
+  fs.cpSync(source, incomingPath(directory, 20), { recursive: true });
+  const aside = adoptSnapshot(directory, readManifest(source) as SnapshotManifest);
+  t.strictSame(checkDirectory(directory).faults, []);
+  t.strictSame(entriesOf(directory), []);
+  t.ok(findPlainFiles(directory).includes(tailOf(aside)), 'the old one still has plain records');
+});
+
+t.test('with a key, no record is plain in the tail', async (t) => {
+  const first = keysOf('first');
+  const text = lockEntry(13).data;
+  const directory = copyOf(KILLED);
+  t.strictSame(filesContaining(directory, text), ['log/tail']);
+  t.strictSame(entriesOf(directory, first), ALL, 'the first start with a key replays it');
+  t.strictSame([filesContaining(directory, text), findPlainFiles(directory)], [[], []]);
+
+  const encrypted = killed(first);
+  t.strictSame([filesContaining(encrypted, text), findPlainFiles(encrypted)], [[], []]);
+  t.equal(
+    checkDirectory(encrypted, { keys: unlockDirectory(encrypted, first)?.keys }).log.last,
+    13,
+  );
+  t.strictSame(entriesOf(encrypted, keysOf('second', first)), ALL, 'and so does a rotation');
+});
+
+for (const call of ['openSync', 'readSync'] as const) {
+  t.test(`the tail works where ${call} refuses direct I/O`, async (t) => {
+    const { openSync, readSync } = fs;
+    const refusal = Object.assign(new Error('invalid argument'), { code: 'EINVAL' });
+    const opened: number[] = [];
+    let direct = -1;
+    t.capture(fs, 'openSync', (file: string, flags: number | string, mode?: number) => {
+      if (typeof flags !== 'number') return openSync(file, flags, mode);
+      const isDirect = (flags & fs.constants.O_DIRECT) !== 0;
+      if (isDirect && call === 'openSync') throw refusal;
+      opened.push(flags);
+      const handle = openSync(file, flags, mode);
+      direct = isDirect ? handle : -1;
+      return handle;
+    });
+    t.capture(fs, 'readSync', (...words: Parameters<typeof readSync>) => {
+      if (words[0] === direct) throw refusal;
+      return readSync(...words);
+    });
+    t.strictSame(entriesOf(killed()), ALL);
+    const flushes = process.platform === 'linux' ? fs.constants.O_DSYNC : 0;
+    t.equal(opened.at(-1), fs.constants.O_RDWR | flushes);
+  });
+}
