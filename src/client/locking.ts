@@ -31,7 +31,7 @@ import {
   checkValue,
   planAcquire,
 } from './options.js';
-import { Deferred, type Resolver } from './results.js';
+import { Callbacks, Deferred, type Resolver } from './results.js';
 import { Session, type SessionCredentials, type SessionOptions } from './session/session.js';
 import type { SessionCore } from './session/session-core.js';
 import { checkCredentials, TakeOvers } from './session/take-over.js';
@@ -99,7 +99,7 @@ export class Locking {
         result.resolve(this.#lease(firstHandle(owned), plan));
       const entered = this.#entered(plan);
       if (entered !== undefined) result.resolve(this.#lease(entered, plan));
-      else this.#own(plan, options, undefined, { resolve, reject });
+      else this.#own(plan, options, undefined, new Callbacks(resolve, reject));
     } catch (error) {
       result.reject(error);
     }
@@ -242,16 +242,17 @@ export class Locking {
       return;
     }
     const ownedPlan = { ...plan, ownerEntry, fields: { ...plan.fields, owner: ownerEntry.owner } };
-    new Standby(this.#router, this.#attempt, session, ownedPlan, {
-      resolve: (ownedLease) => {
+    const dropping = new Callbacks(
+      (ownedLease: OwnedLease) => {
         ownerEntry.drop();
         result.resolve(ownedLease);
       },
-      reject: (error) => {
+      (error: unknown) => {
         ownerEntry.drop();
         result.reject(error);
       },
-    }).start();
+    );
+    new Standby(this.#router, this.#attempt, session, ownedPlan, dropping).start();
   }
 
   readonly #attempt: Attempt = (session, plan, result) => this.#ownThrough(session, plan, result);
@@ -339,7 +340,7 @@ export class Locking {
       cleanup.endCall();
     };
     cleanup.beginCall();
-    acquire(this.#router, shard, plan, sessionCore, timeLeft, { resolve, reject });
+    acquire(this.#router, shard, plan, sessionCore, timeLeft, new Callbacks(resolve, reject));
   }
 
   #keepAlone(ownedLease: OwnedLease): void {

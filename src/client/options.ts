@@ -93,7 +93,7 @@ export interface SemaphoreOptions extends AcquireOptions {
 }
 
 /** An acquire that passed the checks. null: absent on the wire. */
-export interface AcquirePlan {
+export class AcquirePlan {
   readonly name: string;
   /** The distinct names of acquireAll or withLocks. The first is `name`. */
   readonly names: readonly string[] | undefined;
@@ -110,17 +110,32 @@ export interface AcquirePlan {
   readonly signal: AbortSignal | undefined;
   readonly isReentrant: boolean;
   /** The locks that the caller keeps until this acquire has ended, as far as they are known. */
-  readonly enclosing?: readonly string[];
+  declare readonly enclosing?: readonly string[];
   /** All copies of a plan share this. */
-  readonly progress: AcquireProgress;
+  readonly progress: AcquireProgress = new AcquireProgress();
+
+  constructor(checked: Omit<AcquirePlan, 'extensionMs' | 'progress'>) {
+    this.name = checked.name;
+    this.names = checked.names;
+    this.keptOptions = checked.keptOptions;
+    this.ttlMs = checked.ttlMs;
+    this.waitMs = checked.waitMs;
+    this.deadlineMs = checked.deadlineMs;
+    this.extensionMs = checked.waitMs;
+    this.fields = checked.fields;
+    this.requestId = checked.requestId;
+    this.traceId = checked.traceId;
+    this.signal = checked.signal;
+    this.isReentrant = checked.isReentrant;
+  }
 }
 
 /** What the requests of one acquire have come to so far. */
-export interface AcquireProgress {
+export class AcquireProgress {
   /** How many of them were queued. */
-  queued: number;
+  queued = 0;
   /** Resolves when the last request with an unknown outcome is cancelled. */
-  cancelled: Promise<void> | undefined;
+  cancelled: Promise<void> | undefined = undefined;
 }
 
 const ENCODER = new TextEncoder();
@@ -283,7 +298,9 @@ export function planAcquire(
   names?: readonly string[],
 ): AcquirePlan {
   const requestId = checkRequestId(options.requestId);
-  const given: Record<string, PackValue> = { name: checkName(name) };
+  // V8 never allocates an empty literal in the old generation (see `Call`).
+  const given: Record<string, PackValue> = {};
+  given['name'] = checkName(name);
   for (const option in options) {
     const field = FIELD_BY_OPTION.get(option);
     const value = options[option as keyof AcquireOptions];
@@ -305,19 +322,17 @@ export function planAcquire(
     checkSet(names, keptOptions.mode);
     given['moreNames'] = names.slice(1);
   }
-  return {
+  return new AcquirePlan({
     name,
     names,
     keptOptions,
     ttlMs: options.ttlMs ?? null,
     waitMs,
     deadlineMs: checkDeadline(options.deadlineMs),
-    extensionMs: waitMs,
     fields: given as AcquirePlan['fields'],
     requestId,
     traceId: checkTrace(options.traceId),
     signal: checkSignal(options.signal),
     isReentrant: checkFlag('reentrant', options.reentrant),
-    progress: { queued: 0, cancelled: undefined },
-  };
+  });
 }

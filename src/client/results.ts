@@ -7,6 +7,14 @@ export interface Resolver<Value> {
   reject(error: unknown): void;
 }
 
+/** A resolver of two functions, in place of an object literal (see `Call`). */
+export class Callbacks<Value, Reject extends Resolver<Value>['reject']> implements Resolver<Value> {
+  constructor(
+    readonly resolve: (value: Value) => void,
+    readonly reject: Reject,
+  ) {}
+}
+
 /** A promise with its resolver. A rejection with a HoldfastError counts as handled. */
 export class Deferred<Value> implements Resolver<Value> {
   readonly promise: Promise<Value>;

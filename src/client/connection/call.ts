@@ -46,6 +46,14 @@ export interface CallListener {
   onMoving?(): boolean;
 }
 
+/** A listener of two functions. */
+export class CallCallbacks implements CallListener {
+  constructor(
+    readonly onResult: CallListener['onResult'],
+    readonly onFailure: CallListener['onFailure'],
+  ) {}
+}
+
 export interface CallSpec {
   /** The operation as MessagePack elements; element 3 is replaced by the acknowledgement. */
   readonly operation: PackValue[];
@@ -77,7 +85,42 @@ export interface CallSpec {
 /** Index of the acknowledgement in a logged operation. */
 const ACKNOWLEDGED_ELEMENT = 3;
 
+/** A call's own copy of its spec, so that the caller's literal is garbage at once. */
+class KeptSpec {
+  readonly operation: PackValue[];
+  readonly isLogged: boolean;
+  readonly waitMs: number | undefined;
+  readonly binding: Binding | undefined;
+  readonly sequences: Sequences | undefined;
+  readonly isRead: boolean | undefined;
+  readonly isEssential: boolean | undefined;
+  readonly request: OwnRequest | undefined;
+  readonly isOwnWork: boolean | undefined;
+  readonly listener: CallListener | undefined;
+  readonly isPinned: boolean | undefined;
+
+  constructor(spec: CallSpec) {
+    this.operation = spec.operation;
+    this.isLogged = spec.isLogged;
+    this.waitMs = spec.waitMs;
+    this.binding = spec.binding;
+    this.sequences = spec.sequences;
+    this.isRead = spec.isRead;
+    this.isEssential = spec.isEssential;
+    this.request = spec.request;
+    this.isOwnWork = spec.isOwnWork;
+    this.listener = spec.listener;
+    this.isPinned = spec.isPinned;
+  }
+}
+
+/**
+ * Nothing that lives as long as a call or a lease is made by an object or array literal. If most
+ * objects of one literal survive a collection, as they do in a burst of requests, V8 allocates all
+ * later ones in the old generation. There they keep whole requests alive long after their end.
+ */
 export class Call {
+  readonly spec: KeptSpec;
   /** When the first attempt was written. */
   firstSentAt: Instant | undefined;
   /** When the newest attempt was written. */
@@ -108,10 +151,8 @@ export class Call {
   #link: Link<Call> | undefined;
   readonly #result = new LazyResult<Reply>();
 
-  constructor(
-    context: ClientContext,
-    readonly spec: CallSpec,
-  ) {
+  constructor(context: ClientContext, spec: CallSpec) {
+    this.spec = new KeptSpec(spec);
     this.#context = context;
     const nowMs = context.clock.nowMs();
     this.#deadlineAtMs = nowMs + spec.deadlineMs;

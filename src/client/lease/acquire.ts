@@ -16,6 +16,7 @@ import { type Grant, grantAt, withBusyName, withWait } from '../connection/reply
 import { OwnRequest, type Sample } from '../connection/time-sample.js';
 import { ErrorCode, HoldfastError, isBadRequest, isHoldfastError, isRedirect } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
+import { Callbacks } from '../results.js';
 import { takeSequence } from '../session/sequence-wait.js';
 import type { SessionCore, SessionRequest } from '../session/session-core.js';
 import type { Router } from '../shards/router.js';
@@ -50,7 +51,7 @@ export function acquire(
     start(plan.requestId ?? plan.earlier?.ownRequest?.id ?? dependencies.context.clock.randomId());
   } else {
     const reject = (error: unknown): void => result.reject(error);
-    takeSequence(dependencies, plan, sessionCore, timeLeft, { resolve: start, reject });
+    takeSequence(dependencies, plan, sessionCore, timeLeft, new Callbacks(start, reject));
   }
 }
 

@@ -12,10 +12,12 @@ export const MARGIN_SHARE = 0.025;
 export const MARGIN_MS_MIN = 5;
 
 /** A cluster deadline in local time: `periodMs` after `from`. */
-export interface Bound {
-  readonly from: Instant;
-  /** D − C in ms, the margin not yet taken off. */
-  readonly periodMs: number;
+export class Bound {
+  /** @param periodMs D − C, the margin not yet taken off */
+  constructor(
+    readonly from: Instant,
+    readonly periodMs: number,
+  ) {}
 }
 
 /** What is taken off a period of `periodMs` for clock rates and timer steps, in ms. */
@@ -25,7 +27,7 @@ export function marginMs(periodMs: number): number {
 
 /** The bound that `sample` gives for a deadline in cluster time. */
 export function boundOf(sample: Sample, deadlineMs: number): Bound {
-  return { from: sample.sentAt, periodMs: deadlineMs - sample.clusterTimeMs };
+  return new Bound(sample.sentAt, deadlineMs - sample.clusterTimeMs);
 }
 
 /**

@@ -10,8 +10,9 @@ import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_UNFINISHED } from '../../schema/primitives.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { operationOf } from '../../wire/client/encode.js';
+import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import type { CallListener } from '../connection/call.js';
+import { CallCallbacks } from '../connection/call.js';
 import { type CleanupQueue, isOver } from '../connection/cleanup-queue.js';
 import type { Leader } from '../connection/leader.js';
 import { numberAt } from '../connection/reply.js';
@@ -104,28 +105,24 @@ export class Releases {
   /** An unanswered release goes to the cleanup queue. */
   release(lease: LeaseRef, deadlineMs: number): Release {
     const result = new Release();
-    const listener: CallListener = {
-      onResult: (reply) => {
-        let revision: number;
-        try {
-          revision = numberAt(reply.fields, 0);
-        } catch (error) {
-          listener.onFailure(error as HoldfastError);
-          return;
-        }
-        result.wasDoneElsewhere = reply.isReplay && !call.hasLostAttempt;
-        result.settle(
-          result.wasDoneElsewhere ? { revision, wasDoneElsewhere: true } : { revision },
-        );
-        this.#endCall(lease);
-      },
-      onFailure: (error) => {
-        const isTooNew = isAboveLevel(error);
-        if (isTooNew) this.#enqueueAfterDelay(lease);
-        else if (!isOver(error)) this.enqueue(lease);
-        result.settle(isTooNew && lease.owedDelayMs > 0 ? delayedByClient(error) : error);
-        this.#endCall(lease);
-      },
+    const onResult = (reply: Reply): void => {
+      let revision: number;
+      try {
+        revision = numberAt(reply.fields, 0);
+      } catch (error) {
+        onFailure(error as HoldfastError);
+        return;
+      }
+      result.wasDoneElsewhere = reply.isReplay && !call.hasLostAttempt;
+      result.settle(result.wasDoneElsewhere ? { revision, wasDoneElsewhere: true } : { revision });
+      this.#endCall(lease);
+    };
+    const onFailure = (error: HoldfastError): void => {
+      const isTooNew = isAboveLevel(error);
+      if (isTooNew) this.#enqueueAfterDelay(lease);
+      else if (!isOver(error)) this.enqueue(lease);
+      result.settle(isTooNew && lease.owedDelayMs > 0 ? delayedByClient(error) : error);
+      this.#endCall(lease);
     };
     this.#begin(lease);
     this.#cleanup.beginCall();
@@ -135,7 +132,7 @@ export class Releases {
       deadlineMs,
       isLogged: true,
       isEssential: true,
-      listener,
+      listener: new CallCallbacks(onResult, onFailure),
     });
     return result;
   }

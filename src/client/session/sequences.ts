@@ -12,9 +12,11 @@ import { SESSION_SEQUENCES_MAX } from '../bounds.js';
  * What one request acknowledges: everything up to `cumulative`, and `singles` above it in any
  * order.
  */
-export interface Acknowledgement {
-  readonly cumulative: number;
-  readonly singles: readonly number[];
+export class Acknowledgement {
+  constructor(
+    readonly cumulative: number,
+    readonly singles: readonly number[],
+  ) {}
 }
 
 const NO_SINGLES: readonly number[] = [];
@@ -100,7 +102,7 @@ export class Sequences {
 
   /** The acknowledgement for the next request. Pass it to confirm() or requeue() exactly once. */
   acknowledge(): Acknowledgement {
-    if (this.#unsent.size === 0) return { cumulative: this.#cumulative, singles: NO_SINGLES };
+    if (this.#unsent.size === 0) return new Acknowledgement(this.#cumulative, NO_SINGLES);
     const singles: number[] = [];
     for (const single of this.#unsent) {
       if (singles.length === ACKNOWLEDGED_SINGLES_MAX) break;
@@ -108,7 +110,7 @@ export class Sequences {
       this.#unsent.delete(single);
     }
     this.#carried += singles.length;
-    return { cumulative: this.#cumulative, singles };
+    return new Acknowledgement(this.#cumulative, singles);
   }
 
   /** The request that carried it was applied. */

@@ -79,6 +79,14 @@ export function elapsedMs({ uptimeQuantumMs }: Clock, from: Instant, to: Instant
 export const UPTIME_QUANTUM_MS: number = process.platform === 'linux' ? 10 : 1_000;
 const ID_BYTES = 16;
 
+class SystemTimer implements Timer {
+  constructor(private readonly handle: NodeJS.Timeout) {}
+
+  cancel(): void {
+    clearTimeout(this.handle);
+  }
+}
+
 /** The clock of this machine. Its timers keep the process alive. */
 export class SystemClock implements Clock {
   readonly uptimeQuantumMs = UPTIME_QUANTUM_MS;
@@ -120,8 +128,7 @@ export class SystemClock implements Clock {
   }
 
   startTimer(afterMs: number, onTime: () => void): Timer {
-    const handle = setTimeout(onTime, afterMs);
-    return { cancel: () => clearTimeout(handle) };
+    return new SystemTimer(setTimeout(onTime, afterMs));
   }
 
   random(): number {

@@ -59,7 +59,10 @@ export function operationOf<Row extends CommandRow>(
   { request = null, session = null, trace = null }: Head = NO_HEAD,
 ): PackValue[] {
   const { number, isLogged } = command;
-  const operation: PackValue[] = isLogged ? [number, request, session, null, trace] : [number];
+  // The array lives as long as its request, so V8 might learn to allocate a literal as old.
+  const operation: PackValue[] = (
+    isLogged ? [number, request, session, null, trace] : [number]
+  ).slice();
   const positions = positionsOf(command);
   for (const key in fields) {
     const value = (fields as Readonly<Record<string, PackValue | undefined>>)[key] ?? null;

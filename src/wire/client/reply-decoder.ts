@@ -17,20 +17,25 @@ import {
 import { unpackValue } from '../msgpack/values.js';
 import { frameItemsAt } from './frame.js';
 
-/** One reply, or with correlation 0 a notice to the whole connection. */
-export interface Reply {
-  readonly correlation: number;
-  readonly code: number;
-  /** Cluster time of the entry, ms; -1 when no entry was involved. */
-  readonly clusterTimeMs: number;
-  /** True if this is the stored result of an earlier attempt. */
-  readonly isReplay: boolean;
-  /** The fields after the head; in a rejection, those after the retry delay. */
-  readonly fields: readonly unknown[];
-  /** Rejections: the node's message, or empty. */
-  readonly message: string;
-  /** Rejections: the retry delay in ms; -1 for none. */
-  readonly retryAfterMs: number;
+/**
+ * One reply, or with correlation 0 a notice to the whole connection. It is a class because V8 would
+ * allocate a literal in the old generation once the replies of a large frame have survived.
+ */
+export class Reply {
+  constructor(
+    readonly correlation: number,
+    readonly code: number,
+    /** Cluster time of the entry, ms; -1 when no entry was involved. */
+    readonly clusterTimeMs: number,
+    /** True if this is the stored result of an earlier attempt. */
+    readonly isReplay: boolean,
+    /** The fields after the head; in a rejection, those after the retry delay. */
+    readonly fields: readonly unknown[],
+    /** Rejections: the node's message, or empty. */
+    readonly message: string,
+    /** Rejections: the retry delay in ms; -1 for none. */
+    readonly retryAfterMs: number,
+  ) {}
 }
 
 /**
@@ -89,8 +94,7 @@ class ReplyReader {
       fields = fields.slice(2);
     }
     if (typeof message !== 'string') return null;
-    const isReplay = replay === 1;
-    return { correlation, code, clusterTimeMs, isReplay, fields, message, retryAfterMs };
+    return new Reply(correlation, code, clusterTimeMs, replay === 1, fields, message, retryAfterMs);
   }
 
   /** Returns NIL or INVALID as unsignedAt does. It does not move past an invalid value. */
