@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { buildImage, type Patch } from '../sim/planted/image.js';
 import { makeScratch, type RunOptions, run } from './run.js';
-import { ALONE, OVERFLOWING, type Scenario, TRUNCATING } from './scenario.js';
+import { ALONE, OVERFLOWING, type Scenario, TRUNCATING, WITHOUT_TAIL } from './scenario.js';
 
 export interface Plant extends Patch {
   readonly name: string;
@@ -50,6 +50,8 @@ export const PLANTS: readonly Plant[] = [
     find: 'fs.renameSync(draft, directory);\n    syncDirectory(parent);',
     replace:
       "fs.renameSync(draft, directory);\nif (!parent.endsWith('/log')) syncDirectory(parent);",
+    // Creating the tail flushes the same directory.
+    scenario: WITHOUT_TAIL,
     finding: /: lost entry/,
   },
   {

@@ -305,3 +305,10 @@ function oneStep(
 
 export const OVERFLOWING = oneStep(MEMBERS.slice(0, 1), 'overflowTail', 'append');
 export const TRUNCATING = oneStep(MEMBERS, 'truncate', 'truncation');
+export const WITHOUT_TAIL: Scenario = {
+  ...ALONE,
+  record: (rig) => {
+    rig.withoutTail.add(MEMBERS[0]!.disk);
+    return ALONE.record(rig);
+  },
+};

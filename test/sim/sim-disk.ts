@@ -6,7 +6,7 @@ import { Entry, type EntryKind } from '../../src/core/raft/message.js';
 import { listSnapshots, snapshotPath } from '../../src/storage/snapshots/snapshot-directory.js';
 import { SimFile } from './devices/files.js';
 import { Media, type StoredEnvironment } from './devices/media.js';
-import { framedPlace } from './devices/tail.js';
+import { framedPlace, unusedBlocks } from './devices/tail.js';
 import type { World } from './world.js';
 
 const SEGMENT_BYTES_MAX = 64 << 20;
@@ -70,7 +70,8 @@ export class SimDisk {
     const found: { place: string; stored: StoredEnvironment; key: number }[] = [];
     for (const [place, stored] of this.media.environments) {
       if (place === this.framedPlace) continue;
-      for (const key of stored.values.keys()) found.push({ place, stored, key });
+      const unused = unusedBlocks(this.directory, place, stored);
+      for (const key of stored.values.keys()) if (key < unused) found.push({ place, stored, key });
     }
     const kind = found.filter(({ place }) => place.endsWith('/state') === isState);
     const from = kind.length > 0 ? kind : found;

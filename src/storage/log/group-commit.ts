@@ -1,7 +1,7 @@
 /**
- * Group commit: all append requests that arrive during one commit go into the next. Term and vote
- * are written before the entries. Any error thrown here means that nothing more may be written, and
- * ends the node (I10).
+ * Group commit: all append requests that arrive during one write go into the next, which is a frame
+ * of the write-ahead tail or an LMDB commit. Term and vote are written before the entries. Any
+ * error thrown here means that nothing more may be written, and ends the node (I10).
  */
 import { assert } from '../../collections/assert.js';
 import type { Entry } from '../../core/raft/message.js';
@@ -66,6 +66,7 @@ export class GroupCommit {
   /** Puts everything that was appended into LMDB. */
   commit(): void {
     this.endGroup();
+    if (this.log.hasPending) this.events.beforeWrite(0);
     this.log.commit();
     this.source.release();
   }
@@ -96,7 +97,7 @@ export class GroupCommit {
   /** The file is durable before the mark that requires it, and the mark before the first frame. */
   private useTail(blocks: number): void {
     const { hasTail, diskId } = this.state.current;
-    if (this.log.tail === null) {
+    if (!this.log.hasTail) {
       this.events.beforeWrite(blocks * BLOCK_BYTES);
       this.log.addTail(diskId, blocks);
     }

@@ -9,7 +9,7 @@ export const LogErrorCode = {
   FormatUnknown: 'FORMAT_UNKNOWN',
   /** The record of term, vote and identity is damaged. */
   StateCorrupt: 'STATE_CORRUPT',
-  /** A segment is damaged or missing. */
+  /** A segment or the write-ahead tail is damaged or missing. */
   LogCorrupt: 'LOG_CORRUPT',
   /** The data directory cannot be made. */
   DirectoryUnusable: 'FOLDER_UNUSABLE',

@@ -45,7 +45,7 @@ function openUnderKeys(options: OpeningPlan, events: OpeningEvents): OpenedDirec
   opened.state.close();
   opened.log.close();
   // The tail keeps plain records of earlier laps.
-  if (opened.log.tail) createTail(path.join(directory, 'log'), opened.state.current.diskId);
+  if (opened.log.hasTail) createTail(path.join(directory, 'log'), opened.state.current.diskId);
   encryptFiles(directory, keys, events);
   writeKeysFile(directory, change.after);
   return openDirectory({ ...options, keys: { ...keys, acceptsPlain: false } }, events);

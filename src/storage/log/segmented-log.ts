@@ -55,7 +55,7 @@ export class SegmentedLog {
   /** How many of the pending records are durable in the tail. */
   private framed = 0;
   /** Null until the directory has a tail. One that is not in use must still be ended. */
-  tail: WriteAheadTail | null = null;
+  private tail: WriteAheadTail | null = null;
   usesTail = false;
   private readonly header = new RecordHeader();
 
@@ -86,6 +86,10 @@ export class SegmentedLog {
     return this.newest.last;
   }
 
+  get hasTail(): boolean {
+    return this.tail !== null;
+  }
+
   /** True while LMDB lacks records. Their memory must not be reused until then. */
   get hasPending(): boolean {
     return this.pending.length > 0;
@@ -94,7 +98,19 @@ export class SegmentedLog {
   /** Durably creates the tail, of this many blocks. */
   addTail(diskId: Uint8Array, blocks: number): void {
     const empty = createTail(this.directory, diskId, blocks);
-    this.tail = new WriteAheadTail(this.directory, diskId, empty);
+    this.attachTail(new WriteAheadTail(this.directory, diskId, empty));
+  }
+
+  /**
+   * Frames continue what LMDB shows. After a failed write that may be only in the page cache, which
+   * no sync repairs, so this makes a commit that changes nothing. No record has the index 0.
+   */
+  attachTail(tail: WriteAheadTail): void {
+    this.active.commit(() => {
+      this.active.put(0, Uint8Array.of(0));
+      this.active.delete(0);
+    });
+    this.tail = tail;
   }
 
   /** Adds the record of `index`, and sets its checksums. It is durable after persist or commit. */

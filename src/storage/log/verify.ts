@@ -1,7 +1,8 @@
 /**
  * Opens a log after verifying every record: checksum, chain, consecutive indexes and terms that
  * never fall. Even a bad last record is refused with LOG_CORRUPT and not truncated. LMDB commits
- * atomically, so it is no torn write and may have been acknowledged.
+ * atomically, so it is no torn write and may have been acknowledged. The records that only the
+ * write-ahead tail has are verified in the same way, and then moved into LMDB.
  */
 import fs from 'node:fs';
 import { Entry, EntryKind } from '../../core/raft/message.js';
@@ -227,7 +228,7 @@ export function openSegmentedLog(
   const tail = owner && replayTail(directory, owner, { segments, verifier });
   const { lastCrc, term, termStarts, commitIndex, memberships } = verifier;
   const log = new SegmentedLog(directory, segments, lastCrc, term, segmentBytesMax, keys);
-  log.tail = tail;
+  if (tail !== null) log.attachTail(tail);
   const isBehind = base === null || log.firstIndex > baseIndex;
   if (isBehind || termIn(verifier, log.firstIndex, baseIndex) === base.term) {
     return { log, termStarts, commitIndex, memberships };

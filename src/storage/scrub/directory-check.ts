@@ -117,7 +117,7 @@ class DirectoryCheck {
     superseded: number,
   ): SegmentChain {
     let point = before ?? startOf(segmentPaths[0]);
-    const chain = { first: segmentPaths[0]?.first ?? 0, end: point, segments: segmentPaths.length };
+    const chain = { first: segmentPaths[0]?.first ?? 0, segments: segmentPaths.length };
     let isHidden = false;
     for (const [at, { first, directory, kind }] of segmentPaths.entries()) {
       if (first > point.index + 1 && isHidden) {
@@ -146,8 +146,7 @@ class DirectoryCheck {
       isHidden = isEndHidden;
       point = end;
     }
-    chain.end = point;
-    return chain;
+    return { ...chain, end: point, isEndHidden: isHidden };
   }
 
   /** Extends `log` by the records that only the write-ahead tail has, and returns them. */
@@ -162,6 +161,7 @@ class DirectoryCheck {
     }
     const isOldest = log.end.index < log.first;
     const chain = new RecordChain(log.end, { onFault }, isOldest, this.options.keys);
+    chain.isGapExplained = log.isEndHidden;
     for (const [index, stored] of records) chain.take(index, stored);
     this.committedIndex = Math.max(this.committedIndex, chain.commitIndex);
     log.end = chain.point;
@@ -173,6 +173,8 @@ interface SegmentChain {
   first: number;
   end: ChainPoint;
   segments: number;
+  /** True if damage hides the records after `end`. */
+  isEndHidden: boolean;
 }
 
 /** The chain point before a segment; its checksum is known only at index 1. */

@@ -38,7 +38,7 @@ export interface Run {
 export const EMPTY_RUN: Run = { first: 0, values: [] };
 
 export interface TailContents extends Run {
-  /** The highest lap of any sector. Only its frames count. */
+  /** The highest lap of any intact sector. Only its frames count. */
   readonly lap: number;
   readonly blocks: number;
 }
@@ -126,10 +126,6 @@ function sectorsOf(bytes: Uint8Array): Uint8Array[] {
   );
 }
 
-function lapOf(sector: Uint8Array): number {
-  return getU64(viewOf(sector), LAP);
-}
-
 /** The records of one whole frame. Null if they exceed it. */
 export function decodeFrame(frame: Uint8Array): Run | null {
   const joined = Buffer.concat(sectorsOf(frame).map((sector) => sector.subarray(PAYLOAD)));
@@ -146,38 +142,57 @@ export function decodeFrame(frame: Uint8Array): Run | null {
   return { first: getU64(view, 0), values };
 }
 
+/** What a sector belongs to, if not to the frame of the newest lap that begins at some block. */
+const EARLIER_LAP = -1;
+const DAMAGED = -2;
+
+/** The newest lap of any intact sector, and what each sector belongs to. */
+function survey(sectors: readonly Uint8Array[], salt: number): { lap: number; owners: number[] } {
+  const laps = sectors.map((sector, at) => {
+    const view = viewOf(sector);
+    const isIntact = crc32(sector.subarray(LAP), (salt ^ at) >>> 0) === view.getUint32(0);
+    return isIntact ? getU64(view, LAP) : DAMAGED;
+  });
+  const lap = Math.max(0, ...laps);
+  const owners = laps.map((each, at) => {
+    if (each === lap) return sectors[at]![FRAME]!;
+    return each === DAMAGED ? DAMAGED : EARLIER_LAP;
+  });
+  return { lap, owners };
+}
+
 /**
- * The records of the newest lap, or a description of the damage. A power cut leaves each sector of
- * the last frame wholly old or wholly new. Such a frame was never acknowledged, and is dropped. A
- * wrong checksum is never the result of a power cut.
+ * The records of the newest lap, or a description of the damage. A power cut leaves each sector
+ * wholly old or wholly new. So an intact sector of an earlier lap proves that the frame at its
+ * place was never acknowledged, and ends the lap. Nothing else does.
  */
 export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents | string {
   const blocks = bytes.length / BLOCK_BYTES;
   if (!Number.isInteger(blocks) || blocks < 1 || blocks > TAIL_BLOCKS) {
     return `it has ${bytes.length} bytes, wanted ${TAIL_BLOCKS * BLOCK_BYTES}`;
   }
-  const salt = saltOf(diskId, blocks);
   const sectors = sectorsOf(bytes);
-  const damaged = sectors.findIndex(
-    (sector, at) => crc32(sector.subarray(LAP), (salt ^ at) >>> 0) !== viewOf(sector).getUint32(0),
-  );
-  if (damaged >= 0) return `sector ${damaged} has a wrong checksum`;
-  const lap = Math.max(...sectors.map(lapOf));
-  const frames = sectors.map((sector) => (lapOf(sector) === lap ? sector[FRAME]! : -1));
+  const { lap, owners } = survey(sectors, saltOf(diskId, blocks));
   const values: Uint8Array[] = [];
   let [first, block] = [0, 0];
   while (block < blocks) {
     const start = block * SECTORS_PER_BLOCK;
-    const end = start + sectors[start]![BLOCKS]! * SECTORS_PER_BLOCK;
-    if (end === start || frames.slice(start, end).some((frame) => frame !== block)) break;
+    const end = start + (sectors[owners.indexOf(block)]?.[BLOCKS] || 1) * SECTORS_PER_BLOCK;
+    const frame = owners.slice(start, end);
+    if (frame.includes(EARLIER_LAP)) break;
+    if (frame.includes(DAMAGED)) {
+      return `sector ${start + frame.indexOf(DAMAGED)} has a wrong checksum`;
+    }
     const run = decodeFrame(bytes.subarray(start * SECTOR_BYTES, end * SECTOR_BYTES));
     if (values.length === 0) first = run?.first ?? 0;
-    if (run?.first !== first + values.length) return `the frame at block ${block} is malformed`;
+    if (run?.first !== first + values.length || frame.some((owner) => owner !== block)) {
+      return `the frame at block ${block} is malformed`;
+    }
     values.push(...run.values);
     block = end / SECTORS_PER_BLOCK;
   }
   // A frame is begun only when the one before it is durable.
-  if (frames.some((frame) => frame > block)) return `the frame at block ${block} is incomplete`;
+  if (owners.some((owner) => owner > block)) return `the frame at block ${block} is incomplete`;
   return { lap, blocks, first, values };
 }
 

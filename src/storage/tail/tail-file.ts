@@ -21,14 +21,14 @@ function isRefusal(error: unknown): boolean {
 }
 
 /**
- * Direct I/O needs aligned memory, and JavaScript cannot see an address. So this tries to read into
- * each offset of a larger buffer. Null if the file system accepts none.
+ * Direct I/O needs aligned memory, and JavaScript cannot see an address. So this tries to read one
+ * block into each offset of a larger buffer. Null if none works, as on a disk with larger sectors.
  */
 function findAlignedMemory(handle: number): Uint8Array | null {
   const memory = new Uint8Array(FRAME_BYTES_MAX + BLOCK_BYTES);
   for (let offset = 0; offset < BLOCK_BYTES; offset += ALIGNMENT_MIN) {
     try {
-      fs.readSync(handle, memory, offset, FRAME_BYTES_MAX, 0);
+      fs.readSync(handle, memory, offset, BLOCK_BYTES, BLOCK_BYTES);
       return memory.subarray(offset, offset + FRAME_BYTES_MAX).fill(0);
     } catch (error) {
       if (!isRefusal(error)) throw error;
@@ -59,9 +59,15 @@ export class TailFile {
     syncDirectory(path.dirname(file));
   }
 
-  /** Null if the file is missing. */
-  static read(file: string): Uint8Array | null {
-    return fs.existsSync(file) ? fs.readFileSync(file) : null;
+  /** Null if the file is missing, and a description of the damage if the disk cannot read it. */
+  static read(file: string): Uint8Array | string | null {
+    try {
+      return fs.existsSync(file) ? fs.readFileSync(file) : null;
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === 'EIO') return `it cannot be read (${code})`;
+      throw error;
+    }
   }
 
   /** Bypasses the page cache if the file system allows it. */

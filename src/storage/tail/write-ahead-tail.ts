@@ -30,8 +30,8 @@ export function readWriteAheadTail(
   { diskId, hasTail }: TailOwner,
 ): TailContents | string | null {
   const bytes = TailFile.read(tailPath(logDirectory));
-  if (bytes !== null) return decodeTail(bytes, diskId);
-  return hasTail ? 'the file is missing' : null;
+  if (bytes === null) return hasTail ? 'the file is missing' : null;
+  return typeof bytes === 'string' ? bytes : decodeTail(bytes, diskId);
 }
 
 /** Durably gives a log an empty tail. LMDB must have the records of one that it replaces. */
@@ -48,7 +48,7 @@ export class WriteAheadTail {
   private readonly file: TailFile;
   private readonly encoder: FrameEncoder;
   private readonly blocks: number;
-  /** Invariant: no sector has a higher lap. */
+  /** Invariant: no intact sector has a higher lap. */
   private lap: number;
   /** Where the next frame begins. At 0 it begins a new lap. */
   private block = 0;

@@ -13,6 +13,10 @@ import {
 import { TailFile } from '../../../src/storage/tail/tail-file.js';
 import { divert, type Media, StoredEnvironment } from './media.js';
 
+/** In a sector: the low half of its lap, and the first block of its frame. */
+const LAP_OFFSET = 8;
+const FRAME_OFFSET = 12;
+
 /** The environment of a data directory's blocks, which is not among the segments. */
 function blocksPlace(file: string): string {
   return path.join(file, '../../tail');
@@ -25,6 +29,21 @@ export function framedPlace(dataDirectory: string): string {
 
 function framedOf(file: string): string {
   return framedPlace(path.join(file, '../..'));
+}
+
+/** The first key of an environment whose damage a start may overlook. */
+export function unusedBlocks(dataDirectory: string, place: string, { values }: StoredEnvironment) {
+  if (place !== path.join(dataDirectory, 'tail')) return Number.POSITIVE_INFINITY;
+  const sectors = [...values.values()].flatMap((block) => {
+    const view = new DataView(block.buffer, block.byteOffset);
+    return Array.from({ length: BLOCK_BYTES / SECTOR_BYTES }, (_, at) => ({
+      lap: view.getUint32(at * SECTOR_BYTES + LAP_OFFSET),
+      frame: view.getUint8(at * SECTOR_BYTES + FRAME_OFFSET),
+    }));
+  });
+  const newest = Math.max(...sectors.map(({ lap }) => lap));
+  // The newest frame may be torn, and is left out.
+  return Math.max(...sectors.filter(({ lap }) => lap === newest).map(({ frame }) => frame));
 }
 
 /** The sectors of each block that an interrupted write leaves, a bit for each. */

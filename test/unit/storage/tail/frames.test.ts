@@ -85,6 +85,15 @@ t.test('a flipped bit in any byte is damage, in the last frame too', async (t) =
   t.strictSame(missed, []);
 });
 
+t.test('damage is harmless where an older sector shows that no frame was completed', async (t) => {
+  const flipped = (file: Uint8Array, at: number) => file.map((byte, i) => byte ^ Number(i === at));
+  t.equal(recordsIn(flipped(ONE, BLOCK_BYTES + 7)), '1:100', 'in the next block');
+  t.equal(recordsIn(ONE.slice().fill(9, 2 * BLOCK_BYTES)), '1:100', 'after it');
+  t.equal(recordsIn(flipped(torn(ONE, TWO, 1, 0x7fff), BLOCK_BYTES)), '1:100', 'in a torn frame');
+  t.match(recordsIn(ONE.slice().fill(9, BLOCK_BYTES)), 'sector 8 has a wrong checksum');
+  t.match(recordsIn(withFrame(THREE, 2, 0, 5, [1]).fill(9, 0, BLOCK_BYTES)), 'sector 0 has a');
+});
+
 t.test('a lost write before the last frame is damage', async (t) => {
   for (const pattern of [0x0001, 0x8000, 0xffff]) {
     t.equal(recordsIn(torn(THREE, ONE, 1, pattern)), 'the frame at block 1 is incomplete');

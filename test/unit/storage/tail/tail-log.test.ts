@@ -16,6 +16,7 @@ import {
   writeRequest,
 } from '../../../../src/storage/log/protocol.js';
 import { checkDirectory } from '../../../../src/storage/scrub/directory-check.js';
+import { PageFile } from '../../../../src/storage/scrub/page-file.js';
 import { listLog } from '../../../../src/storage/scrub/paths.js';
 import {
   incomingPath,
@@ -166,6 +167,42 @@ t.test('a damaged or missing tail is LOG_CORRUPT, and verify names it', async (t
   }
 });
 
+t.test('an unreadable tail is damage', async (t) => {
+  const { readFileSync } = fs;
+  t.capture(fs, 'readFileSync', (...words: Parameters<typeof readFileSync>) => {
+    if (words[0] !== tailOf(KILLED)) return readFileSync(...words);
+    throw Object.assign(new Error('i/o error'), { code: 'EIO' });
+  });
+  const faults = checkDirectory(KILLED).faults.map(({ file, found }) => [file, found]);
+  t.strictSame(faults, [[tailOf(KILLED), 'it cannot be read (EIO)']]);
+});
+
+t.test('a damaged segment is not blamed on the tail', async (t) => {
+  const directory = copyOf(KILLED);
+  const segment = listLog(directory)[0]!.directory;
+  fs.truncateSync(path.join(segment, 'data.mdb'), 8_192);
+  t.strictSame([...new Set(checkDirectory(directory).faults.map(({ file }) => file))], [segment]);
+});
+
+t.test('a start commits to LMDB before the tail relies on what LMDB shows', async (t) => {
+  const transactionOf = (directory: string): number => {
+    const file = PageFile.open(listLog(directory).at(-1)!.directory);
+    file.close();
+    return file.transaction;
+  };
+  const replayed = open(copyOf(KILLED)).kill();
+  t.ok(transactionOf(open(copyOf(replayed)).kill()) > transactionOf(replayed), 'an old tail');
+  t.ok(transactionOf(withTail().kill()) > transactionOf(TEMPLATE), 'a new one');
+});
+
+t.test('the free space is checked before a commit that was put off', async (t) => {
+  const { ask, append } = withTail();
+  append({ entries: [lockEntry(11)] });
+  const checks = t.capture(EVENTS, 'beforeWrite');
+  ask({ kind: 'close' });
+  t.equal(checks.calls.length, 1);
+});
+
 t.test('a tail that does not continue LMDB is LOG_CORRUPT', async (t) => {
   const { ask, append, kill } = withTail();
   append({ entries: makeEntries(11, 13, 1) });
@@ -228,8 +265,9 @@ for (const call of ['openSync', 'readSync'] as const) {
       direct = isDirect ? handle : -1;
       return handle;
     });
-    t.capture(fs, 'readSync', (...words: Parameters<typeof readSync>) => {
-      if (words[0] === direct) throw refusal;
+    // Like a disk whose sectors have 8 KiB.
+    t.capture(fs, 'readSync', (...words: [number, Uint8Array, number, number, number]) => {
+      if (words[0] === direct && (words[3] | words[4]) % 8_192 !== 0) throw refusal;
       return readSync(...words);
     });
     t.strictSame(entriesOf(killed()), ALL);
