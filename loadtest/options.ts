@@ -139,6 +139,8 @@ export interface BenchOptions {
   readonly transport: (typeof TRANSPORTS)[number];
   /** For the nodes of this build only; null for their default. */
   readonly ioThreads: number | null;
+  /** Added to every flush of every node; null for none. */
+  readonly flushDelayMs: number | null;
   /** Replicated settings that differ from the defaults. */
   readonly settings: Partial<Settings>;
   /** Of new nodes, and the limit of every other warm-up; null if it follows from the duration. */
@@ -200,6 +202,10 @@ export const DRIVEN_FROM_HERE = [
 ];
 /** Profiles that take --nodes. */
 const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
+/** Profiles with processes whose flushes --flush-delay would not reach, such as etcd. */
+const UNDELAYED = ['peers', 'http', 'http-fleet', 'languages', 'shards'];
+/** With slower flushes, a leader would hand its leadership over. */
+const FLUSH_DELAY_MS_MAX = 50;
 const CURVE_NODES = '1,3,5';
 const CURVE_RATES = '1000,3000,6000,12000,24000';
 /** The sessions of a load outlast its measured time by ten minutes. */
@@ -234,6 +240,7 @@ Options:
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
   --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
+  --flush-delay MS  adds this to every flush of the nodes, like a slower disk; needs Linux and cc
   --setting NAME=N  a replicated setting, such as freeResultsMax=4000000; may be repeated
   --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
   --against COMMIT  builds that commit, alternates with it (${ROUNDS_MIN} rounds), prints ratios
@@ -265,6 +272,7 @@ const WORDS = {
   'http-engine': { type: 'string' },
   transport: { type: 'string' },
   'io-threads': { type: 'string' },
+  'flush-delay': { type: 'string' },
   'warm-up': { type: 'string' },
   setting: { type: 'string', multiple: true },
   nodes: { type: 'string' },
@@ -316,6 +324,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
       httpEngine: parseEngine(values['http-engine'], profile, values.endpoints),
       transport: TRANSPORTS.find((each) => each === values.transport) ?? 'tcp',
       ioThreads: parseThreads(values['io-threads'] ?? 'auto'),
+      flushDelayMs: number('flush-delay', null),
       settings: Object.fromEntries((values.setting ?? []).map(parseSetting)),
       warmUpS: number('warm-up', defaults.warmUpS ?? null),
       nodes: ascending('nodes', values.nodes ?? usualNodes(profile)),
@@ -351,6 +360,14 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('setting', isDelegated, delegated);
   refuse('setting', hasEndpoints, 'not with --endpoints');
   refuse('io-threads', hasEndpoints, 'not with --endpoints');
+  refuse('flush-delay', hasEndpoints, 'not with --endpoints');
+  refuse('flush-delay', isDelegated, delegated);
+  refuse('flush-delay', UNDELAYED.includes(profile), `not for ${UNDELAYED.join(', ')}`);
+  refuse(
+    'flush-delay',
+    Number(values['flush-delay']) > FLUSH_DELAY_MS_MAX,
+    `the most is ${FLUSH_DELAY_MS_MAX}`,
+  );
   refuse('nodes', hasEndpoints, 'not with --endpoints');
   refuse('nodes', !ANY_SIZE.includes(profile), `only for ${ANY_SIZE.join(', ')}`);
   refuse('nodes', !isCurve && values.nodes?.includes(',') === true, `${profile} takes one size`);
@@ -397,6 +414,7 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('rate', options.isHalfRate ? 'half' : options.rate, defaults.rate),
     ...flag('leases', options.leases, defaults.leases ?? LEASES_DEFAULT),
     ...flag('snapshot-entries', options.snapshotEntries, defaults.snapshotEntries),
+    ...flag('flush-delay', options.flushDelayMs),
     ...flag('http-engine', options.httpEngine),
     ...flag('transport', options.transport, 'tcp'),
     ...flag('systems', options.systems?.text ?? null),

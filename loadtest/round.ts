@@ -34,10 +34,10 @@ async function onCluster(
   round: Round,
   choices: Partial<NodeChoices>,
 ): Promise<Judged> {
-  const { endpoints, snapshotEntries, httpEngine, ioThreads, settings } = options;
+  const { endpoints, snapshotEntries, httpEngine, ioThreads, flushDelayMs, settings } = options;
   const program = round.build?.command ?? null;
   const nodes = Math.max(...options.nodes);
-  const usual = { nodes, snapshotEntries, httpEngine, ioThreads, settings, program };
+  const usual = { nodes, snapshotEntries, httpEngine, ioThreads, flushDelayMs, settings, program };
   const target =
     endpoints === null
       ? await Target.start({ ...usual, ...choices }, round.warmUps)
@@ -88,6 +88,7 @@ export async function runRound(
     ...run.extra,
     ...references.extra,
     warm_up: round.warmUps.steps,
+    flush_delay_ms: options.flushDelayMs ?? 0,
     io_threads: endpoints === null ? (options.ioThreads ?? 'auto') : null,
     settings: options.settings,
     ...(httpEngine === null ? {} : { http_engine: httpEngine }),

@@ -9,6 +9,7 @@ import type { Endpoint } from '../src/wire/client/transport.js';
 import { Cluster } from '../test/cluster/harness/cluster.js';
 import type { Leader } from './fleet.js';
 import { NO_SECURITY, Secured, type Security } from './secured.js';
+import { slowDiskEnvironment } from './slow-disk.js';
 import { EXIT_UNAVAILABLE } from './usage-error.js';
 import { WarmUps } from './warm-ups.js';
 
@@ -44,6 +45,7 @@ export interface NodeChoices {
   readonly snapshotEntries: number | null;
   readonly httpEngine: string | null;
   readonly ioThreads: number | null;
+  readonly flushDelayMs?: number | null;
   readonly settings: Partial<Settings>;
   /** The `holdfast` command of another build. */
   readonly program: string | null;
@@ -79,6 +81,7 @@ export class Target {
       ...flag('--io-threads', choices.ioThreads),
       ...secured.nodeArguments,
     ];
+    const slowDisk = choices.flushDelayMs ? slowDiskEnvironment(choices.flushDelayMs) : {};
     const cluster = await Cluster.start({
       ...secured.clusterOptions,
       nodes,
@@ -86,6 +89,7 @@ export class Target {
       logLevel: 'warn',
       nodeArguments,
       hasSourceMaps: false,
+      nodeEnvironment: () => slowDisk,
       ...(program === null ? {} : { nodeProgram: () => program }),
     });
     await secured.enableAuth(cluster).catch(async (error: unknown) => {

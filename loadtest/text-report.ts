@@ -60,6 +60,9 @@ export function summary(report: Report): string[] {
     `            load before ${report.machine_load}; commit ${report.commit}`,
     `cluster     ${cluster.nodes} nodes, ${cluster.durability}`,
     `            ${cluster.settings}`,
+    ...(report['flush_delay_ms']
+      ? [`disk        ${report['flush_delay_ms']} ms added to every flush`]
+      : []),
     `I/O threads ${report['io_threads'] ?? 'not known'}`,
     ...(report.warm_up ?? []).map((step, at) => {
       return `${(at === 0 ? 'warm-up' : '').padEnd(12)}${step.seconds} s: ${step.load}`;
