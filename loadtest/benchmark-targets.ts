@@ -44,7 +44,8 @@ export interface Target {
 
 /** True if a run had nodes of its own and the profile's own load. */
 export function hasDefaultLoad(run: Summary): boolean {
-  const changed = /--(connections|flush-delay|inflight|leases|nodes|rates|rate \d|systems (?!targets))/;
+  const changed =
+    /--(connections|flush-delay|inflight|leases|nodes|rates|rate \d|systems (?!targets))/;
   return !changed.test(run.command) && run['snapshot_entries'] !== null;
 }
 

@@ -5,13 +5,13 @@ import math
 import socket
 import ssl
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import NamedTuple
 from urllib.parse import urlencode
 
-from . import _clock
+from . import _clock, _plain_http
 from ._config import Config, Endpoint
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
@@ -26,6 +26,7 @@ STREAM = "text/event-stream"
 QUEUED = 202
 RESEND_WAIT_S = 5
 """A wait without a stream is resent this often. It keeps its place in the queue."""
+_JSON = json.JSONEncoder(ensure_ascii=False)
 
 
 @dataclass
@@ -58,7 +59,9 @@ class Reply(NamedTuple):
     sent_at: float
     """The attempt that got this reply was sent at this local time."""
     endpoint: Endpoint
-    response: HTTPResponse
+    headers: Mapping[str, str]
+    """The names are in lower case."""
+    stream: HTTPResponse | None
     sock: socket.socket
 
 
@@ -224,28 +227,44 @@ def blocking_time(request: Request, now: float) -> float:
 def _exchange(
     connection: HTTPConnection, endpoint: Endpoint, request: Request, token: str
 ) -> Reply:
-    headers = {"Content-Type": "application/json"}
+    headers = {"Content-Type": _plain_http.JSON}
     if token:
         headers["Authorization"] = f"Bearer {token}"
     if request.secret:
         headers["Holdfast-Session-Secret"] = request.secret
     query = f"?{urlencode(request.query)}" if request.query else ""
-    data = None if request.body is None else json.dumps(request.body, ensure_ascii=False).encode()
+    target = endpoint.prefix + request.path + query
+    data = None if request.body is None else _JSON.encode(request.body).encode()
     sock, was_in_doubt = connection.sock, request.is_in_doubt
+    all_headers = {"Host": _host_of(endpoint), **headers}
+    plain = _plain_http.encode(request.method, target, all_headers, data or b"")
     request.is_in_doubt = request.method != "GET"
     sent_at = _clock.now()
-    connection.request(request.method, endpoint.prefix + request.path + query, data, headers)
-    response = connection.getresponse()
-    kind = response.getheader("Content-Type", "").partition(";")[0]
-    if kind == request.expects:
-        return Reply({}, sent_at, endpoint, response, sock)
-    with response:
-        body = json.loads(response.read()) if kind == "application/json" else {}
-    if not _answers(body, request, "queued" if response.status == QUEUED else request.expects):
-        raise ValueError(f"the response with status {response.status} is not a node's answer")
+    if plain and request.expects != STREAM:
+        sock.sendall(plain)
+        answer = _plain_http.receive(sock)
+    else:
+        connection.request(request.method, target, data, headers)
+        response = connection.getresponse()
+        if _plain_http.media_type(found := _plain_http.headers_of(response)) == request.expects:
+            return Reply({}, sent_at, endpoint, found, response, sock)
+        with response:
+            answer = _plain_http.answer_of(response)
+    if answer.ends_connection:
+        connection.close()
+    body = json.loads(answer.data or "{}")
+    if not _answers(body, request, "queued" if answer.status == QUEUED else request.expects):
+        raise ValueError(f"the response with status {answer.status} is not a node's answer")
     if "error" in body and body["error"]["outcome"] == "none":
         request.is_in_doubt = was_in_doubt
-    return Reply(body, sent_at, endpoint, response, sock)
+    return Reply(body, sent_at, endpoint, answer.headers, None, sock)
+
+
+def _host_of(endpoint: Endpoint) -> str:
+    """Return the Host header, which has neither a default port nor the zone of an address."""
+    host = f"[{endpoint.host.partition('%')[0]}]" if ":" in endpoint.host else endpoint.host
+    is_default = endpoint.port == (443 if endpoint.scheme == "https" else 80)
+    return host if is_default else f"{host}:{endpoint.port}"
 
 
 def _answers(body: object, request: Request, expects: str) -> bool:

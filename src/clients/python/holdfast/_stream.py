@@ -2,11 +2,12 @@
 
 import json
 from collections.abc import Generator
-from http.client import HTTPException
+from http.client import HTTPException, HTTPResponse
+from typing import cast
 
 from . import _clock
 from ._errors import HoldfastError, Json, Unavailable, error_of
-from ._http import Reply, Request, is_from_signal
+from ._http import Request, is_from_signal
 from ._scope import Scope, block
 from ._sockets import shut_down
 from ._threads import listening
@@ -20,12 +21,13 @@ def read_events(
 ) -> Generator[Message, None, None]:
     """Yield messages until an error, or until the stream has been silent for `silence` seconds."""
     reply = block(transport.call(scope, request, timeout))
-    with reply.sock, reply.response, listening(lambda: shut_down(reply.sock), scope.signals):
+    stream = cast(HTTPResponse, reply.stream)
+    with reply.sock, stream, listening(lambda: shut_down(reply.sock), scope.signals):
         try:
             reply.sock.settimeout(silence)
             kind = ""
             while True:
-                line = _read_line(scope, reply, silence)
+                line = _read_line(scope, stream, silence)
                 if line.startswith(b"event:"):
                     kind = line[6:].strip().decode(errors="replace")
                 elif line.startswith(b"data:"):
@@ -36,11 +38,11 @@ def read_events(
             raise
 
 
-def _read_line(scope: Scope, reply: Reply, silence: float) -> bytes:
+def _read_line(scope: Scope, stream: HTTPResponse, silence: float) -> bytes:
     scope.check()
     began = _clock.now()
     try:
-        line = reply.response.readline()
+        line = stream.readline()
     except (OSError, HTTPException, ValueError) as error:
         if is_from_signal(error, began, silence):
             raise

@@ -80,8 +80,8 @@ class Transport:
                 endpoint, began = following or route.preferred, _clock.now()
                 limit = max(0.001, min(patience, deadline - began))
                 reply = await scope.run(partial(self._send, scope, endpoint, request, limit, lane))
-                header = reply.response.getheader
-                route.on_reply(endpoint, header("Holdfast-Node", ""), header("Holdfast-Leader", ""))
+                header = reply.headers.get
+                route.on_reply(endpoint, header("holdfast-node", ""), header("holdfast-leader", ""))
                 return reply
             except HoldfastError as error:
                 if not is_temporary(error) and not isinstance(error, Unauthenticated):

@@ -1,0 +1,98 @@
+"""Exchanges a request for a JSON answer directly on a socket.
+
+`http.client` takes about as much CPU time as the rest of a call. This module handles only what a
+node usually sends. Anything else, such as a proxy's chunked answer, is left to `http.client`.
+"""
+
+import io
+import re
+import socket
+from collections.abc import Mapping
+from http.client import HTTPResponse, IncompleteRead
+from typing import NamedTuple, cast
+
+JSON = "application/json"
+_READ_BYTES = 16_384
+_TEXT = re.compile("[!-~]+")
+_HEAD = re.compile(rb"HTTP/1\.1 (?!204|304)([2-5]\d\d) [ -~]*\r\n((?:[-\w]+:[ -~]*\r\n)+)\r\n")
+
+
+class Answer(NamedTuple):
+    status: int
+    headers: Mapping[str, str]
+    """The names are in lower case."""
+    data: bytes
+    """This is empty unless the answer is JSON."""
+    ends_connection: bool
+
+
+def media_type(headers: Mapping[str, str]) -> str:
+    return headers.get("content-type", "").partition(";")[0]
+
+
+def headers_of(response: HTTPResponse) -> dict[str, str]:
+    return {name.lower(): response.getheader(name, "") for name in response.headers}
+
+
+def encode(method: str, target: str, headers: Mapping[str, str], data: bytes) -> bytes | None:
+    """Return None for text that `http.client` must encode or refuse, such as a line break."""
+    values = "".join(headers.values())
+    if not (_TEXT.fullmatch(target) and values.isascii() and values.isprintable()):
+        return None
+    lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
+    length = "" if method == "GET" else f"Content-Length: {len(data)}\r\n"
+    head = f"{method} {target} HTTP/1.1\r\n{lines}Accept-Encoding: identity\r\n{length}\r\n"
+    return head.encode() + data
+
+
+def receive(sock: socket.socket) -> Answer:
+    """Read one answer. Raise what `http.client` would."""
+    received = sock.recv(_READ_BYTES)
+    if head := _HEAD.match(received):
+        fields = [line.partition(":") for line in head[2].decode().splitlines()]
+        headers = {name.lower(): value.strip() for name, _, value in fields}
+        length = headers.get("content-length", "")
+        is_usual = len(headers) == len(fields) and "transfer-encoding" not in headers
+        if is_usual and length.isdigit() and media_type(headers) == JSON:
+            data = _read_rest(sock, received[head.end() :], int(length))
+            ends = "close" in headers.get("connection", "").lower() or len(data) > int(length)
+            return Answer(int(head[1]), headers, data[: int(length)], ends)
+    with HTTPResponse(cast(socket.socket, _Replay(sock, received))) as response:
+        response.begin()
+        return answer_of(response)
+
+
+def answer_of(response: HTTPResponse) -> Answer:
+    headers = headers_of(response)
+    is_json = media_type(headers) == JSON
+    data = response.read() if is_json else b""
+    return Answer(response.status, headers, data, response.will_close or not is_json)
+
+
+def _read_rest(sock: socket.socket, begun: bytes, length: int) -> bytes:
+    parts, left = [begun], length - len(begun)
+    while left > 0:
+        parts.append(sock.recv(min(left, 16 * _READ_BYTES)))
+        if not parts[-1]:
+            raise IncompleteRead(b"".join(parts), left)
+        left -= len(parts[-1])
+    return b"".join(parts)
+
+
+class _Replay(io.RawIOBase):
+    """Gives `HTTPResponse` the bytes that were received already, and then those of the socket."""
+
+    def __init__(self, sock: socket.socket, received: bytes) -> None:
+        self._sock, self._received = sock, received
+
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
+        data = self._received or self._sock.recv(len(buffer))
+        count = min(len(data), len(buffer))
+        buffer[:count], self._received = data[:count], data[count:]
+        return count
