@@ -15,6 +15,7 @@ import {
 import { BACKUP_FORMAT } from '../../../src/storage/backup/backup-record.js';
 import { RECORD_HEADER_BYTES } from '../../../src/storage/log/record.js';
 import { DISK_ID_BYTES } from '../../../src/storage/log/state-record.js';
+import { SECTOR_BYTES } from '../../../src/storage/tail/frames.js';
 import { FRAME_VERSION } from '../../../src/wire/client/frame.js';
 import { BOOTSTRAP_FORMAT } from '../../../src/wire/disk/bootstrap-record.js';
 import {
@@ -55,6 +56,7 @@ const FORMATS: Numbers = {
   OPERATION_PREFIX_BYTES,
   BOOTSTRAP_FORMAT,
   RECORD_HEADER_BYTES,
+  SECTOR_BYTES,
   BACKUP_FORMAT,
   DISK_ID_BYTES,
 };

@@ -15,6 +15,8 @@ import { flipAt } from '../../unit/storage/scrub/scrub-fixture.js';
 
 const PATIENCE_MS = 60_000;
 const NEW_PROGRAM = compiledFile('src/cli/main.ts');
+/** The repair waits for a snapshot. */
+const SNAPSHOTS = ['--snapshot-entries', '500'];
 const HOLD = ['--feature-level-max', '9'];
 
 t.setTimeout(0);
@@ -27,7 +29,7 @@ async function upgrade(t: Test): Promise<void> {
     nodes: 3,
     settings: { sessionTtlMsDefault: 600_000 },
     nodeProgram: (nodeId) => commands.get(nodeId)?.[0] ?? oldProgram,
-    nodeArguments: (nodeId) => commands.get(nodeId)?.slice(1) ?? [],
+    nodeArguments: (nodeId) => [...SNAPSHOTS, ...(commands.get(nodeId)?.slice(1) ?? [])],
   });
   await using client = await connect({ endpoints: cluster.endpoints, deadlineMs: PATIENCE_MS });
   const held = await client.acquire('held', { ttlMs: 600_000 });
