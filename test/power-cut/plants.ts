@@ -1,4 +1,4 @@
-/** Errors in the order of writes and flushes that the check must notice, each in a patched copy of the product. */
+/** Wrong writes and missing flushes that the check must notice, each in a patched product. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { buildImage, type Patch } from '../sim/planted/image.js';
