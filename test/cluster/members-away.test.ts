@@ -105,7 +105,7 @@ async function repair(
   known: number,
 ): Promise<{ status: number | string; text: string }> {
   const directory = cluster.dataDirectory(nodeId);
-  const [segment = ''] = readdirSync(path.join(directory, 'log'));
+  const [segment = ''] = readdirSync(path.join(directory, 'log')).sort();
   truncateSync(path.join(directory, 'log', segment, 'data.mdb'), 4_096);
   const peers = ['--peers', `${known}=${cluster.peerEndpoint(known)}`];
   const words = ['repair', '--folder', directory, '--endpoints', cluster.endpointList, ...peers];

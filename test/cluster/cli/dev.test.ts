@@ -155,7 +155,7 @@ t.test('a node whose log is damaged throughout is told, and the others serve', a
   first.signal('SIGINT');
   await first.ended;
   const log = path.join(directory, 'node-3', 'log');
-  const [segment = ''] = readdirSync(log);
+  const [segment = ''] = readdirSync(log).sort();
   const file = path.join(log, segment, 'data.mdb');
   const bytes = readFileSync(file);
   // Beyond the two meta pages, which are checked before the file is mapped.

@@ -1,7 +1,7 @@
 /**
  * Reads the committed log from the nodes' files with lmdb and replays it in the naive machine of
- * test/model, sharing only SipHash with the product. Segments are hard-linked so that compaction
- * cannot remove them.
+ * test/model, sharing only SipHash and the reader of the write-ahead tail with the product.
+ * Segments are hard-linked so that compaction cannot remove them.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -9,6 +9,8 @@ import { crc32 } from 'node:zlib';
 import { open } from 'lmdb';
 import type { Settings } from '../../../src/schema/settings.js';
 import { ifThere } from '../../../src/storage/if-exists.js';
+import { readIdentity } from '../../../src/storage/scrub/state-check.js';
+import { tailRecordsAfter } from '../../../src/storage/scrub/tail-records.js';
 import { NaiveMachine } from '../../model/naive-machine.js';
 import { levelIn, operationsOf, stampIn } from '../../sim/checkers/logged-operation.js';
 import { Reader } from '../../sim/checkers/model.js';
@@ -88,24 +90,30 @@ export class LogWitness {
 
   private async readCopies(): Promise<Map<number, Copy[]>> {
     const copies = new Map<number, Copy[]>();
+    const add = (nodeId: number, index: number, value: Buffer): void => {
+      const isSound = crc32(value.subarray(RECORD.checked)) === value.readUInt32BE();
+      if (!isSound) throw new Error(`entry ${index} of node ${nodeId} is damaged`);
+      const term = value.readBigUInt64BE(RECORD.term);
+      const known = copies.get(index) ?? [];
+      const same = known.find((copy) => copy.term === term);
+      same?.nodeIds.add(nodeId);
+      if (same !== undefined) return;
+      const data = Buffer.from(value.subarray(RECORD.data));
+      copies.set(index, [...known, { term, data, nodeIds: new Set([nodeId]) }]);
+    };
     const form = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const;
     for (const [directory, nodeId] of this.kept) {
       const database = open<Buffer, Buffer>(directory, { ...form, noSubdir: false });
       for (const { key, value } of database.getRange({ start: Buffer.alloc(8) })) {
-        const index = Number(Buffer.from(key).readBigUInt64BE());
-        const isSound = crc32(value.subarray(RECORD.checked)) === value.readUInt32BE();
-        if (!isSound) throw new Error(`entry ${index} of node ${nodeId} is damaged`);
-        const term = value.readBigUInt64BE(RECORD.term);
-        const known = copies.get(index) ?? [];
-        const same = known.find((copy) => copy.term === term);
-        if (same !== undefined) {
-          same.nodeIds.add(nodeId);
-          continue;
-        }
-        const data = Buffer.from(value.subarray(RECORD.data));
-        copies.set(index, [...known, { term, data, nodeIds: new Set([nodeId]) }]);
+        add(nodeId, Number(Buffer.from(key).readBigUInt64BE()), value);
       }
       await database.close();
+    }
+    for (const nodeId of this.cluster.nodeIds) {
+      const directory = this.cluster.dataDirectory(nodeId);
+      const tail = tailRecordsAfter(directory, readIdentity(directory).state, 0);
+      if (typeof tail === 'string') throw new Error(`the tail of node ${nodeId}: ${tail}`);
+      for (const [index, value] of tail) add(nodeId, index, Buffer.from(value));
     }
     return copies;
   }

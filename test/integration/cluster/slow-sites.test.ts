@@ -60,7 +60,7 @@ async function survivesLeader(t: Test, cluster: Cluster): Promise<void> {
   await client.close();
 }
 
-t.test('five nodes with 300 ms commits elect a leader, and serve after it is killed', async (t) => {
+t.test('five nodes with 150 ms flushes elect a leader, and serve after it is killed', async (t) => {
   const { cluster, shims } = await startWithDisks(t, { hasSteadyLeader: false });
   for (const shim of shims.values()) shim.delay(150);
   await cluster.kill(await cluster.leader(PATIENCE_MS));
