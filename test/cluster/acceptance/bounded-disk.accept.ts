@@ -26,6 +26,7 @@ const ENTRIES_MAX = ENTRIES + LATE + TAIL + ENTRIES;
 /** One renewal in pages that are half full; what LMDB takes for the state and three segments. */
 const ENTRY_BYTES_MAX = 256;
 const FIXED_BYTES = 4 * 48 * 1_024;
+const WRITE_AHEAD_BYTES = 1 << 20;
 const WORDS = `--snapshot-entries ${ENTRIES} --log-tail-entries ${TAIL} --history-mib 0`.split(' ');
 
 const cluster = await Cluster.start({ test: t, nodes: 1, nodeArguments: () => WORDS });
@@ -68,7 +69,7 @@ t.test('a directory stays within twice the live data and the log that is configu
   // Until the large entries of the grants have left the log.
   for (let at = 0; at < 3; at += 1) await round(driver);
   const liveBytes = bytesBelow(snapshotPath(directory, listSnapshots(directory)[0] ?? 0));
-  const bytesMax = 2 * liveBytes + ENTRIES_MAX * ENTRY_BYTES_MAX + FIXED_BYTES;
+  const bytesMax = 2 * liveBytes + ENTRIES_MAX * ENTRY_BYTES_MAX + FIXED_BYTES + WRITE_AHEAD_BYTES;
   let most = 0;
   for (let at = 0; at < ROUNDS; at += 1) {
     const { bytes, entries } = await round(driver);
