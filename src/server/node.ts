@@ -173,7 +173,8 @@ export class Node {
       featureLevel,
       onFeatureLevel: (level) => {
         this.peers.links.setFeatureLevel(level);
-        if (options.usesWriteAheadTail && level >= FEATURE_LEVEL_TAIL) void opened.log.useTail();
+        if (!options.usesWriteAheadTail || level < FEATURE_LEVEL_TAIL) return;
+        void opened.log.useTail().then(() => logger.info({}, 'the write-ahead tail is in use'));
       },
       seed: randomInt(SEED_MAX),
       timers: options.timers,

@@ -119,6 +119,8 @@ export class GroupCommit {
       return true;
     }
     if (request.kind === 'close') {
+      // Then damage to the old frames cannot keep a stopped node from starting.
+      this.log.emptyTail();
       this.log.close();
       this.state.close();
       return false;

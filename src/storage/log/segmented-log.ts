@@ -151,6 +151,12 @@ export class SegmentedLog {
     this.tail?.rewind();
   }
 
+  /** Commits, and then durably invalidates the frames of the tail. */
+  emptyTail(): void {
+    this.commit();
+    this.tail?.endLap();
+  }
+
   /**
    * Durably removes the records from `from` on. The newest segment goes first, so a crash leaves a
    * shorter log but no gap. The oldest segment stays, because its name holds the next index.
@@ -158,7 +164,8 @@ export class SegmentedLog {
   truncate(from: number): void {
     if (from > this.lastIndex) return;
     assert(from >= this.firstIndex, 'log: no truncation below the first index');
-    this.prepareRemoval();
+    this.emptyTail();
+    this.closeReader();
     while (this.segments.length > 1 && this.newest.first >= from) this.removeNewest();
     if (this.newest.last >= from) this.removeRecords(from);
     this.lastCrc = from > this.firstIndex ? this.headerOf(from - 1).crc : CHAIN_START;
@@ -171,7 +178,8 @@ export class SegmentedLog {
    * first, and one always exists. If a crash interrupts this, the next open completes it.
    */
   reset(base: number): void {
-    this.prepareRemoval();
+    this.emptyTail();
+    this.closeReader();
     while (this.segments.length > 1) this.removeNewest();
     const oldest = this.newest;
     if (oldest.last >= oldest.first) this.removeRecords(oldest.first);
@@ -233,12 +241,6 @@ export class SegmentedLog {
     this.active.close();
     this.active = createSegment(this.directory, first, this.segmentBytesMax);
     this.segments.push(new Segment(first, first - 1, 0));
-  }
-
-  private prepareRemoval(): void {
-    this.commit();
-    this.tail?.endLap();
-    this.closeReader();
   }
 
   private removeNewest(): void {

@@ -173,6 +173,9 @@ export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents 
   }
   const sectors = sectorsOf(bytes);
   const { lap, owners } = survey(sectors, saltOf(diskId, blocks));
+  if (owners.every((owner) => owner === DAMAGED)) {
+    return 'every sector has a wrong checksum: it is cut short, overwritten or of another node';
+  }
   const values: Uint8Array[] = [];
   let [first, block] = [0, 0];
   while (block < blocks) {

@@ -65,7 +65,7 @@ export class TailFile {
       return fs.existsSync(file) ? fs.readFileSync(file) : null;
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      if (code === 'EIO') return `it cannot be read (${code})`;
+      if (code === 'EIO' || code === 'EISDIR') return `it cannot be read (${code})`;
       throw error;
     }
   }

@@ -153,6 +153,8 @@ t.test('a damaged or missing tail is LOG_CORRUPT, and verify names it', async (t
     'sector 23 has a wrong checksum': (file) => flipAt(file, 3 * BLOCK_BYTES - 1),
     'it has 0 bytes': (file) => fs.truncateSync(file),
     'the file is missing': (file) => fs.rmSync(file),
+    'every sector has a wrong checksum': (file) => fs.truncateSync(file, 8 * BLOCK_BYTES),
+    'it cannot be read': (file) => [fs.rmSync(file), fs.mkdirSync(file)],
   };
   for (const [found, harm] of Object.entries(harms)) {
     const directory = copyOf(KILLED);
@@ -165,6 +167,15 @@ t.test('a damaged or missing tail is LOG_CORRUPT, and verify names it', async (t
     t.throws(() => open(directory), { code: 'LOG_CORRUPT', message: found });
     t.equal(recordsInLmdb(directory), 10, 'nothing was replayed');
   }
+});
+
+t.test('a log that was closed does not depend on its frames', async (t) => {
+  const directory = copyOf(KILLED);
+  const { ask } = open(directory);
+  flipAt(tailOf(directory), 60);
+  ask({ kind: 'close' });
+  flipAt(tailOf(directory), 2 * BLOCK_BYTES);
+  t.strictSame(entriesOf(directory), ALL);
 });
 
 t.test('an unreadable tail is damage', async (t) => {
