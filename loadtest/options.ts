@@ -240,7 +240,7 @@ Options:
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
   --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
-  --flush-delay MS  adds 1 to ${FLUSH_DELAY_MS_MAX} ms to every flush of the nodes; needs Linux and cc
+  --flush-delay MS  adds 1 to ${FLUSH_DELAY_MS_MAX} ms to each flush of a node; needs Linux and cc
   --setting NAME=N  a replicated setting, such as freeResultsMax=4000000; may be repeated
   --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
   --against COMMIT  builds that commit, alternates with it (${ROUNDS_MIN} rounds), prints ratios
