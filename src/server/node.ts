@@ -1,11 +1,9 @@
 /**
- * Wires the components of a bootstrapped node together: replica, peer links, snapshots, history,
- * scrub and client ports. The client ports open last, when the replica can answer.
+ * Wires the components of a bootstrapped node together: replica, peer links, data directory and
+ * client ports. The client ports open last, when the replica can answer.
  */
 
-import { randomInt } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { assert } from '../collections/assert.js';
 import { PRINCIPAL_BUILT_IN } from '../core/locks/command.js';
 import type { Message } from '../core/raft/message.js';
 import { MemberPoll } from '../gateway/health/member-poll.js';
@@ -21,26 +19,16 @@ import type { IoThreads } from '../net/threads/io-threads.js';
 import type { Logger } from '../observe/logger.js';
 import { Metrics } from '../observe/metrics.js';
 import type { NewestMembers } from '../replica/base/membership-view.js';
-import type { FetchedSnapshot } from '../replica/ports.js';
 import { Replica } from '../replica/replica.js';
 import { staggeredPolicy } from '../replica/snapshot/compaction-state.js';
-import type { OptionalKeys } from '../storage/encryption/cipher.js';
-import type { OpenedLogPort } from '../storage/log/log.js';
-import { SnapshotSender } from '../storage/snapshots/snapshot-sender.js';
 import { FEATURE_LEVEL_TAIL } from '../storage/tail/write-ahead-tail.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
-import { WorkerPool } from '../workers/pool.js';
 import { ChangeLog } from './change-log.js';
 import { MonotonicClock } from './clock.js';
 import { collectSoon } from './collect-garbage.js';
 import { levelToAnnounce } from './disk/directory-level.js';
-import { DiskSpace, spaceDevice } from './disk/disk-space.js';
-import { type EncryptionStatus, reportEncryption } from './disk/encryption.js';
-import { NodeHistory } from './disk/history.js';
-import { NodeScrub } from './disk/scrub.js';
-import { firstScrubDelayMs, isNodeBehind } from './disk/scrub-policy.js';
-import { NodeSnapshots } from './disk/snapshots.js';
-import { SystemEntropy } from './entropy.js';
+import { type DiskDependencies, NodeDisk } from './disk/node-disk.js';
+import { drawSeed, SystemEntropy } from './entropy.js';
 import { allowedHttpNames } from './http-engine.js';
 import { MEMORY_SCRUB_SLOTS_PER_TICK } from './limits.js';
 import { memoryAvailable, stateBytesMaxFor } from './memory.js';
@@ -63,26 +51,14 @@ import { readVersion } from './version.js';
 /** How long a stopping leader waits for its leadership transfer. */
 const TRANSFER_MS_MAX = 2_000;
 const TRANSFER_POLL_MS = 10;
-const SEED_MAX = 2 ** 31;
 
 const nowMs = (): number => performance.now();
 
-/** Two secret u32 that seed the hash indexes. */
-export function drawSeeds(): Uint32Array {
-  return Uint32Array.of(randomInt(SEED_MAX), randomInt(SEED_MAX));
-}
-
-export interface NodeDependencies {
-  readonly opened: OpenedLogPort;
-  readonly record: BootstrapRecord;
-  readonly server: PeerServer;
-  readonly start: FetchedSnapshot | null;
+export interface NodeDependencies extends DiskDependencies {
   readonly spans: SpanExport | null;
   /** Null for a node without an HTTP port. */
   readonly engine: HttpEngine | null;
   readonly threads: IoThreads | null;
-  readonly security: TransportSecurity;
-  readonly logger: Logger;
   /** Called when this node learns that it was removed from the cluster. */
   readonly onRemoved: () => void;
 }
@@ -102,10 +78,7 @@ export class Node {
   private readonly peers: NodePeers;
   private readonly clients: TcpServer;
   private readonly threads: IoThreads | null;
-  private readonly history: NodeHistory;
-  private readonly snapshots: NodeSnapshots;
-  private readonly scrub: NodeScrub;
-  private readonly space: DiskSpace;
+  private readonly disk: NodeDisk;
   private readonly metrics = new Metrics(() => metricValuesOf(this.replica, this.readings()));
   private readonly contacts = new PeerContacts(nowMs);
   private readonly shardLinks = new ShardLinks(
@@ -124,42 +97,27 @@ export class Node {
   private readonly nodeId: number;
   private readonly memoryBytesMax: number;
   private readonly version = readVersion();
-  private readonly opened: OpenedLogPort;
   private readonly server: PeerServer;
   private readonly spans: SpanExport | null;
   private readonly security: TransportSecurity;
   private readonly logger: Logger;
   private readonly changes: ChangeLog;
-  private readonly encryption: EncryptionStatus | null;
 
   constructor(options: ServeOptions, dependencies: NodeDependencies) {
     const { opened, record, server, start, spans, security, logger } = dependencies;
     this.nodeId = options.nodeId;
-    this.opened = opened;
     this.server = server;
     this.spans = spans;
     this.security = security;
     this.logger = logger;
     this.memoryBytesMax = options.memoryBytesMax ?? memoryAvailable();
     this.changes = new ChangeLog(logger, record.members);
-    this.encryption = reportEncryption(options.dataDirectory, opened.encryption, logger);
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
     const featureLevel = levelToAnnounce(options.featureLevelMax, opened.state, start, logger);
     this.peers = this.openPeers(options, dependencies, featureLevel);
-    const startIndex = start?.index ?? 0;
-    server.snapshotSender = new SnapshotSender(options.dataDirectory, startIndex, nowMs, this.keys);
-    server.onSnapshotWanted = (leastIndex) => this.replica.wantSnapshot(leastIndex);
-    this.space = new DiskSpace({
-      device: spaceDevice(options.dataDirectory),
-      hasBallast: options.hasBallast,
-      snapshotBytes: () => this.replica.snapshotBytes,
-      logger,
-      nowMs,
-    });
-    const pool = new WorkerPool();
-    this.history = this.openHistory(options, record, pool, logger);
-    this.snapshots = this.openSnapshots(options, dependencies, pool);
+    const disk = new NodeDisk(options, dependencies, this.peers, () => this.replica);
+    this.disk = disk;
     this.callers = new ReplicaSecurity(options, security, this.peers.links, logger, record);
     this.replica = new Replica({
       security: this.callers,
@@ -176,15 +134,15 @@ export class Node {
         if (!options.usesWriteAheadTail || level < FEATURE_LEVEL_TAIL) return;
         void opened.log.useTail().then(() => logger.info({}, 'the write-ahead tail is in use'));
       },
-      seed: randomInt(SEED_MAX),
+      seed: drawSeed(),
       timers: options.timers,
       stateBytesMax: stateBytesMaxFor(this.memoryBytesMax),
       onGarbage: collectSoon,
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
       log: traced === null ? opened.log : tracedLog(opened.log, traced),
       logState: opened.state,
-      snapshots: this.snapshots,
-      history: this.history,
+      snapshots: disk.snapshots,
+      history: disk.history,
       compaction: { ...staggeredPolicy(options.nodeId), ...options.compaction },
       start,
       peers: this.peers.links,
@@ -192,11 +150,11 @@ export class Node {
       clock: new MonotonicClock(),
       entropy: new SystemEntropy(),
       turn: this.turn,
-      freeMib: () => this.space.freeMib,
-      lacksInodes: () => this.space.lacksInodes,
+      freeMib: () => disk.space.freeMib,
+      lacksInodes: () => disk.space.lacksInodes,
       version: this.version,
       httpPort: options.http?.port,
-      transportStatus: () => ({ ...security.status(), encrypted: this.encryption !== null }),
+      transportStatus: () => ({ ...security.status(), encrypted: disk.encryption !== null }),
     });
     opened.log.setEvents(this.replica);
     const asked = traced === null ? this.replica : new TracedReplica(this.replica, traced);
@@ -204,12 +162,7 @@ export class Node {
     const port = { ...options.client, principal: PRINCIPAL_BUILT_IN, policy: security };
     this.threads = dependencies.threads;
     this.clients = new TcpServer({ ...port, handlers, threads: this.threads });
-    this.scrub = this.openScrub(options, logger);
     this.gateway = this.openGateway(options, dependencies, asked, handlers);
-  }
-
-  private get keys(): OptionalKeys {
-    return this.opened.encryption?.keys;
   }
 
   private openPeers(
@@ -229,46 +182,13 @@ export class Node {
     });
   }
 
-  private openSnapshots(
-    { dataDirectory }: ServeOptions,
-    { opened, record, server, logger }: NodeDependencies,
-    pool: WorkerPool,
-  ): NodeSnapshots {
-    const { snapshotSender } = server;
-    assert(snapshotSender !== null, 'node: the snapshot sender is set');
-    const { clusterId, settings } = record;
-    return new NodeSnapshots(
-      {
-        dataDirectory,
-        keys: this.keys,
-        clusterId,
-        settings,
-        hashSeeds: drawSeeds(),
-        log: opened.log,
-        pool,
-        snapshotSender,
-        history: this.history,
-        hello: this.peers.links.hello,
-        credentials: () => this.security.credentials(),
-        addressOf: (peer) => this.peers.addresses.peerOf(peer),
-        logger,
-      },
-      {
-        onDraft: (draft) => this.replica.onDraft(draft),
-        onKept: (index, firstIndex) => this.replica.onKept(index, firstIndex),
-        onDiscarded: () => this.replica.onDiscarded(),
-        onFetched: (snapshot) => this.replica.onFetched(snapshot),
-      },
-    );
-  }
-
-  /** The ids of the newest members that this node knows. */
   get readiness(): Readiness {
     const health = this.replica.health();
     const isCatchingUp = health.leaderId !== 0 && !health.isCertificateExpired;
     return { reason: whyNotReady(health), isCatchingUp };
   }
 
+  /** The ids of the newest members that this node knows. */
   get memberIds(): number[] {
     return this.replica.members.records.map(({ nodeId }) => nodeId);
   }
@@ -314,7 +234,8 @@ export class Node {
   }
 
   private readings(): NodeReadings {
-    const { space, history, scrub, spans, traced, contacts, version, peers } = this;
+    const { spans, traced, contacts, version, peers } = this;
+    const { space, history, scrub, encryption } = this.disk;
     const counts = spans?.counts ?? null;
     return {
       space,
@@ -329,47 +250,10 @@ export class Node {
       threadConnections: this.threads?.connectionCounts ?? [],
       hasZoneMajority: peers.zones.majority !== null,
       scrub: scrub.status,
-      encryption: this.encryption,
+      encryption,
       transport: this.security.readings(),
       workloads: this.callers.verifier,
     };
-  }
-
-  private openScrub({ dataDirectory, scrub, nodeId }: ServeOptions, logger: Logger): NodeScrub {
-    return new NodeScrub({
-      dataDirectory,
-      keys: this.keys,
-      ...scrub,
-      startMs: firstScrubDelayMs(nodeId),
-      seal: () => this.opened.log.seal(),
-      repairHistory: (damaged, request) => this.history.repair(damaged, request),
-      isBehind: () => isNodeBehind(this.replica, this.snapshots.isBusy),
-      logger,
-    });
-  }
-
-  private openHistory(
-    { dataDirectory, historyBytesMax: bytesMax }: ServeOptions,
-    { clusterId, settings }: BootstrapRecord,
-    pool: WorkerPool,
-    logger: Logger,
-  ): NodeHistory {
-    const { log } = this.opened;
-    const freeBytesMin = (): number => this.space.wantedBytes;
-    return new NodeHistory(
-      {
-        dataDirectory,
-        keys: this.keys,
-        clusterId,
-        settings,
-        log,
-        pool,
-        bytesMax,
-        freeBytesMin,
-        logger,
-      },
-      { onHistory: (readId, page) => this.replica.onHistory(readId, page) },
-    );
   }
 
   private openGateway(
@@ -394,7 +278,7 @@ export class Node {
       ownShard: () => this.replica.shards.self,
       meter: this.metrics,
       onSocketWork: () => this.replica.onSocketWork(),
-      scrub: this.scrub,
+      scrub: this.disk.scrub,
       zones: this.peers.zones,
       memberPoll: new MemberPoll(this.replica, this.peers.forwarding),
       assets: dashboardAssets(options.dashboardAdmin),
@@ -421,7 +305,7 @@ export class Node {
         if (certificate && isCertificateExpired) void expiredLeader.handOver(certificate.pem.ca);
       },
     });
-    await this.space.start();
+    await this.disk.space.start();
     this.callers.start(this.replica, this.peers.forwarding);
     await this.clients.listen();
     this.server.onForwarder = (socket) => {
@@ -434,7 +318,7 @@ export class Node {
     this.peers.start(this.replica.featureLevel);
     this.ticker.start();
     this.turn.soon();
-    this.scrub.start();
+    this.disk.scrub.start();
   }
 
   async close(): Promise<void> {
@@ -448,10 +332,7 @@ export class Node {
     this.turn.close();
     this.peers.links.close();
     this.server.snapshotSender = null;
-    this.history.close();
-    this.scrub.close();
-    this.space.close();
-    await this.snapshots.close();
+    await this.disk.close();
   }
 
   /** Transfers leadership before stopping, so that clients see no election timeout. */

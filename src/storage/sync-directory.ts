@@ -1,6 +1,17 @@
-/** Syncs a directory. Without this, a crash can lose a new or renamed file even after its fsync. */
+/** Syncs files and directories. A crash can lose a synced file whose directory is not synced. */
 import fs from 'node:fs';
 import path from 'node:path';
+
+/** Creates or overwrites a file and syncs it, but not its directory. */
+export function writeSynced(file: string, bytes: Uint8Array): void {
+  const handle = fs.openSync(file, 'w');
+  try {
+    fs.writeFileSync(handle, bytes);
+    fs.fsyncSync(handle);
+  } finally {
+    fs.closeSync(handle);
+  }
+}
 
 export function syncDirectory(directory: string): void {
   const handle = fs.openSync(directory, 'r');

@@ -40,8 +40,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a snapshot is not flushed',
     file: 'storage/snapshots/snapshot-files.ts',
-    find: 'fs.fsyncSync(handle);',
-    replace: '',
+    find: 'writeSynced(file, bytes)',
+    replace: 'fs.writeFileSync(file, bytes)',
     finding: /the newest whole snapshot is|: lost snapshot/,
   },
   {

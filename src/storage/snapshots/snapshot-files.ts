@@ -18,7 +18,7 @@ import type { ChunkName } from '../../wire/peer/snapshot-transfer.js';
 import { decrypt, encrypt, type OptionalKeys, Purpose } from '../encryption/cipher.js';
 import { writing } from '../failed-write.js';
 import { ifThere } from '../if-exists.js';
-import { syncDirectory } from '../sync-directory.js';
+import { syncDirectory, writeSynced } from '../sync-directory.js';
 
 export const MANIFEST_FILE = 'MANIFEST';
 const CRC_BYTES = 4;
@@ -30,15 +30,7 @@ export function chunkFile(directory: string, position: number): string {
 
 /** Writes and syncs a new file, but not its directory. Throws FailedWrite. */
 export function writeDurably(file: string, bytes: Uint8Array): void {
-  writing(() => {
-    const handle = fs.openSync(file, 'w');
-    try {
-      fs.writeFileSync(handle, bytes);
-      fs.fsyncSync(handle);
-    } finally {
-      fs.closeSync(handle);
-    }
-  });
+  writing(() => writeSynced(file, bytes));
 }
 
 /** Writes and syncs a chunk of the snapshot at `index`. Throws FailedWrite. */

@@ -1,7 +1,7 @@
 /** The file of the write-ahead tail. Each write is durable when it returns. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { syncDirectory } from '../sync-directory.js';
+import { syncDirectory, writeSynced } from '../sync-directory.js';
 import { BLOCK_BYTES, FRAME_BYTES_MAX } from './frames.js';
 
 const { O_RDWR, O_DSYNC, O_DIRECT } = fs.constants;
@@ -48,13 +48,7 @@ export class TailFile {
   static create(file: string, bytes: Uint8Array): void {
     const draft = path.join(path.dirname(file), 'draft');
     fs.rmSync(draft, { recursive: true, force: true });
-    const handle = fs.openSync(draft, 'w');
-    try {
-      fs.writeFileSync(handle, bytes);
-      fs.fsyncSync(handle);
-    } finally {
-      fs.closeSync(handle);
-    }
+    writeSynced(draft, bytes);
     fs.renameSync(draft, file);
     syncDirectory(path.dirname(file));
   }

@@ -148,8 +148,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'snapshots: a failed sync of a folder is swallowed',
     file: 'storage/sync-directory.ts',
-    find: '    fs.fsyncSync(handle);\n',
-    replace: '    try {\n      fs.fsyncSync(handle);\n    } catch {}\n',
+    find: '  try {\n    fs.fsyncSync(handle);\n  }',
+    replace: '  try {\n    fs.fsyncSync(handle);\n  } catch {}',
   },
   {
     name: 'snapshots: a draft whose write failed is made again',
