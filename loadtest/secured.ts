@@ -1,6 +1,7 @@
 /** Turns security features on for the nodes that a benchmark starts. */
 import path from 'node:path';
 import { connect } from '../src/client/index.js';
+import { CONNECTIONS_MAX } from '../src/replica/limits.js';
 import { unlockDirectory } from '../src/storage/encryption/directory-keys.js';
 import { generateKeyFile, type MasterKey } from '../src/storage/encryption/master-key.js';
 import type { Cluster, ClusterOptions } from '../test/cluster/harness/cluster.js';
@@ -19,6 +20,8 @@ export interface LoadCredentials {
 }
 
 const WHY = { actor: 'bench', reason: 'a benchmark' };
+/** Without a quota of connections, a tenant gets only a share of a node's. */
+const QUOTA = { leases: 1_000_000, connections: CONNECTIONS_MAX };
 
 export class Secured {
   credentials: LoadCredentials | undefined;
@@ -57,7 +60,7 @@ export class Secured {
     const { auth, quotas } = client;
     await auth.grant('load', { verbs: ['lock'], prefix: 'load' }, WHY);
     await auth.setPrincipal('load', { roles: ['load'], tenant: 'bench' }, WHY);
-    await quotas.set({ scope: 'tenant', subject: 'bench' }, { leases: 1_000_000 }, WHY);
+    await quotas.set({ scope: 'tenant', subject: 'bench' }, QUOTA, WHY);
     await auth.setPrincipal('root', { roles: ['admin'] }, WHY);
     const root = await auth.createToken('root', {}, WHY);
     const { token } = await auth.createToken('load', {}, WHY);
