@@ -36,6 +36,11 @@ const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';
 /** Twice V8's default budget, because an operation runs through many small functions. */
 const INLINING_FLAG = '--max-inlined-bytecode-size-cumulative=1800';
 /**
+ * After a burst, V8 would allocate the objects of later requests in the old generation, where they
+ * stay until a full collection. A node's lasting state is in typed arrays, and gains nothing by it.
+ */
+const PRETENURING_FLAG = '--no-allocation-site-pretenuring';
+/**
  * Applies to threads started later, which are the workers. They then compile at their own low
  * priority instead of on V8's helper threads, which compete with the serving threads.
  */
@@ -103,6 +108,7 @@ export async function serve(
 ): Promise<ServeEnd> {
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(INLINING_FLAG);
+  setFlagsFromString(PRETENURING_FLAG);
   hideNewFiles();
   const names = options.redactsNames ? new NameRedaction() : null;
   const logger = createLogger(options.logLevel, logFields(options), undefined, names);

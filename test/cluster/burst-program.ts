@@ -4,9 +4,9 @@
  *
  * Arguments: the node's address, `acquire` or `withLock`, the size of the burst, and the cycles.
  */
-import { GCProfiler, getHeapSpaceStatistics } from 'node:v8';
 import { connect } from '../../src/client/index.js';
 import { Deferred } from '../../src/client/results.js';
+import { countOldBytes } from './old-generation.js';
 
 const CALLERS = 16;
 const [endpoints = '', way, burst, cycles] = process.argv.slice(2);
@@ -42,26 +42,11 @@ async function runCycles(count: number): Promise<void> {
   await Promise.all(Array.from({ length: CALLERS }, caller));
 }
 
-function oldBytesIn(spaces: readonly { spaceName: string; spaceUsedSize: number }[]): number {
-  return spaces.find(({ spaceName }) => spaceName === 'old_space')!.spaceUsedSize;
-}
-
-function oldBytes(): number {
-  return getHeapSpaceStatistics().find((each) => each.space_name === 'old_space')!.space_used_size;
-}
-
 await runCycles(CALLERS);
 await runBurst(Number(burst));
 // Only optimised code allocates in the old generation directly.
 await runCycles(Number(cycles));
-const profiler = new GCProfiler();
-const before = oldBytes();
-profiler.start();
+const stop = countOldBytes();
 await runCycles(Number(cycles));
-let bytes = oldBytes() - before;
-for (const { beforeGC, afterGC } of profiler.stop().statistics) {
-  const freed = oldBytesIn(beforeGC.heapSpaceStatistics) - oldBytesIn(afterGC.heapSpaceStatistics);
-  bytes += Math.max(0, freed);
-}
-console.log(Math.round(bytes / (2 * Number(cycles))));
+console.log(Math.round(stop() / (2 * Number(cycles))));
 await client.close();
