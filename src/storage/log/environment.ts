@@ -172,6 +172,13 @@ export class Environment {
     this.database.transactionSync(work);
   }
 
+  /** True until the first commit. */
+  get isNew(): boolean {
+    const { lastTxnId } = this.database.getStats() as { lastTxnId: number };
+    this.endReads();
+    return lastTxnId === 0;
+  }
+
   /** Ends the read transaction; a long-lived one makes the file grow. */
   endReads(): void {
     this.database.resetReadTxn();

@@ -105,6 +105,13 @@ export class GroupCommit {
     this.log.usesTail = true;
   }
 
+  /** Then damage to the old frames cannot keep a stopped node from starting. */
+  private retireFrames(): void {
+    this.events.beforeWrite(0);
+    this.log.repeatCommit();
+    this.log.emptyTail();
+  }
+
   /** Returns false after a close request. */
   private handle(request: LogRequest): boolean {
     if (request instanceof ArrayBuffer) {
@@ -119,8 +126,7 @@ export class GroupCommit {
       return true;
     }
     if (request.kind === 'close') {
-      // Then damage to the old frames cannot keep a stopped node from starting.
-      this.log.emptyTail();
+      if (this.log.hasTail) this.retireFrames();
       this.log.close();
       this.state.close();
       return false;

@@ -102,6 +102,10 @@ class PortEvents implements GroupEvents, OpeningEvents {
     post({ kind: 'progress', index });
   }
 
+  onCommitting(isUnderWay: boolean): void {
+    post({ kind: 'committing', isUnderWay });
+  }
+
   onDurable(appendId: number): void {
     post(appendId);
   }
@@ -136,7 +140,10 @@ async function serve(group: GroupCommit, source: RingSource): Promise<void> {
       await setImmediate();
       roundAtMs = performance.now();
     }
-    if (!source.wait(group.isTailAhead ? TAIL_SILENCE_MS : undefined)) group.commit();
+    if (source.wait(group.isTailAhead ? TAIL_SILENCE_MS : undefined)) continue;
+    post({ kind: 'committing', isUnderWay: true });
+    group.commit();
+    post({ kind: 'committing', isUnderWay: false });
   }
 }
 

@@ -80,6 +80,21 @@ const NO_EVENTS: LogEvents = {
   onRead: () => undefined,
 };
 
+/** Kills the process, so that nothing more is acknowledged. */
+function endNode(options: LogOptions, reason: string): void {
+  writeFatalMessage(`node ${options.nodeId} ends: ${reason}`);
+  try {
+    options.onFatal(reason);
+  } finally {
+    endProcess('killed by its own log (see above)');
+  }
+}
+
+function watchdogFor(options: LogOptions, end: (reason: string) => void): Watchdog {
+  const silenceMsMax = options.silenceMsMax ?? LOG_SILENCE_MS_MAX;
+  return new Watchdog(silenceMsMax, (ms) => end(`the log has not answered for ${ms} ms`));
+}
+
 /** Created by openLog. */
 export class LmdbLog implements LogPort {
   private events: LogEvents = NO_EVENTS;
@@ -99,10 +114,7 @@ export class LmdbLog implements LogPort {
     private readonly lock: DirectoryLock,
     private readonly options: LogOptions,
   ) {
-    const silenceMsMax = options.silenceMsMax ?? LOG_SILENCE_MS_MAX;
-    this.watchdog = new Watchdog(silenceMsMax, (ms) => {
-      this.end(`the log has not answered for ${ms} ms`);
-    });
+    this.watchdog = watchdogFor(options, (reason) => this.end(reason));
     worker.on('message', (reply: LogReply) => this.onReply(reply));
     worker.on('error', (error) => this.end(`the log thread failed: ${error.message}`));
     worker.on('exit', () => this.onExit());
@@ -207,6 +219,8 @@ export class LmdbLog implements LogPort {
       this.watchdog.onAnswered(1);
       this.calls.get(reply.callId)?.(reply.firstIndex);
       this.calls.delete(reply.callId);
+    } else if (reply.kind === 'committing') {
+      this.watchdog.onOwnWork(reply.isUnderWay);
     } else if (reply.kind === 'failed') {
       this.end(reply.text);
     }
@@ -217,17 +231,10 @@ export class LmdbLog implements LogPort {
     else this.onClosed();
   }
 
-  /** Kills the process, so that nothing more is acknowledged. */
   private end(reason: string): void {
     if (this.isEnding) return;
     this.isEnding = true;
-    const text = `node ${this.options.nodeId} ends: ${reason}`;
-    writeFatalMessage(text);
-    try {
-      this.options.onFatal(reason);
-    } finally {
-      endProcess('killed by its own log (see above)');
-    }
+    endNode(this.options, reason);
   }
 }
 
@@ -243,7 +250,8 @@ function stateOf(opened: OpenedLog): LogState {
 
 /** Resolves with what the thread found, rejects with a LogError when it refused. */
 function awaitOpened(worker: Worker, options: LogOptions): Promise<OpenedLog> {
-  return new Promise((resolve, reject) => {
+  const watchdog = watchdogFor(options, (reason) => endNode(options, reason));
+  return new Promise<OpenedLog>((resolve, reject) => {
     const onError = (error: Error) => {
       reject(new LogError(LogErrorCode.ThreadFailed, `the log thread failed: ${error.message}`));
     };
@@ -252,6 +260,7 @@ function awaitOpened(worker: Worker, options: LogOptions): Promise<OpenedLog> {
       if (typeof reply === 'number') return;
       if (reply.kind === 'progress') options.onNote?.(`verified the log up to ${reply.index}`);
       if (reply.kind === 'note') options.onNote?.(reply.text);
+      if (reply.kind === 'committing') watchdog.onOwnWork(reply.isUnderWay);
       if (reply.kind !== 'opened' && reply.kind !== 'refused') return;
       worker.off('error', onError).off('exit', onExit).off('message', onMessage);
       if (reply.kind === 'opened') return resolve(reply);
@@ -259,7 +268,7 @@ function awaitOpened(worker: Worker, options: LogOptions): Promise<OpenedLog> {
       reject(new LogError(code, reply.text));
     };
     worker.on('error', onError).on('exit', onExit).on('message', onMessage);
-  });
+  }).finally(() => watchdog.stop());
 }
 
 /** Makes the data directory. Throws LogError FOLDER_UNUSABLE with the system's code. */

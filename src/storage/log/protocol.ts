@@ -51,6 +51,8 @@ export type LogReply =
   | number
   | { readonly kind: 'progress'; readonly index: number }
   | { readonly kind: 'note'; readonly text: string }
+  /** A commit that no request has asked for begins or ends. */
+  | { readonly kind: 'committing'; readonly isUnderWay: boolean }
   | ({ readonly kind: 'opened' } & OpenedLog)
   | { readonly kind: 'refused'; readonly code: string; readonly text: string }
   | { readonly kind: 'failed'; readonly text: string }

@@ -101,16 +101,23 @@ export class SegmentedLog {
     this.attachTail(new WriteAheadTail(this.directory, diskId, empty));
   }
 
-  /**
-   * Frames continue what LMDB shows. After a failed write that may be only in the page cache, which
-   * no sync repairs, so this makes a commit that changes nothing. No record has the index 0.
-   */
+  /** Frames continue what LMDB shows, so that must be on the disk. */
   attachTail(tail: WriteAheadTail): void {
+    this.repeatCommit();
+    this.tail = tail;
+  }
+
+  /**
+   * Makes a commit that changes nothing; no record has the index 0. After a failed write, LMDB may
+   * show a commit that is only in the page cache, which no sync repairs. And LMDB silently uses the
+   * commit before the last if a meta page has a damaged number.
+   */
+  repeatCommit(): void {
+    if (this.newest.last < this.newest.first && this.active.isNew) return;
     this.active.commit(() => {
       this.active.put(0, Uint8Array.of(0));
       this.active.delete(0);
     });
-    this.tail = tail;
   }
 
   /** Adds the record of `index`, and sets its checksums. It is durable after persist or commit. */

@@ -33,6 +33,8 @@ export interface LogBase {
 export interface VerifyEvents {
   /** About every PROGRESS_RECORDS records. */
   onProgress(index: number): void;
+  /** Called before and after the tail is put into LMDB, so that a disk that hangs is noticed. */
+  onCommitting?(isUnderWay: boolean): void;
 }
 
 export interface VerifiedLog {
@@ -225,10 +227,12 @@ export function openSegmentedLog(
     firsts = [baseIndex + 1];
   }
   const { segments, verifier } = verifyAll(directory, firsts, baseIndex, events, keys);
+  events.onCommitting?.(true);
   const tail = owner && replayTail(directory, owner, { segments, verifier });
   const { lastCrc, term, termStarts, commitIndex, memberships } = verifier;
   const log = new SegmentedLog(directory, segments, lastCrc, term, segmentBytesMax, keys);
   if (tail !== null) log.attachTail(tail);
+  events.onCommitting?.(false);
   const isBehind = base === null || log.firstIndex > baseIndex;
   if (isBehind || termIn(verifier, log.firstIndex, baseIndex) === base.term) {
     return { log, termStarts, commitIndex, memberships };

@@ -56,6 +56,12 @@ export class Watchdog {
     this.silentTicks = 0;
   }
 
+  /** Records the beginning or the end of work that the log does on its own. */
+  onOwnWork(isUnderWay: boolean): void {
+    if (isUnderWay) this.onAsked();
+    else this.onAnswered(1);
+  }
+
   stop(): void {
     clearInterval(this.timer);
   }

@@ -164,7 +164,7 @@ function survey(sectors: readonly Uint8Array[], salt: number): { lap: number; ow
 /**
  * The records of the newest lap, or a description of the damage. A power cut leaves each sector
  * wholly old or wholly new. So an intact sector of an earlier lap proves that the frame at its
- * place was never acknowledged, and ends the lap. Nothing else does.
+ * place was never acknowledged, and ends the lap. Damage never does.
  */
 export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents | string {
   const blocks = bytes.length / BLOCK_BYTES;
@@ -175,6 +175,10 @@ export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents 
   const { lap, owners } = survey(sectors, saltOf(diskId, blocks));
   if (owners.every((owner) => owner === DAMAGED)) {
     return 'every sector has a wrong checksum: it is cut short, overwritten or of another node';
+  }
+  // The newest lap may have had only this block, and then no other sector shows that it existed.
+  if (owners.slice(0, SECTORS_PER_BLOCK).every((owner) => owner === DAMAGED)) {
+    return 'sector 0 has a wrong checksum';
   }
   const values: Uint8Array[] = [];
   let [first, block] = [0, 0];
@@ -191,6 +195,8 @@ export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents 
     if (run?.first !== first + values.length || frame.some((owner) => owner !== block)) {
       return `the frame at block ${block} is malformed`;
     }
+    // An empty frame is the whole of its lap.
+    if (block === 0 && run.values.length === 0) return { ...EMPTY_RUN, lap, blocks };
     values.push(...run.values);
     block = end / SECTORS_PER_BLOCK;
   }

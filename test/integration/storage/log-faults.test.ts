@@ -50,6 +50,23 @@ t.test('a disk that stays silent ends the node, one that is slow does not', asyn
   t.equal(child.lines.at(-1), `fatal the log has not answered for ${SILENCE_MS} ms`);
 });
 
+t.test(
+  'a hung commit of what the tail holds ends the node, when idle and at a start',
+  async (t) => {
+    const directory = t.testdir({ data: {} });
+    const shim = new Shim(directory);
+    const words = [path.join(directory, 'data'), '100', '1', String(64 << 20), String(SILENCE_MS)];
+    const environment = { ...shim.environment, LOG_WRITER_LAST: '1' };
+    const fatal = `fatal the log has not answered for ${SILENCE_MS} ms`;
+    shim.holdIn('/segment-');
+    for (const lines of [['open 0', 'durable 1', fatal], [fatal]]) {
+      const child = new Child(t, WRITER, words, environment);
+      t.equal((await child.ended).signal, 'SIGKILL');
+      t.strictSame(child.lines, lines);
+    }
+  },
+);
+
 t.test('a node that was stopped for longer than the silence allows goes on', async (t) => {
   const directory = t.testdir({});
   const child = new Child(t, WRITER, [

@@ -124,6 +124,7 @@ function mediaOf(path: string): Media | undefined {
 
 /** Has the methods of an Environment, on a StoredEnvironment. */
 class SimEnvironment {
+  readonly isNew = false;
   private changes: (() => void)[] | null = null;
 
   constructor(

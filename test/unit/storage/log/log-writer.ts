@@ -3,7 +3,7 @@
  *
  * Arguments: directory, bytes of an entry, append requests in flight, [segment bytes, [silence
  * ms]]. Prints `open <last index>` and then `durable <last index>` for each notice. It uses the
- * write-ahead tail unless LOG_WRITER_TAIL is `off`.
+ * write-ahead tail unless LOG_WRITER_TAIL is `off`, and falls silent at the index LOG_WRITER_LAST.
  */
 import { writeSync } from 'node:fs';
 import { openLog } from '../../../../src/storage/log/log.js';
@@ -11,6 +11,7 @@ import { LogError } from '../../../../src/storage/log/log-error.js';
 import { makeEntry } from '../../../conformance/log-driver.js';
 
 const [directory, entryBytes, inFlight, segmentBytes, silenceMs] = process.argv.slice(2);
+const LAST = Number(process.env['LOG_WRITER_LAST']);
 
 /** Returns when the line has left. The pipe does not block, and is full after some 280 lines. */
 function say(line: string): void {
@@ -52,7 +53,7 @@ async function main(): Promise<void> {
     onDurable: (id) => {
       // The process may be killed at any instant after this line has left it.
       say(`durable ${id}`);
-      while (appendId - id < Number(inFlight)) give();
+      while (appendId - id < Number(inFlight) && last !== LAST) give();
     },
   });
   for (let sent = 0; sent < Number(inFlight); sent++) give();

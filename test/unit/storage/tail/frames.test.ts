@@ -94,6 +94,22 @@ t.test('damage is harmless where an older sector shows that no frame was complet
   t.match(recordsIn(withFrame(THREE, 2, 0, 5, [1]).fill(9, 0, BLOCK_BYTES)), 'sector 0 has a');
 });
 
+t.test(
+  'a lap whose only frame is destroyed does not pass for the torn one before it',
+  async (t) => {
+    const tornFirst = torn(ONE, withFrame(ONE, 2, 0, 2, [10_000]), 0, 0xffff);
+    t.equal(recordsIn(tornFirst), '');
+    const next = withFrame(tornFirst, 3, 0, 2, [10]);
+    t.equal(recordsIn(next), '2:10');
+    t.equal(recordsIn(next.fill(0, 0, BLOCK_BYTES)), 'sector 0 has a wrong checksum');
+  },
+);
+
+t.test('nothing after an empty frame counts', async (t) => {
+  t.equal(recordsIn(NEW.slice().fill(0, BLOCK_BYTES)), '', 'in a new file');
+  t.equal(recordsIn(withFrame(THREE, 2, 0, 0, []).fill(0, BLOCK_BYTES)), '', 'after a close');
+});
+
 t.test('a lost write before the last frame is damage', async (t) => {
   for (const pattern of [0x0001, 0x8000, 0xffff]) {
     t.equal(recordsIn(torn(THREE, ONE, 1, pattern)), 'the frame at block 1 is incomplete');

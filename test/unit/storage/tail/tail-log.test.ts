@@ -6,8 +6,10 @@ import { adoptSnapshot } from '../../../../src/ops/recovery/repair.js';
 import { unlockDirectory } from '../../../../src/storage/encryption/directory-keys.js';
 import { generateKeyFile, type MasterKeys } from '../../../../src/storage/encryption/master-key.js';
 import { findPlainFiles } from '../../../../src/storage/encryption/plain-files.js';
+import { dataFile } from '../../../../src/storage/log/environment.js';
 import { GroupCommit } from '../../../../src/storage/log/group-commit.js';
 import { planOpening } from '../../../../src/storage/log/log.js';
+import { META } from '../../../../src/storage/log/meta-page.js';
 import { openFiles } from '../../../../src/storage/log/opening.js';
 import {
   type LogRequest,
@@ -178,6 +180,19 @@ t.test('a log that was closed does not depend on its frames', async (t) => {
   t.strictSame(entriesOf(directory), ALL);
 });
 
+t.test('after a close, either meta page of LMDB has every record', async (t) => {
+  for (const page of [0, 1]) {
+    const directory = copyOf(KILLED);
+    const { ask, append } = open(directory);
+    ask({ kind: 'tail', callId: 1, blocks: BLOCKS });
+    append({ entries: [lockEntry(14)] });
+    ask({ kind: 'close' });
+    // This page now seems to be the newer one.
+    flipAt(dataFile(listLog(directory).at(-1)!.directory), page * 4_096 + META.transaction + 1);
+    t.equal(entriesOf(directory).length, 14);
+  }
+});
+
 t.test('an unreadable tail is damage', async (t) => {
   const { readFileSync } = fs;
   t.capture(fs, 'readFileSync', (...words: Parameters<typeof readFileSync>) => {
@@ -210,8 +225,10 @@ t.test('the free space is checked before a commit that was put off', async (t) =
   const { ask, append } = withTail();
   append({ entries: [lockEntry(11)] });
   const checks = t.capture(EVENTS, 'beforeWrite');
-  ask({ kind: 'close' });
+  ask({ kind: 'seal', callId: 2 });
   t.equal(checks.calls.length, 1);
+  ask({ kind: 'close' });
+  t.equal(checks.calls.length, 2, 'and before that of a close');
 });
 
 t.test('a tail that does not continue LMDB is LOG_CORRUPT', async (t) => {
@@ -259,6 +276,17 @@ t.test('with a key, no record is plain in the tail', async (t) => {
     13,
   );
   t.strictSame(entriesOf(encrypted, keysOf('second', first)), ALL, 'and so does a rotation');
+});
+
+t.test('an unused segment of an encrypted log is not taken for a plain one', async (t) => {
+  const keys = keysOf('unused');
+  const { ask, kill } = withTail(keys);
+  ask({ kind: 'seal', callId: 2 });
+  const directory = kill();
+  entriesOf(directory, keys);
+  fs.mkdirSync(path.join(directory, 'damaged-1'));
+  fs.renameSync(path.join(directory, 'log'), path.join(directory, 'damaged-1/log'));
+  t.strictSame(findPlainFiles(directory), []);
 });
 
 for (const call of ['openSync', 'readSync'] as const) {
