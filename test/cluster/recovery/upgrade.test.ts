@@ -1,7 +1,7 @@
 /**
  * A rolling upgrade and the way back, under load, between this build and one of an older commit
  * that has no change of members: digests agree at every step and no lease is lost. The commands are
- * those of docs/operations/maintenance.md.
+ * those of docs/operations/upgrading.md.
  */
 import path from 'node:path';
 import t, { type Test } from 'tap';

@@ -1,4 +1,4 @@
-/** A running cluster moves from plain text to TLS and back, as docs/operations/tls.md describes. */
+/** A running cluster moves from plain text to TLS and back, as in docs/operations/security.md. */
 import { once } from 'node:events';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';

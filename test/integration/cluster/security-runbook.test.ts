@@ -17,6 +17,7 @@ import { parseEndpoint } from '../../../src/wire/client/transport.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { Load } from '../../cluster/harness/load.js';
 import { scratch } from '../../cluster/harness/restored-cluster.js';
+import { shellLines } from '../../cluster/harness/runbook.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { Wire } from '../../cluster/security/wire.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
@@ -29,7 +30,9 @@ const TTL_MS = 600_000;
 const DEADLINE_MS = 60_000;
 const LEASES = 50;
 const blocks = codeBlocks(readPage('docs/operations/security.md')).map(({ text }) => text);
-const [CREATE = '', FLAGS = '', PRINCIPALS = '', REQUIRE = '', ROTATE = ''] = blocks;
+const [CREATE = '', FLAGS = '', PRINCIPALS = '', REQUIRE = ''] = blocks;
+const RENEW = [1, 2, 3].map((id) => `npx holdfast certs node ${id} --dir certs --force`);
+const ROTATE = [...RENEW, ...shellLines('Rotate the master key'), ''].join('\n');
 
 class Site {
   /** By node: the flags that it is started with. A node without any runs the released version. */

@@ -1,5 +1,5 @@
 /**
- * Pastes the upgrade of maintenance.md on clusters that the manuals of two releases have set up,
+ * Pastes the upgrade of upgrading.md on clusters that the manuals of two releases have set up,
  * while the release's own `holdfast lock` holds a lock.
  */
 import fs from 'node:fs';
@@ -33,7 +33,7 @@ class Upgrade {
   }
 
   follow(heading: string): Promise<string> {
-    return systemd.follow(this.site, 'maintenance.md', heading);
+    return systemd.follow(this.site, 'upgrading.md', heading);
   }
 
   onNodes(command: string): Promise<string> {
