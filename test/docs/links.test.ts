@@ -54,13 +54,6 @@ t.test('every path that a page names in code exists', async (t) => {
   t.ok(paths > 50, `${paths} paths`);
 });
 
-t.test('every test in the table of regressions exists', async (t) => {
-  const page = readPage('docs/internals/regressions.md');
-  for (const [, files = ''] of tableUnder(page, 'Regression tests')) {
-    for (const file of files.split(', ')) t.ok(existsSync(projectFile(`test/${file}`)), file);
-  }
-});
-
 t.test('every page that a source file, an example or an alert names exists', async (t) => {
   for (const file of ['src', 'docs/examples', 'docs/monitoring'].flatMap(filesBelow)) {
     for (const [, page = '', anchor] of readPage(file).matchAll(

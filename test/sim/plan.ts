@@ -12,9 +12,13 @@ import type { World } from './world.js';
  * They are primes, so that these seeds meet every other kind. The first that fits counts.
  */
 export const AIM_EVERY = {
+  /** Followers restart with a damaged vote, snapshot or log record, or get an altered snapshot. */
   'damaged data': 17,
+  /** An entry expires only one lease, and the leader stalls for longer than a TTL. */
   'overdue leases': 19,
+  /** A leader sleeps through an election and wakes up cut off, while clients still reach it. */
   'stale reads': 23,
+  /** Users repeat ids with other parameters, skip sequences, and cancel acknowledged requests. */
   'reused ids': 29,
 } as const;
 export type Aim = keyof typeof AIM_EVERY;

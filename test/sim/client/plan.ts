@@ -8,11 +8,17 @@ import type { World } from '../world.js';
  */
 const THEMES = [
   'mixed',
+  // Callers follow the guide after UNKNOWN_OUTCOME, LOCK_BUSY of an upgrade, and DEADLOCK.
   'recoveries',
+  // Requests of a broken connection reach the node after their results are forgotten.
   'late requests',
+  // Concurrent branches upgrade and downgrade, and timers outlive their withLock.
   'reentrancy',
+  // acquireInOrder and acquireAll compete for three locks, some under a maximum hold.
   'lock order',
+  // Leases whose TTL is below three round trips share a session with long ones.
   'slow links',
+  // Writers outlast their lease while readers upgrade. Operators force releases.
   'stale holders',
 ] as const;
 export type Theme = (typeof THEMES)[number];

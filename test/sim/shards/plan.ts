@@ -5,14 +5,23 @@ import type { World } from '../world.js';
 
 /** By the remainder of the seed. Their number is odd, so that each meets both builds. */
 export const SHARD_THEMES = [
+  // Prefixes move whole, atomically, spread or in part, with or without a pause.
   'moves',
+  // One shard is stopped or cut off, and calls for the other shards' names must not fail.
   'cut-off',
+  // A free-form id is retried while its name moves on, first at a shard that has never seen it.
   'retries',
+  // Two adds compete, a prefix reaches only some shards, and a removal races with a move.
   'layouts',
+  // Shards are restored from before their moves. The backup may be another shard's.
   'restores',
+  // A row and an acquire arrive after their name has moved away and back.
   'late rows',
+  // A source is lost between give and copy, and the copy arrives late.
   'lost gives',
+  // Access changes while a shard is stopped or cut off. No locks are taken.
   'access',
+  // The same, and then shards are restored from a backup with changes that no other has seen.
   'restored access',
 ] as const;
 export type ShardTheme = (typeof SHARD_THEMES)[number];
