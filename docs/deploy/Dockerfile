@@ -11,6 +11,8 @@ RUN npm ci --no-audit --no-fund \
 
 FROM node:24.19.0-bookworm-slim
 COPY --from=build /opt/holdfast /opt/holdfast
+# The command's help names pages of the manual.
+COPY docs /opt/holdfast/docs
 RUN apt-get update \
  && apt-get install -y --no-install-recommends 'tini=0.19.0-*' \
  && rm -rf /var/lib/apt/lists/*

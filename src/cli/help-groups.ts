@@ -1,5 +1,20 @@
 /** Arranges the help: the heading of each top-level command, and the summary of each group. */
 
+/** The top-level help opens with this. */
+export const START_HERE = `Start here:
+  holdfast dev                        # start a cluster on this machine
+  holdfast lock NAME -- COMMAND       # run a command while holding a lock
+  holdfast get NAME                   # see who holds a lock, and who waits
+  holdfast status                     # see whether the cluster is healthy
+  holdfast admin force-release NAME --token N --reason WHY  # free a stuck lock
+`;
+
+/** The top-level help ends with this. */
+export const LAST_LINES = `
+Every command has --help with examples.
+Exit statuses: docs/reference/cli.md
+The manual: docs/README.md`;
+
 /** In the order of the help. A new top-level command needs its name here. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   Locks: ['lock', 'get', 'ls', 'explain', 'watch', 'elect', 'lease', 'session', 'guard'],

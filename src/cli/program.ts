@@ -18,13 +18,14 @@ import {
 } from '../ops/terminal/command.js';
 import { isLastingLimit, messageWithHint } from '../ops/terminal/error-hints.js';
 import { CliError, ExitCode, exitCodeOf } from '../ops/terminal/exit-codes.js';
+import { withManualPaths } from '../ops/terminal/manual.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import { ProcessOutput, type TextSink } from '../ops/terminal/output.js';
 import type { Terminal } from '../ops/terminal/progress-line.js';
 import { decodeText } from '../wire/msgpack/utf8.js';
 import { adviceFor, arrangeArguments } from './command-line.js';
 import { COMPLETE_WORD, completionLines } from './completion/candidates.js';
-import { GROUP_SUMMARIES, headingOf, rankOf } from './help-groups.js';
+import { GROUP_SUMMARIES, headingOf, LAST_LINES, rankOf, START_HERE } from './help-groups.js';
 
 /** The program's dependencies on its process. */
 export interface ProgramHost {
@@ -128,10 +129,8 @@ export class Program {
     this.root = this.newCommand('holdfast')
       .description('A distributed lock service: locks with leases and fencing tokens.')
       .version(host.version, '--version', 'print the version');
-    this.root.addHelpText(
-      'after',
-      '\nEvery command has --help with examples. Exit statuses are in docs/reference/cli.md.',
-    );
+    this.root.addHelpText('before', START_HERE);
+    this.root.addHelpText('after', () => withManualPaths(LAST_LINES));
     const rank = ({ path }: CommandSpec): number => rankOf(path[0] ?? '');
     for (const spec of commands.toSorted((left, right) => rank(left) - rank(right))) this.add(spec);
     for (const each of this.root.commands) each.helpGroup(`${headingOf(each.name()) ?? 'Other'}:`);
@@ -183,7 +182,11 @@ export class Program {
       .allowExcessArguments(false)
       .showSuggestionAfterError(true)
       .helpCommand(false)
-      .configureHelp({ subcommandTerm: termOf })
+      .configureHelp({
+        subcommandTerm: termOf,
+        styleCommandDescription: withManualPaths,
+        styleOptionDescription: withManualPaths,
+      })
       .configureOutput({
         writeOut: (text) => this.host.standardOutput.write(text),
         // Captured, so that only explainUsage prints the error, as text or JSON.

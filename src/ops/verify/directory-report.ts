@@ -4,6 +4,7 @@ import { MIB } from '../../collections/units.js';
 import type { ChainReport, DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { FAULT_ROWS, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { StatePoint } from '../../storage/scrub/replay-check.js';
+import { withManualPaths } from '../terminal/manual.js';
 
 export interface DirectoryEncryption {
   /** The fingerprint of the master key. */
@@ -37,7 +38,7 @@ function faultLines({ kind, file, index, found }: ScrubFault): string[] {
   return [
     `${kind}: ${location}: ${found}`,
     `  means: ${means}`,
-    `  do: ${remedy} (docs/operations/runbooks.md, ${section})`,
+    withManualPaths(`  do: ${remedy} (docs/operations/runbooks.md, ${section})`),
   ];
 }
 

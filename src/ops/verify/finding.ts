@@ -1,4 +1,5 @@
 /** The findings of `holdfast verify` in a running cluster, each with its meaning and remedy. */
+import { withManualPaths } from '../terminal/manual.js';
 
 export const Check = {
   /** Nodes that applied the same entries have the same state. */
@@ -44,7 +45,7 @@ export function findingOf(check: Check, where: string, found: string): Finding {
 }
 
 export function findingLines({ check, where, found, means, remedy }: Finding): string[] {
-  return [`${check}: ${where}: ${found}`, `  means: ${means}`, `  do: ${remedy}`];
+  return [`${check}: ${where}: ${found}`, `  means: ${means}`, `  do: ${withManualPaths(remedy)}`];
 }
 
 /** A bounded list of findings. Those beyond the limit are only counted. */

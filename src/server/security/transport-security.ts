@@ -216,14 +216,14 @@ export class TransportSecurity implements PortPolicy {
   private plainTextWarning(): string {
     const addresses = exposedListeners(this.options);
     if (this.isTlsRequired || addresses === '') return '';
-    const remedy = this.reloader === null ? 'see docs/operations/tls.md' : 'set tls=required';
+    const remedy = this.reloader === null ? 'start the node with --tls-cert' : 'set tls=required';
     return `plain text is accepted beyond loopback, on ${addresses}; ${remedy}`;
   }
 
   private openWarning(): string {
     const addresses = exposedListeners(this.options);
     if (addresses === '' || this.node?.access().isAuthEnabled !== false) return '';
-    const remedy = 'see docs/operations/security.md';
+    const remedy = 'see holdfast auth enable --help';
     return `authentication is off, so whoever reaches ${addresses} can do everything; ${remedy}`;
   }
 

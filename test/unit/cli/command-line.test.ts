@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import t from 'tap';
 import { arrangeArguments } from '../../../src/cli/command-line.js';
 import { COMMANDS } from '../../../src/cli/commands/table.js';
@@ -61,6 +62,27 @@ t.test('the advice for a guess names a command that exists', async (t) => {
       new RegExp(`command '${guess}': .*use holdfast ([a-z -]+)`).exec(err) ?? [];
     t.not(arrangeArguments(COMMANDS, advised.split(' ')).path.length, 0, err);
   }
+});
+
+t.test('the help opens with five commands to start with', async (t) => {
+  const { out } = await runInProcess(['--help']);
+  const [start = ''] = out.split('\n\n');
+  t.strictSame(start.match(/(?<=^ {2}holdfast )(admin )?[a-z-]+/gm), [
+    ...['dev', 'lock', 'get', 'status', 'admin force-release'],
+  ]);
+});
+
+t.test('every page that a help names has a path that works from any directory', async (t) => {
+  const pages = new Set<string>();
+  for (const words of [[], ...COMMANDS.map(({ path }) => path)]) {
+    const { out } = await runInProcess([...words, '--help']);
+    for (const page of out.match(/[^\s(]+\.md\b/g) ?? []) pages.add(page);
+  }
+  t.ok(pages.size > 5);
+  t.strictSame(
+    [...pages].filter((page) => !(page.startsWith('/') && existsSync(page))),
+    [],
+  );
 });
 
 t.test('the help lists every command under one heading of help-groups.ts', async (t) => {

@@ -131,7 +131,7 @@ t.test('a usage error is one line, as text or as JSON', async (t) => {
       matchExactly(t, JSON.parse(json.err).error, { code: 'USAGE', message });
     }
   }
-  t.match((await show([])).err, /^Usage: holdfast/, 'no word at all shows the help too');
+  t.match((await show([])).err, /^Usage: holdfast/m, 'no word at all shows the help too');
 });
 
 t.test('--json of the command that is run does not count', async (t) => {

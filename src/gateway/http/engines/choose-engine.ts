@@ -37,7 +37,7 @@ export async function chooseEngine(
   if (typeof library === 'string') {
     if (wanted === 'auto') return { engine: NODE_ENGINE, uwsProblem: library };
     throw new EngineUnavailable(
-      `--http-engine uws: ${library}. Install a build for this Node (docs/guide/http.md), ` +
+      `--http-engine uws: ${library}. Install a build of uWebSockets.js for this Node, ` +
         'or use --http-engine node',
     );
   }
