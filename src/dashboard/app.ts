@@ -16,7 +16,7 @@ import { Limits } from './limits/limits.js';
 import { Locks } from './locks/locks.js';
 import { Gate, type Login } from './login.js';
 import { html } from './markup.js';
-import { useSamples } from './overview/charts.js';
+import { useSamples } from './overview/history.js';
 import { Overview } from './overview/overview.js';
 import { allowsSome } from './rights.js';
 import { ClientNames } from './sessions/client-names.js';

@@ -36,6 +36,11 @@ export function formatCount(count: number): string {
   return COUNTS.format(count);
 }
 
+/** `1 lock` or `1,200 locks`. */
+export function counted(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+}
+
 /** `12.3K`, for axes and legends. */
 export function formatCompact(value: number): string {
   return COMPACT.format(Math.round(value * 10) / 10);
@@ -44,6 +49,12 @@ export function formatCompact(value: number): string {
 export function formatBytes(bytes: number): string {
   const power = Math.min(BYTE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   return `${ROUNDED.format(bytes / 1_024 ** power)} ${BYTE_UNITS[power]}`;
+}
+
+/** Local time with its date, such as `2026-03-05 14:03:09`. */
+export function formatDateTime(unixMs: number): string {
+  const offsetMs = new Date(unixMs).getTimezoneOffset() * 60_000;
+  return new Date(unixMs - offsetMs).toISOString().slice(0, 19).replace('T', ' ');
 }
 
 /** Local time such as `14:03:09`, after the date unless that is today. */

@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { printable } from '../views/shell-quote.js';
 import { goWith, linkTo } from './address.js';
 import { browser, type Element, type Pressed, type Submitted, type Typed } from './browser.js';
-import { formatTime } from './format.js';
+import { formatDateTime, formatTime } from './format.js';
 import { html } from './markup.js';
 import type { Parameters } from './node.js';
 import type { Polled } from './poll.js';
@@ -48,10 +48,10 @@ export function Card(shown: {
   </section>`;
 }
 
-export function Time({ unixMs }: { unixMs: number }) {
+export function Time({ unixMs, hasDate }: { unixMs: number; hasDate?: boolean }) {
   const date = new Date(unixMs);
   return html`<time datetime=${date.toISOString()} title=${date.toString()}>
-    ${formatTime(unixMs)}
+    ${hasDate ? formatDateTime(unixMs) : formatTime(unixMs)}
   </time>`;
 }
 

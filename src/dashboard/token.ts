@@ -2,31 +2,20 @@
  * The page's bearer token. It is kept in sessionStorage, so it survives a reload and ends with the
  * tab. It is never put in a URL or a cookie.
  */
-import { browser } from './browser.js';
+import { forgetAll, store, stored } from './storage.js';
 
-/** Pages of several clusters may share an origin below a proxy's path prefixes. */
-const KEY = `holdfast-token ${new URL('.', browser.location.href).pathname}`;
-
-/** Returns null if the browser blocks storage. The token then lasts until the next reload. */
-function inStorage(work: (storage: typeof browser.sessionStorage) => unknown): unknown {
-  try {
-    return work(browser.sessionStorage);
-  } catch {
-    return null;
-  }
-}
-
-let token = String(inStorage((storage) => storage.getItem(KEY)) ?? '');
+let token = stored('token');
 
 /** '' for none. */
 export function currentToken(): string {
   return token;
 }
 
-/** '' forgets the token. */
+/** '' forgets the token. What the previous caller saw is forgotten in any case. */
 export function keepToken(given: string): void {
   token = given;
-  inStorage((storage) => (given === '' ? storage.removeItem(KEY) : storage.setItem(KEY, given)));
+  forgetAll();
+  store('token', given);
 }
 
 /** Without a token no header is set, so that the browser's credentials for a proxy still pass. */

@@ -4,7 +4,7 @@ import type { Address } from './address.js';
 import type { Recent } from './events/recent-events.js';
 import type { Health } from './health.js';
 import type { Caller } from './node.js';
-import type { Samples } from './overview/charts.js';
+import type { Samples } from './overview/history.js';
 import type { ClientNames } from './sessions/client-names.js';
 import type { Scope } from './shards/scope.js';
 import type { ShardMap } from './shards/shard-map.js';

@@ -4,6 +4,7 @@ import type { AuditJson } from '../../views/json-types.js';
 import { shellWord } from '../../views/shell-quote.js';
 import { linkWith } from '../address.js';
 import { html } from '../markup.js';
+import type { Caller } from '../node.js';
 import { Pager, Problem, SearchBox, Time, UserText } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allowsSome, Narrowed, Needs } from '../rights.js';
@@ -39,12 +40,18 @@ function isMatch(event: AuditJson, text: string): boolean {
   return texts.some((each) => each.toLowerCase().includes(text.toLowerCase()));
 }
 
+/** The page's own requests are audited like any other, and would crowd out everything else. */
+function isOwnRead({ type, actor_name: actor }: AuditJson, caller: Caller): boolean {
+  return type === 'read' && actor === caller.principal;
+}
+
 function Row(shown: { event: AuditJson; offsetMs: number; clients: ClientNames }) {
   const { event, offsetMs, clients } = shown;
   const who = whoOf(event, clients.of(event.session_id)?.client_name);
+  const unixMs = event.wall_time_ms ?? event.cluster_time + offsetMs;
   const mark = event.wall_time_ms === undefined ? '≈ ' : null;
   return html`<tr>
-    <td>${mark}<${Time} unixMs=${event.wall_time_ms ?? event.cluster_time + offsetMs} /></td>
+    <td>${mark}<${Time} hasDate unixMs=${unixMs} /></td>
     <td><${EventBadge} event=${event} /></td>
     <td class="lead"><${EventSubject} event=${event} /></td>
     <td data-label="revision" class="number">${event.revision}</td>
@@ -60,12 +67,15 @@ function rangeOf({ from, to }: AuditPage, isSearch: boolean): string {
 }
 
 export function Audit({ caller, address, clockOffsetMs, clients, scope: { shard } }: ViewProps) {
-  const { q = '', to = '' } = address.parameters;
+  const { q = '', to = '', reads = '' } = address.parameters;
   const last = /^\d{1,16}$/.test(to) ? Number(to) : Number.POSITIVE_INFINITY;
   const mayRead = allowsSome(caller, 'audit');
+  const hidesReads = caller.auth_enabled && reads === '';
+  const isShown = (event: AuditJson): boolean =>
+    !(hidesReads && isOwnRead(event, caller)) && isMatch(event, q);
   const polled = usePolled(
-    mayRead ? JSON.stringify([q, to]) : null,
-    () => readAuditPage(shard, last, (event) => isMatch(event, q)),
+    mayRead ? JSON.stringify([q, to, reads]) : null,
+    () => readAuditPage(shard, last, isShown),
     q === '' && to === '' ? 'costly' : 'once',
   );
   const page = polled.value;
@@ -82,6 +92,12 @@ export function Audit({ caller, address, clockOffsetMs, clients, scope: { shard 
     <div class="toolbar">
       <h2>Audit log</h2><${Covers} text=${oneShard(shard)} />
       <${SearchBox} label="Lock, event, actor, reason" value=${q} resets=${{ to: null }} />
+      ${
+        caller.auth_enabled &&
+        html`<a class="button" href=${linkWith(address, { reads: hidesReads ? 'all' : null })}>
+          ${hidesReads ? 'Show' : 'Hide'} my reads
+        </a>`
+      }
       <${Pager} range=${range} links=${links} />
     </div>
     <${Narrowed} caller=${caller} verb="audit" />

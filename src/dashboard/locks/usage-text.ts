@@ -1,14 +1,10 @@
 /** Short texts for how a lock is in use, and for the options of a holder, waiter or event. */
 
 import type { OptionsJson } from '../../views/json-types.js';
-import { formatCount } from '../format.js';
+import { counted, formatCount } from '../format.js';
 import type { Lock } from './requests.js';
 
 export const DELAYS = { lock_delay: 'lock delay', hold_ms_min: 'minimum hold' } as const;
-
-export function counted(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
-}
 
 /** `3 readers`, `7 of 10 permits`, or '' for an exclusive or free lock. */
 export function usageText(lock: Lock): string {

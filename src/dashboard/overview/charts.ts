@@ -3,12 +3,11 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Element } from '../browser.js';
 import { formatCompact, formatLatency, formatTime, NO_VALUE } from '../format.js';
 import { html } from '../markup.js';
-import { read } from '../node.js';
 import { Card } from '../parts.js';
-import { pollRepeatedly } from '../poll.js';
-import { coverageOf, keyOf, readEach, type Scope } from '../shards/scope.js';
+import { coverageOf, type Scope } from '../shards/scope.js';
+import type { Samples } from './history.js';
 import { Plot } from './plot.js';
-import { type Sample, sampleOfShards, type Traffic } from './samples.js';
+import type { Sample } from './samples.js';
 
 interface ChartSpec {
   readonly id: string;
@@ -19,7 +18,6 @@ interface ChartSpec {
   format(value: number): string;
 }
 
-const KEPT_S = 15 * 60;
 const COLOURS = ['--series-1', '--series-2', '--series-3'];
 
 const CHARTS: readonly ChartSpec[] = [
@@ -52,43 +50,6 @@ const CHARTS: readonly ChartSpec[] = [
     format: formatLatency,
   },
 ];
-
-export interface Samples {
-  readonly samples: readonly Sample[];
-  /** The shards that the last sample lacks. */
-  readonly missing: readonly string[];
-}
-
-/** The samples since the page was opened. A failed request leaves a gap. */
-export function useSamples(isAllowed: boolean, scope: Scope): Samples {
-  const [known, setKnown] = useState<Samples>({ samples: [], missing: [] });
-  useEffect(() => {
-    if (!isAllowed) return undefined;
-    let before = new Map<string, Traffic>();
-    let beforeMs = 0;
-    return pollRepeatedly(async (isWanted) => {
-      const ask = (shard: string) => read<Traffic>('v1/cluster/traffic', { shard });
-      const { parts = [], missing = [] } = (await readEach(scope, ask).catch(() => null)) ?? {};
-      if (!isWanted()) return;
-      const nowMs = Date.now();
-      const atS = nowMs / 1_000;
-      const spans = parts.flatMap(({ shard, value: after }) => {
-        const first = before.get(shard);
-        return first === undefined ? [] : [[first, after] as const];
-      });
-      const isWhole = spans.length > 0 && spans.length === parts.length;
-      const sample = isWhole ? sampleOfShards(spans, nowMs - beforeMs, atS) : { atS };
-      const isKept = (each: Sample): boolean => each.atS > atS - KEPT_S && each.atS < atS;
-      setKnown(({ samples }) => ({
-        samples: [...samples.filter(isKept), sample],
-        missing: missing.map(({ shard }) => shard),
-      }));
-      before = new Map(parts.map(({ shard, value }) => [shard, value]));
-      beforeMs = nowMs;
-    });
-  }, [isAllowed, keyOf(scope)]);
-  return known;
-}
 
 function Chart(given: { spec: ChartSpec; samples: readonly Sample[]; covers: string }) {
   const { spec, samples, covers } = given;

@@ -12,7 +12,10 @@ export interface PlotOptions {
 }
 
 const HEIGHT = 150;
-const SPAN_S_MIN = 60;
+/** The span of a chart without points. Otherwise its points fill it, however few they are. */
+const EMPTY_SPAN_S = 60;
+/** The distances between the labels of the time axis, which show whole seconds. */
+const STEPS_S = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600];
 const FONT = '11px Inter, system-ui, sans-serif';
 /** Appended to a colour of six hexadecimal digits. */
 const FILL_OPACITY = '1a';
@@ -49,7 +52,7 @@ export class Plot {
       hooks: { setCursor: [({ cursor }) => onHover(cursor.idx ?? null)] },
       series: [{}, ...series],
       axes: [
-        { ...axis, size: 24, space: 90, values: times, grid: { show: false } },
+        { ...axis, size: 24, space: 90, incrs: STEPS_S, values: times, grid: { show: false } },
         { ...axis, size: 52, space: 32, gap: 4, values },
       ],
       scales: {
@@ -79,7 +82,7 @@ export class Plot {
 function spanOf({ data }: uPlot): [number, number] {
   const times = Array.from(data[0] ?? []);
   const end = times.at(-1) ?? Date.now() / 1_000;
-  return [Math.min(times[0] ?? end, end - SPAN_S_MIN), end];
+  return [times.length > 1 ? (times[0] ?? end) : end - EMPTY_SPAN_S, end];
 }
 
 function lonePoints({ data }: uPlot, series: number): number[] {

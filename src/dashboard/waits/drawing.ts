@@ -2,10 +2,10 @@
 import { useMemo, useState } from 'preact/hooks';
 import { printable } from '../../views/shell-quote.js';
 import { linkTo } from '../address.js';
-import { formatCount } from '../format.js';
+import { counted, formatCount } from '../format.js';
 import { namesOf } from '../locks/owner.js';
 import type { Holder, Lock, Waiter } from '../locks/requests.js';
-import { counted, DELAYS, usageText } from '../locks/usage-text.js';
+import { DELAYS, usageText } from '../locks/usage-text.js';
 import { html } from '../markup.js';
 import type { ClientNames } from '../sessions/client-names.js';
 import { type Edge, type GraphNode, type Group, keptFor } from './graph.js';

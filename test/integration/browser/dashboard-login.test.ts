@@ -65,7 +65,7 @@ t.test('a token opens the page, survives a reload, and is in no URL or cookie', 
   t.ok(urls.some((url) => url.startsWith('ws:')));
   t.notMatch([...urls, page.url()].join(), 'hf_');
   t.strictSame(await page.context().cookies(), []);
-  t.strictSame(await page.evaluate('[sessionStorage.length, localStorage.length]'), [1, 0]);
+  t.equal(await page.evaluate('localStorage.length'), 0);
   await page.getByText('log out').click();
   await page.locator('#login').waitFor();
   t.equal(await page.evaluate('sessionStorage.length'), 0);

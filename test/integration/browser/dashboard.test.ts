@@ -160,7 +160,7 @@ test('a late answer to an earlier query is not shown', async (t) => {
 
 test('a session names its client, and leads to its locks', async (t) => {
   await link('Sessions').click();
-  await page.locator('#sessions tr', { hasText: '<i>worker-8</i>' }).getByText('show').click();
+  await page.locator('#sessions tr', { hasText: '<i>worker-8</i>' }).getByRole('link').click();
   await listed('..', `1–${ODD_NAMES.length} of ${ODD_NAMES.length}`);
   t.match(await textOf(page.locator('.toolbar .pill')), 'held by <i>worker-8</i>');
 });
@@ -247,7 +247,7 @@ test('a flood of events is sampled, and the stream goes on after it', async (t) 
   await Promise.all([socket.waitForEvent('close'), ...flood]);
   await tab.clock.runFor(1_000);
   await tab.getByText('sampled').waitFor();
-  t.match(await tab.locator('.halves .card-head').first().textContent(), 'last 1,000 events');
+  t.match(await tab.locator('.halves .card-head').first().textContent(), '1,000 recent event');
   await tab.clock.runFor(3_000);
   await tab.clock.resume();
   await waitFor('a later event', async () => {

@@ -1,6 +1,12 @@
 /** What the dashboard computes without a browser: formats, rates, quantiles and rights. */
 import t from 'tap';
-import { formatBytes, formatDuration, formatTime } from '../../../src/dashboard/format.js';
+import {
+  counted,
+  formatBytes,
+  formatDateTime,
+  formatDuration,
+  formatTime,
+} from '../../../src/dashboard/format.js';
 import { quantileOf, sampleBetween } from '../../../src/dashboard/overview/samples.js';
 import { INCLUDED_IN } from '../../../src/dashboard/rights.js';
 import { GRANTABLE_VERBS, VERB_ROWS } from '../../../src/schema/verbs.js';
@@ -19,6 +25,12 @@ t.test('a time has its date unless that is today', async (t) => {
     [formatTime(at(5), at(5)), formatTime(at(4), at(5))],
     ['14:03:09', 'Mar 4 14:03:09'],
   );
+});
+
+t.test('an audit time has its local date, and a count of one has no plural', async (t) => {
+  t.equal(formatDateTime(new Date(2026, 2, 5, 0, 3, 9).getTime()), '2026-03-05 00:03:09');
+  const counts = [0, 1, 2_000].map((count) => counted(count, 'event'));
+  t.strictSame(counts, ['0 events', '1 event', '2,000 events']);
 });
 
 t.test('a quantile lies inside its bucket, in proportion', async (t) => {
