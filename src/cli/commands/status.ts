@@ -203,7 +203,7 @@ export const statusCommand: CommandSpec = {
     'digests. The revision is the number of the last event of any lock. Cluster time is the ' +
     'clock for leases and waits; it stands still while there are none to time. The level is the ' +
     'cluster’s active feature level, followed by the node’s own if that is higher ' +
-    '(docs/operations/deploying.md, Upgrade). The version is that of the node’s Holdfast. If ' +
+    '(docs/operations/upgrading.md). The version is that of the node’s Holdfast. If ' +
     'the cluster has shards, each is shown.',
   arguments: [],
   options: [

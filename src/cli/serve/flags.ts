@@ -171,7 +171,7 @@ export const SERVE_ROWS = {
     'feature-level-max',
     whole(FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX),
     'cap the cluster’s feature level while this node is a member, to allow a rollback to the ' +
-      'previous version (docs/operations/deploying.md, Upgrade); by default, the highest level ' +
+      'previous version (docs/operations/upgrading.md); by default, the highest level ' +
       'that this version supports',
   ),
   memoryBytesMax: optional(
