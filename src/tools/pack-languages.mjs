@@ -1,7 +1,8 @@
 /**
  * `npm run pack:languages [DIRECTORY]`: writes the packages of the Python and Go clients. It needs
  * neither dist/ nor node_modules. The default directory is dist-release/. `--go-repository` and
- * `--go-directory` say where the Go module will be published.
+ * `--go-directory` say where the Go module will be published, and `--python-name` gives the Python
+ * packages another name on the index.
  */
 
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -14,19 +15,30 @@ import { temporaryDirectory, writeArchive } from './packages.mjs';
 import { listFiles, readJson, root } from './project.mjs';
 
 const GO = 'src/clients/go';
+const PYTHON = 'src/clients/python';
+export const PYTHON_NAME = /^[a-z\d]+([._-][a-z\d]+)*$/;
 
 /** @typedef {import('./go-module.mjs').GoModule | undefined} GoModule */
 
-/** Reads the command line of this command or of the release. Exits with 2 if it is wrong. */
-export function readArguments() {
+/**
+ * Reads the command line of this command or of the release. Exits with 2 if it is wrong.
+ *
+ * @param {string[]} more the names of further flags that take a value
+ */
+export function readArguments(more = []) {
+  const names = ['go-repository', 'go-directory', 'python-name', ...more];
   try {
     const { values, positionals } = parseArgs({
       allowPositionals: true,
-      options: { 'go-repository': { type: 'string' }, 'go-directory': { type: 'string' } },
+      options: Object.fromEntries(names.map((name) => [name, { type: 'string' }])),
     });
+    const flags = /** @type {Record<string, string | undefined>} */ (values);
+    if (!PYTHON_NAME.test(flags['python-name'] ?? 'holdfast')) {
+      throw new Error('--python-name must be lower-case letters and digits, joined by - _ or .');
+    }
     const { version } = readJson('package.json');
-    const goModule = goModuleOf(values['go-repository'], values['go-directory'], version);
-    return { output: positionals[0] ?? 'dist-release', goModule };
+    const goModule = goModuleOf(flags['go-repository'], flags['go-directory'], version);
+    return { output: positionals[0] ?? 'dist-release', goModule, flags };
   } catch (error) {
     console.error(`holdfast: ${/** @type {Error} */ (error).message}`);
     process.exit(2);
@@ -50,28 +62,43 @@ function packGo(output, goModule) {
   return writeArchive(directory, output);
 }
 
-/** @param {string} output */
-function packPython(output) {
+/** @param {string} name Returns a copy of the Python project that has this name. */
+function renamedPython(name) {
+  const directory = temporaryDirectory();
+  fs.cpSync(path.join(root, PYTHON), directory, { recursive: true });
+  fs.cpSync(path.join(root, 'LICENSE'), path.join(directory, 'LICENSE'));
+  const file = path.join(directory, 'pyproject.toml');
+  fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace(/^name = .*/m, `name = "${name}"`));
+  return directory;
+}
+
+/** @type {(output: string, name: string | undefined) => string[]} */
+function packPython(output, name) {
   // Operators build a release to get the server, for which they need no Python.
   if (spawnSync('python3', ['-c', 'import tomllib']).status !== 0) {
     console.error('holdfast: the Python packages are left out; they need python3 3.11 or later');
     return [];
   }
-  const backend = path.join(root, 'src/clients/python/build_backend.py');
+  const backend = path.join(
+    name ? renamedPython(name) : path.join(root, PYTHON),
+    'build_backend.py',
+  );
   return execFileSync('python3', [backend, output], { encoding: 'utf8' }).trim().split('\n');
 }
 
 /**
  * @param {string} output an existing directory
  * @param {GoModule} goModule
+ * @param {string | undefined} pythonName
  * @returns {string[]} the names of the files
  */
-export function packLanguages(output, goModule) {
-  return [...packPython(output), packGo(output, goModule)];
+export function packLanguages(output, goModule, pythonName) {
+  return [...packPython(output, pythonName), packGo(output, goModule)];
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const { output, goModule } = readArguments();
+  const { output, goModule, flags } = readArguments();
   fs.mkdirSync(output, { recursive: true });
-  for (const file of packLanguages(output, goModule)) console.log(path.join(output, file));
+  const files = packLanguages(output, goModule, flags['python-name']);
+  for (const file of files) console.log(path.join(output, file));
 }

@@ -1,7 +1,8 @@
 /**
  * `npm run release [DIRECTORY]`: writes the two npm tarballs, a server archive for this machine's
  * architecture, the packages for Python and Go, and their checksums. The default directory is
- * dist-release/. It also takes the flags of pack-languages.mjs.
+ * dist-release/. It also takes the flags of pack-languages.mjs. `--npm-name` and
+ * `--npm-client-name` rename the npm packages, and `--source-url` names their git repository.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -12,7 +13,7 @@ import { packLanguages, readArguments } from './pack-languages.mjs';
 import * as packages from './packages.mjs';
 import { installMissing, readJson } from './project.mjs';
 
-const { output, goModule } = readArguments();
+const { output, goModule, flags } = readArguments(['npm-name', 'npm-client-name', 'source-url']);
 /** The module ABI of Node 20, the oldest supported version. */
 const ABI_MIN = 115;
 
@@ -40,16 +41,29 @@ function packServer() {
   return packages.writeArchive(directory, output);
 }
 
+/** @type {(directory: string, name: string | undefined) => void} */
+function setNames(directory, name) {
+  const file = path.join(directory, 'package.json');
+  const manifest = JSON.parse(fs.readFileSync(file, 'utf8'));
+  manifest.name = name ?? manifest.name;
+  // npm accepts a statement of provenance only from the repository that the package names.
+  const url = flags['source-url']?.replace(/(\.git)?$/, '.git');
+  if (url) manifest.repository = { type: 'git', url: `git+${url}` };
+  fs.writeFileSync(file, JSON.stringify(manifest, null, 2));
+}
+
 if (process.platform !== 'linux') throw new Error('the server archive must be built on Linux');
 installMissing();
 if (!buildIfStale()) process.exit(1);
 fs.mkdirSync(output, { recursive: true });
 const files = [packServer()];
-for (const stage of [packages.stageWhole, packages.stageClient]) {
+const stages = { 'npm-name': packages.stageWhole, 'npm-client-name': packages.stageClient };
+for (const [flag, stage] of Object.entries(stages)) {
   const directory = packages.temporaryDirectory();
   await stage(directory);
+  setNames(directory, flags[flag]);
   files.push(run('npm', 'pack', directory, '--loglevel=error').trim());
 }
-files.push(...packLanguages(output, goModule));
+files.push(...packLanguages(output, goModule, flags['python-name']));
 fs.writeFileSync(path.join(output, 'SHA256SUMS'), run('sha256sum', ...files));
 for (const file of [...files, 'SHA256SUMS']) console.log(path.join(output, file));

@@ -9,6 +9,7 @@ import calendar
 import gzip
 import hashlib
 import io
+import re
 import stat
 import sys
 import tarfile
@@ -18,7 +19,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-STEM = f"{PROJECT['name']}-{PROJECT['version']}"
+# In the name of a file, a hyphen ends the project's name (PEP 427 and PEP 625).
+STEM = f"{re.sub(r'[-_.]+', '_', PROJECT['name'])}-{PROJECT['version']}"
 TAG = "py3-none-any"
 WHEEL = f"Wheel-Version: 1.0\nGenerator: holdfast\nRoot-Is-Purelib: true\nTag: {TAG}\n"
 PACKAGE = ("holdfast/**/*.py", "holdfast/py.typed")
