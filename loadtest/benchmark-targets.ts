@@ -4,9 +4,9 @@
  */
 import { CASES, HELD_LEASES, LANGUAGES } from './languages/plan.js';
 import { RECOVERY_S_MAX, ROUNDS_MIN } from './options.js';
-import type { Summary } from './rounds.js';
-import { nodesTitle } from './run-curve.js';
-import { format, type Spread } from './spread.js';
+import type { Summary } from './rounds/rounds.js';
+import { nodesTitle } from './profiles/run-curve.js';
+import { format, type Spread } from './reports/spread.js';
 
 /** Ratios between builds refer to the first release, or to a commit without I/O threads. */
 const RELEASE = '37d15af';

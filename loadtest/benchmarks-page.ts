@@ -3,7 +3,7 @@
  * out of the results any figure that the table of targets has.
  */
 import { table } from '../test/docs/generate/markdown-table.js';
-import type { Baseline } from './baseline.js';
+import type { Baseline } from './meters/baseline.js';
 import {
   type Found,
   hasDefaultLoad,
@@ -13,12 +13,12 @@ import {
   type Target,
 } from './benchmark-targets.js';
 import { CASES, HELD_LEASES, LANGUAGES } from './languages/plan.js';
-import { CURVE_LABELS, curveMeasure, type Measure } from './measures.js';
+import { CURVE_LABELS, curveMeasure, type Measure } from './reports/measures.js';
 import { PROFILES, ROUNDS_MIN } from './options.js';
-import type { Summary } from './rounds.js';
-import { type CurvePoint, nodesTitle } from './run-curve.js';
-import { format, formatRange } from './spread.js';
-import { engineNotes, peerTable } from './tables.js';
+import type { Summary } from './rounds/rounds.js';
+import { type CurvePoint, nodesTitle } from './profiles/run-curve.js';
+import { format, formatRange } from './reports/spread.js';
+import { engineNotes, peerTable } from './reports/tables.js';
 
 export const PAGE_FILE = 'docs/BENCHMARKS.md';
 /** The first line of every generated page. */

@@ -8,17 +8,17 @@ import { accessSync, constants, existsSync, mkdirSync, statSync, writeFileSync }
 import path from 'node:path';
 import { loadUws } from '../src/gateway/http/engines/uws-library.js';
 import { projectFile } from '../test/repo/paths.js';
-import { keep, writePage } from './history.js';
-import { htmlReport } from './html-report.js';
+import { keep, writePage } from './reports/history.js';
+import { htmlReport } from './reports/html-report.js';
 import { buildClient } from './library/library-load.js';
 import { type BenchOptions, helpText, parseBench } from './options.js';
-import { isSound } from './report.js';
-import { type Result, runRounds } from './rounds.js';
+import { isSound } from './reports/report.js';
+import { type Result, runRounds } from './rounds/rounds.js';
 import { useScratchDirectory } from './scratch.js';
-import { LeaderLost } from './target.js';
-import { textReport } from './text-report.js';
+import { LeaderLost } from './cluster/target.js';
+import { textReport } from './reports/text-report.js';
 import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
-import { say } from './window.js';
+import { say } from './meters/window.js';
 
 const PAGES_DIRECTORY = 'dist-test/bench/reports';
 

@@ -3,7 +3,7 @@ import { table } from '../test/docs/generate/markdown-table.js';
 import { isSustained, isTuned } from './benchmark-targets.js';
 import { currentRuns, type Kept, NOT_MEASURED } from './benchmarks-page.js';
 import { FEW_IN_FLIGHT } from './peers/systems.js';
-import { format } from './spread.js';
+import { format } from './reports/spread.js';
 
 /** A description, a profile, and the suffix of its measures. */
 const LOADS = [

@@ -4,7 +4,7 @@
  * result is checked.
  */
 
-import { encodeAcquire, encodeLeaseRelease } from '../loadtest/fast-requests.js';
+import { encodeAcquire, encodeLeaseRelease } from '../loadtest/wire/fast-requests.js';
 import { WAIT_DEFAULT_MS } from '../src/client/bounds.js';
 import { Command } from '../src/core/locks/command.js';
 import { LockMachine } from '../src/core/locks/lock-machine.js';

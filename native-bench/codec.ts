@@ -1,6 +1,6 @@
 /** Measures encoding and decoding an acquire, in place and with the MessagePack library. */
 import { Packr, Unpackr } from 'msgpackr';
-import { encodeAcquire } from '../loadtest/fast-requests.js';
+import { encodeAcquire } from '../loadtest/wire/fast-requests.js';
 import { Command } from '../src/core/locks/command.js';
 import { CommandKind } from '../src/schema/commands.js';
 import { FrameReader } from '../src/wire/client/frame.js';

@@ -10,7 +10,7 @@
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { readCommit, readLoad, readMachine } from '../loadtest/machine.js';
+import { readCommit, readLoad, readMachine } from '../loadtest/meters/machine.js';
 import { compiledFile, projectFile } from '../test/repo/paths.js';
 import type { Measurement } from './measurement.js';
 

@@ -3,18 +3,18 @@
  * on etcd. Only one service runs at a time.
  */
 import { formatEndpoint } from '../../src/wire/client/transport.js';
-import type { Latency } from '../latency.js';
-import { LEASE_TTL_MS } from '../load.js';
-import type { Meter } from '../meter.js';
+import type { Latency } from '../meters/latency.js';
+import { LEASE_TTL_MS } from '../loads/load.js';
+import type { Meter } from '../meters/meter.js';
 import type { BenchOptions } from '../options.js';
 import { Etcd } from '../peers/etcd.js';
 import { LOOPBACK } from '../peers/peer.js';
-import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from '../run.js';
-import { type Sample, sampleOf, sampleOutside } from '../sample.js';
-import { format } from '../spread.js';
-import type { Target } from '../target.js';
-import type { Check } from '../verdict.js';
-import { runLoad, runUnrecorded, say, sleep, WARM_UP_MS, type Window } from '../window.js';
+import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from '../profiles/run.js';
+import { type Sample, sampleOf, sampleOutside } from '../meters/sample.js';
+import { format } from '../reports/spread.js';
+import type { Target } from '../cluster/target.js';
+import type { Check } from '../cluster/verdict.js';
+import { runLoad, runUnrecorded, say, sleep, WARM_UP_MS, type Window } from '../meters/window.js';
 import { CASES, HELD_LEASES, LANGUAGES, type Language, type Service } from './plan.js';
 import { buildGoWorker, requirePrograms, workerCommand } from './programs.js';
 import { HELD_TTL_S, type Requests, readRequests, requestsPerInterval } from './renewals.js';

@@ -7,7 +7,7 @@ import { projectFile } from '../../test/repo/paths.js';
 import { Etcd } from '../peers/etcd.js';
 import { firstLine } from '../peers/peer.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
-import { say } from '../window.js';
+import { say } from '../meters/window.js';
 import type { Language, Service } from './plan.js';
 
 /** Only Debian's own interpreter finds Debian's Python packages. */

@@ -1,5 +1,5 @@
 /** Counts the HTTP requests of a client that only holds leases, from the nodes' metrics. */
-import { sleep } from '../window.js';
+import { sleep } from '../meters/window.js';
 
 export const HELD_TTL_S = 3;
 const INTERVAL_MS = (HELD_TTL_S * 1_000) / 3;

@@ -2,10 +2,10 @@
  * Turns the samples of all `peers` rounds into medians and ratios. A library is compared with
  * Holdfast's client, and a raw-protocol generator with Holdfast's.
  */
-import type { Measure, Measures } from '../measures.js';
-import { type Report, rounded } from '../report.js';
-import type { Sample } from '../sample.js';
-import { format, ratioOf, spreadOf } from '../spread.js';
+import type { Measure, Measures } from '../reports/measures.js';
+import { type Report, rounded } from '../reports/report.js';
+import type { Sample } from '../meters/sample.js';
+import { format, ratioOf, spreadOf } from '../reports/spread.js';
 import type { OwnLoader } from './peer.js';
 import {
   FEW_IN_FLIGHT,

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { Meter } from '../meter.js';
+import type { Meter } from '../meters/meter.js';
 
 export interface OwnLoader {
   /** Operations a second that its own public loader reaches here; null when there is none. */

@@ -4,18 +4,18 @@
  */
 import { readFileSync } from 'node:fs';
 import { projectFile } from '../../test/repo/paths.js';
-import type { Latency } from '../latency.js';
+import type { Latency } from '../meters/latency.js';
 import { LibraryLoad } from '../library/library-load.js';
-import type { Load } from '../load.js';
-import { Meter } from '../meter.js';
+import type { Load } from '../loads/load.js';
+import { Meter } from '../meters/meter.js';
 import type { BenchOptions } from '../options.js';
-import { inTurn, plain, type Round, type Run, type Runner } from '../run.js';
-import { closedLoop, warmNodes } from '../run-closed.js';
-import { SAMPLE_WARM_UP_MS, type Sample, sampleOf, sampleOutside } from '../sample.js';
-import { format } from '../spread.js';
-import { DURABILITY, type Target } from '../target.js';
-import type { Check } from '../verdict.js';
-import { runLoad, say, type Window, warmUpMsFor } from '../window.js';
+import { inTurn, plain, type Round, type Run, type Runner } from '../profiles/run.js';
+import { closedLoop, warmNodes } from '../profiles/run-closed.js';
+import { SAMPLE_WARM_UP_MS, type Sample, sampleOf, sampleOutside } from '../meters/sample.js';
+import { format } from '../reports/spread.js';
+import { DURABILITY, type Target } from '../cluster/target.js';
+import type { Check } from '../cluster/verdict.js';
+import { runLoad, say, type Window, warmUpMsFor } from '../meters/window.js';
 import type { PeerSample } from './compare.js';
 import { Etcd } from './etcd.js';
 import type { OwnLoader, Peer } from './peer.js';

@@ -4,8 +4,8 @@
  */
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { makeNames, RoundRobin } from '../load.js';
-import type { Meter } from '../meter.js';
+import { makeNames, RoundRobin } from '../loads/load.js';
+import type { Meter } from '../meters/meter.js';
 
 const NAMES = 100_000;
 const DRAIN_MS_MAX = 30_000;

@@ -7,7 +7,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
 import type { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
-import type { Meter } from '../meter.js';
+import type { Meter } from '../meters/meter.js';
 import { firstLine, LOOPBACK, MEMBERS, Members, type OwnLoader, type Peer } from './peer.js';
 import { Pipe } from './pipe.js';
 import { PeerLoop, type PeerVirtualClient } from './virtual-clients.js';

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import net from 'node:net';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import type { Load } from '../load.js';
-import { Meter } from '../meter.js';
+import type { Load } from '../loads/load.js';
+import { Meter } from '../meters/meter.js';
 import { LOOPBACK } from '../peers/peer.js';
 
 /** About the mean size of an acquire and a release. */

@@ -3,9 +3,9 @@
  * leader, reattaches the sessions and resends with the same request ids.
  */
 
-import { encodeAcquire, encodeRelease } from '../../loadtest/fast-requests.js';
-import { RawConnection } from '../../loadtest/raw-connection.js';
-import type { ReplyReader } from '../../loadtest/reply-reader.js';
+import { encodeAcquire, encodeRelease } from '../../loadtest/wire/fast-requests.js';
+import { RawConnection } from '../../loadtest/wire/raw-connection.js';
+import type { ReplyReader } from '../../loadtest/wire/reply-reader.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import type { RetryWorker } from './retry-worker.js';

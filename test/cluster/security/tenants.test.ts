@@ -6,7 +6,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
-import { anonymousMibOf } from '../../../loadtest/gauges.js';
+import { anonymousMibOf } from '../../../loadtest/meters/gauges.js';
 import { connectWith } from '../../../src/client/connect.js';
 import { dialWith } from '../../../src/client/connection/tcp.js';
 import { connect } from '../../../src/client/index.js';

@@ -1,7 +1,7 @@
 /** Lists everything that `npm run docs` writes: whole pages, and marked blocks in other pages. */
 
 import { GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
-import { currentPage, readHistory } from '../../../loadtest/history.js';
+import { currentPage, readHistory } from '../../../loadtest/reports/history.js';
 import { comparisonSummary, loadSummary } from '../../../loadtest/readme-tables.js';
 import { faultTable } from '../../../src/storage/scrub/fault.js';
 import { readPage } from '../markdown.js';

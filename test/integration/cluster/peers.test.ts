@@ -1,7 +1,7 @@
 /** The other lock services of the comparison, where they are installed: driven, checked, ended. */
 import t from 'tap';
 import { LibraryLoad } from '../../../loadtest/library/library-load.js';
-import { Meter } from '../../../loadtest/meter.js';
+import { Meter } from '../../../loadtest/meters/meter.js';
 import { Etcd } from '../../../loadtest/peers/etcd.js';
 import type { Peer } from '../../../loadtest/peers/peer.js';
 import { Redlock } from '../../../loadtest/peers/redlock.js';

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { type NativeRun, TARGETS } from '../../../loadtest/benchmark-targets.js';
 import { benchmarksPage, type Kept } from '../../../loadtest/benchmarks-page.js';
-import { readHistory } from '../../../loadtest/history.js';
-import { isSound } from '../../../loadtest/report.js';
+import { readHistory } from '../../../loadtest/reports/history.js';
+import { isSound } from '../../../loadtest/reports/report.js';
 import { type Fields, keptOf, LANGUAGE_FIELDS, rates } from './kept-runs.js';
 
 const FIVE = rates(130_000, 90_000, 101_000, 100_500, 120_000);

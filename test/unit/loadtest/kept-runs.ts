@@ -1,11 +1,11 @@
 /** Made-up rounds of a benchmark, summarised by the real code. */
 import type { Kept } from '../../../loadtest/benchmarks-page.js';
 import { CASES } from '../../../loadtest/languages/plan.js';
-import { Meter } from '../../../loadtest/meter.js';
+import { Meter } from '../../../loadtest/meters/meter.js';
 import { parseBench } from '../../../loadtest/options.js';
-import { type Report, reportOf } from '../../../loadtest/report.js';
-import { type Result, summarize } from '../../../loadtest/rounds.js';
-import type { Window } from '../../../loadtest/window.js';
+import { type Report, reportOf } from '../../../loadtest/reports/report.js';
+import { type Result, summarize } from '../../../loadtest/rounds/rounds.js';
+import type { Window } from '../../../loadtest/meters/window.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 

@@ -1,6 +1,6 @@
 /** The names that loads lock, in turn or by Zipf's law. */
 import t from 'tap';
-import { makeNames, RoundRobin, Zipf } from '../../../loadtest/load.js';
+import { makeNames, RoundRobin, Zipf } from '../../../loadtest/loads/load.js';
 
 t.test('a name repeats only after all others were used', async (t) => {
   const names = new RoundRobin(makeNames(3));

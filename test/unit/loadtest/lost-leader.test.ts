@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import t from 'tap';
-import { ClosedLoop } from '../../../loadtest/closed-loop.js';
+import { ClosedLoop } from '../../../loadtest/loads/closed-loop.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import {

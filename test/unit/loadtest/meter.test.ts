@@ -1,6 +1,6 @@
 /** What makes a measurement invalid, and what is counted apart. */
 import t from 'tap';
-import { Meter, OVERLOAD_CODES } from '../../../loadtest/meter.js';
+import { Meter, OVERLOAD_CODES } from '../../../loadtest/meters/meter.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../../src/schema/errors.js';
 

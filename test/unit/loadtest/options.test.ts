@@ -8,7 +8,7 @@ import {
   parseBench,
 } from '../../../loadtest/options.js';
 import { slicesOf } from '../../../loadtest/peers/systems.js';
-import { retentionCheck } from '../../../loadtest/run-http.js';
+import { retentionCheck } from '../../../loadtest/profiles/run-http.js';
 import { EXIT_USAGE, UsageError } from '../../../loadtest/usage-error.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t from 'tap';
-import { buildCommit, runOwnBenchmark } from '../../../loadtest/other-build.js';
+import { buildCommit, runOwnBenchmark } from '../../../loadtest/rounds/other-build.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'holdfast against '));

@@ -1,6 +1,6 @@
 /** A profile's table counts what a function did itself, by function, idle time left out. */
 import t from 'tap';
-import { profileTable } from '../../../loadtest/profile-table.js';
+import { profileTable } from '../../../loadtest/profiler/profile-table.js';
 
 function frame(functionName: string, url = '') {
   return { functionName, url, lineNumber: 6 };

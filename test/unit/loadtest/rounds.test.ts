@@ -1,10 +1,10 @@
 /** How the rounds of a benchmark become medians, ratios and reports. */
 import t from 'tap';
-import { binCounts, decadesOf } from '../../../loadtest/histogram.js';
-import { htmlReport } from '../../../loadtest/html-report.js';
-import { Latency } from '../../../loadtest/latency.js';
-import { isSound } from '../../../loadtest/report.js';
-import { textReport } from '../../../loadtest/text-report.js';
+import { binCounts, decadesOf } from '../../../loadtest/reports/histogram.js';
+import { htmlReport } from '../../../loadtest/reports/html-report.js';
+import { Latency } from '../../../loadtest/meters/latency.js';
+import { isSound } from '../../../loadtest/reports/report.js';
+import { textReport } from '../../../loadtest/reports/text-report.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { rates, resultOf } from './kept-runs.js';
 

@@ -1,6 +1,6 @@
 /** What invalidates a run of the profile snapshot. */
 import t from 'tap';
-import { madeCheck } from '../../../loadtest/run-snapshot.js';
+import { madeCheck } from '../../../loadtest/profiles/run-snapshot.js';
 
 const sound = { counters: { snapshots_discarded: 0, snapshots_failed: 0 } };
 

@@ -1,6 +1,6 @@
 /** Open loops: operations are due by the clock, whatever the answers do, and none is lost. */
 import t from 'tap';
-import { Schedule } from '../../../loadtest/schedule.js';
+import { Schedule } from '../../../loadtest/loads/schedule.js';
 
 /** Everything that is due at `nowMs`. */
 function dueAt(schedule: Schedule, nowMs: number): number[] {

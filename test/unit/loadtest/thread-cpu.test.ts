@@ -1,6 +1,6 @@
 /** The CPU time per operation between two readings of the threads of processes 1 and 5. */
 import t from 'tap';
-import { type ThreadReading, threadCpuBetween } from '../../../loadtest/thread-cpu.js';
+import { type ThreadReading, threadCpuBetween } from '../../../loadtest/meters/thread-cpu.js';
 
 function reading(processesUs: number, threads: Record<number, number>): ThreadReading {
   const threadsUs = new Map(Object.entries(threads).map(([id, us]) => [Number(id), us]));

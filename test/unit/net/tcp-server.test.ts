@@ -2,7 +2,7 @@
 
 import net from 'node:net';
 import t, { type Test } from 'tap';
-import { ReplyReader } from '../../../loadtest/reply-reader.js';
+import { ReplyReader } from '../../../loadtest/wire/reply-reader.js';
 import { FRAME_BYTES_MAX } from '../../../src/limits.js';
 import { ClientSocket, type ConnectionHandlers } from '../../../src/net/client-socket.js';
 import { CLOSE_LINGER_MS, FRAME_TIMEOUT_MS, UNREAD_MS_MAX } from '../../../src/net/limits.js';

@@ -6,8 +6,8 @@
  * between: what an operation allocated is then still there. Started by allocation.test.ts.
  */
 
-import { encodeAcquire, encodeRelease, encodeRenew } from '../../../loadtest/fast-requests.js';
-import { ReplyReader } from '../../../loadtest/reply-reader.js';
+import { encodeAcquire, encodeRelease, encodeRenew } from '../../../loadtest/wire/fast-requests.js';
+import { ReplyReader } from '../../../loadtest/wire/reply-reader.js';
 import { Command } from '../../../src/core/locks/command.js';
 import { Outcome } from '../../../src/core/locks/outcome.js';
 import { CommandKind } from '../../../src/schema/commands.js';

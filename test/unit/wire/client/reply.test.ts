@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
-import { ReplyReader } from '../../../../loadtest/reply-reader.js';
+import { ReplyReader } from '../../../../loadtest/wire/reply-reader.js';
 import { Outcome } from '../../../../src/core/locks/outcome.js';
 import { COMMAND_ROWS, CommandKind } from '../../../../src/schema/commands.js';
 import { ERROR_ROWS, ErrorCode, OutcomeCode } from '../../../../src/schema/errors.js';

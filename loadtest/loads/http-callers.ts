@@ -1,0 +1,118 @@
+/** What one HTTP connection sends to take and release a lock, for each server that is measured. */
+import { randomUUID } from 'node:crypto';
+import { CommandKind } from '../../src/schema/commands.js';
+import { OutcomeCode } from '../../src/schema/errors.js';
+import { LEASE_TTL_MS } from './load.js';
+import type { Meter } from '../meters/meter.js';
+
+const ETCD_LEASE_TTL_S = 600;
+
+/** Requests are the text that goes on the wire. The checks get the body of a 200 response. */
+export interface HttpCaller {
+  acquire(name: string): string;
+  isGranted(body: string): boolean;
+  release(): string;
+  isReleased(body: string): boolean;
+  close?(): Promise<void>;
+}
+
+/** Makes the caller of one connection to `host`, which is `host:port`. */
+export type OpenCaller = (host: string, meter: Meter) => HttpCaller | Promise<HttpCaller>;
+
+function post(host: string, path: string, body: string, headers = ''): string {
+  return (
+    `POST ${path} HTTP/1.1\r\nhost: ${host}\r\ncontent-type: application/json\r\n` +
+    `content-length: ${body.length}\r\n${headers}\r\n${body}`
+  );
+}
+
+async function ask(host: string, path: string, init: RequestInit): Promise<Record<string, string>> {
+  const answer = await fetch(`http://${host}${path}`, init);
+  if (!answer.ok) throw new Error(`${init.method} ${path} was answered ${answer.status}`);
+  return (await answer.json()) as Record<string, string>;
+}
+
+function acquirePath(name: string): string {
+  return `/v1/locks/${encodeURIComponent(name)}/acquire`;
+}
+
+/** Holdfast without a session or an idempotency key. */
+export function plainCaller(host: string): HttpCaller {
+  let lease = '';
+  let lastToken = 0;
+  return {
+    acquire: (name) => post(host, acquirePath(name), `{"ttl_ms":${LEASE_TTL_MS}}`),
+    isGranted(body) {
+      const { lease_id: id, fencing_token: token, replay } = JSON.parse(body);
+      const isNew = token > lastToken && replay !== true;
+      lease = String(id);
+      lastToken = Number(token);
+      return isNew;
+    },
+    release: () => `DELETE /v1/leases/${lease} HTTP/1.1\r\nhost: ${host}\r\n\r\n`,
+    isReleased: (body) => body.includes('"released":true'),
+  };
+}
+
+/** Holdfast in a session of its own, with a request id on each acquire. */
+export async function sessionCaller(
+  host: string,
+  meter: Meter,
+  ttlMs: number,
+): Promise<HttpCaller> {
+  meter.onSent(CommandKind.SessionOpen);
+  const { session_id: id, secret } = await ask(host, '/v1/sessions', {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ ttl_ms: ttlMs, request_id: randomUUID() }),
+  });
+  meter.onAnswer(CommandKind.SessionOpen, OutcomeCode.Ok, 0);
+  const terms = `"ttl_ms":${LEASE_TTL_MS},"session_id":"${id}"`;
+  const stem = randomUUID().slice(0, 13);
+  let requests = 0;
+  return {
+    ...plainCaller(host),
+    acquire(name) {
+      requests += 1;
+      const body = `{${terms},"request_id":"${stem}-${requests}"}`;
+      return post(host, acquirePath(name), body, `holdfast-session-secret: ${secret}\r\n`);
+    },
+    async close() {
+      meter.onSent(CommandKind.SessionClose);
+      const headers = { 'holdfast-session-secret': String(secret) };
+      await ask(host, `/v1/sessions/${id}`, { method: 'DELETE', headers });
+      meter.onAnswer(CommandKind.SessionClose, OutcomeCode.Ok, 0);
+    },
+  };
+}
+
+/** The same requests as plainCaller's, for a server that only repeats what it was asked. */
+export function bareCaller(host: string): HttpCaller {
+  const plain = plainCaller(host);
+  return {
+    ...plain,
+    isGranted(body) {
+      plain.isGranted(body); // Takes the lease id. There is no token to check.
+      return body.includes('"asked":{"ttl_ms"');
+    },
+    isReleased: (body) => body.includes('"asked":""'),
+  };
+}
+
+/** etcd's JSON gateway: a create-if-absent transaction under one lease, then a delete. */
+export async function etcdCaller(host: string): Promise<HttpCaller> {
+  const grant = { method: 'POST', body: JSON.stringify({ TTL: ETCD_LEASE_TTL_S }) };
+  const { ID: lease } = await ask(host, '/v3/lease/grant', grant);
+  let key = '';
+  return {
+    acquire(name) {
+      key = `"key":"${Buffer.from(name).toString('base64')}"`;
+      const compare = `{${key},"target":"CREATE","createRevision":"0"}`;
+      const put = `{"requestPut":{${key},"lease":"${lease}"}}`;
+      return post(host, '/v3/kv/txn', `{"compare":[${compare}],"success":[${put}]}`);
+    },
+    isGranted: (body) => JSON.parse(body).succeeded === true,
+    release: () => post(host, '/v3/kv/deleterange', `{${key}}`),
+    isReleased: (body) => /"deleted": ?"1"/.test(body),
+  };
+}

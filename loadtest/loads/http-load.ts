@@ -1,0 +1,137 @@
+/**
+ * Acquires and releases over HTTP/JSON with autocannon, and checks every response. A keep-alive
+ * connection has one request in flight, because autocannon pipelines only identical requests.
+ */
+import autocannon, { type Client, type Result, type Run } from 'autocannon';
+import { CommandKind } from '../../src/schema/commands.js';
+import { ERROR_ROWS, ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
+import type { HttpCaller, OpenCaller } from './http-callers.js';
+import { type Load, NAMES_DEFAULT } from './load.js';
+import { Meter } from '../meters/meter.js';
+
+const SECONDS_MAX = 100_000;
+const TIMEOUT_S = 10;
+const DRAIN_MS = 50;
+const OK = 200;
+const CODES = new Map(ERROR_ROWS.map(({ code, number }) => [code, number]));
+
+/** One connection and its request in flight. */
+class HttpVirtualClient {
+  kind = 0;
+  private beganMs = 0;
+  private isHolding = false;
+
+  constructor(
+    private readonly load: HttpLoad,
+    readonly caller: HttpCaller,
+  ) {}
+
+  /** The next request as it goes on the wire. */
+  next(): string {
+    const { load, caller, isHolding } = this;
+    this.beganMs = performance.now();
+    this.kind = isHolding ? CommandKind.Release : CommandKind.Acquire;
+    load.meter.onSent(this.kind);
+    return isHolding ? caller.release() : caller.acquire(load.nextName());
+  }
+
+  answer(status: number, text: string): void {
+    const { meter } = this.load;
+    const { kind, caller } = this;
+    this.kind = 0;
+    const latencyMs = performance.now() - this.beganMs;
+    meter.onAnswer(kind, status === OK ? OutcomeCode.Ok : codeIn(text), latencyMs);
+    this.isHolding = status === OK && kind === CommandKind.Acquire;
+    if (status !== OK) return;
+    const isGood = this.isHolding ? caller.isGranted(text) : caller.isReleased(text);
+    if (!isGood) meter.onWrong(`${Meter.kindName(kind)} was answered ${text}`);
+  }
+}
+
+/** The numeric code of an error response. An unknown error counts as a wrong reply. */
+function codeIn(text: string): number {
+  const code = /"code":"([A-Z_]+)"/.exec(text)?.[1] ?? '';
+  return CODES.get(code) ?? ErrorCode.BadRequest;
+}
+
+export class HttpLoad implements Load {
+  readonly meter = new Meter();
+  /** Response body bytes; autocannon does not report what it sent. */
+  bytes = 0;
+  private names = 0;
+  private readonly virtualClients: HttpVirtualClient[] = [];
+  private run: Run | null = null;
+  private result: Result | null = null;
+
+  /** @param hosts `host:port` of each server; the connections go to them in turn */
+  constructor(
+    private readonly hosts: readonly string[],
+    private readonly connections: number,
+    private readonly openCaller: OpenCaller,
+  ) {}
+
+  nextName(): string {
+    this.names += 1;
+    return `http/${this.names % NAMES_DEFAULT}`;
+  }
+
+  async open(): Promise<void> {
+    const { hosts, connections, meter } = this;
+    for (let at = 0; at < connections; at += 1) {
+      const caller = await this.openCaller(hosts[at % hosts.length] as string, meter);
+      this.virtualClients.push(new HttpVirtualClient(this, caller));
+    }
+  }
+
+  start(): void {
+    const { hosts, connections } = this;
+    const free = [...this.virtualClients];
+    this.run = autocannon({
+      url: hosts.map((host) => `http://${host}`),
+      connections,
+      pipelining: 1,
+      duration: SECONDS_MAX,
+      timeout: TIMEOUT_S,
+      setupClient: (client) => {
+        const virtualClient = free.shift();
+        if (virtualClient === undefined)
+          throw new Error('http: more connections than virtual clients');
+        this.virtualClientOn(client, virtualClient);
+      },
+    });
+  }
+
+  /**
+   * Hands autocannon ready-made request bytes. Its `setupRequest` and `onResponse` hooks merge
+   * options and copy headers per request, which costs as much CPU as the leader uses.
+   */
+  private virtualClientOn(client: Client, virtualClient: HttpVirtualClient): void {
+    client.getRequestBuffer = () => virtualClient.next();
+    client.requestIterator.recordBody = (_request, status, text) => {
+      this.bytes += text.length;
+      virtualClient.answer(status, text);
+    };
+  }
+
+  /** Requests in flight at the stop get no reply, but may be in the log. */
+  async stop(): Promise<void> {
+    const { run } = this;
+    if (run === null) return;
+    await new Promise((resolve) => setTimeout(resolve, DRAIN_MS));
+    run.stop();
+    this.result = await run;
+    for (const { kind } of this.virtualClients) {
+      if (kind !== 0) this.meter.doubtful[kind] = (this.meter.doubtful[kind] ?? 0) + 1;
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const { caller } of this.virtualClients) await caller.close?.();
+  }
+
+  /** Errors that autocannon itself counted. */
+  get faults(): number {
+    const { errors = 0, timeouts = 0, non2xx = 0, resets = 0 } = this.result ?? {};
+    return errors + timeouts + non2xx + resets;
+  }
+}

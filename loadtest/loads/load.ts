@@ -1,0 +1,85 @@
+/** The interface that every load implements, and the table of lock names that loads use. */
+import { Prng } from '../../src/collections/prng.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../src/limits.js';
+import type { CpuTime } from '../meters/gauges.js';
+import type { Meter } from '../meters/meter.js';
+
+export const NAMES_DEFAULT = 100_000;
+export const LEASE_TTL_MS = 30_000;
+export const REQUEST_DEADLINE_MS = REQUEST_DEADLINE_DEFAULT_MS;
+/** Sessions outlast the run that opened them by this. */
+const SESSION_MARGIN_MS = 600_000;
+const MS_PER_S = 1_000;
+
+export interface Load {
+  readonly meter: Meter;
+  /** Bytes that its connections have sent and received. */
+  readonly bytes: number;
+  /** CPU time so far of a load that runs in a process of its own. */
+  cpu?(): CpuTime;
+  /** Connects, opens sessions, and whatever has to be there before the load begins. */
+  open(): Promise<void>;
+  start(): void;
+  /** Sends nothing new; resolves when everything sent was answered or is missing. */
+  stop(): Promise<void>;
+  /** Ends its sessions and closes its connections. */
+  close(): Promise<void>;
+}
+
+export function sessionTtlMs(durationS: number): number {
+  return durationS * MS_PER_S + SESSION_MARGIN_MS;
+}
+
+/** `load/0`, `load/1`, …: made once. */
+export function makeNames(count: number, stem = 'load'): Uint8Array[] {
+  const names: Uint8Array[] = [];
+  for (let i = 0; i < count; i += 1) names.push(Buffer.from(`${stem}/${i}`));
+  return names;
+}
+
+/** Cycles through all names, so a name repeats only after all the others. */
+export class RoundRobin {
+  private next = 0;
+
+  constructor(readonly names: readonly Uint8Array[]) {}
+
+  take(): Uint8Array {
+    const name = this.names[this.next] as Uint8Array;
+    this.next = this.next + 1 === this.names.length ? 0 : this.next + 1;
+    return name;
+  }
+}
+
+/**
+ * Draws ranks 0 … count - 1 with probability proportional to 1 / (rank + 1)^exponent. Each draw is
+ * one search in a cumulative table, and is exact and allocation-free.
+ */
+export class Zipf {
+  private readonly shares: Float64Array;
+  private readonly prng: Prng;
+
+  constructor(count: number, exponent: number, seed: number) {
+    this.prng = new Prng(seed);
+    this.shares = new Float64Array(count);
+    let sum = 0;
+    for (let rank = 0; rank < count; rank += 1) {
+      sum += (rank + 1) ** -exponent;
+      this.shares[rank] = sum;
+    }
+    for (let rank = 0; rank < count; rank += 1) {
+      this.shares[rank] = (this.shares[rank] as number) / sum;
+    }
+  }
+
+  draw(): number {
+    const wanted = this.prng.nextU32() / 2 ** 32;
+    let low = 0;
+    let high = this.shares.length - 1;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.shares[middle] as number) > wanted) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+}

@@ -1,0 +1,245 @@
+/** What each profile measures over its rounds, as paths into the report of one round. */
+import { CASES, LANGUAGES } from '../languages/plan.js';
+import type { Report } from './report.js';
+import type { ConnectionStep } from '../profiles/run-connections.js';
+import { type CurvePoint, nodesTitle } from '../profiles/run-curve.js';
+import { format, ratioOf, type Spread, spreadOf } from './spread.js';
+
+export interface Measure extends Spread {
+  readonly label: string;
+}
+
+/** By a name that scripts and the table of targets rely on. */
+export type Measures = Readonly<Record<string, Measure>>;
+
+/** A label and a path, such as `latency_ms.p99`. With a second path, it is a ratio of medians. */
+type Definition = readonly [label: string, path: string, over?: string];
+type Definitions = Readonly<Record<string, Definition>>;
+
+const OPS = 'ops_per_second';
+
+const COMMON: Definitions = {
+  ops_per_second: ['operations a second', OPS],
+  p50_ms: ['p50, ms', 'latency_ms.p50'],
+  p99_ms: ['p99, ms', 'latency_ms.p99'],
+  p99_over_p50: ['p99 ÷ p50', 'latency_ms.p99', 'latency_ms.p50'],
+  leader_cpu_us_per_op: ['leader CPU, µs/op', 'cpu_us_per_op.leader'],
+  client_cpu_us_per_op: ['client CPU, µs/op', 'cpu_us_per_op.client'],
+  cpu_us_per_op: ['all CPU, µs/op', 'cpu_us_per_op.total'],
+};
+
+/** `own` and `bare` are the paths of two samples, each empty or with its final dot. */
+function threadDefinitions(own: string, bare: string): Definitions {
+  const threads = 'thread_cpu_us_per_op';
+  const [busiest, bareBusiest] = [`${own}${threads}.busiest`, `${bare}${threads}.busiest`];
+  return {
+    busiest_thread_us_per_op: ['busiest thread, µs/op', busiest],
+    all_threads_us_per_op: ['all threads, µs/op', `${own}${threads}.all`],
+    bare_us_per_op: ['bare server, µs/op', bareBusiest],
+    busiest_over_bare: ['busiest thread ÷ bare server', busiest, bareBusiest],
+  };
+}
+
+function bothSides(path: string): [string, string] {
+  return [`sharded.${path}`, `unrelated.${path}`];
+}
+
+const HTTP: Definitions = {
+  ...threadDefinitions('', 'bare.'),
+  etcd_ops_per_second: ['etcd’s JSON gateway, ops/s', `etcd.${OPS}`],
+  http_over_etcd: ['HTTP ÷ etcd’s JSON gateway', OPS, `etcd.${OPS}`],
+};
+
+const OVERLOAD: Definitions = {
+  ops_per_second: ['operations a second', `overload.${OPS}`],
+  operations: ['operations', 'overload.operations'],
+  elections: ['elections', 'overload.elections'],
+  lost_leases: ['leases that the quiet client lost', 'overload.lost_leases'],
+};
+
+const BY_PROFILE: Readonly<Record<string, Definitions>> = {
+  fleet: threadDefinitions('', 'bare.'),
+  http: HTTP,
+  'http-fleet': HTTP,
+  client: {
+    raw_ops_per_second: ['raw, ops/s', `raw.${OPS}`],
+    with_lock_ops_per_second: ['withLock, ops/s', `with_lock.${OPS}`],
+    with_lock_cpu_us_per_op: ['withLock client CPU, µs/op', 'with_lock.client_cpu_us_per_op'],
+    client_over_raw: ['client ÷ raw', OPS, `raw.${OPS}`],
+    with_lock_over_client: ['withLock ÷ acquire and release', `with_lock.${OPS}`, OPS],
+  },
+  security: {
+    plain_ops_per_second: ['plain, ops/s', `plain.${OPS}`],
+    encrypted_ops_per_second: ['with encryption too, ops/s', `encrypted.${OPS}`],
+    secured_over_plain: ['TLS and authentication on ÷ off', OPS, `plain.${OPS}`],
+    encrypted_over_secured: ['encryption on ÷ off', `encrypted.${OPS}`, OPS],
+    encrypted_over_plain: ['all three on ÷ off', `encrypted.${OPS}`, `plain.${OPS}`],
+  },
+  shards: {
+    sharded_ops_per_second: ['both shards, ops/s', `sharded.${OPS}`],
+    sharded_over_unrelated: ['two shards ÷ two unrelated clusters', ...bothSides(OPS)],
+    leader_cpu_ratio: ['leader CPU per operation, the same', ...bothSides('leader_cpu_us_per_op')],
+    client_cpu_ratio: ['client CPU per operation, the same', ...bothSides('client_cpu_us_per_op')],
+    imbalance_points: ['four shards: largest distance from 25 %', 'imbalance_points'],
+  },
+  tenants: {
+    alone_p99_ms: ['p99 alone, ms', 'alone.p99_ms'],
+    p99_beside_over_alone: [
+      'p99 beside the noisy tenant ÷ alone',
+      'latency_ms.p99',
+      'alone.p99_ms',
+    ],
+    noisy_rounds: ['its passes through all commands', 'noisy.rounds'],
+  },
+  'open-loop': {
+    headline_ops_per_second: ['headline, ops/s', 'headline_ops_per_second'],
+    snapshots: ['snapshots made', 'cluster.snapshots.made'],
+  },
+  interview: {
+    acquire_p99_ms: ['acquire p99, ms', 'acquire_p99_ms'],
+    snapshots: ['snapshots made', 'cluster.snapshots.made'],
+    lost_leases: ['leases lost', 'renewals.lost_leases'],
+  },
+  burst: {
+    burst_ops_per_second: ['in the burst, ops/s', `burst.${OPS}`],
+    burst_p99_ms: ['p99 of its median second, ms', 'burst.p99_ms_during'],
+    recovered_after_s: ['recovered after, s', 'burst.p99_back_after_s'],
+    refusals: ['rejected', 'refusals'],
+    lost_leases: ['leases lost', 'renewals.lost_leases'],
+  },
+  zipf: {
+    ratio_to_headline: ['zipf ÷ headline', 'ratio_to_headline'],
+    waits_timed_out: ['waits timed out', 'waits_timed_out'],
+  },
+  hot: { hand_overs_per_second: ['hand-overs a second', 'hand_overs_per_second'] },
+  expiry: {
+    lateness_p99_ms: ['p99 of lateness, ms', 'expiry.lateness_ms.p99'],
+    last_freed_late_ms: ['lateness of the last, ms', 'expiry.last_freed_late_ms'],
+  },
+  failover: {
+    kills: ['kills', 'failover_ms.count'],
+    outage_p50_ms: ['outage p50, ms', 'failover_ms.p50'],
+    outage_p99_ms: ['outage p99, ms', 'failover_ms.p99'],
+  },
+  'watch-fanout': { lag_p99_ms: ['lag p99, ms', 'watch_fanout.lag_ms.p99'] },
+  snapshot: {
+    peak_mib: ['peak memory of a node, MiB', 'snapshot.peak_mib'],
+    restart_ms: ['restart of one node, ms', 'snapshot.restart_ms'],
+    restart_all_ms: ['restart of all, ms', 'snapshot.restart_all_ms'],
+    stall_ms: ['stall with one snapshot, ms', 'snapshot.stall_ms'],
+    stall_all_ms: ['stall with five, ms', 'snapshot.stall_all_ms'],
+  },
+};
+
+function connectionDefinitions(report: Report): Definitions {
+  const found: Record<string, Definition> = {
+    leader_mib_before: ['leader memory before, MiB', 'leader_mib_before'],
+  };
+  for (const [at, { connections }] of (report['connection_steps'] as ConnectionStep[]).entries()) {
+    const step = `connection_steps.${at}.`;
+    const definitions: Definitions = {
+      ops_per_second: ['ops/s', `${step}${OPS}`],
+      leader_cpu_us_per_op: ['leader CPU, µs/op', `${step}leader_cpu_us_per_op`],
+      leader_mib: ['leader memory, MiB', `${step}leader_mib`],
+      ...threadDefinitions(step, `bare_steps.${at}.`),
+    };
+    for (const [name, [label, ...paths]] of Object.entries(definitions)) {
+      const title = `${format(connections)} connections: ${label}`;
+      found[`${name}_at_${connections}`] = [title, ...paths];
+    }
+  }
+  return found;
+}
+
+export const CURVE_LABELS = {
+  ops_per_second: 'ops/s',
+  acquire_p50_ms: 'acquire p50, ms',
+  acquire_p99_ms: 'acquire p99, ms',
+};
+
+/** The name of the measure of one field of a point. */
+export function curveMeasure(
+  field: string,
+  { nodes, rate }: Pick<CurvePoint, 'nodes' | 'rate'>,
+): string {
+  return `${field}_at_${rate}_on_${nodes}`;
+}
+
+function curveDefinitions(points: readonly CurvePoint[]): Definitions {
+  const found: Record<string, Definition> = {};
+  for (const [at, point] of points.entries()) {
+    const { nodes, rate } = point;
+    for (const [field, label] of Object.entries(CURVE_LABELS)) {
+      const title = `${nodesTitle(nodes)}, ${format(rate)}/s: ${label}`;
+      found[curveMeasure(field, point)] = [title, `curve.${at}.${field}`];
+    }
+    const light = points.findIndex((each) => each.nodes === nodes && each.rate === 1_000);
+    if (rate !== 6_000 || light < 0) continue;
+    found[`p50_6000_over_1000_on_${nodes}`] = [
+      `${nodesTitle(nodes)}: acquire p50 at 6,000/s ÷ at 1,000/s`,
+      `curve.${at}.acquire_p50_ms`,
+      `curve.${light}.acquire_p50_ms`,
+    ];
+  }
+  return found;
+}
+
+function languageDefinitions(): Definitions {
+  const found: Record<string, Definition> = {};
+  for (const { key, title } of CASES) {
+    const rate = (service: string): string => `languages.${service}.${key}.locks_per_second`;
+    found[`${key}_on_holdfast`] = [`${title}: Holdfast, locks/s`, rate('holdfast')];
+    found[`${key}_on_etcd`] = [`${title}: etcd, locks/s`, rate('etcd')];
+    found[`${key}_over_etcd`] = [`${title}: Holdfast ÷ etcd`, rate('holdfast'), rate('etcd')];
+  }
+  for (const { key, name } of LANGUAGES) {
+    const holding = `languages.holding.${key}`;
+    found[`${key}_renewals`] = [`${name}: renewals per interval`, `${holding}.renewals`];
+    found[`${key}_other_requests`] = [`${name}: other requests per interval`, `${holding}.others`];
+  }
+  return found;
+}
+
+function definitionsOf(report: Report): Definitions {
+  const { profile } = report;
+  if (profile === 'connections') return connectionDefinitions(report);
+  if (profile === 'load-curve') return curveDefinitions(report['curve'] as CurvePoint[]);
+  if (profile === 'languages') return languageDefinitions();
+  if (profile === 'overload') return OVERLOAD;
+  if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };
+  return { ...COMMON, ...BY_PROFILE[profile] };
+}
+
+/** The number at `path` in each report, or null if one of them lacks it. */
+function valuesAt(reports: readonly Report[], path: string): number[] | null {
+  const values = reports.map((report) => {
+    let value: unknown = report;
+    for (const name of path.split('.')) value = (value as Record<string, unknown> | null)?.[name];
+    return value;
+  });
+  return values.every(Number.isFinite) ? (values as number[]) : null;
+}
+
+/** The measures of one profile, from the report of each round. Unavailable ones are left out. */
+export function measuresOf(reports: readonly Report[]): Measures {
+  const found: Record<string, Measure> = {};
+  for (const [name, [label, path, over]] of Object.entries(definitionsOf(reports[0] as Report))) {
+    const values = valuesAt(reports, path);
+    const divisors = over === undefined ? undefined : valuesAt(reports, over);
+    if (values === null || divisors === null) continue;
+    found[name] = { label, ...(divisors ? ratioOf(values, divisors) : spreadOf(values)) };
+  }
+  return found;
+}
+
+/** Each measure that is not already a ratio, divided by the same measure of another build. */
+export function ratiosBetween(own: readonly Report[], other: readonly Report[]): Measures {
+  const found: Record<string, Measure> = {};
+  for (const [name, [label, path, over]] of Object.entries(definitionsOf(own[0] as Report))) {
+    const values = valuesAt(own, path);
+    const divisors = valuesAt(other, path);
+    if (over !== undefined || values === null || divisors === null) continue;
+    if (!divisors.includes(0)) found[name] = { label, ...ratioOf(values, divisors) };
+  }
+  return found;
+}

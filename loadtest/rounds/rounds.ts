@@ -1,0 +1,144 @@
+/**
+ * Runs the rounds of a benchmark and summarises them. With a second build or HTTP engine, each
+ * round runs both, in alternating order.
+ */
+import { engineRatios } from './engines.js';
+import { Latency } from '../meters/latency.js';
+import { type Measures, measuresOf, ratiosBetween } from '../reports/measures.js';
+import type { Meter } from '../meters/meter.js';
+import { type BenchOptions, DRIVEN_FROM_HERE, loadFlags } from '../options.js';
+import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
+import { type Comparison, comparePeers } from '../peers/compare.js';
+import { repeatUntilValid } from './repeat.js';
+import { isSound, type Report } from '../reports/report.js';
+import { type Finished, runRound } from './round.js';
+import { inTurn } from '../profiles/run.js';
+import { type Spread, spreadOf } from '../reports/spread.js';
+import type { Check } from '../cluster/verdict.js';
+import { say } from '../meters/window.js';
+
+/** The report of the round with the median rate, and what was measured over all rounds. */
+export interface Summary extends Report, Partial<Omit<Comparison, 'measures'>> {
+  /** The command that repeats the measurement. */
+  readonly command: string;
+  readonly repeats: { readonly count: number; readonly sound: number };
+  readonly measures: Measures;
+  readonly against?: {
+    readonly commit: string;
+    readonly measures: Measures;
+    /** This build ÷ the other. */
+    readonly ratios: Measures;
+    /** How often a round of the other build was repeated because it failed. */
+    readonly repeated?: number;
+  };
+}
+
+export interface Result {
+  readonly report: Summary;
+  /** Of the round with the median rate. */
+  readonly meter: Meter;
+  /** The latencies of each load over all rounds, by its title. */
+  readonly latencies: ReadonlyMap<string, Latency>;
+}
+
+function repeatsOf(reports: readonly Report[]): Summary['repeats'] & Record<string, unknown> {
+  const pick = (value: (report: Report) => number): Spread => spreadOf(reports.map(value));
+  return {
+    count: reports.length,
+    sound: reports.filter(isSound).length,
+    ops_per_second: pick((report) => report.ops_per_second),
+    p50_ms: pick((report) => report.latency_ms.p50),
+    p99_ms: pick((report) => report.latency_ms.p99),
+    cpu_us_per_op: pick((report) => report.cpu_us_per_op.total ?? 0),
+  };
+}
+
+function mergedLatencies(rounds: readonly Finished[]): Map<string, Latency> {
+  const merged = new Map<string, Latency>();
+  for (const [title, latency] of rounds.flatMap(({ latencies }) => [...latencies])) {
+    if (!merged.has(title)) merged.set(title, new Latency());
+    merged.get(title)?.add(latency);
+  }
+  return merged;
+}
+
+/** A failed check for each invalid round, because only one round's own checks are reported. */
+function invalidRounds(reports: readonly Report[], side: string): Check[] {
+  return reports.flatMap((report, index) => {
+    if (isSound(report)) return [];
+    const failed = report.verified.filter((check) => check.isKept === false);
+    const reasons = failed.map(({ name, detail }) => `${name}: ${detail}`);
+    const detail = [`${side} had ${report.errors} errors`, ...reasons].join('; ');
+    return [{ name: `round ${index + 1}`, isKept: false, detail }];
+  });
+}
+
+/** `others`: the reports of the other build, or of uWebSockets.js; empty if there is neither. */
+export function summarize(
+  options: BenchOptions,
+  rounds: readonly Finished[],
+  others: readonly Report[],
+  otherCommit: string | null,
+): Result {
+  const reports = rounds.map(({ report }) => report);
+  const byRate = [...rounds].sort((a, b) => a.report.ops_per_second - b.report.ops_per_second);
+  const middle = byRate[(byRate.length - 1) >> 1] as Finished;
+  const flags = [...loadFlags(options), '--rounds', String(rounds.length)];
+  if (options.ioThreads !== null) flags.push('--io-threads', String(options.ioThreads));
+  if (otherCommit !== null) flags.push('--against', otherCommit);
+  const against = (commit: string): NonNullable<Summary['against']> => {
+    const repeated = others.reduce((sum, other) => sum + Number(other['repeated'] ?? 0), 0);
+    const ratios = ratiosBetween(reports, others);
+    return { commit, measures: measuresOf(others), ratios, repeated };
+  };
+  const report: Summary = {
+    ...middle.report,
+    verified: [
+      ...middle.report.verified,
+      ...(reports.length > 1 ? invalidRounds(reports, 'this build') : []),
+      ...invalidRounds(others, otherCommit ?? 'uws'),
+    ],
+    command: `npm run bench -- ${flags.join(' ')}`,
+    repeats: repeatsOf(reports),
+    ...(options.profile === 'peers' ? comparePeers(reports) : { measures: measuresOf(reports) }),
+    ...(otherCommit === null ? {} : { against: against(otherCommit) }),
+    ...(options.httpEngine === 'both' ? { uws_over_node: engineRatios(reports, others) } : {}),
+  };
+  return { report, meter: middle.meter, latencies: mergedLatencies(rounds) };
+}
+
+async function runOther(
+  options: BenchOptions,
+  index: number,
+  build: OtherBuild | null,
+): Promise<Report> {
+  if (build !== null && !DRIVEN_FROM_HERE.includes(options.profile)) {
+    return runOwnBenchmark(build, loadFlags(options));
+  }
+  const place = { index, build };
+  if (build === null) return (await runRound({ ...options, httpEngine: 'uws' }, place)).report;
+  const { result, repeats } = await repeatUntilValid(
+    async () => (await runRound({ ...options, ioThreads: null }, place)).report,
+    isSound,
+  );
+  if (repeats > 0) say(`${build.commit} needed ${repeats + 1} attempts at this round`);
+  return { ...result, repeated: repeats };
+}
+
+export async function runRounds(options: BenchOptions): Promise<Result> {
+  const build = options.against === null ? null : buildCommit(options.against);
+  const isBoth = options.httpEngine === 'both';
+  const own: BenchOptions = isBoth ? { ...options, httpEngine: 'node' } : options;
+  const sides = isBoth || build !== null ? ['own', 'other'] : ['own'];
+  const rounds: Finished[] = [];
+  const others: Report[] = [];
+  for (let index = 0; index < options.rounds; index += 1) {
+    for (const side of inTurn(sides, index)) {
+      const who = side === 'own' ? '' : `: ${build?.commit ?? 'uws'}`;
+      say(`round ${index + 1} of ${options.rounds}${who}`);
+      if (side === 'own') rounds.push(await runRound(own, { index, build: null }));
+      else others.push(await runOther(options, index, build));
+    }
+  }
+  return summarize(options, rounds, others, build?.commit ?? null);
+}
