@@ -105,7 +105,10 @@ export class GroupCommit {
     this.log.usesTail = true;
   }
 
-  /** Then damage to the old frames cannot keep a stopped node from starting. */
+  /**
+   * Empties the tail when the node stops. LMDB has all of its entries by then, and damage to frames
+   * that were left behind could keep the node from starting again.
+   */
   private retireFrames(): void {
     this.events.beforeWrite(0);
     this.log.repeatCommit();

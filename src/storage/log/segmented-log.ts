@@ -108,9 +108,10 @@ export class SegmentedLog {
   }
 
   /**
-   * Makes a commit that changes nothing; no record has the index 0. After a failed write, LMDB may
-   * show a commit that is only in the page cache, which no sync repairs. And LMDB silently uses the
-   * commit before the last if a meta page has a damaged number.
+   * Commits the current state again, so that the tail's copy of it is no longer needed. There are
+   * two reasons. After a failed write, LMDB may show a commit that is only in the page cache, which
+   * no sync repairs. Also, LMDB silently falls back to the previous commit if the newest meta page
+   * has a damaged number. The commit writes and deletes index 0, which no record has.
    */
   repeatCommit(): void {
     if (this.newest.last < this.newest.first && this.active.isNew) return;
