@@ -4,23 +4,34 @@
  *
  *     npm run bench -- --profile client --rounds 5
  */
-import { accessSync, constants, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  appendFileSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
 import { loadUws } from '../src/gateway/http/engines/uws-library.js';
 import { projectFile } from '../test/repo/paths.js';
-import { keep, writePage } from './reports/history.js';
-import { htmlReport } from './reports/html-report.js';
+import { LeaderLost } from './cluster/target.js';
+import { helpText } from './help.js';
 import { buildClient } from './library/library-load.js';
-import { type BenchOptions, helpText, parseBench } from './options.js';
+import { say } from './meters/window.js';
+import { type BenchOptions, parseBench } from './options.js';
+import { writePages } from './publish/published-files.js';
+import { readResults } from './publish/results.js';
+import { htmlReport } from './reports/html-report.js';
 import { isSound } from './reports/report.js';
+import { textReport } from './reports/text-report.js';
 import { type Result, runRounds } from './rounds/rounds.js';
 import { useScratchDirectory } from './scratch.js';
-import { LeaderLost } from './cluster/target.js';
-import { textReport } from './reports/text-report.js';
 import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
-import { say } from './meters/window.js';
 
 const PAGES_DIRECTORY = 'dist-test/bench/reports';
+const HISTORY_FILE = 'loadtest/history.jsonl';
 
 /** Fails before the run instead of after it, when minutes of measurements would be lost. */
 function checkWritable(flag: string, file: string | null): void {
@@ -40,11 +51,17 @@ function defaultPage({ report }: Result): string {
   return projectFile(`${PAGES_DIRECTORY}/${report.profile}-${report.at.replaceAll(':', '')}.html`);
 }
 
-function publish(options: BenchOptions, result: Result): void {
+/** Appends a report to the history, without its longest fields. */
+function keep({ report }: Result, note: string): void {
+  const line = JSON.stringify({ note, ...report, seconds: undefined, failovers_ms: undefined });
+  appendFileSync(projectFile(HISTORY_FILE), `${line}\n`);
+}
+
+function output(options: BenchOptions, result: Result): void {
   const page = options.html ?? defaultPage(result);
   const json = `${JSON.stringify(result.report, null, 2)}\n`;
-  const output = options.json === '-' ? process.stderr : process.stdout;
-  output.write(`${textReport(result)}\nHTML report: ${page}\n`);
+  const stream = options.json === '-' ? process.stderr : process.stdout;
+  stream.write(`${textReport(result)}\nHTML report: ${page}\n`);
   if (options.json === '-') process.stdout.write(json);
   else if (options.json !== null) writeFileSync(options.json, json);
   if (options.hgrm !== null) writeFileSync(options.hgrm, result.meter.total().hgrm());
@@ -64,21 +81,17 @@ async function bench(options: BenchOptions): Promise<number> {
   if (['client', 'fleet', 'peers', 'shards'].includes(options.profile)) await buildClient();
   useScratchDirectory();
   const result = await runRounds(options);
-  publish(options, result);
+  output(options, result);
   const isValid = isSound(result.report);
-  if (options.keep !== null && isValid) {
-    keep(result.report, options.keep);
-    writePage();
-  } else if (options.keep !== null) {
-    say('not saved: the run is invalid');
-  }
+  if (options.keep !== null && isValid) keep(result, options.keep);
+  else if (options.keep !== null) say('not saved: the run is invalid');
   return isValid ? 0 : 1;
 }
 
 async function main(words: readonly string[]): Promise<number> {
   const parsed = parseBench(words);
   if (parsed.kind === 'help') process.stdout.write(`${helpText()}\n`);
-  else if (parsed.kind === 'report') writePage();
+  else if (parsed.kind === 'report') writePages(readResults());
   else return bench(parsed.options);
   return 0;
 }

@@ -1,4 +1,4 @@
-/** The flags and profiles of `npm run bench`. Scripts rely on their names. */
+/** Parses the flags of `npm run bench`. Scripts rely on their names. */
 import { parseArgs } from 'node:util';
 import { IO_THREADS_MAX } from '../src/net/limits.js';
 import {
@@ -7,120 +7,11 @@ import {
   type SettingName,
   type Settings,
 } from '../src/schema/settings.js';
-import { parseSystems, SYSTEM_KEYS, type SystemChoice } from './peers/systems.js';
-import { EXIT_UNAVAILABLE, EXIT_USAGE, UsageError } from './usage-error.js';
+import { parseSystems, type SystemChoice } from './peers/systems.js';
+import { PROFILES, type ProfileDefaults } from './profiles/presets.js';
+import { UsageError } from './usage-error.js';
 
-export interface ProfileDefaults {
-  readonly says: string;
-  /** 0 if the profile chooses its own. */
-  readonly connections: number;
-  /** Requests in flight over all connections; null if the profile takes no --inflight. */
-  readonly inflight: number | null;
-  /** Operations a second that a schedule asks for; null in a closed loop. */
-  readonly rate: number | null;
-  readonly durationS: number;
-  /** Of new nodes, where it does not follow from the duration. */
-  readonly warmUpS?: number;
-  readonly leases?: number;
-  readonly rounds?: number;
-  /** Entries between snapshots, for runs that would end before the default count is reached. */
-  readonly snapshotEntries?: number;
-}
-
-function closed(says: string, connections: number, inflight: number): ProfileDefaults {
-  return { says, connections, inflight, rate: null, durationS: 10 };
-}
-
-function open(says: string, rate: number, durationS: number): ProfileDefaults {
-  return { says, connections: 8, inflight: null, rate, durationS };
-}
-
-/** After this long under load, V8's compiler threads no longer add to the nodes' CPU time. */
-const COMPILED_S = 25;
-/** With the warm-up, this outlasts the default `resultRetentionMs`. */
-const HTTP_DURATION_S = 45;
-
-/** A profile that takes neither --inflight nor --rate, and waits for the compiler. */
-function steady(says: string, connections: number, durationS: number): ProfileDefaults {
-  return { says, connections, inflight: null, rate: null, durationS, warmUpS: COMPILED_S };
-}
-
-/** The profiles, in the order of the help. */
-export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
-  headline: closed('closed loop, acquire and release, 100,000 names, 2,048 in flight', 8, 2_048),
-  saturated: closed('the same with 8,192 in flight', 16, 8_192),
-  'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
-  client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
-  security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
-  shards: {
-    ...closed('two one-node shards, a core each, beside two unrelated clusters', 1, 1_024),
-    // A node, a client and the compilers of both share one core.
-    warmUpS: 15,
-  },
-  tenants: {
-    ...open('a tenant at 600/s, alone and beside one that sends every costly command', 600, 10),
-    warmUpS: 3,
-  },
-  'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
-  'load-curve': steady('acquire latency at 1,000 to 24,000/s, on 1, 3 and 5 nodes', 8, 3),
-  latency: closed('one connection, one in flight', 1, 1),
-  unpipelined: closed('256 connections, one in flight each', 256, 256),
-  connections: steady('CPU and memory with 1,000 to 9,990 connections, one in flight each', 0, 10),
-  overload: {
-    ...closed(
-      '9,990 connections at full load: elections, and a quiet client’s leases',
-      9_990,
-      9_990,
-    ),
-    durationS: 300,
-  },
-  fleet: steady('1,000 shipped clients, one in flight each; beside a bare echo server', 1_000, 10),
-  idle: { ...closed('CPU of five nodes without a client', 0, 0), inflight: null, durationS: 20 },
-  interview: {
-    ...open(
-      '20,000 leases renewed every 10 s, 2,000 acquires/s, 2,000 releases/s, one replica down',
-      6_000,
-      30,
-    ),
-    snapshotEntries: 4_000,
-  },
-  burst: open('the mixed workload to 60,000/s at once, and back', 60_000, 60),
-  zipf: closed('names by Zipf 0.99, contended acquires wait; beside headline', 8, 2_048),
-  hot: closed('one lock, 1,000 waiters: hand-overs a second', 8, 1_000),
-  expiry: closed('100,000 leases end within a second, under the headline load', 8, 2_048),
-  failover: { ...closed('the leader is killed again and again', 1, 16), durationS: 60 },
-  peers: {
-    ...closed('etcd, ZooKeeper and Redlock, raw and through their libraries', 8, 1_024),
-    rounds: 2,
-  },
-  'watch-fanout': {
-    ...open('5,000 watchers, 50 on each of 100 prefixes; 2,000 events/s to all of them', 2_000, 10),
-    connections: 100,
-  },
-  snapshot: {
-    ...open('a million leases, snapshots under a light load: restart, memory, pauses', 1_000, 10),
-    leases: 1_000_000,
-  },
-  http: {
-    ...steady(
-      'autocannon: 64 connections to the leader, in sessions; beside etcd',
-      64,
-      HTTP_DURATION_S,
-    ),
-    inflight: 64,
-  },
-  'http-fleet': steady(
-    'autocannon: 500 connections over all nodes; beside a bare server and etcd',
-    500,
-    HTTP_DURATION_S,
-  ),
-  languages: {
-    ...steady('the Python and Go clients, 1 and 64 callers; beside their etcd libraries', 0, 2),
-    warmUpS: 15,
-  },
-};
-
-const TRANSPORTS = ['tcp', 'tls', 'websocket'] as const;
+export const TRANSPORTS = ['tcp', 'tls', 'websocket'] as const;
 
 export interface BenchOptions {
   readonly profile: string;
@@ -169,7 +60,7 @@ export type BenchRequest =
   | { readonly kind: 'help' }
   | { readonly kind: 'report' };
 
-const LEASES_DEFAULT = 100_000;
+export const LEASES_DEFAULT = 100_000;
 /** Profiles that must start and stop their own nodes. */
 const OWN_NODES = [
   'failover',
@@ -201,65 +92,17 @@ export const DRIVEN_FROM_HERE = [
   'http-fleet',
 ];
 /** Profiles that take --nodes. */
-const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
+export const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
 /** Profiles with processes whose flushes --flush-delay would not reach, such as etcd. */
 const UNDELAYED = ['peers', 'http', 'http-fleet', 'languages', 'shards'];
 /** With slower flushes, a leader would hand its leadership over. */
-const FLUSH_DELAY_MS_MAX = 50;
-const CURVE_NODES = '1,3,5';
-const CURVE_RATES = '1000,3000,6000,12000,24000';
+export const FLUSH_DELAY_MS_MAX = 50;
+export const CURVE_NODES = '1,3,5';
+export const CURVE_RATES = '1000,3000,6000,12000,24000';
 /** The sessions of a load outlast its measured time by ten minutes. */
 const WARM_UP_S_MAX = 300;
-/** A target is judged on at least this many rounds. */
-export const ROUNDS_MIN = 5;
-/** The target for the time until tail latency has recovered from a burst. */
-export const RECOVERY_S_MAX = 5;
-
-export function helpText(): string {
-  const lines = Object.entries(PROFILES).map(([name, { says }]) => {
-    return `  ${name.padEnd(14)}${says}`;
-  });
-  return `usage: npm run bench -- --profile NAME [options]
-
-Drives five nodes of its own in a scratch folder, or those of --endpoints, with real operations.
-The report goes to the standard output and to an HTML page, progress to the standard error.
-
-Profiles:
-${lines.join('\n')}
-
-Options:
-  --duration S      seconds that are measured, after a warm-up
-  --warm-up S       seconds for which new nodes are warmed up; no other warm-up is longer
-  --rate R          operations a second, in an open loop; for open-loop also "half", which is
-                    half of what headline reaches in the same round
-  --rates LIST      for load-curve: the offered rates (${CURVE_RATES})
-  --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES}); one size for
-                    ${ANY_SIZE.slice(1).join(', ')}
-  --connections C   connections to the nodes; for fleet, clients
-  --inflight I      requests in flight over all of them, in a closed loop
-  --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
-  --snapshot-entries N  entries after which each node makes a snapshot
-  --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
-  --flush-delay MS  adds 1 to ${FLUSH_DELAY_MS_MAX} ms to each flush of a node; needs Linux and cc
-  --setting NAME=N  a replicated setting, such as freeResultsMax=4000000; may be repeated
-  --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
-  --against COMMIT  builds that commit, alternates with it (${ROUNDS_MIN} rounds), prints ratios
-  --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is what the targets need;
-                    ${SYSTEM_KEYS.join(', ')}
-  --http-engine E   node, uws, or both in turns with their ratio; for http, http-fleet, and
-                    watch-fanout, whose watchers then use WebSockets
-  --transport T     for overload: ${TRANSPORTS.join(', ')}
-  --json FILE       the report as JSON; with -, on the standard output instead of the text
-  --hgrm FILE       the whole latency distribution
-  --html FILE       where the page is written (also --plot)
-  --endpoints LIST  host:port,… of a running cluster, instead of five nodes of its own
-  --keep NOTE       adds the report to loadtest/history.jsonl and writes docs/BENCHMARKS.md
-  --report          writes docs/BENCHMARKS.md from the history, and runs nothing
-
-Exits with 0 when the run is valid: no error, no wrong or missing reply, equal digests,
-every operation found in the log. 1: the run is invalid. ${EXIT_USAGE}: wrong options.
-${EXIT_UNAVAILABLE}: not on this machine, or the leader was lost under load.`;
-}
+/** A comparison of two builds needs this many rounds to outweigh the machine's drift. */
+export const AGAINST_ROUNDS = 5;
 
 const WORDS = {
   profile: { type: 'string', default: 'headline' },
@@ -309,7 +152,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
     return text === undefined ? otherwise : positive(name, text);
   };
   const isHalfRate = values.rate === 'half';
-  const rounds = against === null ? (defaults.rounds ?? 1) : ROUNDS_MIN;
+  const rounds = against === null ? (defaults.rounds ?? 1) : AGAINST_ROUNDS;
   return {
     kind: 'run',
     options: {

@@ -8,10 +8,10 @@ import type { Settings } from '../../src/schema/settings.js';
 import type { Endpoint } from '../../src/wire/client/transport.js';
 import { Cluster } from '../../test/cluster/harness/cluster.js';
 import type { Leader } from '../loads/fleet.js';
+import { WarmUps } from '../rounds/warm-ups.js';
+import { EXIT_UNAVAILABLE } from '../usage-error.js';
 import { NO_SECURITY, Secured, type Security } from './secured.js';
 import { slowDiskEnvironment } from './slow-disk.js';
-import { EXIT_UNAVAILABLE } from '../usage-error.js';
-import { WarmUps } from '../rounds/warm-ups.js';
 
 export const DURABILITY = 'fdatasync of every entry on a majority before it is acknowledged';
 /** What compaction drops from the log stays in the history, to be counted after the run. */

@@ -4,8 +4,8 @@
  * often as a single client required.
  */
 import { CommandKind } from '../../src/schema/commands.js';
-import { CLIENT_COMMANDS, countLog, type LogCount } from './log-count.js';
 import type { Meter } from '../meters/meter.js';
+import { CLIENT_COMMANDS, countLog, type LogCount } from './log-count.js';
 import type { Target } from './target.js';
 
 export interface Check {

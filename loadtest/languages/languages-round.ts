@@ -3,18 +3,18 @@
  * on etcd. Only one service runs at a time.
  */
 import { formatEndpoint } from '../../src/wire/client/transport.js';
-import type { Latency } from '../meters/latency.js';
+import type { Target } from '../cluster/target.js';
+import type { Check } from '../cluster/verdict.js';
 import { LEASE_TTL_MS } from '../loads/load.js';
+import type { Latency } from '../meters/latency.js';
 import type { Meter } from '../meters/meter.js';
+import { type Sample, sampleOf, sampleOutside } from '../meters/sample.js';
+import { runLoad, runUnrecorded, say, sleep, WARM_UP_MS, type Window } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { Etcd } from '../peers/etcd.js';
 import { LOOPBACK } from '../peers/peer.js';
 import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from '../profiles/run.js';
-import { type Sample, sampleOf, sampleOutside } from '../meters/sample.js';
 import { format } from '../reports/spread.js';
-import type { Target } from '../cluster/target.js';
-import type { Check } from '../cluster/verdict.js';
-import { runLoad, runUnrecorded, say, sleep, WARM_UP_MS, type Window } from '../meters/window.js';
 import { CASES, HELD_LEASES, LANGUAGES, type Language, type Service } from './plan.js';
 import { buildGoWorker, requirePrograms, workerCommand } from './programs.js';
 import { HELD_TTL_S, type Requests, readRequests, requestsPerInterval } from './renewals.js';
@@ -100,7 +100,7 @@ class LanguagesRound {
     await load.close();
     this.holding[language.key] = requests;
     const detail = `renewals per interval: ${format(requests.renewals)}; no lease was lost`;
-    // The leases outlived their TTL, so a count of zero is wrong and must not meet the target.
+    // The leases outlived their TTL, so a count of zero is wrong.
     this.checks.push({ name: title, isKept: requests.renewals > 0, detail });
     say(`${title}: ${detail}`);
     return load.meter;

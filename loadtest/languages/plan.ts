@@ -1,4 +1,4 @@
-/** What the `languages` profile measures. Its rounds, measures and targets all follow from this. */
+/** What the `languages` profile measures. Its rounds and measures follow from this. */
 
 export const LANGUAGES = [
   { key: 'python', name: 'Python', etcdLibrary: 'python-etcd3' },

@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { projectFile } from '../../test/repo/paths.js';
+import { say } from '../meters/window.js';
 import { Etcd } from '../peers/etcd.js';
 import { firstLine } from '../peers/peer.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
-import { say } from '../meters/window.js';
 import type { Language, Service } from './plan.js';
 
 /** Only Debian's own interpreter finds Debian's Python packages. */

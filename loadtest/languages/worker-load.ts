@@ -7,8 +7,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { type CpuTime, cpuOf } from '../meters/gauges.js';
 import type { Load } from '../loads/load.js';
+import { type CpuTime, cpuOf } from '../meters/gauges.js';
 import { Meter } from '../meters/meter.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
 

@@ -2,6 +2,8 @@
  * The closed loop: each virtual client repeatedly acquires and releases a lock of its own. Those of
  * one connection share a session, like the callers of one client. Every reply is checked.
  */
+
+import { Meter } from '../meters/meter.js';
 import {
   Fleet,
   type FleetHandler,
@@ -10,7 +12,6 @@ import {
   type VirtualClient,
 } from './fleet.js';
 import { type Load, makeNames, REQUEST_DEADLINE_MS, RoundRobin } from './load.js';
-import { Meter } from '../meters/meter.js';
 
 export interface ClosedLoopOptions {
   readonly leader: Leader;

@@ -5,10 +5,10 @@
  */
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
 import { Latency } from '../meters/latency.js';
-import { makeNames, REQUEST_DEADLINE_MS } from './load.js';
 import { Meter } from '../meters/meter.js';
+import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
+import { makeNames, REQUEST_DEADLINE_MS } from './load.js';
 
 const WINDOW_MS = 1_000;
 const WAIT_MS = 600_000;

@@ -6,10 +6,10 @@ import { CommandKind } from '../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { unsignedAt } from '../../src/wire/msgpack/reader.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
-import { LEASE_TTL_MS } from './load.js';
 import { Meter } from '../meters/meter.js';
 import { HELLO, RawConnection } from '../wire/raw-connection.js';
 import type { ReplyReader } from '../wire/reply-reader.js';
+import { LEASE_TTL_MS } from './load.js';
 
 const ID_BYTES = 16;
 const DEADLINE_MS = 5_000;

@@ -11,12 +11,12 @@ import { EventKind } from '../../src/schema/events.js';
 import type { Endpoint } from '../../src/wire/client/transport.js';
 import { skipAt } from '../../src/wire/msgpack/reader.js';
 import { unpackValue } from '../../src/wire/msgpack/values.js';
-import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
 import { Latency } from '../meters/latency.js';
-import { type Load, REQUEST_DEADLINE_MS } from './load.js';
 import { Meter } from '../meters/meter.js';
 import { HELLO, RawConnection } from '../wire/raw-connection.js';
 import type { ReplyReader } from '../wire/reply-reader.js';
+import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
+import { type Load, REQUEST_DEADLINE_MS } from './load.js';
 
 const PREFIXES = 100;
 const TICK_MS = 1;

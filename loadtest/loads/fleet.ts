@@ -8,11 +8,11 @@ import { CommandKind } from '../../src/schema/commands.js';
 import { codeName, ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { integerBytes, unsignedAt } from '../../src/wire/msgpack/reader.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
-import { encodeAcquire, encodeLeaseRelease, encodeRenew } from '../wire/fast-requests.js';
+import type { LoadCredentials } from '../cluster/secured.js';
 import type { Meter } from '../meters/meter.js';
+import { encodeAcquire, encodeLeaseRelease, encodeRenew } from '../wire/fast-requests.js';
 import { HELLO, RawConnection } from '../wire/raw-connection.js';
 import type { ReplyReader } from '../wire/reply-reader.js';
-import type { LoadCredentials } from '../cluster/secured.js';
 
 const ID_BYTES = 16;
 /** A packed id: bin8 header, then its bytes. */

@@ -3,9 +3,9 @@
  * queue order. One handover is a release, a commit and the grant to the next waiter.
  */
 import { CommandKind } from '../../src/schema/commands.js';
+import { Meter } from '../meters/meter.js';
 import { DEFAULT_TTL, Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
 import { type Load, REQUEST_DEADLINE_MS } from './load.js';
-import { Meter } from '../meters/meter.js';
 
 /** Longer than any queue here takes. */
 const WAIT_MS = 600_000;

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { LEASE_TTL_MS } from './load.js';
 import type { Meter } from '../meters/meter.js';
+import { LEASE_TTL_MS } from './load.js';
 
 const ETCD_LEASE_TTL_S = 600;
 

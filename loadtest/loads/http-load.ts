@@ -5,9 +5,9 @@
 import autocannon, { type Client, type Result, type Run } from 'autocannon';
 import { CommandKind } from '../../src/schema/commands.js';
 import { ERROR_ROWS, ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
+import { Meter } from '../meters/meter.js';
 import type { HttpCaller, OpenCaller } from './http-callers.js';
 import { type Load, NAMES_DEFAULT } from './load.js';
-import { Meter } from '../meters/meter.js';
 
 const SECONDS_MAX = 100_000;
 const TIMEOUT_S = 10;

@@ -5,10 +5,10 @@
  */
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { Meter, OVERLOAD_CODES } from '../meters/meter.js';
 import { ClientRing } from './client-ring.js';
 import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
 import { type Load, makeNames, REQUEST_DEADLINE_MS, RoundRobin } from './load.js';
-import { Meter, OVERLOAD_CODES } from '../meters/meter.js';
 import { Schedule } from './schedule.js';
 
 /** Polling interval of the schedule; the generator adds at most this much to a latency. */

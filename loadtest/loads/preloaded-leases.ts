@@ -2,9 +2,10 @@
  * Acquires many leases, one per lock, that outlast the run, and records their tokens. Its
  * connections close once all are acquired, so the nodes may then be restarted.
  */
+
+import { Meter } from '../meters/meter.js';
 import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
 import { REQUEST_DEADLINE_MS } from './load.js';
-import { Meter } from '../meters/meter.js';
 
 const VIRTUAL_CLIENTS = 1_024;
 const TTL_MS = 86_400_000;

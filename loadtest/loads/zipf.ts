@@ -5,10 +5,10 @@
  */
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { Meter } from '../meters/meter.js';
 import { ClientRing } from './client-ring.js';
 import { DEFAULT_TTL, Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
 import { type Load, makeNames, REQUEST_DEADLINE_MS, Zipf } from './load.js';
-import { Meter } from '../meters/meter.js';
 
 const EXPONENT = 0.99;
 const SEED = 1;

@@ -40,8 +40,8 @@ function git(...words: string[]): string {
   return result.status === 0 ? result.stdout.trim() : '';
 }
 
-/** Keeping a run changes these files, which must not mark the next run's code as changed. */
-const RESULT_FILES = ['*/history.jsonl', 'docs/BENCHMARKS.md'];
+/** Publishing results changes these files, which must not mark the next run's code as changed. */
+const RESULT_FILES = ['loadtest/publish/results.json', '*.md', 'docs/images'];
 
 /** The commit, with a `+` when other files have changes; 'unknown' outside a clone. */
 export function readCommit(): string {

@@ -1,7 +1,8 @@
 /** The figures of one load in one round, for profiles that compare several loads. */
-import { type CpuTime, cpuSince, ownCpu, totalUs } from './gauges.js';
+
 import type { Load } from '../loads/load.js';
 import { cpuPerOp, rounded } from '../reports/report.js';
+import { type CpuTime, cpuSince, ownCpu, totalUs } from './gauges.js';
 import { readThreads, type ThreadCpu, threadCpuBetween } from './thread-cpu.js';
 import { sleep, type Window } from './window.js';
 

@@ -2,6 +2,9 @@
  * One measurement window: warms up, runs a load, prints a line per second, and takes the difference
  * of the machine and node counters before and after.
  */
+
+import type { HeardStatus, Target } from '../cluster/target.js';
+import type { Load } from '../loads/load.js';
 import {
   bytesBetween,
   type CpuTime,
@@ -11,9 +14,7 @@ import {
   flushesUnder,
   ownCpu,
 } from './gauges.js';
-import type { Load } from '../loads/load.js';
 import type { Meter } from './meter.js';
-import type { HeardStatus, Target } from '../cluster/target.js';
 import { readThreads, type ThreadCpu, threadCpuBetween } from './thread-cpu.js';
 
 export const WARM_UP_MS = 3_000;

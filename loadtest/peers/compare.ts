@@ -2,9 +2,10 @@
  * Turns the samples of all `peers` rounds into medians and ratios. A library is compared with
  * Holdfast's client, and a raw-protocol generator with Holdfast's.
  */
+
+import type { Sample } from '../meters/sample.js';
 import type { Measure, Measures } from '../reports/measures.js';
 import { type Report, rounded } from '../reports/report.js';
-import type { Sample } from '../meters/sample.js';
 import { format, ratioOf, spreadOf } from '../reports/spread.js';
 import type { OwnLoader } from './peer.js';
 import {
@@ -146,7 +147,7 @@ function ratiosOf(samples: Samples): Measures {
     const own = counterpartOf(key);
     if (own === key) continue;
     const bests = [samples.best(own), samples.best(key)];
-    const name = `${own}_over_${key.replace('-', '_')}`;
+    const name = `${own}_over_${key.replaceAll('-', '_')}`;
     const other = SYSTEMS[key].name;
     add(name, `${own} ÷ ${other}, each at its best`, bests);
     if (own !== 'client') continue;

@@ -4,18 +4,18 @@
  */
 import { readFileSync } from 'node:fs';
 import { projectFile } from '../../test/repo/paths.js';
-import type { Latency } from '../meters/latency.js';
+import { DURABILITY, type Target } from '../cluster/target.js';
+import type { Check } from '../cluster/verdict.js';
 import { LibraryLoad } from '../library/library-load.js';
 import type { Load } from '../loads/load.js';
+import type { Latency } from '../meters/latency.js';
 import { Meter } from '../meters/meter.js';
+import { SAMPLE_WARM_UP_MS, type Sample, sampleOf, sampleOutside } from '../meters/sample.js';
+import { runLoad, say, type Window, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { inTurn, plain, type Round, type Run, type Runner } from '../profiles/run.js';
 import { closedLoop, warmNodes } from '../profiles/run-closed.js';
-import { SAMPLE_WARM_UP_MS, type Sample, sampleOf, sampleOutside } from '../meters/sample.js';
 import { format } from '../reports/spread.js';
-import { DURABILITY, type Target } from '../cluster/target.js';
-import type { Check } from '../cluster/verdict.js';
-import { runLoad, say, type Window, warmUpMsFor } from '../meters/window.js';
 import type { PeerSample } from './compare.js';
 import { Etcd } from './etcd.js';
 import type { OwnLoader, Peer } from './peer.js';
@@ -41,6 +41,7 @@ const SLOW_WARM_UP_MS = 4_000;
 const PEERS = {
   etcd: { create: (): Peer => new Etcd(), debian: 'etcd-server' },
   Redis: { create: (): Peer => new Redlock(), debian: 'redis-server' },
+  'Redis without fsync': { create: (): Peer => new Redlock(false), debian: 'redis-server' },
   ZooKeeper: { create: (): Peer => new ZooKeeper(), debian: 'zookeeper' },
 };
 
@@ -59,7 +60,8 @@ function packageVersion(name: string): string {
 
 function loadOn(peer: Peer, { key, inflight }: Slice): Load {
   if (key === 'etcd3') return new LibraryLoad({ name: 'etcd3' }, peer.endpoints, inflight);
-  if (key === 'node-redlock') return new LibraryLoad({ name: 'redlock' }, peer.endpoints, inflight);
+  if (key.startsWith('node-redlock'))
+    return new LibraryLoad({ name: 'redlock' }, peer.endpoints, inflight);
   const meter = new Meter();
   const done = (): Promise<void> => Promise.resolve();
   const start = (): void => peer.drive(inflight, meter, key === 'etcd-put');

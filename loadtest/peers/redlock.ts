@@ -1,7 +1,7 @@
 /**
- * Redlock over five Redis servers with `appendfsync always`: SET NX PX on all five, granted by
- * three, and released by a compare-and-delete script. It checks no clock and never retries, which
- * favours Redlock. There is no fencing token.
+ * Redlock over five Redis servers: SET NX PX on all five, granted by three, and released by a
+ * compare-and-delete script. It checks no clock and never retries, which favours Redlock. There is
+ * no fencing token.
  */
 import { spawn } from 'node:child_process';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
@@ -11,6 +11,16 @@ import { firstLine, LOOPBACK, MEMBERS, Members, type OwnLoader, type Peer } from
 import { Pipe } from './pipe.js';
 import { PeerLoop, type PeerVirtualClient } from './virtual-clients.js';
 
+const DURABLE = {
+  name: 'Redlock',
+  durability: 'fsync on three of five',
+  settings: 'appendonly yes, appendfsync always, save ""',
+};
+const VOLATILE = {
+  name: 'Redlock without fsync',
+  durability: 'a restart loses the locks',
+  settings: 'defaults',
+};
 const MAJORITY = 3;
 const TTL_MS = '30000';
 const RELEASE =
@@ -87,9 +97,9 @@ class Due {
 }
 
 export class Redlock implements Peer {
-  readonly name = 'Redlock';
-  readonly durability = 'fsync on three of five; no consensus, no token';
-  readonly settings = 'five Redis, appendonly yes, appendfsync always, save ""';
+  readonly name: string;
+  readonly durability: string;
+  readonly settings: string;
   private members: Members | null = null;
   private pipes: Pipe[] = [];
   private ports: number[] = [];
@@ -100,6 +110,14 @@ export class Redlock implements Peer {
   private rounds = new Int32Array(0);
   private goods = new Uint8Array(0);
   private bads = new Uint8Array(0);
+
+  /** @param isDurable flush every write, instead of running with Redis's defaults */
+  constructor(private readonly isDurable = true) {
+    const own = isDurable ? DURABLE : VOLATILE;
+    this.name = own.name;
+    this.durability = `${own.durability}; no consensus, no token`;
+    this.settings = `five Redis, ${own.settings}`;
+  }
 
   get endpoints(): string[] {
     return this.ports.map((port) => `${LOOPBACK}:${port}`);
@@ -114,8 +132,9 @@ export class Redlock implements Peer {
     this.members = new Members();
     this.ports = await freePorts(MEMBERS);
     for (const [at, port] of this.ports.entries()) {
-      const words = ['--port', String(port), '--bind', '127.0.0.1', '--save', ''];
-      words.push('--appendonly', 'yes', '--appendfsync', 'always');
+      const words = ['--port', String(port), '--bind', '127.0.0.1'];
+      if (this.isDurable)
+        words.push('--save', '', '--appendonly', 'yes', '--appendfsync', 'always');
       words.push('--dir', this.members.directoryOf(at));
       this.members.spawn(at, 'redis-server', words);
     }

@@ -1,7 +1,7 @@
 /** The systems that `peers` compares, and the flag that chooses among them. */
 import { UsageError } from '../usage-error.js';
 
-export type Service = 'Holdfast' | 'etcd' | 'Redis' | 'ZooKeeper';
+export type Service = 'Holdfast' | 'etcd' | 'Redis' | 'Redis without fsync' | 'ZooKeeper';
 
 /** A service, and one way to drive it. */
 export interface System {
@@ -12,6 +12,8 @@ export interface System {
   readonly packages?: readonly string[];
   /** Numbers in flight at which it may be fastest. */
   readonly inflights: readonly number[];
+  /** It runs only if --systems names it. */
+  readonly isOptional?: boolean;
 }
 
 export const SYSTEMS = {
@@ -27,6 +29,13 @@ export const SYSTEMS = {
     packages: ['redlock', 'ioredis'],
     inflights: [64, 256],
   },
+  'node-redlock-volatile': {
+    name: 'node-redlock without fsync',
+    service: 'Redis without fsync',
+    packages: ['redlock', 'ioredis'],
+    inflights: [64, 256],
+    isOptional: true,
+  },
   zookeeper: { name: 'ZooKeeper', service: 'ZooKeeper', inflights: [256, 8_192] },
 } as const satisfies Record<string, System>;
 
@@ -35,7 +44,7 @@ export const SYSTEM_KEYS = Object.keys(SYSTEMS) as SystemKey[];
 
 /** The load of a small application, at which the client and node-redlock are also compared. */
 export const FEW_IN_FLIGHT = 16;
-/** What the targets need: each system around its best, and some with one or few in flight. */
+/** `--systems targets`: each system around its best, and some with one or few in flight. */
 const TARGETS =
   'raw:1:8192,client:16:1024:2048,etcd:1:1024,etcd-put:1024,etcd3:1024,redlock:1024,' +
   'node-redlock:16:256:1024';
@@ -77,8 +86,9 @@ export interface Slice {
 /** What a round measures. By default, each system also runs with 1 and with `common` in flight. */
 export function slicesOf(choice: SystemChoice | null, common: number): Slice[] {
   return SYSTEM_KEYS.flatMap((key) => {
+    const { isOptional = false }: System = SYSTEMS[key];
     const given = choice === null ? [] : choice.inflights.get(key);
-    if (given === undefined) return [];
+    if (given === undefined || (choice === null && isOptional)) return [];
     const counts = given.length > 0 ? given : [1, common, ...SYSTEMS[key].inflights];
     return [...new Set(counts)].sort((a, b) => a - b).map((inflight) => ({ key, inflight }));
   });

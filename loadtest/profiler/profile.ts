@@ -25,9 +25,9 @@ import { CommandKind } from '../../src/schema/commands.js';
 import { compiledFile, projectFile } from '../../test/repo/paths.js';
 import { ClosedLoop } from '../loads/closed-loop.js';
 import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
-import { profileTable } from './profile-table.js';
-import { EXIT_USAGE } from '../usage-error.js';
 import { Progress, say, sleep } from '../meters/window.js';
+import { EXIT_USAGE } from '../usage-error.js';
+import { profileTable } from './profile-table.js';
 
 const CLINIC = 'clinic@13.0.0';
 const KINDS = ['cpu', 'heap', 'doctor', 'flame'];

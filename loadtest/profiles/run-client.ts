@@ -2,14 +2,15 @@
  * The profiles of the built client with default options. In `client`, the raw generator and
  * `withLock` run on the same nodes, with the same names and the same number in flight.
  */
+
+import type { Target } from '../cluster/target.js';
 import { LibraryLoad } from '../library/library-load.js';
 import type { Load } from '../loads/load.js';
+import { SAMPLE_WARM_UP_MS, sampleOf } from '../meters/sample.js';
+import { runLoad, type Window, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { inTurn, plain, type Round, type Run } from './run.js';
 import { closedLoop, warmNodes } from './run-closed.js';
-import { SAMPLE_WARM_UP_MS, sampleOf } from '../meters/sample.js';
-import type { Target } from '../cluster/target.js';
-import { runLoad, type Window, warmUpMsFor } from '../meters/window.js';
 
 /** The report's field for each load, and its title. */
 const TITLES = { raw: 'raw', client: 'client', with_lock: 'withLock' } as const;

@@ -1,11 +1,12 @@
 /** The profiles that are one closed loop, and the warm-up that other profiles run first. */
+
+import type { Target } from '../cluster/target.js';
 import { ClosedLoop } from '../loads/closed-loop.js';
 import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
 import type { Meter } from '../meters/meter.js';
+import { runLoad, runUnrecorded } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { plain, type Run, type Runner } from './run.js';
-import type { Target } from '../cluster/target.js';
-import { runLoad, runUnrecorded } from '../meters/window.js';
 
 type Shape = Pick<BenchOptions, 'connections' | 'inflight' | 'durationS'>;
 

@@ -3,20 +3,20 @@
  * added. Each connection has a session and one request in flight.
  */
 import { CONNECTIONS_MAX } from '../../src/replica/limits.js';
+import type { Target } from '../cluster/target.js';
 import { anonymousMibOf } from '../meters/gauges.js';
 import type { Latency } from '../meters/latency.js';
+import { type Sample, sampleOf } from '../meters/sample.js';
+import { record, type Window, warmUp, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
+import { format } from '../reports/spread.js';
+import { UsageError } from '../usage-error.js';
 import { plain, type Run } from './run.js';
 import { closedLoop, warmNodes } from './run-closed.js';
-import { type Sample, sampleOf } from '../meters/sample.js';
-import { format } from '../reports/spread.js';
-import type { Target } from '../cluster/target.js';
-import { UsageError } from '../usage-error.js';
-import { record, type Window, warmUp, warmUpMsFor } from '../meters/window.js';
 
 /** A node's limit, less a few connections for the benchmark's status requests. */
 const COUNT_MAX = CONNECTIONS_MAX - 10;
-const COUNTS = [1_000, 3_000, COUNT_MAX];
+export const CONNECTION_COUNTS = [1_000, 3_000, COUNT_MAX];
 const STEP_WARM_UP_MS = 5_000;
 
 export interface ConnectionStep extends Sample {
@@ -29,7 +29,7 @@ export function connectionCounts({ connections }: BenchOptions): readonly number
   if (connections > COUNT_MAX) {
     throw new UsageError(`--connections ${connections}: the most is ${COUNT_MAX}`);
   }
-  return connections === 0 ? COUNTS : [connections];
+  return connections === 0 ? CONNECTION_COUNTS : [connections];
 }
 
 export async function runConnections(target: Target, options: BenchOptions): Promise<Run> {

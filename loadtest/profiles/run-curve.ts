@@ -1,14 +1,14 @@
 /** The `load-curve` profile: the latency of an acquire at each offered rate and cluster size. */
 import { CommandKind } from '../../src/schema/commands.js';
-import type { Latency } from '../meters/latency.js';
+import type { Target } from '../cluster/target.js';
 import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
 import { OpenLoop } from '../loads/open-loop.js';
+import type { Latency } from '../meters/latency.js';
+import { runLoad, runUnrecorded, WARM_UP_MS, type Window } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { rounded } from '../reports/report.js';
-import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
 import { format } from '../reports/spread.js';
-import type { Target } from '../cluster/target.js';
-import { runLoad, runUnrecorded, WARM_UP_MS, type Window } from '../meters/window.js';
+import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
 
 const STEP_WARM_UP_MS = 2_000;
 const VIRTUAL_CLIENTS_MAX = 32_768;

@@ -1,10 +1,11 @@
 /** The `watch-fanout` profile: watchers on every node receive a steady stream of events. */
+
+import type { Target } from '../cluster/target.js';
 import { FanOut } from '../loads/fan-out.js';
 import { sessionTtlMs } from '../loads/load.js';
+import { runLoad } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import type { Run } from './run.js';
-import type { Target } from '../cluster/target.js';
-import { runLoad } from '../meters/window.js';
 
 const WATCHERS = 5_000;
 

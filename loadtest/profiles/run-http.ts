@@ -3,14 +3,14 @@
  * callers without sessions over all nodes, as a load balancer would.
  */
 import { defaultSettings } from '../../src/schema/settings.js';
+import type { Target } from '../cluster/target.js';
+import type { Check } from '../cluster/verdict.js';
 import { type OpenCaller, plainCaller, sessionCaller } from '../loads/http-callers.js';
 import { HttpLoad } from '../loads/http-load.js';
 import { sessionTtlMs } from '../loads/load.js';
+import { runLoad } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import type { Run } from './run.js';
-import type { Target } from '../cluster/target.js';
-import type { Check } from '../cluster/verdict.js';
-import { runLoad } from '../meters/window.js';
 
 const MS_PER_S = 1_000;
 

@@ -1,12 +1,13 @@
 /** The `idle` profile: the CPU time of five nodes that have no client, as a share of one core. */
-import { cpuOf, cpuSum, totalUs } from '../meters/gauges.js';
+
+import type { Target } from '../cluster/target.js';
 import type { Load } from '../loads/load.js';
+import { cpuOf, cpuSum, totalUs } from '../meters/gauges.js';
 import { Meter } from '../meters/meter.js';
+import { record, sleep, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { rounded } from '../reports/report.js';
 import { plain, type Run } from './run.js';
-import type { Target } from '../cluster/target.js';
-import { record, sleep, warmUpMsFor } from '../meters/window.js';
 
 const MS_PER_S = 1_000;
 const US_PER_MS = 1_000;

@@ -1,12 +1,14 @@
 /** The `open-loop` profile: a fixed rate, or half of what `headline` reaches on the same nodes. */
-import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
-import { OpenLoop } from '../loads/open-loop.js';
-import { type BenchOptions, PROFILES, type ProfileDefaults } from '../options.js';
-import { plain, type Run } from './run.js';
-import { closedLoop } from './run-closed.js';
+
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
+import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
+import { OpenLoop } from '../loads/open-loop.js';
 import { runLoad, WARM_UP_MS, type Window } from '../meters/window.js';
+import type { BenchOptions } from '../options.js';
+import { PROFILES, type ProfileDefaults } from './presets.js';
+import { plain, type Run } from './run.js';
+import { closedLoop } from './run-closed.js';
 
 const VIRTUAL_CLIENTS = 32_768;
 

@@ -7,16 +7,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { ErrorCode } from '../../src/schema/errors.js';
 import type { Cluster } from '../../test/cluster/harness/cluster.js';
+import { LeaderLost, type Target } from '../cluster/target.js';
 import { ClosedLoop } from '../loads/closed-loop.js';
 import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
 import { Meter, OVERLOAD_CODES } from '../meters/meter.js';
+import { record, say, sleep, type Window, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import type { QuietCounts, QuietOptions } from './quiet-thread.js';
 import { type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
 import { warmNodes } from './run-closed.js';
 import { connectionCounts } from './run-connections.js';
-import { LeaderLost, type Target } from '../cluster/target.js';
-import { record, say, sleep, type Window, warmUpMsFor } from '../meters/window.js';
 
 const MS_PER_S = 1_000;
 const ELECTION_CODES = [ErrorCode.NotLeader, ErrorCode.NoQuorum, ErrorCode.UnknownOutcome];

@@ -3,12 +3,12 @@
  * TLS and authentication, and one also encrypts its data.
  */
 
+import { NO_SECURITY } from '../cluster/secured.js';
+import { sampleOf } from '../meters/sample.js';
 import type { BenchOptions } from '../options.js';
+import { checksOf, onAll, runInSlices } from '../rounds/slices.js';
 import type { Judged, OnNodes, Round } from './run.js';
 import { closedLoop } from './run-closed.js';
-import { sampleOf } from '../meters/sample.js';
-import { NO_SECURITY } from '../cluster/secured.js';
-import { checksOf, onAll, runInSlices } from '../rounds/slices.js';
 
 /** By the report's field. The report itself is that of `secured`. */
 const SIDES = {

@@ -7,18 +7,22 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { connect, type Verb } from '../../src/client/index.js';
 import type { Cluster } from '../../test/cluster/harness/cluster.js';
-import { NOISY_PREFIX, NOISY_QUOTA, NOISY_VERBS } from '../../test/cluster/security/noisy-tenant.js';
-import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
+import {
+  NOISY_PREFIX,
+  NOISY_QUOTA,
+  NOISY_VERBS,
+} from '../../test/cluster/security/noisy-tenant.js';
 import { CLIENT_COMMANDS } from '../cluster/log-count.js';
-import { Meter } from '../meters/meter.js';
-import type { NoisyCounts, NoisyOptions } from './noisy-thread.js';
-import { OpenLoop } from '../loads/open-loop.js';
-import type { BenchOptions } from '../options.js';
-import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
-import { sampleOf } from '../meters/sample.js';
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
+import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
+import { OpenLoop } from '../loads/open-loop.js';
+import { Meter } from '../meters/meter.js';
+import { sampleOf } from '../meters/sample.js';
 import { runLoad, type Window } from '../meters/window.js';
+import type { BenchOptions } from '../options.js';
+import type { NoisyCounts, NoisyOptions } from './noisy-thread.js';
+import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
 
 const WHY = { actor: 'bench', reason: 'a benchmark' };
 const SECURITY = { hasTlsAndAuth: true, hasEncryption: false };

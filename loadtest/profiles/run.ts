@@ -1,13 +1,14 @@
 /** What a profile is given for one round, and what it returns. */
-import type { Latency } from '../meters/latency.js';
-import type { Meter } from '../meters/meter.js';
-import type { BenchOptions } from '../options.js';
-import type { OtherBuild } from '../rounds/other-build.js';
-import type { LoadShape } from '../reports/report.js';
+
 import type { NodeChoices, Target } from '../cluster/target.js';
 import type { Check, Verdict } from '../cluster/verdict.js';
-import type { WarmUps } from '../rounds/warm-ups.js';
+import type { Latency } from '../meters/latency.js';
+import type { Meter } from '../meters/meter.js';
 import type { Window } from '../meters/window.js';
+import type { BenchOptions } from '../options.js';
+import type { LoadShape } from '../reports/report.js';
+import type { OtherBuild } from '../rounds/other-build.js';
+import type { WarmUps } from '../rounds/warm-ups.js';
 
 export interface Round {
   /** From 0. */

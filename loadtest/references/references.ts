@@ -5,18 +5,18 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { compiledFile } from '../../test/repo/paths.js';
+import type { Check } from '../cluster/verdict.js';
 import { bareCaller, etcdCaller } from '../loads/http-callers.js';
 import { HttpLoad } from '../loads/http-load.js';
 import type { Load } from '../loads/load.js';
+import { type Sample, sampleOutside } from '../meters/sample.js';
+import { say } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { Etcd } from '../peers/etcd.js';
 import { LOOPBACK } from '../peers/peer.js';
 import { connectionCounts } from '../profiles/run-connections.js';
-import { type Sample, sampleOutside } from '../meters/sample.js';
 import { format } from '../reports/spread.js';
-import type { Check } from '../cluster/verdict.js';
 import type { WarmUps } from '../rounds/warm-ups.js';
-import { say } from '../meters/window.js';
 import { EchoLoad } from './echo-load.js';
 
 /** These servers have little code to compile and no stored results, so short samples suffice. */

@@ -1,7 +1,8 @@
 /** Renders a benchmark's result as one HTML page that loads nothing else. */
+
+import type { Result } from '../rounds/rounds.js';
 import { decadesOf, histogramSvg } from './histogram.js';
 import { plots } from './plot.js';
-import type { Result } from '../rounds/rounds.js';
 import { format } from './spread.js';
 import { type Table, tablesOf } from './tables.js';
 import { summary } from './text-report.js';

@@ -1,15 +1,15 @@
 /** What each profile measures over its rounds, as paths into the report of one round. */
 import { CASES, LANGUAGES } from '../languages/plan.js';
-import type { Report } from './report.js';
 import type { ConnectionStep } from '../profiles/run-connections.js';
 import { type CurvePoint, nodesTitle } from '../profiles/run-curve.js';
+import type { Report } from './report.js';
 import { format, ratioOf, type Spread, spreadOf } from './spread.js';
 
 export interface Measure extends Spread {
   readonly label: string;
 }
 
-/** By a name that scripts and the table of targets rely on. */
+/** By a name that scripts and the Benchmarks page rely on. */
 export type Measures = Readonly<Record<string, Measure>>;
 
 /** A label and a path, such as `latency_ms.p99`. With a second path, it is a ratio of medians. */
@@ -47,6 +47,8 @@ function bothSides(path: string): [string, string] {
 const HTTP: Definitions = {
   ...threadDefinitions('', 'bare.'),
   etcd_ops_per_second: ['etcd’s JSON gateway, ops/s', `etcd.${OPS}`],
+  etcd_p50_ms: ['etcd’s JSON gateway, p50, ms', 'etcd.p50_ms'],
+  etcd_p99_ms: ['etcd’s JSON gateway, p99, ms', 'etcd.p99_ms'],
   http_over_etcd: ['HTTP ÷ etcd’s JSON gateway', OPS, `etcd.${OPS}`],
 };
 
@@ -71,6 +73,8 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
   security: {
     plain_ops_per_second: ['plain, ops/s', `plain.${OPS}`],
     encrypted_ops_per_second: ['with encryption too, ops/s', `encrypted.${OPS}`],
+    plain_p50_ms: ['plain, p50, ms', 'plain.p50_ms'],
+    encrypted_p50_ms: ['with encryption too, p50, ms', 'encrypted.p50_ms'],
     secured_over_plain: ['TLS and authentication on ÷ off', OPS, `plain.${OPS}`],
     encrypted_over_secured: ['encryption on ÷ off', `encrypted.${OPS}`, OPS],
     encrypted_over_plain: ['all three on ÷ off', `encrypted.${OPS}`, `plain.${OPS}`],
@@ -120,10 +124,12 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     kills: ['kills', 'failover_ms.count'],
     outage_p50_ms: ['outage p50, ms', 'failover_ms.p50'],
     outage_p99_ms: ['outage p99, ms', 'failover_ms.p99'],
+    outage_max_ms: ['longest outage, ms', 'failover_ms.max'],
   },
   'watch-fanout': { lag_p99_ms: ['lag p99, ms', 'watch_fanout.lag_ms.p99'] },
   snapshot: {
     peak_mib: ['peak memory of a node, MiB', 'snapshot.peak_mib'],
+    holding_mib: ['the same before a snapshot, MiB', 'snapshot.peak_mib_before'],
     restart_ms: ['restart of one node, ms', 'snapshot.restart_ms'],
     restart_all_ms: ['restart of all, ms', 'snapshot.restart_all_ms'],
     stall_ms: ['stall with one snapshot, ms', 'snapshot.stall_ms'],
@@ -139,6 +145,7 @@ function connectionDefinitions(report: Report): Definitions {
     const step = `connection_steps.${at}.`;
     const definitions: Definitions = {
       ops_per_second: ['ops/s', `${step}${OPS}`],
+      p99_ms: ['p99, ms', `${step}p99_ms`],
       leader_cpu_us_per_op: ['leader CPU, µs/op', `${step}leader_cpu_us_per_op`],
       leader_mib: ['leader memory, MiB', `${step}leader_mib`],
       ...threadDefinitions(step, `bare_steps.${at}.`),
@@ -191,6 +198,15 @@ function languageDefinitions(): Definitions {
     found[`${key}_on_holdfast`] = [`${title}: Holdfast, locks/s`, rate('holdfast')];
     found[`${key}_on_etcd`] = [`${title}: etcd, locks/s`, rate('etcd')];
     found[`${key}_over_etcd`] = [`${title}: Holdfast ÷ etcd`, rate('holdfast'), rate('etcd')];
+    for (const [service, name] of Object.entries({ holdfast: 'Holdfast', etcd: 'etcd' })) {
+      for (const percentile of ['p50', 'p99']) {
+        const path = `languages.${service}.${key}.${percentile}_ms`;
+        found[`${key}_${percentile}_ms_on_${service}`] = [
+          `${title}: ${name}, ${percentile}, ms`,
+          path,
+        ];
+      }
+    }
   }
   for (const { key, name } of LANGUAGES) {
     const holding = `languages.holding.${key}`;

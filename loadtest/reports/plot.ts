@@ -1,10 +1,10 @@
 /** Draws with uPlot: one round by percentile and by second, and latency against offered load. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { curveMeasure } from './measures.js';
 import { MEASURED, Meter, type SecondRow } from '../meters/meter.js';
-import type { Result, Summary } from '../rounds/rounds.js';
 import { type CurvePoint, nodesTitle } from '../profiles/run-curve.js';
+import type { Result, Summary } from '../rounds/rounds.js';
+import { curveMeasure } from './measures.js';
 
 const require = createRequire(import.meta.url);
 /** The curve's last point is the percentile 1 - 1 / this. */

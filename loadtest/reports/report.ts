@@ -3,15 +3,15 @@
  * does not provide is null.
  */
 import { CommandKind } from '../../src/schema/commands.js';
+import { DURABILITY } from '../cluster/target.js';
+import type { Check, Verdict } from '../cluster/verdict.js';
 import { type CpuTime, totalUs } from '../meters/gauges.js';
 import type { Latency, LatencySummary } from '../meters/latency.js';
 import { type Machine, nodeSettings, readCommit, readMachine } from '../meters/machine.js';
 import { MEASURED, Meter } from '../meters/meter.js';
-import { DURABILITY } from '../cluster/target.js';
 import type { ThreadCpu } from '../meters/thread-cpu.js';
-import type { Check, Verdict } from '../cluster/verdict.js';
-import type { WarmUpStep } from '../rounds/warm-ups.js';
 import type { Window } from '../meters/window.js';
+import type { WarmUpStep } from '../rounds/warm-ups.js';
 
 const MS_PER_S = 1_000;
 
@@ -197,7 +197,7 @@ export function isSound(report: Report): boolean {
   return report.errors === 0 && report.verified.every((check) => check.isKept !== false);
 }
 
-/** The p99 of acquires alone, which the mixed workload's target is defined on. */
+/** The p99 of acquires alone. */
 export function acquireP99(meter: Meter): number {
   return meter.latencyOf(CommandKind.Acquire).at(99);
 }

@@ -1,6 +1,7 @@
 /** The tables of a benchmark's result, as cells for the text report, the HTML page and the docs. */
-import { describeRatios, type EngineRatios } from '../rounds/engines.js';
+
 import type { PeerResult } from '../peers/compare.js';
+import { describeRatios, type EngineRatios } from '../rounds/engines.js';
 import type { Summary } from '../rounds/rounds.js';
 import { format, formatRange, type Spread } from './spread.js';
 

@@ -1,8 +1,8 @@
 /** Formats a benchmark's result as text: the details of its median round, then its tables. */
 import type { Latency } from '../meters/latency.js';
 import { MEASURED, Meter } from '../meters/meter.js';
-import type { PerProcess, Report } from './report.js';
 import type { Result } from '../rounds/rounds.js';
+import type { PerProcess, Report } from './report.js';
 import { type Table, tablesOf } from './tables.js';
 
 const TABLE_PERCENTS = [50, 75, 90, 95, 99, 99.9, 99.99, 100];

@@ -6,9 +6,9 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { projectRoot } from '../../test/repo/paths.js';
+import { say } from '../meters/window.js';
 import type { Report } from '../reports/report.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
-import { say } from '../meters/window.js';
 
 const SHORT_HASH_LENGTH = 7;
 const OUTPUT_BYTES_MAX = 64 << 20;

@@ -1,15 +1,15 @@
 /** Runs one round of a profile on new nodes, checks it, and builds its report. */
 
 import { SNAPSHOT_ENTRIES } from '../../src/limits.js';
-import { measureBaseline } from '../meters/baseline.js';
+import { type NodeChoices, Target } from '../cluster/target.js';
+import { judge } from '../cluster/verdict.js';
 import { languagesRound } from '../languages/languages-round.js';
+import { measureBaseline } from '../meters/baseline.js';
 import type { Latency } from '../meters/latency.js';
 import { readLoad } from '../meters/machine.js';
 import type { Meter } from '../meters/meter.js';
 import type { BenchOptions } from '../options.js';
 import { peersRound } from '../peers/peers-round.js';
-import { References } from '../references/references.js';
-import { type Report, reportOf, rounded } from '../reports/report.js';
 import type { Judged, OnNodes, Round, Runner } from '../profiles/run.js';
 import { curveRound } from '../profiles/run-curve.js';
 import { overloadRound } from '../profiles/run-overload.js';
@@ -17,8 +17,8 @@ import { securityRound } from '../profiles/run-security.js';
 import { shardsRound } from '../profiles/run-shards.js';
 import { tenantsRound } from '../profiles/run-tenants.js';
 import { RUNNERS } from '../profiles/runs.js';
-import { type NodeChoices, Target } from '../cluster/target.js';
-import { judge } from '../cluster/verdict.js';
+import { References } from '../references/references.js';
+import { type Report, reportOf, rounded } from '../reports/report.js';
 import { WarmUps } from './warm-ups.js';
 
 export interface Finished {

@@ -2,20 +2,21 @@
  * Runs the rounds of a benchmark and summarises them. With a second build or HTTP engine, each
  * round runs both, in alternating order.
  */
-import { engineRatios } from './engines.js';
-import { Latency } from '../meters/latency.js';
-import { type Measures, measuresOf, ratiosBetween } from '../reports/measures.js';
-import type { Meter } from '../meters/meter.js';
-import { type BenchOptions, DRIVEN_FROM_HERE, loadFlags } from '../options.js';
-import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
-import { type Comparison, comparePeers } from '../peers/compare.js';
-import { repeatUntilValid } from './repeat.js';
-import { isSound, type Report } from '../reports/report.js';
-import { type Finished, runRound } from './round.js';
-import { inTurn } from '../profiles/run.js';
-import { type Spread, spreadOf } from '../reports/spread.js';
+
 import type { Check } from '../cluster/verdict.js';
+import { Latency } from '../meters/latency.js';
+import type { Meter } from '../meters/meter.js';
 import { say } from '../meters/window.js';
+import { type BenchOptions, DRIVEN_FROM_HERE, loadFlags } from '../options.js';
+import { type Comparison, comparePeers } from '../peers/compare.js';
+import { inTurn } from '../profiles/run.js';
+import { type Measures, measuresOf, ratiosBetween } from '../reports/measures.js';
+import { isSound, type Report } from '../reports/report.js';
+import { type Spread, spreadOf } from '../reports/spread.js';
+import { engineRatios } from './engines.js';
+import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
+import { repeatUntilValid } from './repeat.js';
+import { type Finished, runRound } from './round.js';
 
 /** The report of the round with the median rate, and what was measured over all rounds. */
 export interface Summary extends Report, Partial<Omit<Comparison, 'measures'>> {

@@ -3,12 +3,13 @@
  * turn. The speed of a shared machine changes within seconds, so whole runs in turn cannot show a
  * difference of ten per cent.
  */
-import { type CpuTime, cpuSince, cpuSum, ownCpu } from '../meters/gauges.js';
-import type { Load } from '../loads/load.js';
-import { inTurn, type Judged, type OnNodes, plain } from '../profiles/run.js';
+
 import type { NodeChoices, Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
+import type { Load } from '../loads/load.js';
+import { type CpuTime, cpuSince, cpuSum, ownCpu } from '../meters/gauges.js';
 import { record, sleep, type Window, warmUp, warmUpMsFor } from '../meters/window.js';
+import { inTurn, type Judged, type OnNodes, plain } from '../profiles/run.js';
 
 const MS_PER_S = 1_000;
 /** After a slice, followers get this long to catch up, so that they do not slow the next side. */

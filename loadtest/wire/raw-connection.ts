@@ -17,8 +17,8 @@ import { FrameAssembler } from '../../src/wire/client/frame-assembler.js';
 import { encodeRequest } from '../../src/wire/client/request.js';
 import { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
-import { ReplyReader } from './reply-reader.js';
 import type { LoadCredentials } from '../cluster/secured.js';
+import { ReplyReader } from './reply-reader.js';
 import { webSocketStream } from './websocket-stream.js';
 
 /** Requests after which a frame is sent without waiting for the turn to end. */

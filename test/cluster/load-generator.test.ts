@@ -1,7 +1,7 @@
 /** The load generator must send what the shipped client sends, or it measures another product. */
 import t from 'tap';
-import { ClosedLoop } from '../../loadtest/loads/closed-loop.js';
 import { visitLog } from '../../loadtest/cluster/log-count.js';
+import { ClosedLoop } from '../../loadtest/loads/closed-loop.js';
 import { connect } from '../../src/client/index.js';
 import { parseEndpoint } from '../../src/ops/terminal/flag-values.js';
 import { CommandKind } from '../../src/schema/commands.js';

@@ -4,8 +4,8 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { ClosedLoop } from '../../loadtest/loads/closed-loop.js';
 import { Target } from '../../loadtest/cluster/target.js';
+import { ClosedLoop } from '../../loadtest/loads/closed-loop.js';
 import { type Client, connect } from '../../src/client/index.js';
 import { HeldLocks } from '../cluster/acceptance/held-locks.js';
 import { acquireOperation, grantIn } from '../cluster/acceptance/operations.js';

@@ -3,7 +3,7 @@
  *
  *     npm run recovery -- --rounds 3 [WORD…]
  *
- * With words only the failures whose names contain one of them. The rows are those of
+ * With words only the failures whose names contain one of them. The failures are described in
  * docs/operations/capacity.md. Ends with 1 when one that loses nothing has lost something.
  */
 import { parseArgs } from 'node:util';

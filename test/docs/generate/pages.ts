@@ -1,31 +1,21 @@
 /** Lists everything that `npm run docs` writes: whole pages, and marked blocks in other pages. */
 
-import { GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
-import { currentPage, readHistory } from '../../../loadtest/reports/history.js';
-import { comparisonSummary, loadSummary } from '../../../loadtest/readme-tables.js';
+import { publishedFiles } from '../../../loadtest/publish/published-files.js';
+import { readResults } from '../../../loadtest/publish/results.js';
 import { faultTable } from '../../../src/storage/scrub/fault.js';
 import { readPage } from '../markdown.js';
 import { cliPage } from './cli-reference.js';
 import { VIEWS_FILE, viewsSource } from './client-views.js';
 import { constantsPage } from './constants-reference.js';
 import { degradationTable } from './degradation.js';
+import { GENERATED_MARK, withBlock } from './marks.js';
 import { metricsPage } from './metrics-reference.js';
 import { commandsPage, errorsPage, examplesPage, httpPage } from './protocol-reference.js';
 import { rowsPage } from './rows-reference.js';
 
-/** Replaces the contents of a marked block. Throws if the page lacks the block. */
-export function withBlock(page: string, name: string, text: string): string {
-  const block = new RegExp(`(<!-- generated: ${name} -->\\n).*?(<!-- end -->)`, 's');
-  if (!block.test(page)) throw new Error(`the page has no block '${name}'`);
-  return page.replace(block, (_all, start: string, end: string) => `${start}${text}\n${end}`);
-}
-
 /** The expected text of each file, by its path from the project root. */
 export async function generatedPages(): Promise<Map<string, string>> {
-  const pages = new Map([
-    [PAGE_FILE, currentPage()],
-    [VIEWS_FILE, viewsSource()],
-  ]);
+  const pages = new Map([...publishedFiles(readResults()), [VIEWS_FILE, viewsSource()]]);
   const references = {
     cli: cliPage(),
     commands: commandsPage(),
@@ -40,8 +30,6 @@ export async function generatedPages(): Promise<Map<string, string>> {
     pages.set(`docs/reference/${name}.md`, `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`);
   }
   const blocks = [
-    ['README.md', 'loads', loadSummary(readHistory())],
-    ['README.md', 'comparison', comparisonSummary(readHistory())],
     ['docs/operations/monitoring.md', 'degradation', degradationTable()],
     ['docs/operations/runbooks.md', 'faults', faultTable()],
   ] as const;

@@ -16,7 +16,7 @@ export function examples(language: string): string[] {
 /** Puts a fragment in place of the first example's last statement, with the imports it needs. */
 export function goProgram(fragment: string): string {
   const [first = ''] = examples('go');
-  if (fragment === first) return first;
+  if (fragment.startsWith('package main')) return fragment;
   const frame = first.slice(first.indexOf('func main'), first.indexOf('\treturn client.WithLock'));
   const code = `${frame}{\n${fragment}}\n}\n`;
   const used = GO_PACKAGES.filter((name) => new RegExp(`\\b${path.basename(name)}\\.`).test(code));

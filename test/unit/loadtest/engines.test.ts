@@ -1,7 +1,7 @@
 import t from 'tap';
-import { engineRatios } from '../../../loadtest/rounds/engines.js';
 import { parseBench } from '../../../loadtest/options.js';
 import type { Report } from '../../../loadtest/reports/report.js';
+import { engineRatios } from '../../../loadtest/rounds/engines.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
 function reportOf(rate: number, more = {}): Report {

@@ -1,11 +1,10 @@
 /** The parts of the `languages` profile that need neither Python, Go nor etcd. */
 import t from 'tap';
-import { benchmarksPage } from '../../../loadtest/benchmarks-page.js';
 import { requirePrograms } from '../../../loadtest/languages/programs.js';
 import { requestsIn, requestsPerInterval } from '../../../loadtest/languages/renewals.js';
 import { WorkerLoad } from '../../../loadtest/languages/worker-load.js';
 import { parseBench } from '../../../loadtest/options.js';
-import { keptOf, LANGUAGE_FIELDS } from './kept-runs.js';
+import { LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
 
 t.test('missing programs are named by their Debian packages', async (t) => {
   const installed = { 'etcd-server': null, python3: 'Python 3', 'golang-go': null };
@@ -58,10 +57,11 @@ t.test('a worker is read to its end, and its failure ends the run', async (t) =>
   await t.rejects(losing.stop(), /the worker failed \(exit code 1\)/);
 });
 
-t.test('the page shows both rates, their ratio and the requests of a holder', async (t) => {
-  const page = benchmarksPage([keptOf('--profile languages', Array(5).fill(LANGUAGE_FIELDS))], []);
-  t.match(page, '| Go, 64 callers | 1,920 | 1,280 |');
-  t.match(page, /\| Python, 1 caller: .* \| 1\.5 \| +\| at least 1 \| met/);
-  t.match(page, /\| Go, 1,000 held leases: renewals .* \| 2 \| +\| at most 1 \| \*\*missed/);
-  t.match(page, '| Go | 3 |');
+t.test('a run reports both rates, their ratio and the requests of a holder', async (t) => {
+  const { measures } = resultOf('--profile languages', [LANGUAGE_FIELDS]).report;
+  const names = ['go_64_on_holdfast', 'go_64_on_etcd', 'python_1_over_etcd', 'go_renewals'];
+  t.strictSame(
+    names.map((name) => measures[name]?.median),
+    [1_920, 1_280, 1.5, 2],
+  );
 });

@@ -1,13 +1,9 @@
 /** The command line of `npm run bench`: every profile has its name, wrong words are refused. */
 import t from 'tap';
-import {
-  type BenchOptions,
-  helpText,
-  loadFlags,
-  PROFILES,
-  parseBench,
-} from '../../../loadtest/options.js';
+import { helpText } from '../../../loadtest/help.js';
+import { type BenchOptions, loadFlags, parseBench } from '../../../loadtest/options.js';
 import { slicesOf } from '../../../loadtest/peers/systems.js';
+import { PROFILES } from '../../../loadtest/profiles/presets.js';
 import { retentionCheck } from '../../../loadtest/profiles/run-http.js';
 import { EXIT_USAGE, UsageError } from '../../../loadtest/usage-error.js';
 import { matchExactly } from '../../repo/match-exactly.js';

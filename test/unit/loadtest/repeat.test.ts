@@ -1,7 +1,7 @@
 /** A round of another build is repeated only if it lost its leader or was invalid. */
 import t from 'tap';
-import { repeatUntilValid } from '../../../loadtest/rounds/repeat.js';
 import { LeaderLost } from '../../../loadtest/cluster/target.js';
+import { repeatUntilValid } from '../../../loadtest/rounds/repeat.js';
 
 function after(...outcomes: (Error | string)[]) {
   const round = async () => {

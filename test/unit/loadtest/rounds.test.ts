@@ -1,12 +1,12 @@
 /** How the rounds of a benchmark become medians, ratios and reports. */
 import t from 'tap';
+import { Latency } from '../../../loadtest/meters/latency.js';
 import { binCounts, decadesOf } from '../../../loadtest/reports/histogram.js';
 import { htmlReport } from '../../../loadtest/reports/html-report.js';
-import { Latency } from '../../../loadtest/meters/latency.js';
 import { isSound } from '../../../loadtest/reports/report.js';
 import { textReport } from '../../../loadtest/reports/text-report.js';
 import { matchExactly } from '../../repo/match-exactly.js';
-import { rates, resultOf } from './kept-runs.js';
+import { rates, resultOf } from './made-up-rounds.js';
 
 t.test('a ratio divides the medians, and its range is that of the rounds', async (t) => {
   const result = resultOf('--against abc', rates(10, 40, 20), rates(20, 5, 8));

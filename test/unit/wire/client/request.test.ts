@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
-import { encodeAcquire, encodeRelease, encodeRenew } from '../../../../loadtest/wire/fast-requests.js';
+import {
+  encodeAcquire,
+  encodeRelease,
+  encodeRenew,
+} from '../../../../loadtest/wire/fast-requests.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { encodeRequest } from '../../../../src/wire/client/request.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';

@@ -1,11 +1,10 @@
 /** Made-up rounds of a benchmark, summarised by the real code. */
-import type { Kept } from '../../../loadtest/benchmarks-page.js';
 import { CASES } from '../../../loadtest/languages/plan.js';
 import { Meter } from '../../../loadtest/meters/meter.js';
+import type { Window } from '../../../loadtest/meters/window.js';
 import { parseBench } from '../../../loadtest/options.js';
 import { type Report, reportOf } from '../../../loadtest/reports/report.js';
 import { type Result, summarize } from '../../../loadtest/rounds/rounds.js';
-import type { Window } from '../../../loadtest/meters/window.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 
@@ -44,13 +43,12 @@ export function resultOf(line: string, rounds: Fields[], others: Fields[] = []):
   return summarize(options, finished, others.map(report), options.against);
 }
 
-export function keptOf(line: string, rounds: Fields[], others: Fields[] = []): Kept {
-  return { ...resultOf(line, rounds, others).report, note: '' };
-}
-
 function lockRates(perCaller: number): Record<string, unknown> {
   return Object.fromEntries(
-    CASES.map(({ key, callers }) => [key, { locks_per_second: perCaller * callers }]),
+    CASES.map(({ key, callers }) => [
+      key,
+      { locks_per_second: perCaller * callers, p50_ms: 60 / perCaller, p99_ms: 9 },
+    ]),
   );
 }
 

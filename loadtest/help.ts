@@ -1,0 +1,62 @@
+/** The text of `npm run bench -- --help`. */
+import { IO_THREADS_MAX } from '../src/net/limits.js';
+import {
+  AGAINST_ROUNDS,
+  ANY_SIZE,
+  CURVE_NODES,
+  CURVE_RATES,
+  FLUSH_DELAY_MS_MAX,
+  LEASES_DEFAULT,
+  TRANSPORTS,
+} from './options.js';
+import { SYSTEM_KEYS } from './peers/systems.js';
+import { PROFILES } from './profiles/presets.js';
+import { EXIT_UNAVAILABLE, EXIT_USAGE } from './usage-error.js';
+
+export function helpText(): string {
+  const lines = Object.entries(PROFILES).map(([name, { says }]) => {
+    return `  ${name.padEnd(14)}${says}`;
+  });
+  return `usage: npm run bench -- --profile NAME [options]
+
+Drives five nodes of its own in a scratch folder, or those of --endpoints, with real operations.
+The report goes to the standard output and to an HTML page, progress to the standard error.
+
+Profiles:
+${lines.join('\n')}
+
+Options:
+  --duration S      seconds that are measured, after a warm-up
+  --warm-up S       seconds for which new nodes are warmed up; no other warm-up is longer
+  --rate R          operations a second, in an open loop; for open-loop also "half", which is
+                    half of what headline reaches in the same round
+  --rates LIST      for load-curve: the offered rates (${CURVE_RATES})
+  --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES}); one size for
+                    ${ANY_SIZE.slice(1).join(', ')}
+  --connections C   connections to the nodes; for fleet, clients
+  --inflight I      requests in flight over all of them, in a closed loop
+  --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
+  --snapshot-entries N  entries after which each node makes a snapshot
+  --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
+  --flush-delay MS  adds 1 to ${FLUSH_DELAY_MS_MAX} ms to each flush of a node; needs Linux and cc
+  --setting NAME=N  a replicated setting, such as freeResultsMax=4000000; may be repeated
+  --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
+  --against COMMIT  builds that commit, alternates with it (${AGAINST_ROUNDS} rounds), prints ratios
+  --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is each near its best;
+                    ${SYSTEM_KEYS.join(', ')}
+  --http-engine E   node, uws, or both in turns with their ratio; for http, http-fleet, and
+                    watch-fanout, whose watchers then use WebSockets
+  --transport T     for overload: ${TRANSPORTS.join(', ')}
+  --json FILE       the report as JSON; with -, on the standard output instead of the text
+  --hgrm FILE       the whole latency distribution
+  --html FILE       where the page is written (also --plot)
+  --endpoints LIST  host:port,… of a running cluster, instead of five nodes of its own
+  --keep NOTE       adds the report to loadtest/history.jsonl
+  --report          writes docs/BENCHMARKS.md from the published results, and runs nothing
+
+Exits with 0 when the run is valid: no error, no wrong or missing reply, equal digests,
+every operation found in the log. 1: the run is invalid. ${EXIT_USAGE}: wrong options.
+${EXIT_UNAVAILABLE}: not on this machine, or the leader was lost under load.
+
+To measure all the figures of docs/BENCHMARKS.md, run: npm run bench:publish`;
+}

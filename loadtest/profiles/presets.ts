@@ -1,0 +1,111 @@
+/** The profiles of `npm run bench` and their default loads. Scripts rely on their names. */
+
+export interface ProfileDefaults {
+  readonly says: string;
+  /** 0 if the profile chooses its own. */
+  readonly connections: number;
+  /** Requests in flight over all connections; null if the profile takes no --inflight. */
+  readonly inflight: number | null;
+  /** Operations a second that a schedule asks for; null in a closed loop. */
+  readonly rate: number | null;
+  readonly durationS: number;
+  /** Of new nodes, where it does not follow from the duration. */
+  readonly warmUpS?: number;
+  readonly leases?: number;
+  readonly rounds?: number;
+  /** Entries between snapshots, for runs that would end before the default count is reached. */
+  readonly snapshotEntries?: number;
+}
+
+function closed(says: string, connections: number, inflight: number): ProfileDefaults {
+  return { says, connections, inflight, rate: null, durationS: 10 };
+}
+
+function open(says: string, rate: number, durationS: number): ProfileDefaults {
+  return { says, connections: 8, inflight: null, rate, durationS };
+}
+
+/** After this long under load, V8's compiler threads no longer add to the nodes' CPU time. */
+const COMPILED_S = 25;
+/** With the warm-up, this outlasts the default `resultRetentionMs`. */
+const HTTP_DURATION_S = 45;
+
+/** A profile that takes neither --inflight nor --rate, and waits for the compiler. */
+function steady(says: string, connections: number, durationS: number): ProfileDefaults {
+  return { says, connections, inflight: null, rate: null, durationS, warmUpS: COMPILED_S };
+}
+
+/** The profiles, in the order of the help. */
+export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
+  headline: closed('closed loop, acquire and release, 100,000 names, 2,048 in flight', 8, 2_048),
+  saturated: closed('the same with 8,192 in flight', 16, 8_192),
+  'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
+  client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
+  security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
+  shards: {
+    ...closed('two one-node shards, a core each, beside two unrelated clusters', 1, 1_024),
+    // A node, a client and the compilers of both share one core.
+    warmUpS: 15,
+  },
+  tenants: {
+    ...open('a tenant at 600/s, alone and beside one that sends every costly command', 600, 10),
+    warmUpS: 3,
+  },
+  'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
+  'load-curve': steady('acquire latency at 1,000 to 24,000/s, on 1, 3 and 5 nodes', 8, 3),
+  latency: closed('one connection, one in flight', 1, 1),
+  unpipelined: closed('256 connections, one in flight each', 256, 256),
+  connections: steady('CPU and memory with 1,000 to 9,990 connections, one in flight each', 0, 10),
+  overload: {
+    ...closed(
+      '9,990 connections at full load: elections, and a quiet client’s leases',
+      9_990,
+      9_990,
+    ),
+    durationS: 300,
+  },
+  fleet: steady('1,000 shipped clients, one in flight each; beside a bare echo server', 1_000, 10),
+  idle: { ...closed('CPU of five nodes without a client', 0, 0), inflight: null, durationS: 20 },
+  interview: {
+    ...open(
+      '20,000 leases renewed every 10 s, 2,000 acquires/s, 2,000 releases/s, one replica down',
+      6_000,
+      30,
+    ),
+    snapshotEntries: 4_000,
+  },
+  burst: open('the mixed workload to 60,000/s at once, and back', 60_000, 60),
+  zipf: closed('names by Zipf 0.99, contended acquires wait; beside headline', 8, 2_048),
+  hot: closed('one lock, 1,000 waiters: hand-overs a second', 8, 1_000),
+  expiry: closed('100,000 leases end within a second, under the headline load', 8, 2_048),
+  failover: { ...closed('the leader is killed again and again', 1, 16), durationS: 60 },
+  peers: {
+    ...closed('etcd, ZooKeeper and Redlock, raw and through their libraries', 8, 1_024),
+    rounds: 2,
+  },
+  'watch-fanout': {
+    ...open('5,000 watchers, 50 on each of 100 prefixes; 2,000 events/s to all of them', 2_000, 10),
+    connections: 100,
+  },
+  snapshot: {
+    ...open('a million leases, snapshots under a light load: restart, memory, pauses', 1_000, 10),
+    leases: 1_000_000,
+  },
+  http: {
+    ...steady(
+      'autocannon: 64 connections to the leader, in sessions; beside etcd',
+      64,
+      HTTP_DURATION_S,
+    ),
+    inflight: 64,
+  },
+  'http-fleet': steady(
+    'autocannon: 500 connections over all nodes; beside a bare server and etcd',
+    500,
+    HTTP_DURATION_S,
+  ),
+  languages: {
+    ...steady('the Python and Go clients, 1 and 64 callers; beside their etcd libraries', 0, 2),
+    warmUpS: 15,
+  },
+};

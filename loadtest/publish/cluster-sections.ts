@@ -1,0 +1,133 @@
+/** The sections of the Benchmarks page that are about Holdfast's nodes alone. */
+import { table } from '../../test/docs/generate/markdown-table.js';
+import { CONNECTION_COUNTS } from '../profiles/run-connections.js';
+import { curveMeasure } from '../reports/measures.js';
+import { format } from '../reports/spread.js';
+import { cell, median } from './cells.js';
+import { FLUSH_DELAYS_MS, SLOW_DISK_RATES } from './plan.js';
+import type { Results } from './results.js';
+import {
+  DESIGN_RATE,
+  P99_MS_MAX,
+  RATE_STEP,
+  SUSTAINED_ROUNDS,
+  SUSTAINED_S,
+  sustainedRate,
+} from './sustained.js';
+
+export function designRateSection({ sustained, runs }: Results): string[] {
+  const reached = sustainedRate(sustained);
+  const design = `Holdfast is designed for ${format(DESIGN_RATE)} operations a second`;
+  const verdict =
+    reached >= DESIGN_RATE ? `${design}.` : `${design}, and did not sustain that here.`;
+  const rates = [...new Set(sustained.map(({ rate }) => rate))].sort((a, b) => a - b);
+  const rows = rates.map((rate) => {
+    const rounds = sustained.filter((each) => each.rate === rate);
+    const list = (field: 'p99_ms' | 'refusals' | 'snapshots'): string =>
+      rounds.map((each) => (each[field] === null ? 'leader lost' : format(each[field]))).join('; ');
+    const result = rounds.every((each) => each.is_sustained) ? 'yes' : 'no';
+    return [format(rate), list('p99_ms'), list('refusals'), list('snapshots'), result];
+  });
+  const callers = CONNECTION_COUNTS.map((count) => [
+    format(count),
+    cell(runs.connections, `ops_per_second_at_${count}`),
+    median(runs.connections, `p99_ms_at_${count}`),
+  ]);
+  return [
+    `## ${format(DESIGN_RATE)} operations a second`,
+    `${verdict} The highest rate that five durable nodes sustained with a p99 under ${P99_MS_MAX} ms
+was **${format(reached)} operations a second**. A rate counts if ${SUSTAINED_ROUNDS} rounds of
+${SUSTAINED_S} s all keep up, stay under that p99 and refuse nothing. Latency runs from the moment
+at which an operation was due. The search moves in steps of ${format(RATE_STEP)}.`,
+    table(['offered a second', 'p99 of each round, ms', 'refused', 'snapshots', 'sustained'], rows),
+    `That rate takes callers that keep many requests in flight on a few connections. Here they were
+the load generator’s eight connections. The TypeScript client sends requests in the same way when
+its callers share it. HTTP, Python and Go send one request at a time on each connection, and the
+leader then pays for a read and a write for every operation. So do many separate clients:`,
+    table(['connections, one request in flight on each', 'operations/s', 'p99, ms'], callers),
+    `A node with four cores or more starts [I/O threads](operations/network.md#io-threads) to take
+that work from its main thread. None ran here. **That default has not been measured on four cores.**`,
+  ];
+}
+
+export function securitySection({ runs: { security: run } }: Results): string[] {
+  const row = (title: string, prefix: string, ratio: string | null): string[] => [
+    title,
+    cell(run, `${prefix}ops_per_second`),
+    ratio === null ? '1' : cell(run, ratio),
+    median(run, `${prefix}p50_ms`),
+  ];
+  return [
+    '## TLS and authentication',
+    'The load generator keeps 2,048 requests in flight, and the three clusters take turns.',
+    table(
+      ['cluster', 'operations/s', 'relative rate', 'median, ms'],
+      [
+        row('plain', 'plain_', null),
+        row('TLS and authentication', '', 'secured_over_plain'),
+        row('the same, and encryption at rest', 'encrypted_', 'encrypted_over_plain'),
+      ],
+    ),
+  ];
+}
+
+export function slowDiskSection({ runs }: Results): string[] {
+  const rows = FLUSH_DELAYS_MS.flatMap((delayMs) =>
+    SLOW_DISK_RATES.map((rate) => [
+      `${delayMs} ms`,
+      format(rate),
+      ...['ops_per_second', 'acquire_p50_ms', 'acquire_p99_ms'].map((field) =>
+        median(runs[`flushDelay${delayMs}`], curveMeasure(field, { nodes: 5, rate })),
+      ),
+    ]),
+  );
+  const head = ['offered a second', 'answered a second', 'median acquire, ms', 'p99, ms'];
+  return [
+    '## Slow disks',
+    `A network volume flushes more slowly than this machine’s disk. To imitate one, these runs delay
+every flush of every node. Compare them with the same rates under [Latency](#latency).`,
+    table(['added to each flush', ...head], rows),
+  ];
+}
+
+export function shardsSection({ runs: { shards: run } }: Results): string[] {
+  return [
+    '## Shards',
+    `[Shards](operations/sharding.md) add throughput only if each has cores of its own, so this
+machine can show no more than their overhead. Two shards of one node each, with a core and a
+TypeScript client for each, did ${cell(run, 'sharded_ops_per_second')} operations a second together.
+That is ${cell(run, 'sharded_over_unrelated')} times the rate of two unrelated clusters.`,
+  ];
+}
+
+export function failoverSection({ runs: { failover, snapshot } }: Results): string[] {
+  return [
+    '## Failover',
+    `The leader was killed with SIGKILL ${median(failover, 'kills')} times under a light load. The
+outage is the longest time without an acknowledged operation around a kill. Its median was
+${median(failover, 'outage_p50_ms')} ms, and the longest was ${median(failover, 'outage_max_ms')} ms.
+The [election timers](operations/network.md#timers) had their defaults. A killed process closes its
+connections at once. A frozen leader or a cut network does not, and was not measured.`,
+    `With a million leases, a killed node served again ${median(snapshot, 'restart_ms')} ms after its
+start. When all five were killed, they served again after ${median(snapshot, 'restart_all_ms')} ms.`,
+  ];
+}
+
+export function memorySection({ runs: { connections, snapshot } }: Results): string[] {
+  const rows = [
+    ['the leader after a warm-up under load', median(connections, 'leader_mib_before')],
+    ...CONNECTION_COUNTS.map((count) => [
+      `the same with ${format(count)} busy connections`,
+      median(connections, `leader_mib_at_${count}`),
+    ]),
+    ['the peak of any node while it takes a million leases', median(snapshot, 'holding_mib')],
+    ['the same during snapshots and restarts', median(snapshot, 'peak_mib')],
+  ];
+  return [
+    '## Memory',
+    `Every node holds all locks in memory. The leader’s figures leave out the mapped pages of the
+log, and the peaks include them. [Capacity](operations/capacity.md#memory-per-node) explains how to
+set a node’s limit.`,
+    table(['state', 'resident memory, MiB'], rows),
+  ];
+}

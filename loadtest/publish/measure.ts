@@ -1,0 +1,52 @@
+/** Runs the plan, and reduces its reports to the published results. */
+import type { Baseline } from '../meters/baseline.js';
+import { isSound } from '../reports/report.js';
+import type { Summary } from '../rounds/rounds.js';
+import { UsageError } from '../usage-error.js';
+import { RUNS } from './plan.js';
+import type { Results, RunResult } from './results.js';
+import { type RunRound, searchSustained } from './sustained.js';
+
+const EXIT_INVALID = 1;
+const DIGITS = 6;
+
+function resultOf(report: Summary): RunResult {
+  const measures = Object.entries(report.measures).map(([name, { median, min, max }]) => {
+    return [name, [median, min, max].map((value) => Number(value.toPrecision(DIGITS)))];
+  });
+  return {
+    command: report.command,
+    synced_appends_per_second: (report['baseline'] as Baseline).append_fdatasync_per_second,
+    measures: Object.fromEntries(measures),
+    systems: report.comparison ?? [],
+    versions: (report['versions'] ?? []) as string[],
+  };
+}
+
+/** Throws UsageError if a run is invalid, or if the code changed between two runs. */
+export async function measureAll(runBench: RunRound, version: string): Promise<Results> {
+  const reports: Summary[] = [];
+  const run: RunRound = async (flags, round) => {
+    const report = await runBench(flags, round);
+    const { commit } = reports[0] ?? report ?? {};
+    if (report !== null && report.commit !== commit) {
+      const problem = `The code changed from ${commit} to ${report.commit} during the measurement.`;
+      throw new UsageError(problem, EXIT_INVALID);
+    }
+    if (report !== null) reports.push(report);
+    return report;
+  };
+  const runs: Record<string, RunResult> = {};
+  for (const [name, flags] of Object.entries(RUNS)) {
+    const report = await run(flags, 0);
+    if (report === null || !isSound(report)) {
+      const advice = 'Nothing was published. Run the command again to continue from here.';
+      throw new UsageError(`This run was invalid: ${flags}. ${advice}`, EXIT_INVALID);
+    }
+    runs[name] = resultOf(report);
+  }
+  const sustained = await searchSustained(run);
+  const { commit, at, machine, cluster } = reports[0] as Summary;
+  const about = { commit, version, date: at.slice(0, 10), machine, node_flags: cluster.settings };
+  return { ...about, runs: runs as Results['runs'], sustained };
+}

@@ -1,0 +1,93 @@
+/** Renders docs/BENCHMARKS.md from the published results. */
+import { table } from '../../test/docs/generate/markdown-table.js';
+import { GENERATED_MARK } from '../../test/docs/generate/marks.js';
+import { format, formatRange, spreadOf } from '../reports/spread.js';
+import { latencySection, throughputSection } from './client-sections.js';
+import {
+  designRateSection,
+  failoverSection,
+  memorySection,
+  securitySection,
+  shardsSection,
+  slowDiskSection,
+} from './cluster-sections.js';
+import type { Results } from './results.js';
+import { sustainedFlags } from './sustained.js';
+
+function introduction({ version, commit, date, machine }: Results): string[] {
+  return [
+    '# Benchmarks',
+    `This page tells you how long a lock takes, how many you can have, and what changes that. Every
+figure was measured on ${date} with Holdfast ${version} (commit \`${commit}\`) and Node ${machine.node}.`,
+    `**All five nodes and the load shared one machine with ${machine.cores} cores and one disk.** So did
+the five servers of each other service. Nothing was measured across a network. The machine’s speed
+drifts by up to a factor of two, so trust comparisons for one client more than absolute figures:
+those services took turns in the same run.`,
+    `An *operation* is one acquire or one release, so a lock costs two. Holdfast acknowledges each only
+after a majority has flushed it to disk. A figure is the median of several rounds on new servers,
+and brackets hold their range.`,
+  ];
+}
+
+function servicesSection({ runs, node_flags: flags }: Results): string[] {
+  const versionOf = (name: string): string =>
+    runs.libraries.systems.find((each) => each.name === name)?.version ?? '';
+  const [redlock, redis] = [versionOf('node-redlock'), versionOf('Redlock')];
+  return [
+    '## What was compared',
+    table(
+      ['service', 'settings', 'an acknowledged lock is'],
+      [
+        ['Holdfast', `five nodes as \`npm start\` runs them: \`${flags}\``, 'on three disks'],
+        [versionOf('etcd'), 'five members with their defaults', 'on three disks'],
+        [
+          `Redlock with fsync, on ${redis}`,
+          'five servers with `appendonly yes`, `appendfsync always` and `save ""`',
+          'on three disks',
+        ],
+        ['Redlock with Redis’s defaults', 'five servers without an append-only file', 'in memory'],
+      ],
+    ),
+    `The servers are Debian’s packages, and newer releases may be faster. Consul and ZooKeeper were
+not measured. Each client ran beside these libraries:`,
+    `- **Go:** etcd’s \`concurrency.Mutex\`, with one session, connected to the leader.
+- **Python:** the \`Lock\` of python-etcd3, connected to the leader.
+  These two runs used ${runs.languages.versions.join(', ')}.
+- **HTTP:** autocannon sends to each service’s leader. Through etcd’s JSON gateway, an acquire is one
+  transaction under a shared lease, and a release is a delete.
+- **TypeScript:** ${versionOf('etcd3')}, and ${redlock}.
+  Auto-pipelining is turned on in ioredis, because that makes Redlock faster.`,
+  ];
+}
+
+function methodSection({ runs, machine }: Results): string[] {
+  const all = Object.values(runs);
+  const syncs = spreadOf(all.map((run) => run.synced_appends_per_second));
+  const commands = all.map(({ command }) => command);
+  return [
+    '## Measure it yourself',
+    `\`npm run bench:publish\` measures everything above and rewrites this page. It takes most of an
+hour, and names the Debian packages that it needs. It runs these commands, each of which also works
+alone. [Performance](internals/performance.md#benchmark-method) describes their method.`,
+    ['```', ...commands, `npm run bench -- ${sustainedFlags('RATE')}`, '```'].join('\n'),
+    `The machine was ${machine.cpu} with ${machine.memory_gib} GiB and Linux ${machine.kernel}. Its disk
+did ${formatRange(syncs) || format(syncs.median)} flushed appends a second.`,
+  ];
+}
+
+export function benchmarksPage(results: Results): string {
+  const sections = [
+    introduction,
+    latencySection,
+    throughputSection,
+    designRateSection,
+    securitySection,
+    slowDiskSection,
+    shardsSection,
+    failoverSection,
+    memorySection,
+    servicesSection,
+    methodSection,
+  ];
+  return `${GENERATED_MARK}\n${sections.flatMap((section) => section(results)).join('\n\n')}\n`;
+}

@@ -1,0 +1,38 @@
+/** The runs of `npm run bench` that the Benchmarks page is made from. */
+import { MANY_CALLERS } from '../languages/plan.js';
+
+export const PIPELINED = 1_024;
+export const CURVE_RATES = [1_000, 3_000, 10_000, 30_000, 60_000, 100_000];
+export const SLOW_DISK_RATES = [1_000, 30_000];
+export const FLUSH_DELAYS_MS = [1, 10] as const;
+
+const FEW = `1:${MANY_CALLERS}`;
+const SYSTEMS = [
+  `raw:${PIPELINED},client:${FEW}:${PIPELINED},etcd:${PIPELINED},etcd3:${FEW}`,
+  `redlock:${PIPELINED},node-redlock:${FEW}:${PIPELINED}`,
+  `node-redlock-volatile:${FEW}:${PIPELINED}`,
+].join();
+
+function curve(rates: readonly number[]): string {
+  return `--profile load-curve --nodes 5 --rates ${rates.join()} --warm-up 15 --rounds 3`;
+}
+
+/** The flags of each run, by its name in the results. */
+export const RUNS = {
+  libraries: `--profile peers --systems ${SYSTEMS} --duration 2 --warm-up 15 --rounds 5`,
+  languages: '--profile languages --rounds 5',
+  httpOne: '--profile http --connections 1 --duration 3 --warm-up 15 --rounds 3',
+  // The load lasts until stored results expire, because only then is its rate sustainable.
+  httpMany: '--profile http --duration 41 --warm-up 20 --rounds 3',
+  hot: '--profile hot --duration 3 --rounds 3',
+  curve: curve(CURVE_RATES),
+  connections: '--profile connections --duration 3 --warm-up 15 --rounds 3',
+  security: '--profile security --duration 5 --rounds 3',
+  flushDelay1: `${curve(SLOW_DISK_RATES)} --flush-delay 1`,
+  flushDelay10: `${curve(SLOW_DISK_RATES)} --flush-delay 10`,
+  shards: '--profile shards --duration 5 --rounds 3',
+  failover: '--profile failover --duration 90',
+  snapshot: '--profile snapshot',
+} as const;
+
+export type RunName = keyof typeof RUNS;

@@ -1,0 +1,34 @@
+/** Renders the README's figures, which repeat those of the Benchmarks page. */
+import { table } from '../../test/docs/generate/markdown-table.js';
+import { MANY_CALLERS } from '../languages/plan.js';
+import { format } from '../reports/spread.js';
+import { type Figures, type Group, groupsOf } from './comparison.js';
+import { measureOf, type Results } from './results.js';
+import { P99_MS_MAX, sustainedRate } from './sustained.js';
+
+function rowsOf(alone: Group, busy: Group): string[][] {
+  return alone.others.flatMap((other, at) => {
+    // etcd's library for Node is so much slower than etcd that this pair would mislead.
+    if (alone.client === 'TypeScript' && other.service === 'etcd') return [];
+    const latencies = [alone.own, other].map(({ p50Ms }) => `${format(p50Ms)} ms`);
+    const rates = [busy.own, busy.others[at] as Figures].map(({ rate }) => format(rate.median));
+    return [[alone.client, other.service, latencies.join(' / '), rates.join(' / ')]];
+  });
+}
+
+export function readmeFigures(results: Results): string {
+  const busy = groupsOf(results, MANY_CALLERS);
+  const rows = groupsOf(results, 1).flatMap((alone, at) => rowsOf(alone, busy[at] as Group));
+  const head = [
+    'client',
+    'compared with',
+    'median latency of one caller, Holdfast / other',
+    `operations a second of ${MANY_CALLERS} callers, Holdfast / other`,
+  ];
+  const outageMs = measureOf(results.runs.failover, 'outage_p50_ms').median;
+  return `${table(head, rows)}
+
+With many requests in flight on a few connections, the five nodes sustained
+**${format(sustainedRate(results.sustained))} operations a second** with a p99 under ${P99_MS_MAX} ms.
+When the leader was killed, the median outage was ${format(outageMs)} ms.`;
+}

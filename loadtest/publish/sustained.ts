@@ -1,0 +1,72 @@
+/**
+ * Searches for the highest rate that five nodes sustain. The load is an open loop, so a stall
+ * counts against every operation that was due during it.
+ */
+import type { Summary } from '../rounds/rounds.js';
+
+/** The rate that the product is designed for. The search starts there. */
+export const DESIGN_RATE = 100_000;
+export const RATE_STEP = 20_000;
+export const P99_MS_MAX = 200;
+/** Long enough to contain snapshots at their default distance. */
+export const SUSTAINED_S = 60;
+export const SUSTAINED_ROUNDS = 3;
+
+export interface Attempt {
+  readonly rate: number;
+  /** Null if the leader was lost. */
+  readonly p99_ms: number | null;
+  readonly refusals: number | null;
+  readonly snapshots: number | null;
+  readonly is_sustained: boolean;
+}
+
+/** Runs one round on new nodes. Resolves with null if the leader was lost. */
+export type RunRound = (flags: string, round: number) => Promise<Summary | null>;
+
+export function sustainedFlags(rate: number | string): string {
+  return `--profile open-loop --rate ${rate} --duration ${SUSTAINED_S} --warm-up 15`;
+}
+
+/** Throws if the run is invalid for any reason other than falling behind. */
+function attemptOf(rate: number, report: Summary | null): Attempt {
+  if (report === null) {
+    return { rate, p99_ms: null, refusals: null, snapshots: null, is_sustained: false };
+  }
+  const { errors, refusals, verified, latency_ms: latency, cluster } = report;
+  const failed = verified.filter(({ isKept }) => isKept === false).map(({ name }) => name);
+  if (errors > 0 || failed.some((name) => name !== 'schedule')) {
+    throw new Error(`${report.command} had ${errors} errors, and failed: ${failed.join(', ')}`);
+  }
+  return {
+    rate,
+    p99_ms: latency.p99,
+    refusals,
+    snapshots: cluster.snapshots.made,
+    is_sustained: failed.length === 0 && refusals === 0 && latency.p99 < P99_MS_MAX,
+  };
+}
+
+/** Returns every round that ran. A rate ends at its first failure, and no round is repeated. */
+export async function searchSustained(runRound: RunRound): Promise<Attempt[]> {
+  const attempts: Attempt[] = [];
+  const holds = async (rate: number): Promise<boolean> => {
+    for (let round = 0; round < SUSTAINED_ROUNDS; round += 1) {
+      const attempt = attemptOf(rate, await runRound(sustainedFlags(rate), round));
+      attempts.push(attempt);
+      if (!attempt.is_sustained) return false;
+    }
+    return true;
+  };
+  const goesUp = await holds(DESIGN_RATE);
+  const step = goesUp ? RATE_STEP : -RATE_STEP;
+  let rate = DESIGN_RATE + step;
+  while (rate > 0 && (await holds(rate)) === goesUp) rate += step;
+  return attempts;
+}
+
+/** The highest rate that held in all of its rounds, or 0. */
+export function sustainedRate(attempts: readonly Attempt[]): number {
+  const failed = attempts.filter((each) => !each.is_sustained).map(({ rate }) => rate);
+  return Math.max(0, ...attempts.map(({ rate }) => rate).filter((rate) => !failed.includes(rate)));
+}

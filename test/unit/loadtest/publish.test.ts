@@ -1,0 +1,87 @@
+/** `npm run bench:publish` with made-up rounds, which the real code summarises. */
+import t from 'tap';
+import { parseBench } from '../../../loadtest/options.js';
+import { slicesOf } from '../../../loadtest/peers/systems.js';
+import { CONNECTION_COUNTS } from '../../../loadtest/profiles/run-connections.js';
+import { measureAll } from '../../../loadtest/publish/measure.js';
+import { publishedFiles } from '../../../loadtest/publish/published-files.js';
+import { searchSustained, sustainedRate } from '../../../loadtest/publish/sustained.js';
+import type { Summary } from '../../../loadtest/rounds/rounds.js';
+import { type Fields, LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
+
+const SAMPLE = { ops_per_second: 500, p50_ms: 3, p99_ms: 7, client_cpu_us_per_op: 3 };
+const { latency_ms: LATENCY } = resultOf('--profile headline', [{}]).report;
+
+function p99(ms: number): Fields {
+  return { latency_ms: { ...LATENCY, p99: ms } };
+}
+
+/** A report with the fields of every profile. Redis without fsync is twice as fast as the rest. */
+function reportOf(flags: string, changes: Fields = {}): Summary {
+  const parsed = parseBench(flags.split(' '));
+  if (parsed.kind !== 'run') throw new Error(flags);
+  const { systems, rates, rate } = parsed.options;
+  const samples = slicesOf(systems, 1).map((slice) => {
+    const rate = slice.key === 'node-redlock-volatile' ? 1_000 : 500;
+    return { ...slice, ...SAMPLE, ops_per_second: rate, version: slice.key };
+  });
+  const point = { nodes: 5, ops_per_second: 9, acquire_p50_ms: 2, acquire_p99_ms: 20 };
+  const fields: Fields = {
+    ...LANGUAGE_FIELDS,
+    ...p99((rate ?? 0) > 60_000 ? 200 : 199),
+    ...{ samples, own_loaders: {}, etcd: SAMPLE, plain: SAMPLE, encrypted: SAMPLE },
+    ...{ sharded: SAMPLE, unrelated: SAMPLE, hand_overs_per_second: 1, leader_mib_before: 1 },
+    curve: rates.map((rate) => ({ ...point, rate })),
+    connection_steps: CONNECTION_COUNTS.map((connections) => {
+      return { connections, leader_mib: 1, ...SAMPLE };
+    }),
+    failover_ms: { count: 9, p50: 444, p99: 555, max: 555 },
+    snapshot: { peak_mib: 1, peak_mib_before: 1, restart_ms: 1, restart_all_ms: 1 },
+    ...changes,
+  };
+  return resultOf(flags, [fields]).report;
+}
+
+t.test('the planned runs fill the pages, which say where Holdfast falls short', async (t) => {
+  const files = publishedFiles(await measureAll(async (flags) => reportOf(flags), '9.9.9'));
+  for (const [name, text] of files) t.notMatch(text, /undefined|NaN|\| — \|/, name);
+  const page = files.get('docs/BENCHMARKS.md');
+  t.match(page, '- TypeScript: Redlock with Redis’s defaults has 2 times Holdfast’s rate.');
+  t.notMatch(page, '- Go: etcd has');
+  t.match(page, '| Go | **Holdfast** | 2 | 9 | 3,840 |', 'a lock is two operations');
+  t.match(page, 'and did not sustain that here');
+  for (const text of [page, files.get('README.md')])
+    t.match(text, '**60,000 operations a second**');
+  t.match(files.get('README.md'), '| Go | etcd | 2 ms / 3 ms | 3,840 / 2,560 |');
+});
+
+t.test('nothing is published from an invalid run, a skipped peer or two commits', async (t) => {
+  const measure = (profile: string, changes: Fields) =>
+    measureAll(async (flags) => reportOf(flags, flags.includes(profile) ? changes : {}), '1');
+  await t.rejects(measure('shards', { errors: 1 }), /invalid: --profile shards/);
+  await t.rejects(measure('open-loop', { errors: 1 }), /had 1 errors/);
+  await t.rejects(measure('open-loop', { commit: 'other' }), /The code changed from .* to other/);
+  await t.rejects(
+    measureAll(async () => null, '1'),
+    /invalid: --profile peers/,
+  );
+  const withoutEtcd = await measure('http', { etcd: null });
+  t.throws(() => publishedFiles(withoutEtcd), /did not measure etcd_/);
+});
+
+t.test('a rate is sustained only if every round keeps up and refuses nothing', async (t) => {
+  const behind = { verified: [{ name: 'schedule', isKept: false, detail: '' }] };
+  const search = async (limit: number, failure: Fields | null): Promise<number> => {
+    const attempts = await searchSustained(async (flags, round) => {
+      const fails = Number(/--rate (\d+)/.exec(flags)?.[1]) > limit && round === 2;
+      if (fails && failure === null) return null;
+      return reportOf(flags, { ...p99(10), ...(fails ? failure : {}) });
+    });
+    return sustainedRate(attempts);
+  };
+  for (const failure of [p99(200), { refusals: 1 }, behind, null]) {
+    const limits = [0, 50_000, 100_000, 150_000];
+    const found = await Promise.all(limits.map((limit) => search(limit, failure)));
+    t.strictSame(found, [0, 40_000, 100_000, 140_000]);
+  }
+});
