@@ -92,6 +92,7 @@ create a lease for each lock, so they do more work than etcd needs.`,
 generators speak each service’s protocol without a library, so they show what the servers can do.`,
     ...compared(pipelinedGroups(results)),
     `Callers that all want the same lock cannot share a flush, because each hand-over is one commit.
-One lock with 1,000 waiters changed hands ${cell(results.runs.hot, 'hand_overs_per_second')} times a second.`,
+One lock with 1,000 waiters changed hands ${cell(results.runs.hot, 'hand_overs_per_second')} times a
+second.`,
   ];
 }

@@ -46,7 +46,8 @@ its callers share it. HTTP, Python and Go send one request at a time on each con
 leader then pays for a read and a write for every operation. So do many separate clients:`,
     table(['connections, one request in flight on each', 'operations/s', 'p99, ms'], callers),
     `A node with four cores or more starts [I/O threads](operations/network.md#io-threads) to take
-that work from its main thread. None ran here. **That default has not been measured on four cores.**`,
+that work from its main thread. None ran here. **That default has not been measured on four
+cores.**`,
   ];
 }
 
@@ -105,11 +106,12 @@ export function failoverSection({ runs: { failover, snapshot } }: Results): stri
     '## Failover',
     `The leader was killed with SIGKILL ${median(failover, 'kills')} times under a light load. The
 outage is the longest time without an acknowledged operation around a kill. Its median was
-${median(failover, 'outage_p50_ms')} ms, and the longest was ${median(failover, 'outage_max_ms')} ms.
-The [election timers](operations/network.md#timers) had their defaults. A killed process closes its
-connections at once. A frozen leader or a cut network does not, and was not measured.`,
-    `With a million leases, a killed node served again ${median(snapshot, 'restart_ms')} ms after its
-start. When all five were killed, they served again after ${median(snapshot, 'restart_all_ms')} ms.`,
+${median(failover, 'outage_p50_ms')} ms, and the longest was ${median(failover, 'outage_max_ms')}
+ms. The [election timers](operations/network.md#timers) had their defaults. A killed process closes
+its connections at once. A frozen leader or a cut network does not, and was not measured.`,
+    `With a million leases, a killed node served again ${median(snapshot, 'restart_ms')} ms after
+its start. When all five were killed, they served again after ${median(snapshot, 'restart_all_ms')}
+ms.`,
   ];
 }
 

@@ -18,14 +18,15 @@ function introduction({ version, commit, date, machine }: Results): string[] {
   return [
     '# Benchmarks',
     `This page tells you how long a lock takes, how many you can have, and what changes that. Every
-figure was measured on ${date} with Holdfast ${version} (commit \`${commit}\`) and Node ${machine.node}.`,
-    `**All five nodes and the load shared one machine with ${machine.cores} cores and one disk.** So did
-the five servers of each other service. Nothing was measured across a network. The machine’s speed
-drifts by up to a factor of two, so trust comparisons for one client more than absolute figures:
-those services took turns in the same run.`,
-    `An *operation* is one acquire or one release, so a lock costs two. Holdfast acknowledges each only
-after a majority has flushed it to disk. A figure is the median of several rounds on new servers,
-and brackets hold their range.`,
+figure was measured on ${date} with Holdfast ${version} (commit \`${commit}\`) and Node
+${machine.node}.`,
+    `**All five nodes and the load shared one machine with ${machine.cores} cores and one disk.** So
+did the five servers of each other service. Nothing was measured across a network. The machine’s
+speed drifts by up to a factor of two, so trust comparisons for one client more than absolute
+figures: those services took turns in the same run.`,
+    `An *operation* is one acquire or one release, so a lock costs two. Holdfast acknowledges each
+only after a majority has flushed it to disk. A figure is the median of several rounds on new
+servers, and brackets hold their range.`,
   ];
 }
 
@@ -53,8 +54,8 @@ not measured. Each client ran beside these libraries:`,
     `- **Go:** etcd’s \`concurrency.Mutex\`, with one session, connected to the leader.
 - **Python:** the \`Lock\` of python-etcd3, connected to the leader.
   These two runs used ${runs.languages.versions.join(', ')}.
-- **HTTP:** autocannon sends to each service’s leader. Through etcd’s JSON gateway, an acquire is one
-  transaction under a shared lease, and a release is a delete.
+- **HTTP:** autocannon sends to each service’s leader. Through etcd’s JSON gateway, an acquire is
+  one transaction under a shared lease, and a release is a delete.
 - **TypeScript:** ${versionOf('etcd3')}, and ${redlock}.
   Auto-pipelining is turned on in ioredis, because that makes Redlock faster.`,
   ];
@@ -70,8 +71,8 @@ function methodSection({ runs, machine }: Results): string[] {
 hour, and names the Debian packages that it needs. It runs these commands, each of which also works
 alone. [Performance](internals/performance.md#benchmark-method) describes their method.`,
     ['```', ...commands, `npm run bench -- ${sustainedFlags('RATE')}`, '```'].join('\n'),
-    `The machine was ${machine.cpu} with ${machine.memory_gib} GiB and Linux ${machine.kernel}. Its disk
-did ${formatRange(syncs) || format(syncs.median)} flushed appends a second.`,
+    `The machine was ${machine.cpu} with ${machine.memory_gib} GiB and Linux ${machine.kernel}. Its
+disk did ${formatRange(syncs) || format(syncs.median)} flushed appends a second.`,
   ];
 }
 

@@ -29,6 +29,6 @@ export function readmeFigures(results: Results): string {
   return `${table(head, rows)}
 
 With many requests in flight on a few connections, the five nodes sustained
-**${format(sustainedRate(results.sustained))} operations a second** with a p99 under ${P99_MS_MAX} ms.
-When the leader was killed, the median outage was ${format(outageMs)} ms.`;
+**${format(sustainedRate(results.sustained))} operations a second** with a p99 under ${P99_MS_MAX}
+ms. When the leader was killed, the median outage was ${format(outageMs)} ms.`;
 }
