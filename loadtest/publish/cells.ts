@@ -1,4 +1,4 @@
-/** Formats measures for the Benchmarks page. */
+/** Formats measures and paragraphs for the Benchmarks page. */
 import { format, formatRange, type Spread } from '../reports/spread.js';
 import { measureOf, type RunResult } from './results.js';
 
@@ -14,4 +14,14 @@ export function cell(run: RunResult, name: string): string {
 
 export function median(run: RunResult, name: string): string {
   return format(measureOf(run, name).median);
+}
+
+export function seconds(run: RunResult, name: string): string {
+  return `${format(measureOf(run, name).median / 1_000)} s`;
+}
+
+/** Wraps prose at 120 columns. Headings, tables, lists, images and code stay as they are. */
+export function reflow(paragraph: string): string {
+  if (/^([#|!]|```)|^- /m.test(paragraph)) return paragraph;
+  return paragraph.replaceAll('\n', ' ').replace(/(?=.{121})(.{1,120}) /g, '$1\n');
 }

@@ -57,7 +57,8 @@ operation waits for one disk flush on a majority. Between real machines, add two
 trips: one to the leader, and one from it to the followers.`,
     ...compared(groupsOf(results, 1)),
     `Under load, the leader collects operations into batches, so each one waits longer. Here the
-load generator sends at a fixed rate for a few seconds.`,
+load generator sends at a fixed rate for a few seconds. That shows what a burst gets, and not
+[what the nodes can sustain](#100000-operations-a-second).`,
     '![The median and p99 latency of an acquire at each offered rate](images/latency.svg)',
     table(['operations offered a second', 'median acquire, ms', 'p99, ms'], curve),
   ];
@@ -84,6 +85,7 @@ export function throughputSection(results: Results): string[] {
   return [
     '## Throughput',
     `${MANY_CALLERS} callers share one client, and each acquires and releases a lock of its own.
+Over HTTP, each has its own connection.
 Judge etcd by the Go client, which its own makers wrote. Its libraries for Node and Python also
 create a lease for each lock, so they do more work than etcd needs.`,
     `![Operations a second of each client with ${MANY_CALLERS} callers](images/clients.svg)`,

@@ -3,7 +3,7 @@ import { table } from '../../test/docs/generate/markdown-table.js';
 import { CONNECTION_COUNTS } from '../profiles/run-connections.js';
 import { curveMeasure } from '../reports/measures.js';
 import { format } from '../reports/spread.js';
-import { cell, median } from './cells.js';
+import { cell, median, seconds } from './cells.js';
 import { FLUSH_DELAYS_MS, SLOW_DISK_RATES } from './plan.js';
 import type { Results } from './results.js';
 import {
@@ -60,7 +60,8 @@ export function securitySection({ runs: { security: run } }: Results): string[] 
   ];
   return [
     '## TLS and authentication',
-    'The load generator keeps 2,048 requests in flight, and the three clusters take turns.',
+    `The load generator keeps 2,048 requests in flight. All three clusters run at once and take
+turns under the load, so compare these rates only with each other.`,
     table(
       ['cluster', 'operations/s', 'relative rate', 'median, ms'],
       [
@@ -109,9 +110,8 @@ outage is the longest time without an acknowledged operation around a kill. Its 
 ${median(failover, 'outage_p50_ms')} ms, and the longest was ${median(failover, 'outage_max_ms')}
 ms. The [election timers](operations/network.md#timers) had their defaults. A killed process closes
 its connections at once. A frozen leader or a cut network does not, and was not measured.`,
-    `With a million leases, a killed node served again ${median(snapshot, 'restart_ms')} ms after
-its start. When all five were killed, they served again after ${median(snapshot, 'restart_all_ms')}
-ms.`,
+    `With a million leases, a killed node served again ${seconds(snapshot, 'restart_ms')} after
+its start. When all five were killed, that took ${seconds(snapshot, 'restart_all_ms')}.`,
   ];
 }
 

@@ -2,6 +2,7 @@
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { GENERATED_MARK } from '../../test/docs/generate/marks.js';
 import { format, formatRange, spreadOf } from '../reports/spread.js';
+import { reflow } from './cells.js';
 import { latencySection, throughputSection } from './client-sections.js';
 import {
   designRateSection,
@@ -25,8 +26,8 @@ did the five servers of each other service. Nothing was measured across a networ
 speed drifts by up to a factor of two, so trust comparisons for one client more than absolute
 figures: those services took turns in the same run.`,
     `An *operation* is one acquire or one release, so a lock costs two. Holdfast acknowledges each
-only after a majority has flushed it to disk. A figure is the median of several rounds on new
-servers, and brackets hold their range.`,
+only after a majority has flushed it to disk. A figure is the median of the rounds that
+[its command](#measure-it-yourself) names, each on new servers. Brackets hold their range.`,
   ];
 }
 
@@ -39,12 +40,16 @@ function servicesSection({ runs, node_flags: flags }: Results): string[] {
     table(
       ['service', 'settings', 'an acknowledged lock is'],
       [
-        ['Holdfast', `five nodes as \`npm start\` runs them: \`${flags}\``, 'on three disks'],
-        [versionOf('etcd'), 'five members with their defaults', 'on three disks'],
+        [
+          'Holdfast',
+          `five nodes with an unlimited history, and \`${flags}\` as in \`npm start\``,
+          'flushed by three servers',
+        ],
+        [versionOf('etcd'), 'five members with their defaults', 'flushed by three servers'],
         [
           `Redlock with fsync, on ${redis}`,
           'five servers with `appendonly yes`, `appendfsync always` and `save ""`',
-          'on three disks',
+          'flushed by three servers',
         ],
         ['Redlock with Redis’s defaults', 'five servers without an append-only file', 'in memory'],
       ],
@@ -90,5 +95,6 @@ export function benchmarksPage(results: Results): string {
     servicesSection,
     methodSection,
   ];
-  return `${GENERATED_MARK}\n${sections.flatMap((section) => section(results)).join('\n\n')}\n`;
+  const paragraphs = sections.flatMap((section) => section(results)).map(reflow);
+  return `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`;
 }

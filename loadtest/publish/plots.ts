@@ -69,7 +69,7 @@ export function latencyPlot({ runs }: Results): string {
     parts.push(...dots.map((dot) => element('circle', { ...dot, r: 3.5, fill: colour })));
     parts.push(label(right + 10, (dots.at(-1)?.cy ?? 0) + 4, 'start', name, colour));
   }
-  return image('Latency of an acquire: five durable nodes on two cores', bottom + 60, parts);
+  return image('Latency of an acquire, during a few seconds at each rate', bottom + 60, parts);
 }
 
 export function clientsPlot(results: Results): string {

@@ -2,9 +2,10 @@
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { MANY_CALLERS } from '../languages/plan.js';
 import { format } from '../reports/spread.js';
+import { reflow } from './cells.js';
 import { type Figures, type Group, groupsOf } from './comparison.js';
 import { measureOf, type Results } from './results.js';
-import { P99_MS_MAX, sustainedRate } from './sustained.js';
+import { DESIGN_RATE, P99_MS_MAX, sustainedRate } from './sustained.js';
 
 function rowsOf(alone: Group, busy: Group): string[][] {
   return alone.others.flatMap((other, at) => {
@@ -26,9 +27,11 @@ export function readmeFigures(results: Results): string {
     `operations a second of ${MANY_CALLERS} callers, Holdfast / other`,
   ];
   const outageMs = measureOf(results.runs.failover, 'outage_p50_ms').median;
-  return `${table(head, rows)}
-
-With many requests in flight on a few connections, the five nodes sustained
-**${format(sustainedRate(results.sustained))} operations a second** with a p99 under ${P99_MS_MAX}
-ms. When the leader was killed, the median outage was ${format(outageMs)} ms.`;
+  const reached = sustainedRate(results.sustained);
+  const design = `Holdfast is designed for ${format(DESIGN_RATE)}, and did not sustain that here. `;
+  const summary = `With many requests in flight on a few connections, the five nodes sustained
+**${format(reached)} operations a second** for a minute with a p99 under ${P99_MS_MAX} ms.
+${reached < DESIGN_RATE ? design : ''}When the leader was killed, the median outage was
+${format(outageMs)} ms.`;
+  return `${table(head, rows)}\n\n${reflow(summary)}`;
 }

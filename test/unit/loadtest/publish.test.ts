@@ -49,9 +49,11 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   t.match(page, '- TypeScript: Redlock with Redis’s defaults has 2 times Holdfast’s rate.');
   t.notMatch(page, '- Go: etcd has');
   t.match(page, '| Go | **Holdfast** | 2 | 9 | 3,840 |', 'a lock is two operations');
-  t.match(page, 'and did not sustain that here');
-  for (const text of [page, files.get('README.md')])
-    t.match(text, '**60,000 operations a second**');
+  for (const text of [page, files.get('README.md')]) {
+    const line = text?.replaceAll('\n', ' ');
+    t.match(line, '**60,000 operations a second**');
+    t.match(line, 'and did not sustain that here');
+  }
   t.match(files.get('README.md'), '| Go | etcd | 2 ms / 3 ms | 3,840 / 2,560 |');
 });
 
