@@ -18,6 +18,18 @@ const ESTIMATED =
   ' Events from before feature level 10 have no time of day, so theirs is estimated (≈). It is ' +
   'too late by the length of every outage since.';
 
+/** The audited reads that the page makes. A backup, scrub or transfer is a `read` event too. */
+const PAGE_READS = new Set([
+  'audit',
+  'clients',
+  'disabled_names',
+  'inventory',
+  'policies',
+  'principals',
+  'quotas',
+  'roles',
+]);
+
 /** The person or client that asked, and its principal. */
 function whoOf(event: AuditJson, clientName?: string | null): string {
   const { asked_by: askedBy, actor_name: principal, session_id: session } = event;
@@ -41,8 +53,8 @@ function isMatch(event: AuditJson, text: string): boolean {
 }
 
 /** The page's own requests are audited like any other, and would crowd out everything else. */
-function isOwnRead({ type, actor_name: actor }: AuditJson, caller: Caller): boolean {
-  return type === 'read' && actor === caller.principal;
+function isOwnRead({ type, command, actor_name: actor }: AuditJson, caller: Caller): boolean {
+  return type === 'read' && actor === caller.principal && PAGE_READS.has(command ?? '');
 }
 
 function Row(shown: { event: AuditJson; offsetMs: number; clients: ClientNames }) {
@@ -72,7 +84,7 @@ export function Audit({ caller, address, clockOffsetMs, clients, scope: { shard 
   const mayRead = allowsSome(caller, 'audit');
   const hidesReads = caller.auth_enabled && reads === '';
   const isShown = (event: AuditJson): boolean =>
-    !(hidesReads && isOwnRead(event, caller)) && isMatch(event, q);
+    q === '' ? !(hidesReads && isOwnRead(event, caller)) : isMatch(event, q);
   const polled = usePolled(
     mayRead ? JSON.stringify([q, to, reads]) : null,
     () => readAuditPage(shard, last, isShown),

@@ -103,6 +103,36 @@ t.test('the audit log has dates, and shows the reader’s own reads on request',
   await reads.locator('[data-label=by]').getByText('admin').first().waitFor();
 });
 
+t.test('only what the page itself reads is hidden, and a search hides nothing', async (t) => {
+  const tabs = {
+    locks: 'search/locks',
+    sessions: 'admin/sessions',
+    limits: 'quotas',
+    access: 'auth/roles',
+    shards: 'shards/sync',
+  };
+  for (const [tab, route] of Object.entries(tabs)) {
+    await Promise.all([page.waitForResponse(`**/v1/${route}*`), page.goto(`${httpUrl}/#/${tab}`)]);
+  }
+  const headers = { authorization: `Bearer ${rootToken}`, 'content-type': 'application/json' };
+  const scrub = await fetch(`${httpUrl}/v1/cluster/scrub`, { method: 'POST', headers, body: '{}' });
+  t.ok(scrub.ok, await scrub.text());
+  const reads = page.locator('#audit tbody tr:has(.badge:text-is("read"))');
+  const own = reads.filter({ has: page.locator('[data-label=by]', { hasText: 'admin' }) });
+  await page.goto(`${httpUrl}/#/audit?reads=all`);
+  await own.getByText('scrub-now').waitFor();
+  await page.getByRole('link', { name: 'Hide my reads' }).click();
+  await page.locator('#audit[aria-busy=false]').waitFor();
+  await own.getByText('audit').first().waitFor({ state: 'detached' });
+  const operations = await own.locator('td:last-child').allInnerTexts();
+  t.strictSame(
+    operations.map((text) => text.split(' ')[0]),
+    ['scrub-now'],
+  );
+  await page.locator('#search').fill('audit');
+  await own.getByText('audit').first().waitFor();
+});
+
 t.test('a logout forgets the charts', async (t) => {
   await page.getByText('log out').click();
   await page.locator('#login').waitFor();
