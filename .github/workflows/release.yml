@@ -49,6 +49,7 @@ jobs:
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
           node-version: 24.16.0
+      - run: node src/tools/publish.mjs try-image
       - run: node src/tools/publish.mjs build
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
@@ -57,6 +58,7 @@ jobs:
           if-no-files-found: error
           overwrite: true
 
+  # The other jobs wait for this one, which refuses a version that another commit has published.
   npm:
     needs: build
     runs-on: ubuntu-24.04
@@ -83,7 +85,7 @@ jobs:
           NPM_CONFIG_PROVENANCE: ${{ !github.event.repository.private }}
 
   pypi:
-    needs: build
+    needs: npm
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: pypi
@@ -100,7 +102,7 @@ jobs:
           skip-existing: true
 
   go:
-    needs: build
+    needs: npm
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -121,7 +123,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
 
   image:
-    needs: build
+    needs: npm
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -13,6 +13,7 @@ FROM node:24.19.0-bookworm-slim
 COPY --from=build /opt/holdfast /opt/holdfast
 # The command's help names pages of the manual.
 COPY docs /opt/holdfast/docs
+COPY LICENSE /opt/holdfast/
 RUN apt-get update \
  && apt-get install -y --no-install-recommends 'tini=0.19.0-*' \
  && rm -rf /var/lib/apt/lists/*

@@ -5,10 +5,10 @@
 
 import path from 'node:path';
 import { checkRelease, ReleaseError } from './publish/settings.mjs';
-import { build, github, go, image, npm } from './publish/steps.mjs';
+import { build, github, go, image, npm, tryImage } from './publish/steps.mjs';
 
 /** @type {Record<string, (directory: string) => void>} */
-const STEPS = { check: checkRelease, build, npm, go, image, github };
+const STEPS = { check: checkRelease, build, 'try-image': tryImage, npm, go, image, github };
 
 const [step = '', directory = 'dist-release', ...rest] = process.argv.slice(2);
 if (!Object.hasOwn(STEPS, step) || rest.length > 0) {

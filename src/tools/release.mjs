@@ -2,7 +2,8 @@
  * `npm run release [DIRECTORY]`: writes the two npm tarballs, a server archive for this machine's
  * architecture, the packages for Python and Go, and their checksums. The default directory is
  * dist-release/. It also takes the flags of pack-languages.mjs. `--npm-name` and
- * `--npm-client-name` rename the npm packages, and `--source-url` names their git repository.
+ * `--npm-client-name` rename the npm packages. `--source-url` and `--source-commit` name their git
+ * repository and commit.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -13,7 +14,12 @@ import { packLanguages, readArguments } from './pack-languages.mjs';
 import * as packages from './packages.mjs';
 import { installMissing, readJson } from './project.mjs';
 
-const { output, goModule, flags } = readArguments(['npm-name', 'npm-client-name', 'source-url']);
+const { output, goModule, flags } = readArguments([
+  'npm-name',
+  'npm-client-name',
+  'source-url',
+  'source-commit',
+]);
 /** The module ABI of Node 20, the oldest supported version. */
 const ABI_MIN = 115;
 
@@ -49,6 +55,7 @@ function setNames(directory, name) {
   // npm accepts a statement of provenance only from the repository that the package names.
   const url = flags['source-url']?.replace(/(\.git)?$/, '.git');
   if (url) manifest.repository = { type: 'git', url: `git+${url}` };
+  manifest.gitHead = flags['source-commit'];
   fs.writeFileSync(file, JSON.stringify(manifest, null, 2));
 }
 

@@ -29,6 +29,7 @@ const VARIABLES = {
   NPM_TOKEN: { form: ANY, is: 'the repository secret that may publish both npm packages' },
   NPM_REGISTRY: { form: /^https?:\/\/\S+\/$/, is: 'the URL of the registry, with a final slash' },
   GITHUB_REF_NAME: { form: ANY, is: 'the tag that is released' },
+  GITHUB_SHA: { form: /^[\da-f]{40,64}$/, is: 'the commit that is released' },
   GITHUB_SERVER_URL: { form: /^https:\/\/[^/\s]+$/, is: 'the https URL of the git host' },
   GITHUB_REPOSITORY: { form: /^[\w.-]+\/[\w.-]+$/, is: 'the repository, as OWNER/REPOSITORY' },
   GITHUB_ACTOR: { form: ANY, is: 'the user who logs in to the container registry' },

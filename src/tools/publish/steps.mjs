@@ -52,13 +52,14 @@ function checkedFiles(directory) {
 
 /** @param {string} directory receives the files, and in pypi/ a copy of those for PyPI */
 export function build(directory) {
-  const names = need('NPM_PACKAGE', 'NPM_CLIENT_PACKAGE', 'PYPI_PROJECT');
+  const names = need('NPM_PACKAGE', 'NPM_CLIENT_PACKAGE', 'PYPI_PROJECT', 'GITHUB_SHA');
   const { url, name } = repository();
   const flags = [
     `--npm-name=${names.NPM_PACKAGE}`,
     `--npm-client-name=${names.NPM_CLIENT_PACKAGE}`,
     `--python-name=${names.PYPI_PROJECT}`,
     `--source-url=${url}`,
+    `--source-commit=${names.GITHUB_SHA}`,
     `--go-repository=${name}`,
     `--go-directory=${GO_DIRECTORY}`,
   ];
@@ -72,9 +73,15 @@ export function build(directory) {
   }
 }
 
-/** @param {string} directory */
+/**
+ * This step publishes first, and fails if the tag has moved since. So all parts of a version come
+ * from one commit.
+ *
+ * @param {string} directory
+ */
 export function npm(directory) {
-  const { NPM_REGISTRY: registry } = need('NPM_REGISTRY', 'NPM_TOKEN');
+  const given = need('NPM_REGISTRY', 'NPM_TOKEN', 'NPM_PACKAGE', 'NPM_CLIENT_PACKAGE');
+  const registry = given.NPM_REGISTRY;
   // This file replaces the user's own, so no other token or registry of a scope applies.
   const cwd = temporaryDirectory();
   const config = path.join(cwd, 'npmrc');
@@ -83,6 +90,9 @@ export function npm(directory) {
   for (const file of checkedFiles(directory).filter((name) => name.endsWith('.tgz'))) {
     const tarball = path.join(directory, file);
     const own = JSON.parse(run(['tar', '-xzOf', tarball, 'package/package.json']));
+    if (![given.NPM_PACKAGE, given.NPM_CLIENT_PACKAGE].includes(own.name)) {
+      throw new ReleaseError(`${file} was built as ${own.name}; to rename it, run all jobs again`);
+    }
     const wanted = `${own.name}@${version}`;
     const view = ['npm', 'view', wanted, '--json', '--loglevel=silent', ...flags];
     const found = JSON.parse(attempt(view, { cwd }).output || 'null');
@@ -91,10 +101,12 @@ export function npm(directory) {
       console.log(`published ${wanted}`);
     } else if (found.error) {
       throw new ReleaseError(`${wanted} could not be looked up: ${found.error.summary}`);
-    } else if (found.repository?.url === own.repository?.url) {
-      console.log(`${wanted} is already published`);
-    } else {
+    } else if (found.repository?.url !== own.repository?.url) {
       throw new ReleaseError(`${wanted} belongs to another project; choose another name`);
+    } else if (found.gitHead !== own.gitHead) {
+      throw new ReleaseError(`${wanted} was published from another commit; release a new version`);
+    } else {
+      console.log(`${wanted} is already published`);
     }
   }
 }
@@ -138,6 +150,22 @@ export function go(directory) {
   console.log(`published ${wanted}`);
 }
 
+/** @param {string} name Throws unless the image builds, and its command runs. */
+function buildImage(name) {
+  // The label connects the image to the repository, whose workflows may then write to it.
+  const label = `--label=org.opencontainers.image.source=${repository().url}`;
+  run(['docker', 'build', '--file=docs/deploy/Dockerfile', label, `--tag=${name}`, '.'], {
+    cwd: root,
+  });
+  const printed = run(['docker', 'run', '--rm', name, '--version']);
+  if (printed !== version) throw new ReleaseError(`the image has the version ${printed}`);
+}
+
+/** Finds a fault of the image before any part of the release is published. */
+export function tryImage() {
+  buildImage('holdfast:trial');
+}
+
 export function image() {
   const given = need('GITHUB_REPOSITORY', 'GITHUB_ACTOR', 'GH_TOKEN');
   const name = `ghcr.io/${given.GITHUB_REPOSITORY.toLowerCase()}:${version}`;
@@ -147,13 +175,7 @@ export function image() {
     console.log(`${name} is already published`);
     return;
   }
-  // The label connects the image to the repository, whose workflows may then write to it.
-  const label = `--label=org.opencontainers.image.source=${repository().url}`;
-  run(['docker', 'build', '--file=docs/deploy/Dockerfile', label, `--tag=${name}`, '.'], {
-    cwd: root,
-  });
-  const printed = run(['docker', 'run', '--rm', name, '--version']);
-  if (printed !== version) throw new ReleaseError(`the image has the version ${printed}`);
+  buildImage(name);
   run(['docker', 'push', name]);
   console.log(`published ${name}`);
 }

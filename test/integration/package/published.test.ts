@@ -61,6 +61,7 @@ const SETTINGS = {
   GITHUB_SERVER_URL: 'https://example.test',
   GITHUB_REPOSITORY: 'owner/locks.git',
   GITHUB_ACTOR: 'owner',
+  GITHUB_SHA: 'a'.repeat(40),
   GH_TOKEN: 'job-secret',
 };
 
@@ -86,6 +87,9 @@ t.test('npm is completed by a second run, which publishes nothing twice', async 
   t.strictSame([...registry.packages.keys()], ['holdfast']);
   registry.allowed.add(NAMES.NPM_CLIENT_PACKAGE);
   t.match(await step('npm'), /^holdfast@\S+ is already published\npublished @owner/);
+  await t.rejects(step('npm', { NPM_PACKAGE: 'other' }), /built as holdfast.*run all jobs/);
+  registry.packages.get('holdfast')!.versions[version]!.gitHead = 'b'.repeat(40);
+  await t.rejects(step('npm'), /was published from another commit; release a new version/);
   registry.packages.get('holdfast')!.versions[version]!.repository = { url: 'git+file:///other' };
   await t.rejects(step('npm'), /holdfast@\S+ belongs to another project/);
 });
@@ -159,7 +163,10 @@ t.test('an image is pushed only if it is new and prints the version', async (t) 
   const docker = (printed: string) => `manifest*) exit 1;; run*) echo ${printed};;`;
   const calls = await callsOf('image', 'docker', docker(version));
   t.equal(calls.at(-1), `push ghcr.io/owner/locks.git:${version}`);
-  await t.rejects(callsOf('image', 'docker', docker('0.0.1')), /the image has the version 0.0.1/);
+  for (const name of ['try-image', 'image']) {
+    await t.rejects(callsOf(name, 'docker', docker('0.0.1')), /the image has the version 0.0.1/);
+  }
+  t.match((await callsOf('try-image', 'docker', docker(version))).join(), /^build \S+,run --rm$/);
   t.strictSame(await callsOf('image', 'docker', ''), ['login ghcr.io', 'manifest inspect']);
 });
 

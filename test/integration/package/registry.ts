@@ -6,7 +6,10 @@ import { json } from 'node:stream/consumers';
 import type { Test } from 'tap';
 
 interface Packument {
-  readonly versions: Record<string, { repository?: object; dist: { tarball: string } }>;
+  readonly versions: Record<
+    string,
+    { repository?: object; gitHead?: string; dist: { tarball: string } }
+  >;
   readonly _attachments: Record<string, { data: string }>;
 }
 
