@@ -110,6 +110,8 @@ outage is the longest time without an acknowledged operation around a kill. Its 
 ${median(failover, 'outage_p50_ms')} ms, and the longest was ${median(failover, 'outage_max_ms')}
 ms. The [election timers](operations/network.md#timers) had their defaults. A killed process closes
 its connections at once. A frozen leader or a cut network does not, and was not measured.`,
+    `That is the cluster’s own outage, because the load generator retries every few milliseconds.
+The clients back off between attempts, which can add up to half a second.`,
     `With a million leases, a killed node served again ${seconds(snapshot, 'restart_ms')} after
 its start. When all five were killed, that took ${seconds(snapshot, 'restart_all_ms')}.`,
   ];

@@ -31,7 +31,7 @@ export function readmeFigures(results: Results): string {
   const design = `Holdfast is designed for ${format(DESIGN_RATE)}, and did not sustain that here. `;
   const summary = `With many requests in flight on a few connections, the five nodes sustained
 **${format(reached)} operations a second** for a minute with a p99 under ${P99_MS_MAX} ms.
-${reached < DESIGN_RATE ? design : ''}When the leader was killed, the median outage was
-${format(outageMs)} ms.`;
+${reached < DESIGN_RATE ? design : ''}When the leader was killed, the cluster
+served again after a median of ${format(outageMs)} ms, to which a client adds its backoff.`;
   return `${table(head, rows)}\n\n${reflow(summary)}`;
 }
