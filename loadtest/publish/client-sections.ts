@@ -58,7 +58,8 @@ trips: one to the leader, and one from it to the followers.`,
     ...compared(groupsOf(results, 1)),
     `Under load, the leader collects operations into batches, so each one waits longer. Here the
 load generator sends at a fixed rate for a few seconds. That shows what a burst gets, and not
-[what the nodes can sustain](#100000-operations-a-second).`,
+[what the nodes can sustain](#100000-operations-a-second). In so short a run, one stall of the
+machine decides the p99, so its range is wide.`,
     '![The median and p99 latency of an acquire at each offered rate](images/latency.svg)',
     table(['operations offered a second', 'median acquire, ms', 'p99, ms'], curve),
   ];
@@ -91,7 +92,8 @@ create a lease for each lock, so they do more work than etcd needs.`,
     `![Operations a second of each client with ${MANY_CALLERS} callers](images/clients.svg)`,
     ...compared(groupsOf(results, MANY_CALLERS)),
     `With ${format(PIPELINED)} requests in flight, more operations share each flush. The load
-generators speak each service’s protocol without a library, so they show what the servers can do.`,
+generators speak each service’s protocol without a library, so they show what the servers can do
+for a few seconds.`,
     ...compared(pipelinedGroups(results)),
     `Callers that all want the same lock cannot share a flush, because each hand-over is one commit.
 One lock with 1,000 waiters changed hands ${cell(results.runs.hot, 'hand_overs_per_second')} times a

@@ -87,7 +87,8 @@ export function slowDiskSection({ runs }: Results): string[] {
   return [
     '## Slow disks',
     `A network volume flushes more slowly than this machine’s disk. To imitate one, these runs delay
-every flush of every node. Compare them with the same rates under [Latency](#latency).`,
+every flush of every node. Compare their medians with those of the same rates under
+[Latency](#latency). The p99 of these short runs is too noisy to compare.`,
     table(['added to each flush', ...head], rows),
   ];
 }
@@ -119,9 +120,9 @@ its start. When all five were killed, that took ${seconds(snapshot, 'restart_all
 
 export function memorySection({ runs: { connections, snapshot } }: Results): string[] {
   const rows = [
-    ['the leader after a warm-up under load', median(connections, 'leader_mib_before')],
+    ['the leader after a warm-up with eight connections', median(connections, 'leader_mib_before')],
     ...CONNECTION_COUNTS.map((count) => [
-      `the same with ${format(count)} busy connections`,
+      `the leader later, with ${format(count)} busy connections`,
       median(connections, `leader_mib_at_${count}`),
     ]),
     ['the peak of any node while it takes a million leases', median(snapshot, 'holding_mib')],
@@ -130,8 +131,8 @@ export function memorySection({ runs: { connections, snapshot } }: Results): str
   return [
     '## Memory',
     `Every node holds all locks in memory. The leader’s figures leave out the mapped pages of the
-log, and the peaks include them. [Capacity](operations/capacity.md#memory-per-node) explains how to
-set a node’s limit.`,
+log, and move with its garbage collector. The peaks include those pages.
+[Capacity](operations/capacity.md#memory-per-node) explains how to set a node’s limit.`,
     table(['state', 'resident memory, MiB'], rows),
   ];
 }

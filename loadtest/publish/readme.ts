@@ -2,7 +2,7 @@
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { MANY_CALLERS } from '../languages/plan.js';
 import { format } from '../reports/spread.js';
-import { reflow } from './cells.js';
+import { median, reflow } from './cells.js';
 import { type Figures, type Group, groupsOf } from './comparison.js';
 import { measureOf, type Results } from './results.js';
 import { DESIGN_RATE, P99_MS_MAX, sustainedRate } from './sustained.js';
@@ -31,7 +31,9 @@ export function readmeFigures(results: Results): string {
   const design = `Holdfast is designed for ${format(DESIGN_RATE)}, and did not sustain that here. `;
   const summary = `With many requests in flight on a few connections, the five nodes sustained
 **${format(reached)} operations a second** for a minute with a p99 under ${P99_MS_MAX} ms.
-${reached < DESIGN_RATE ? design : ''}When the leader was killed, the cluster
-served again after a median of ${format(outageMs)} ms, to which a client adds its backoff.`;
+${reached < DESIGN_RATE ? design : ''}With one request at a time on each of 1,000 connections,
+they did ${median(results.runs.connections, 'ops_per_second_at_1000')}. When the leader was killed,
+the cluster served again after a median of ${format(outageMs)} ms, to which a client adds its
+backoff.`;
   return `${table(head, rows)}\n\n${reflow(summary)}`;
 }
