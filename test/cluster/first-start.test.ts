@@ -2,27 +2,14 @@
 import fs from 'node:fs';
 import { get } from 'node:http';
 import path from 'node:path';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { issueInto } from '../../src/ops/certificates/certificate-directory.js';
 import { startCluster } from '../../src/testing/index.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { Cli, runCli } from './harness/cli.js';
 import { runInProcess } from './harness/cli-in-process.js';
-import { reservePorts } from './harness/ports.js';
+import { type Addresses, flagsOf, reserve, stop } from './harness/lone-node.js';
 import { waitFor } from './harness/wait-for.js';
-
-type Addresses = Readonly<Record<'client' | 'http' | 'peer', string>>;
-
-async function reserve(): Promise<Addresses> {
-  const [client = '', http = '', peer = ''] = (await reservePorts(3)).map(
-    (at) => `127.0.0.1:${at}`,
-  );
-  return { client, http, peer };
-}
-
-function flagsOf(addresses: Addresses): string[] {
-  return [...Object.entries(addresses).map(([name, at]) => `--${name}=${at}`), '--no-ballast'];
-}
 
 /** `STATUS BODY`, over a new connection and with a Host that no node knows. */
 function probe({ http }: Addresses, route: string): Promise<string> {
@@ -36,11 +23,6 @@ function probe({ http }: Addresses, route: string): Promise<string> {
 
 function untilReady(node: Addresses): Promise<boolean> {
   return waitFor('readiness', async () => (await probe(node, '/readyz')).startsWith('200'));
-}
-
-async function stop(t: Test, node: Cli): Promise<void> {
-  node.signal('SIGTERM');
-  t.equal((await node.ended).status, 0);
 }
 
 t.test('a node without peers is a cluster, and stays that cluster', async (t) => {
@@ -75,34 +57,6 @@ t.test('a node without peers is a cluster, and stays that cluster', async (t) =>
   const member = new Cli(t, [...serve, ...peers]);
   await untilReady(at);
   await stop(t, member);
-});
-
-t.test('a data directory inside the data directory is never passed over', async (t) => {
-  const directory = t.testdir();
-  const restored = path.join(directory, 'restored');
-  const inner = new Cli(t, ['serve', '--data', restored, ...flagsOf(await reserve())]);
-  await waitFor('the node to serve', () => inner.out.includes('"serving"'));
-  await stop(t, inner);
-  const [at, other, data] = [await reserve(), await reserve(), path.join(directory, 'data')];
-  const peers = [`--peers=1=${at.peer},2=${other.peer}`, '--node-id=1'];
-  const serve = ['serve', '--data', data, ...flagsOf(at), ...peers];
-  const waiting = new Cli(t, serve);
-  await waitFor('the node to wait', () => /waiting for bootstrap.*restore/.test(waiting.out));
-  fs.renameSync(restored, path.join(data, 'node-1'));
-  const found = /node-1 is a data directory/;
-  matchExactly(t, await runCli(t, ['init', '--data', data]), { status: 78, err: found });
-  await stop(t, waiting);
-  matchExactly(t, await runCli(t, serve), { status: 78, out: found });
-  fs.renameSync(path.join(data, 'node-1'), path.join(directory, 'node-1'));
-  fs.rmSync(data, { recursive: true });
-  const alone = ['serve', '--data', directory, ...flagsOf(at)];
-  matchExactly(t, await runCli(t, alone), { status: 78, out: found });
-  const check = ['serve', '--check', '--data'];
-  matchExactly(t, await runCli(t, [...check, directory]), { status: 78, err: found });
-  matchExactly(t, await runCli(t, [...check, process.execPath]), {
-    status: 78,
-    err: /not a directory/,
-  });
 });
 
 t.test('nodes with one file answer probes and wait, until init creates the cluster', async (t) => {

@@ -8,7 +8,8 @@ const tsc = (project) =>
 
 export const CHECKS = {
   build: node('src/tools/prepare.mjs'),
-  types: tsc('tsconfig.json'),
+  // The build checks src with tsc. The native compiler adds the tests in a fraction of its time.
+  types: node('node_modules/@typescript/native-preview/bin/tsgo', '-p', '.', '--pretty', 'false'),
   'types-core': tsc('src/core/tsconfig.json'),
   'types-tools': tsc('src/tools/tsconfig.json'),
   lint: node(

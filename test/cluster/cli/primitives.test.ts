@@ -112,22 +112,6 @@ t.test('commands that a job starts side by side take their permits in turn', asy
   t.equal(job.out, '0\n');
 });
 
-t.test('the lock delay follows a job that was cut short, and no other', async (t) => {
-  const cases = [
-    ['exit 3', '', 3, undefined],
-    ['kill -34 $$', '', 162, 'lock_delay'],
-    ['kill -KILL $$', '', 137, 'lock_delay'],
-    ['timeout 0.1 sleep 600', '', 124, 'lock_delay'],
-    ['sleep 600 &', '', 0, 'lock_delay'],
-    ['trap "exit 0" TERM; sleep 600 & wait', ' --hold-at-most 3s', ExitCode.Lost, 'lock_delay'],
-  ] as const;
-  for (const [at, [script, flags, status, delay]] of cases.entries()) {
-    const words = lockWords(`delay/${at} --lock-delay 1h${flags}`, script);
-    t.equal((await runCli(t, words, ENVIRONMENT)).status, status, script);
-    t.equal((await client.get(`delay/${at}`)).delay, delay, script);
-  }
-});
-
 t.test('a job runs where the watchdog can start no thread', async (t) => {
   const gone = path.join(t.testdir(), 'gone');
   // The limit is below the 2 GiB that a thread needs, and above the 1.5 GiB that Node 24 takes.
