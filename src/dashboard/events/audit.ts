@@ -52,7 +52,7 @@ function isMatch(event: AuditJson, text: string): boolean {
   return texts.some((each) => each.toLowerCase().includes(text.toLowerCase()));
 }
 
-/** The page's own requests are audited like any other, and would crowd out everything else. */
+/** The page's own requests are audited like any other. If shown, they fill most of the list. */
 function isOwnRead({ type, command, actor_name: actor }: AuditJson, caller: Caller): boolean {
   return type === 'read' && actor === caller.principal && PAGE_READS.has(command ?? '');
 }
