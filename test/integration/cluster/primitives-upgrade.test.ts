@@ -3,6 +3,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { type Client, connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
+import { readIdentity } from '../../../src/storage/scrub/state-check.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import {
@@ -138,10 +139,15 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
 
   t.comment('the older build refuses the newest level');
   await client.close();
+  await waitFor('the tail', () => readIdentity(cluster.dataDirectory(3)).state?.hasTail === true);
   await cluster.terminate(3);
   upgraded.delete(3);
   cluster.launchOnly(3);
-  t.equal(await cluster.ended(3), 'status 78');
+  t.equal(await cluster.ended(3), 'status 74');
+  t.match(cluster.output(3), 'the record has format 3, wanted 1');
+  upgraded.add(3);
+  await cluster.restart(3);
+  t.equal(await levels(), NEWEST, 'the new build still runs on that directory');
 }
 
 testWithOldBuild(t, 'from the released version', (t) => upgrade(t, RELEASED_COMMIT, 3));
