@@ -116,7 +116,7 @@ const SCRIPTS: readonly (readonly [string, string, string])[] = [
   ],
   [
     'the jobserver of make is inherited',
-    `printf 'top:\\n\\t+@locked a $(MAKE) -s x y 2>&1\\n' >Makefile
+    `printf 'top:\\n\\t+@locked a sh -c "$(MAKE) -s x y 2>&1"\\n' >Makefile
      printf 'x:\\n\\t@touch 1; timeout 60 await 2\\n' >>Makefile
      printf 'y:\\n\\t@touch 2; await 1\\n' >>Makefile; make -s -j2; echo $?`,
     '0\n',
