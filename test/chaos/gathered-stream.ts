@@ -69,8 +69,9 @@ export class GatheredStream {
   }
 }
 
-/** True when a node is away, or has installed a snapshot under its reader. */
+/** True when a node is away or slow, or has installed a snapshot under its reader. */
 export function isPassing(error: unknown): boolean {
   if (!(error instanceof HoldfastError)) return false;
-  return error.retryable || error.number === ErrorCode.Compacted;
+  const { retryable, number } = error;
+  return retryable || number === ErrorCode.DeadlinePassed || number === ErrorCode.Compacted;
 }

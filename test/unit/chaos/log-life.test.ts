@@ -1,10 +1,11 @@
 /** Each rule that `npm run chaos -- --log-life` adds is shown a fault. */
 
 import t from 'tap';
+import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import { createLogger } from '../../../src/observe/logger.js';
 import { discardDraft, type JobOptions } from '../../../src/server/disk/snapshot-jobs.js';
 import { DiskTimeline } from '../../chaos/disk-timeline.js';
-import { GatheredStream } from '../../chaos/gathered-stream.js';
+import { GatheredStream, isPassing } from '../../chaos/gathered-stream.js';
 import { checkLived, type Lived } from '../../chaos/log-life.js';
 
 function line(message: string, fields: object): string {
@@ -65,4 +66,9 @@ t.test('collected rows keep their gaps, and conflicts at a revision are found', 
   t.same([gathered.rows, gathered.verdict.problems], [[{ revision: 1 }, { revision: 3 }], []]);
   gathered.take(3, [{ revision: 1, name: 'a' }]);
   t.match(gathered.verdict.problems.join(), /node 3 tells/);
+});
+
+t.test('a read that times out is repeated, and one that is refused is not', async (t) => {
+  t.ok(isPassing(new HoldfastError(ErrorCode.DeadlinePassed)));
+  t.notOk(isPassing(new HoldfastError(ErrorCode.BadRequest)));
 });
