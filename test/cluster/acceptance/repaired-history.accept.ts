@@ -8,13 +8,13 @@ import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snap
 import { containing, matchExactly } from '../../repo/match-exactly.js';
 import { flipAt } from '../../unit/storage/scrub/scrub-fixture.js';
 import { Cluster } from '../harness/cluster.js';
+import { compact, NO_LOG_TAIL } from '../harness/compact.js';
 import { damageLog } from '../harness/damage.js';
-import { EntryDriver } from '../harness/entry-driver.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
 import { Runbook } from '../harness/runbook.js';
 import { acquireOperation } from './operations.js';
 
-const WORDS = ['--snapshot-entries', '200', '--log-tail-entries', '5', '--scrub-mib', '100'];
+const WORDS = [...NO_LOG_TAIL, '--scrub-mib', '100'];
 const VICTIM = 2;
 const ROUNDS = 4;
 
@@ -22,15 +22,13 @@ const cluster = await Cluster.start({ test: t, nodes: 3, nodeArguments: () => WO
 const directory = cluster.dataDirectory(VICTIM);
 const history = historyDirectory(directory);
 const caller = new LeaderCaller(cluster);
-const driver = await EntryDriver.open(cluster, 'entries');
 const acquire = (name: string) => caller.call(acquireOperation(name, name, 3_600_000));
 for (let round = 1; round <= ROUNDS; round += 1) {
   await acquire(`round/${round}`);
-  await driver.giveUntil('a snapshot', () => listSnapshots(history).length >= round);
+  await compact(cluster, [VICTIM]);
 }
 await acquire('the/last');
 caller.close();
-driver.close();
 // Its events leave memory: what it tells of the past comes from its disk.
 await cluster.restart(VICTIM);
 await cluster.leader();
