@@ -25,9 +25,10 @@ const LOCKS_EACH = 10;
 
 const port = parentPort as MessagePort;
 const { endpoints, credentials, client: file } = workerData as QuietOptions;
-const { connect }: typeof import('../../src/client/index.js') = await import(
-  file === null ? '../src/client/index.js' : pathToFileURL(file).href
-);
+const { connect }: typeof import('../../src/client/index.js') =
+  file === null
+    ? await import('../../src/client/index.js')
+    : await import(pathToFileURL(file).href);
 const secured = credentials && { tls: { ca: credentials.ca }, authToken: credentials.token };
 const client = await connect({ endpoints: [...endpoints], ...secured });
 const leases = [];
