@@ -11,17 +11,15 @@ import { CommandKind } from '../../../src/schema/commands.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
+import { beginSnapshot, NO_LOG_TAIL, replaceSnapshot } from '../harness/compact.js';
 import { EntryDriver } from '../harness/entry-driver.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
 import { buildNodeImage } from '../harness/node-image.js';
 import { waitFor } from '../harness/wait-for.js';
-import { noteMeasurement } from './measurements.js';
 import { acquireOperation, grantIn, renewOperation } from './operations.js';
 import { RawConnection } from './raw-connection.js';
 
 const TTL_MS = 3_600_000;
-const SNAPSHOT_ENTRIES = 60;
-const WORDS = ['--snapshot-entries', String(SNAPSHOT_ENTRIES), '--log-tail-entries', '5'];
 const TOKEN_BIT = 64;
 
 /** On SIGUSR2 the node flips a bit of the token of its first lease, and says so. */
@@ -45,7 +43,7 @@ const cluster = await Cluster.start({
   test: t,
   nodes: 3,
   nodeProgram: () => program,
-  nodeArguments: () => WORDS,
+  nodeArguments: () => NO_LOG_TAIL,
 });
 
 async function counterOf(nodeId: number, name: string): Promise<number> {
@@ -74,8 +72,7 @@ const sound = cluster.nodeIds.find((nodeId) => nodeId !== leader && nodeId !== v
 const caller = new LeaderCaller(cluster);
 const grant = grantIn(await caller.call(acquireOperation('flip', 'flip', TTL_MS)));
 const driver = await EntryDriver.open(cluster, 'entries');
-await driver.giveUntil('a snapshot', async () => (await counterOf(victim, 'snapshots_begun')) > 0);
-await waitFor('it to count', async () => (await counterOf(victim, 'snapshots_taken')) > 0);
+await replaceSnapshot(cluster, victim);
 // Asking for the digest has the lease hashed as it is before the flip.
 await cluster.settled();
 
@@ -107,24 +104,17 @@ t.test('the digests differ, and status says so', async (t) => {
 
 t.test('its next snapshot is discarded and its log kept, with an alarm', async (t) => {
   const index = await counterOf(victim, 'snapshot_index');
-  const base = await counterOf(victim, 'log_base_index');
-  const given = await driver.giveUntil(
-    'a draft to be judged',
-    async () => (await counterOf(victim, 'snapshots_discarded')) > 0,
-  );
-  noteMeasurement(t, 'entries from the wrong digest to the alarm, of 60', given);
+  await driver.give(1);
+  await beginSnapshot(cluster, victim);
+  await replaceSnapshot(cluster, sound);
+  await waitFor('the alarm', () => cluster.output(victim).includes('does not agree'));
   t.equal(await counterOf(victim, 'snapshot_index'), index, 'the one before counts');
-  t.equal(await counterOf(victim, 'log_base_index'), base, 'the log is kept');
+  t.ok((await counterOf(victim, 'log_base_index')) <= index, 'the log after it is kept');
   t.equal(await counterOf(sound, 'snapshots_discarded'), 0, 'of the others none');
   const line = cluster.output(victim).match(/^.*does not agree with the live state.*$/m)?.[0];
   matchExactly(t, JSON.parse(line ?? '{}'), { level: 'error', node: victim });
   const metrics = await (await fetch(`${cluster.httpUrl(victim)}/metrics`)).text();
-  // The entries that came while one draft was made may have brought on the next.
-  t.match(
-    metrics,
-    /^holdfast_snapshots_discarded_total(\{[^}]*\})? [1-9]/m,
-    'what the alert is on',
-  );
+  t.match(metrics, /^holdfast_snapshots_discarded_total(\{[^}]*\})? 1$/m, 'what the alert is on');
   t.ok(cluster.runningIds.includes(victim), 'the node serves on');
 });
 

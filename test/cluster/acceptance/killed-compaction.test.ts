@@ -10,6 +10,7 @@ import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snap
 import { readManifest } from '../../../src/storage/snapshots/snapshot-files.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
+import { beginSnapshot, NO_LOG_TAIL, replaceSnapshot } from '../harness/compact.js';
 import { EntryDriver } from '../harness/entry-driver.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
 import { buildNodeImage } from '../harness/node-image.js';
@@ -21,8 +22,6 @@ import { isFull, sized } from './size.js';
 const TTL_MS = 3_600_000;
 const NODES = 3;
 const LEASES = sized(60, 120);
-const SNAPSHOT_ENTRIES = 40;
-const WORDS = ['--snapshot-entries', String(SNAPSHOT_ENTRIES), '--log-tail-entries', '5'];
 
 /**
  * The worker looks into a file before each chunk, before the manifest and behind it: `die 3` ends
@@ -80,7 +79,7 @@ const program = buildNodeImage(t, 'killed-compaction', [
 
 /** What a node that starts makes its snapshots from. */
 let source: 'log' | 'memory' = 'log';
-/** The only node that makes snapshots. */
+/** The only node that makes snapshots, and only when the test asks for one. */
 const victim = NODES;
 const crashFiles = new Map<number, string>();
 const cluster = await Cluster.start({
@@ -88,7 +87,7 @@ const cluster = await Cluster.start({
   nodes: NODES,
   settings: { resultRetentionMs: TTL_MS },
   nodeProgram: () => program,
-  nodeArguments: (nodeId) => (nodeId === victim ? WORDS : []),
+  nodeArguments: () => NO_LOG_TAIL,
   prepareDirectory: (nodeId, directory) => crashFiles.set(nodeId, path.join(directory, 'crashAt')),
   nodeEnvironment: (nodeId) => ({
     HOLDFAST_CRASH_POINT: crashFiles.get(nodeId) ?? '',
@@ -110,30 +109,19 @@ async function counterOf(name: string): Promise<number> {
   return (await cluster.status(victim)).counters[name] ?? -1;
 }
 
-/** Entries until the victim has made another snapshot and cut its log; the snapshot's index. */
+/** Has the victim make another snapshot. Resolves with its index. */
 async function makeSnapshot(): Promise<number> {
-  const before = await counterOf('log_base_index');
-  await driver.giveUntil('a snapshot', async () => (await counterOf('log_base_index')) > before);
-  return counterOf('snapshot_index');
+  await driver.give(1);
+  return replaceSnapshot(cluster, victim);
 }
 
-async function isDrafting(): Promise<boolean> {
-  const { counters } = await cluster.status(victim);
-  const ended = (counters['snapshots_taken'] ?? 0) + (counters['snapshots_failed'] ?? 0);
-  return (counters['snapshots_begun'] ?? 0) > ended;
-}
-
-/** Entries until the worker has come to the boundary. */
+/** Has the victim begin a snapshot, and waits until the worker has come to the boundary. */
 async function reach(word: 'die' | 'hang', boundary: number | string): Promise<void> {
   fs.rmSync(`${crashFile}.reached`, { force: true });
-  fs.writeFileSync(`${crashFile}.draft`, `${word} ${boundary}\n`);
-  fs.renameSync(`${crashFile}.draft`, crashFile);
-  const isReached = (): boolean => fs.existsSync(`${crashFile}.reached`);
-  await driver.giveUntil(`${word} ${boundary}`, async () => {
-    // Entries that came during a draft would bring on the next as soon as this one has failed.
-    await waitFor('the worker', async () => isReached() || !(await isDrafting()));
-    return isReached();
-  });
+  fs.writeFileSync(crashFile, `${word} ${boundary}\n`);
+  await driver.give(1);
+  await beginSnapshot(cluster, victim);
+  await waitFor(`${word} ${boundary}`, () => fs.existsSync(`${crashFile}.reached`), 60_000);
 }
 
 /** The directory of the draft that is on the victim's disk. */
@@ -171,9 +159,7 @@ async function killAt(t: Test, boundaries: readonly (number | string)[]): Promis
     const chunks = typeof boundary === 'number' ? boundary : chunkCount;
     t.same(draft, { chunks, hasManifest: boundary === 'whole' }, `boundary ${boundary}`);
     await cluster.kill(victim);
-    // A node that is back may begin the next draft at once: this one is known by a mark.
-    const mark = path.join(draftDirectory(), 'mark');
-    fs.writeFileSync(mark, '');
+    const left = draftDirectory();
     const said = cluster.output(victim).length;
     t.strictSame(listSnapshots(directory), [index], 'the one before stands');
     await cluster.restart(victim);
@@ -183,7 +169,7 @@ async function killAt(t: Test, boundaries: readonly (number | string)[]): Promis
     t.equal(Number(restored?.[1]), index, 'it is what the node started from');
     const statuses = await cluster.settled(60_000);
     t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'the digest is the others’');
-    t.notOk(fs.existsSync(mark), 'nothing is left of the draft');
+    t.notOk(fs.existsSync(left), 'nothing is left of the draft');
     t.ok((await makeSnapshot()) > index, 'the next one can be made');
     t.match(cluster.output(victim).slice(said), `"from":"${source}"`);
   }

@@ -2,7 +2,9 @@
  * Snapshots on demand. A snapshot that comes by --snapshot-entries may come at any time, since an
  * idle leader appends entries too; with these a test decides where the log is cut.
  */
+import { NoSnapshotYet } from '../../../src/net/peers/snapshot-fetch.js';
 import { demandSnapshot } from '../../../src/ops/recovery/request-snapshot.js';
+import { listSnapshots } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { endpointOf } from '../acceptance/raw-connection.js';
 import type { Cluster } from './cluster.js';
 import { waitFor } from './wait-for.js';
@@ -21,6 +23,34 @@ export async function takeSnapshots(cluster: Cluster, nodeIds: readonly number[]
   const index = (await cluster.settled())[0]?.appliedIndex ?? 0;
   await Promise.all(nodeIds.map((nodeId) => snapshotAt(cluster, nodeId, index)));
   return index;
+}
+
+async function committedIndex(cluster: Cluster): Promise<number> {
+  return (await cluster.status(await cluster.leader())).appliedIndex;
+}
+
+/** Has a node take a snapshot, and waits until its older ones have left. Gives its index. */
+export async function replaceSnapshot(cluster: Cluster, nodeId: number): Promise<number> {
+  await snapshotAt(cluster, nodeId, await committedIndex(cluster));
+  return waitFor(`node ${nodeId} to have one snapshot`, () => {
+    const [newest, ...older] = listSnapshots(cluster.dataDirectory(nodeId));
+    return older.length === 0 ? newest : undefined;
+  });
+}
+
+/**
+ * Asks a node once for a snapshot, and does not wait for it. If it fails, no second one begins. An
+ * entry must have been committed since the node's last snapshot.
+ */
+export async function beginSnapshot(cluster: Cluster, nodeId: number): Promise<void> {
+  const leastIndex = await committedIndex(cluster);
+  try {
+    await demandSnapshot(endpointOf(cluster.peerEndpoint(nodeId)), leastIndex, 0);
+  } catch (error) {
+    if ((error as Error).cause instanceof NoSnapshotYet) return;
+    throw error;
+  }
+  throw new Error(`node ${nodeId} has a snapshot of index ${leastIndex} already`);
 }
 
 /** Like takeSnapshots, and waits until the nodes have dropped the log up to that index. */

@@ -13,9 +13,8 @@ import { acquireOperation, grantIn } from '../acceptance/operations.js';
 import { RawConnection } from '../acceptance/raw-connection.js';
 import { readEvents } from '../harness/audit-pages.js';
 import { Cluster } from '../harness/cluster.js';
-import { takeSnapshots } from '../harness/compact.js';
+import { replaceSnapshot } from '../harness/compact.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
-import { waitFor } from '../harness/wait-for.js';
 
 const TTL_MS = 3_600_000;
 /** With a tail, the segment before the newest snapshot stays in the log. */
@@ -67,9 +66,7 @@ async function acquireAndSnapshot(): Promise<void> {
       grantIn(await caller.call(acquireOperation(name, name, TTL_MS)));
       names.push(name);
     }
-    await takeSnapshots(cluster, [1]);
-    // The snapshot before leaves the directory last, when the log is cut.
-    await waitFor('one snapshot', () => listSnapshots(cluster.dataDirectory(1)).length === 1);
+    await replaceSnapshot(cluster, 1);
   }
   caller.close();
 }
