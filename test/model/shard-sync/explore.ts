@@ -46,22 +46,34 @@ function violationIn(scene: Scene, world: World, error?: PlantedError): string |
   return scene.judge(world.shards[0]?.config ?? {}, world);
 }
 
+/** The steps that led to a state, the last one first. States share their earlier steps. */
+type Path = { readonly label: string; readonly before: Path } | null;
+
+function labelsOf(path: Path): string[] {
+  return path === null ? [] : [...labelsOf(path.before), path.label];
+}
+
+/** Searches breadth first, and keeps only the worlds of the current depth and the next. */
 export function explore(
   scene: Scene,
   error?: PlantedError,
 ): { states: number; violation: string | null; trace: string[] } {
   const seen = new Set<string>();
-  const queue: [World, string[]][] = [[firstWorld(scene.shards, scene.config), []]];
-  for (const [world, trace] of queue) {
-    const violation = violationIn(scene, fork(world), error);
-    if (violation) return { states: seen.size, violation, trace };
-    for (const [label, take] of stepsFrom(scene, world, error)) {
-      const next = fork(world);
-      take(next);
-      const key = createHash('sha1').update(JSON.stringify(next)).digest('base64');
-      if (!seen.has(key)) queue.push([next, [...trace, label]]);
-      seen.add(key);
+  let level: [World, Path][] = [[firstWorld(scene.shards, scene.config), null]];
+  while (level.length > 0) {
+    const deeper: [World, Path][] = [];
+    for (const [world, path] of level) {
+      const violation = violationIn(scene, fork(world), error);
+      if (violation) return { states: seen.size, violation, trace: labelsOf(path) };
+      for (const [label, take] of stepsFrom(scene, world, error)) {
+        const next = fork(world);
+        take(next);
+        const key = createHash('sha1').update(JSON.stringify(next)).digest('base64');
+        if (!seen.has(key)) deeper.push([next, { label, before: path }]);
+        seen.add(key);
+      }
     }
+    level = deeper;
   }
   return { states: seen.size, violation: null, trace: [] };
 }
