@@ -3,6 +3,7 @@
 import { ACCESS_LIST_BYTES_MAX, ACCESS_NAME_BYTES_MAX, NAME_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, type FieldRow, needed, optional } from './define.js';
 import { ATTRIBUTION, revisionField } from './fields.js';
+import { NOT_AFTER } from './not-after.js';
 import { FEATURE_LEVEL_ISOLATION } from './primitives.js';
 
 /** The feature level of the access state. */
@@ -71,6 +72,7 @@ export const ACCESS_COMMANDS = {
         ...NAME,
         level: FEATURE_LEVEL_ISOLATION,
       }),
+      NOT_AFTER,
     ],
     http: post('/v1/auth/principals/{principal}'),
   },
@@ -92,6 +94,7 @@ export const ACCESS_COMMANDS = {
       TOKEN_HASH,
       optional('expires_at', 'uint', 'wall clock, ms since 1970; default: never', { min: 1 }),
       ...ATTRIBUTION,
+      NOT_AFTER,
     ],
     http: { ...post('/v1/auth/principals/{principal}/tokens'), answer: 'NewToken' },
   },
@@ -114,6 +117,7 @@ export const ACCESS_COMMANDS = {
       needed('verbs', 'text', 'separated by commas', LIST),
       RULE_PREFIX,
       ...ATTRIBUTION,
+      NOT_AFTER,
     ],
     http: post('/v1/auth/roles/{role}/grant'),
   },
@@ -151,6 +155,7 @@ export const ACCESS_COMMANDS = {
         max: 16 * ACCESS_LIST_BYTES_MAX,
       }),
       ...ATTRIBUTION,
+      NOT_AFTER,
     ],
     http: post('/v1/auth/enable'),
   },
@@ -158,7 +163,7 @@ export const ACCESS_COMMANDS = {
     ...AUTH,
     number: 72,
     meaning: 'Turns authentication off. Principals, tokens and roles are kept.',
-    fields: [...ATTRIBUTION],
+    fields: [...ATTRIBUTION, NOT_AFTER],
     http: post('/v1/auth/disable'),
   },
   QuotaSet: {
@@ -178,6 +183,7 @@ export const ACCESS_COMMANDS = {
       quota('results', 'stored results'),
       quota('connections', 'connections to one node'),
       ...ATTRIBUTION,
+      NOT_AFTER,
     ],
     http: post('/v1/quotas'),
   },
@@ -188,6 +194,7 @@ export const ACCESS_COMMANDS = {
     fields: [
       needed('changes', 'text', 'NAME=VALUE, separated by commas', { ...LIST, min: 1 }),
       ...ATTRIBUTION,
+      NOT_AFTER,
     ],
     http: post('/v1/settings'),
   },

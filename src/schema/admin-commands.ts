@@ -12,6 +12,7 @@ import {
   revisionField,
   tokenField,
 } from './fields.js';
+import { NOT_AFTER } from './not-after.js';
 import { CHECKED_EPOCH } from './shards/commands.js';
 
 const ADMIN = { isAdmin: true, request: 'free', session: 'forbidden', priority: 'high' } as const;
@@ -69,7 +70,7 @@ export const ADMIN_COMMANDS = {
     verb: 'disable',
     meaning: 'Reverts a disable of exactly this name or prefix.',
     oneOf: ['name', 'prefix'],
-    fields: [...NAME_OR_PREFIX, ...ATTRIBUTION],
+    fields: [...NAME_OR_PREFIX, ...ATTRIBUTION, NOT_AFTER],
     replyFields: [revisionField('the revision of the change; 0 when nothing was disabled')],
     http: { method: 'POST', path: '/v1/admin/enable', answer: 'AdminChange' },
   },

@@ -3,6 +3,7 @@ import { ACCESS_NAME_BYTES_MAX } from '../limits.js';
 import { AUTH, answer, PAGE, PRINCIPAL, post, subject, TOKEN_HASH } from './access-commands.js';
 import { type CommandDeclaration, needed, optional } from './define.js';
 import { ATTRIBUTION } from './fields.js';
+import { NOT_AFTER } from './not-after.js';
 import { FEATURE_LEVEL_ISOLATION } from './primitives.js';
 import { FEATURE_LEVEL_SYNC } from './shards/layout.js';
 
@@ -27,6 +28,7 @@ const REPORT = {
 const TEXT = { min: 1, max: CLAIM_BYTES_MAX };
 const NAME = { min: 1, max: ACCESS_NAME_BYTES_MAX };
 const ISSUER = subject('issuer_name', 'the name by which bindings refer to the issuer');
+/** BindingSet has a field after these, so append a new one to each command instead. */
 const BINDING = [
   PRINCIPAL,
   optional('issuer_name', 'text', 'the issuer; default: a URI name of client certificates', NAME),
@@ -60,6 +62,7 @@ export const IDENTITY_COMMANDS = {
         max: KEY_SET_BYTES_MAX,
       }),
       ...ATTRIBUTION,
+      NOT_AFTER,
     ],
     http: post('/v1/auth/issuers/{issuer_name}'),
   },
@@ -74,7 +77,7 @@ export const IDENTITY_COMMANDS = {
     ...CHANGE,
     number: 78,
     meaning: 'Lets tokens with a claim, or certificates with a URI name, log in as a principal.',
-    fields: BINDING,
+    fields: [...BINDING, NOT_AFTER],
     http: post('/v1/auth/principals/{principal}/bind'),
   },
   BindingRemove: {

@@ -2,6 +2,7 @@
 import { NAME_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, needed, optional } from './define.js';
 import { ATTRIBUTION, revisionField } from './fields.js';
+import { NOT_AFTER } from './not-after.js';
 import { FEATURE_LEVEL_ISOLATION, FEATURE_LEVEL_PRIMITIVES } from './primitives.js';
 import { SETTING_RANGES } from './settings.js';
 
@@ -42,6 +43,7 @@ export const POLICY_COMMANDS = {
       ...ATTRIBUTION,
       optional('lock_delay_ms_max', 'uint', 'a longer lock delay is refused', DELAY),
       optional('hold_ms_min_max', 'uint', 'a longer minimum hold is refused', DELAY),
+      NOT_AFTER,
     ],
     replyFields: [revisionField('the revision of the change; 0 when nothing changed')],
     http: { method: 'POST', path: '/v1/policies', answer: 'AdminChange' },

@@ -17,6 +17,8 @@ import { waitFor } from './harness/wait-for.js';
 
 const PAGE = readFileSync(projectFile('docs/CONTRIBUTING.md'), 'utf8');
 const LONG_MS = 600_000;
+/** The feature level that the examples name. */
+const LEVEL = Number(/level: (\d+)/.exec(PAGE)?.[1]);
 
 /** One patch for each hunk of the diff blocks below a heading. */
 function patchesOf(heading: string): Patch[] {
@@ -58,7 +60,7 @@ t.test('each example touches at most six files, and compiles', async (t) => {
 
 t.test('the field and the command work', async (t) => {
   const program = buildNodeImage(t, 'contributing', [...field, ...command]);
-  let flags = ['--feature-level-max', '9'];
+  let flags = ['--feature-level-max', String(LEVEL - 1)];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -77,7 +79,7 @@ t.test('the field and the command work', async (t) => {
   await t.rejects(client.admin.clearQueue('jobs', why), unsupported);
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 10);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === LEVEL);
 
   const http = new HttpClient();
   t.teardown(() => http.close());
@@ -102,7 +104,7 @@ t.test('the field and the command work', async (t) => {
 
 t.test('the stored option is shown everywhere, and survives a snapshot', async (t) => {
   const program = buildNodeImage(t, 'stored-option', option);
-  let flags = ['--feature-level-max', '9'];
+  let flags = ['--feature-level-max', String(LEVEL - 1)];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -126,7 +128,7 @@ t.test('the stored option is shown everywhere, and survives a snapshot', async (
   await cli('snapshot');
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 10);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === LEVEL);
   t.equal((await client.get('jobs')).holder.owner, 'before', 'a snapshot without the option opens');
 
   const waiter = client.acquire('jobs', { ...options, jobId: 7 });

@@ -1,5 +1,6 @@
 /** The API for policies: the limits on acquires of the locks under a prefix. */
 import { Commands } from '../../schema/commands.js';
+import { NOT_AFTER } from '../../schema/not-after.js';
 import type { Json } from '../../views/event-json.js';
 import type { AdminChange, AdminOptions } from '../admin.js';
 import { checkInteger, checkOptions, shown } from '../arguments.js';
@@ -38,7 +39,9 @@ export interface ListedPolicy {
 }
 
 /** The limits, as the schema declares them. */
-export const POLICY_FIELDS = Commands.PolicySet.fields.filter(({ isNeeded }) => !isNeeded);
+export const POLICY_FIELDS = Commands.PolicySet.fields.filter(
+  (field) => !field.isNeeded && field !== NOT_AFTER,
+);
 
 function checkLimits(limits: PolicyLimits): PolicyLimits {
   const keys = POLICY_FIELDS.map(({ key }) => key);

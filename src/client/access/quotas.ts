@@ -1,6 +1,7 @@
 /** The API for quotas: rate limits, and bounds on what a principal, tenant, address or lock has. */
 import { isIPv6, SocketAddress } from 'node:net';
 import { Commands } from '../../schema/commands.js';
+import { NOT_AFTER } from '../../schema/not-after.js';
 import type { Json } from '../../views/event-json.js';
 import type { AdminChange, AdminOptions } from '../admin.js';
 import { checkInteger, checkOptions } from '../arguments.js';
@@ -39,7 +40,7 @@ export interface ListedQuota extends QuotaTarget {
 
 /** The limits, as the schema declares them. */
 export const QUOTA_FIELDS = Commands.QuotaSet.fields
-  .filter(({ type }) => type === 'uint')
+  .filter((field) => field.type === 'uint' && field !== NOT_AFTER)
   .map(({ json, key, meaning }) => ({ limit: json as keyof QuotaLimits, key, meaning }));
 
 /** A node compares addresses as text, in the form in which its sockets report them. */

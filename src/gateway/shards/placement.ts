@@ -133,7 +133,9 @@ export function place(
     const why = 'this shard does not pass changes on yet, so send this one to every shard';
     return badParameter('shard', `${why}; ${advice(map)}`);
   }
-  const missing = isSpread(map) ? missingShard(request, map) : null;
+  // Any shard takes a change, even before a name has moved.
+  const hasChoice = isChange ? liveShards(map).length > 1 : isSpread(map);
+  const missing = hasChoice ? missingShard(request, map) : null;
   if (missing !== null) return missing;
   const stated = statedShard(request, map);
   if (stated !== null)

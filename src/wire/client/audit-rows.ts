@@ -6,6 +6,7 @@ import { Command, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import { TRACE_ID_BYTES } from '../../limits.js';
 import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.js';
 import { isPresent, RequestKind } from '../../schema/flat-fields.js';
+import { NOT_AFTER } from '../../schema/not-after.js';
 import type { IdWords, Reading } from '../../schema/rows/define.js';
 import { AUDIT_ROW } from '../../schema/rows/event-rows.js';
 import { EntryReader, wallTimeOf } from '../disk/entry.js';
@@ -119,6 +120,7 @@ function detailOf(command: Command): Record<string, PackValue> {
   const detail: Record<string, PackValue> = {};
   for (const layout of command.fields) {
     const { name, json, type } = layout.field;
+    if (layout.field === NOT_AFTER) continue;
     if (json === null || NOT_IN_DETAIL.has(name) || !isPresent(command, layout)) continue;
     const [first = 0, second = 0] = layout.names.map((property) =>
       Number(Reflect.get(command, property)),

@@ -3,6 +3,7 @@
  * emits an event even when it is rejected. Authorization happens before a command is logged.
  */
 
+import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
 import { RequestKind } from '../../../schema/flat-fields.js';
@@ -33,6 +34,7 @@ export function once(rule: Handler, { needsOwner = false } = {}): Handler {
     state.currentSession = NONE;
     if (answerKnown(state, command, outcome, expireLockIfDue)) return;
     if (needsOwner && redirectsCommand(state, command, outcome)) return;
+    assert(command.notAfter < 0 || state.now < command.notAfter, 'I6: no expired change is made');
     rule(state, command, outcome);
     if (outcome.code !== OutcomeCode.Ok) {
       namedEvent(state, command, EventKind.Refused).cause = outcome.code;

@@ -6,7 +6,7 @@
  * acknowledgements and the request id itself do not count.
  */
 import type { RecordHash } from '../../../collections/digest.js';
-import { COMMAND_ROWS, commandRow } from '../../../schema/commands.js';
+import { COMMAND_ROWS, CommandKind, commandRow } from '../../../schema/commands.js';
 import type { CommandRow } from '../../../schema/define.js';
 import { isPresent, RequestKind } from '../../../schema/flat-fields.js';
 import { type FieldLayout, layoutOf } from '../../../schema/layouts.js';
@@ -134,13 +134,18 @@ function presentFields(command: Command): number {
   return fields;
 }
 
+/** Each call gives a change of the configuration its own `not_after`, also under the same id. */
+function comparedNotAfter({ kind, notAfter }: Command): number {
+  return kind === CommandKind.Acquire ? notAfter : -1;
+}
+
 function hasRareFields(command: Command): boolean {
   return (
     command.mode >= 0 ||
     command.permits >= 0 ||
     command.capacity >= 0 ||
     command.expectedRevision >= 0 ||
-    command.notAfter >= 0 ||
+    comparedNotAfter(command) >= 0 ||
     command.lockDelayMs >= 0 ||
     command.holdMsMax >= 0
   );
@@ -152,7 +157,7 @@ function digestRare(hash: RecordHash, command: Command): void {
   hash.number(command.permits);
   hash.number(command.capacity);
   hash.number(command.expectedRevision);
-  hash.number(command.notAfter);
+  hash.number(comparedNotAfter(command));
   hash.number(command.lockDelayMs);
   hash.number(command.holdMsMax);
 }

@@ -5,8 +5,10 @@
 
 import { assert } from '../../../collections/assert.js';
 import { textBytes } from '../../../collections/byte-text.js';
+import { CommandKind } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/flat-fields.js';
+import { changeAheadMs } from '../../../schema/not-after.js';
 import { hashSlotOf } from '../../../schema/shards/hash-slot.js';
 import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import type { Command } from '../command.js';
@@ -110,6 +112,11 @@ export function isBeyondWindow(
   return isFar || ((sessions.finals[session] as number) >= window && !state.isWindowChecked);
 }
 
+function expiredMessage(notAfter: number, now: number): string {
+  const times = `not_after is ${notAfter}, and the cluster time is ${now}`;
+  return `the change arrived too late: ${times}; send it again if it is still wanted`;
+}
+
 function findFree(state: MachineState, command: Command, outcome: Outcome): number {
   const slot = findFreeResult(
     state,
@@ -120,10 +127,12 @@ function findFree(state: MachineState, command: Command, outcome: Outcome): numb
   );
   if (slot !== NONE) return slot;
   const { settings, now } = state;
-  if (command.notAfter > now + settings.notAfterMsAhead) {
+  const isAcquire = command.kind === CommandKind.Acquire;
+  if (command.notAfter > now + (isAcquire ? settings.notAfterMsAhead : changeAheadMs(settings))) {
     refuseField(outcome, OutcomeCode.BadRequest, 'not_after');
   } else if (command.notAfter >= 0 && now >= command.notAfter) {
     outcome.code = OutcomeCode.DeadlinePassed;
+    if (!isAcquire) outcome.message = expiredMessage(command.notAfter, now);
   } else if (state.results.freeCount >= freeResultsBound(state, command.kind)) {
     refuseField(outcome, OutcomeCode.Limit, 'request');
   }
@@ -231,7 +240,8 @@ function createRecord(state: MachineState, command: Command): number {
       command.requestBytes,
     );
     results.notAfter[slot] = command.notAfter;
-    if (command.notAfter >= 0 && state.featureLevel >= FEATURE_LEVEL_SYNC) {
+    const isRouted = command.notAfter >= 0 && command.kind === CommandKind.Acquire;
+    if (isRouted && state.featureLevel >= FEATURE_LEVEL_SYNC) {
       results.hashSlot[slot] = commonHashSlot(command);
     }
   }

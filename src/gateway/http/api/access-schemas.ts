@@ -1,6 +1,7 @@
 /** The JSON Schemas of the responses about principals, roles, quotas, policies and settings. */
 import { QUOTA_LIMITS, QUOTA_SCOPES } from '../../../core/locks/access/records.js';
 import { Commands } from '../../../schema/commands.js';
+import { NOT_AFTER } from '../../../schema/not-after.js';
 import { SettingNumber } from '../../../schema/settings.js';
 import { GRANTABLE_VERBS } from '../../../schema/verbs.js';
 import {
@@ -43,7 +44,7 @@ const NUMBERS = {
 };
 
 const POLICY_LIMITS = Commands.PolicySet.fields.flatMap(({ name, type }) => {
-  return type === 'uint' ? name : [];
+  return type === 'uint' && name !== NOT_AFTER.name ? name : [];
 });
 
 export const NEW_TOKEN: Properties = {

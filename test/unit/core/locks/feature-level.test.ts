@@ -70,7 +70,11 @@ t.test('a snapshot of an unknown feature level is refused with a message', async
   const row = chunks[1] as Uint8Array;
   const withLevel = (level: number) => chunks.with(1, Uint8Array.from(row).fill(level, -1));
   t.equal(restorerOf(withLevel(2)).fault, '');
-  t.equal(restorerOf(withLevel(11)).fault, 'is of feature level 11; this build knows up to 10');
+  const next = FEATURE_LEVEL_MAX + 1;
+  t.equal(
+    restorerOf(withLevel(next)).fault,
+    `is of feature level ${next}; this build knows up to ${FEATURE_LEVEL_MAX}`,
+  );
   t.match(restorerOf(withLevel(1)).fault, /twice, or the first/);
 });
 
