@@ -207,7 +207,7 @@ export const OPERATOR_DISABLED_RESERVE = 32;
 export const SYNC_POLL_MS = 500;
 export const SYNC_POLL_MS_LEAST = 50;
 /** A change that its client sends to every shard is passed on only after this time. */
-export const SYNC_HOLD_MS = 1_000;
+export const SYNC_HEAD_START_MS = 1_000;
 /** A node whose state is older than this does not answer another shard. */
 export const SYNC_AGE_MS_MAX = 1_500;
 export const SYNC_PAGE_BYTES = 128 * 1_024;
@@ -219,3 +219,5 @@ export const SYNC_REVOKED_MAX = 256;
 export const SYNC_JOURNAL_MAX = 4_096;
 /** Tenants share this many more, of disabled names and made in one shard. Full: LIMIT `changes`. */
 export const SYNC_TENANT_CHANGES_MAX = 1_024;
+/** The journal may have this many times as many, with those that only a merge still needs. */
+export const SYNC_RETAINED_FACTOR = 4;

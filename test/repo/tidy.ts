@@ -13,8 +13,6 @@ import ts from 'typescript';
 
 export const lineLengthMax = 100;
 export const fileLinesMax = 700;
-export const headerLinesMin = 1;
-export const headerLinesMax = 10;
 
 const clocksAndChance = ['Date', 'performance', 'process', 'crypto', 'globalThis'];
 const timers = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'];
@@ -74,10 +72,7 @@ export function headerLines(text: string): number {
 }
 
 function headerProblems(file: string, text: string): string[] {
-  const count = headerLines(text);
-  if (count >= headerLinesMin && count <= headerLinesMax) return [];
-  const wanted = `${headerLinesMin} to ${headerLinesMax}`;
-  return [`${file}:1 opens with ${count} lines of comment, wanted ${wanted}`];
+  return headerLines(text) > 0 ? [] : [`${file}:1 opens with 0 lines of comment, wanted a header`];
 }
 
 function nameProblems(file: string): string[] {

@@ -6,7 +6,7 @@ import { reconcile } from '../../ops/shards/reconcile.js';
 import { conflict } from '../../ops/shards/refusal.js';
 import { type Rejoined, rejoinShards } from '../../ops/shards/rejoin.js';
 import { removeShard } from '../../ops/shards/remove.js';
-import { setAddresses } from '../../ops/shards/set-addresses.js';
+import { demandStored, setAddresses } from '../../ops/shards/set-addresses.js';
 import type { ShardSet } from '../../ops/shards/shard-set.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
@@ -76,7 +76,10 @@ export function set(input: CommandInput): Promise<number> {
     }
     const record = setAddresses(shards, shards.named('NAME', old.name), at, http);
     const needed = [shards.demandAttached(old.number)];
-    if (!input.flag('dry-run')) await reconcile(shards, { needed });
+    if (!input.flag('dry-run')) {
+      await reconcile(shards, { needed });
+      demandStored(shards, record);
+    }
     return print(input, { ...record, missed: noteMissed(input, shards) }, [placeOf(record)]);
   });
 }

@@ -8,6 +8,17 @@
 /** Yields after each record that it visits. A job that it adds runs before its own next step. */
 export type Job = Generator<void, void, void>;
 
+/** A part of a job that has a result. The job runs it with `yield*`. */
+export type Steps<Result> = Generator<void, Result, void>;
+
+/** Takes all the steps without a pause. */
+export function finish<Result>(steps: Steps<Result>): Result {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
 /** Unwinds a command whose `before` job has paused. Only LockMachine.apply catches it. */
 export const OUT_OF_STEPS = new Error('the command must be applied again after its jobs');
 

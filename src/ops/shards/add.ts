@@ -1,10 +1,8 @@
 /** Adds an unused cluster as a shard. It owns nothing until names are moved to it. */
 
-import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { REVISIONS_PER_SECOND } from '../../core/locks/snapshot/restored-state.js';
 import {
   FEATURE_LEVEL_SHARDS,
-  FEATURE_LEVEL_SYNC,
   liveShards,
   MAIN,
   SHARD_NAME,
@@ -16,14 +14,11 @@ import {
 import { OptionError } from '../terminal/option-error.js';
 import { type AskNode, addressesOf } from './addresses.js';
 import { copyConfig, demandEqualConfig } from './config-copy.js';
+import { demandLevel, levelToJoin } from './levels.js';
 import { reconcile, wantedLayout, writeLayout } from './reconcile.js';
 import { conflict, within } from './refusal.js';
 import { nameOf, type Shard, type ShardSet } from './shard-set.js';
 import { awaitEqualConfig, awaitLinks } from './sync-wait.js';
-
-/** A cluster that has just started needs a moment to activate its feature level. */
-const LEVEL_POLLS = 20;
-const LEVEL_POLL_MS = 100;
 
 export interface AddPlan {
   readonly name: string;
@@ -44,18 +39,6 @@ export interface Added {
   readonly configChanges: number;
   /** Why some shards do not exchange changes yet. */
   readonly linkFaults: readonly string[];
-}
-
-async function demandLevel(set: ShardSet, { link }: Shard, level: number): Promise<void> {
-  for (let poll = 0; (await link.readStatus()).feature_level < level; poll += 1) {
-    const message = `shards need feature level ${level}; upgrade every node of`;
-    if (poll === LEVEL_POLLS) {
-      throw new HoldfastError(ErrorCode.UnsupportedVersion, {
-        message: `${message} ${link.addresses.join()}`,
-      });
-    }
-    await set.sleep(LEVEL_POLL_MS);
-  }
 }
 
 async function newRecord(
@@ -125,9 +108,7 @@ export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
     .catch((error) => Promise.reject(within('the new shard', error)));
   const number = await numberFor(set, main, joiner, name);
   await demandLevel(set, main, FEATURE_LEVEL_SHARDS);
-  // Shards that exchange changes would wait for ever for one that cannot.
-  const isSyncing = (await main.link.readSyncStatus())?.syncing;
-  await demandLevel(set, joiner, isSyncing ? FEATURE_LEVEL_SYNC : FEATURE_LEVEL_SHARDS);
+  await demandLevel(set, joiner, await levelToJoin(set));
   const configChanges = await copyConfig(set, main, joiner, isDryRun);
   const record = shardNumbered(set, number) ?? (await newRecord(joiner, number, plan));
   if (isDryRun) return { record, configChanges, linkFaults: [] };

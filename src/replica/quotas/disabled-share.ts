@@ -4,29 +4,17 @@
  * misbehaves.
  */
 import { DISABLED_NAMES_MAX } from '../../core/locks/commands/admin.js';
-import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { kindOf } from '../../core/locks/sync/facts.js';
 import { originOf, type SharedChange } from '../../core/locks/sync/journal.js';
-import { authorOf, isInEffect, otherShards, peerOf } from '../../core/locks/sync/sync-state.js';
+import { authorOf, deliveryTest, otherShards } from '../../core/locks/sync/sync-state.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { Account } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { type InFlight, Tally } from '../connections/in-flight.js';
 import { OPERATOR_DISABLED_RESERVE, SYNC_TENANT_CHANGES_MAX } from '../limits.js';
 import type { Excess, QuotaContext } from './context.js';
+import { isNameChange, journalChanges, loadOf } from './journal-load.js';
 import { isOperator } from './operator-reserve.js';
 import { isBeyondShare } from './share.js';
-
-/** The changes in the journal that disable or enable a name. */
-function nameChanges({ access }: LockMachine): SharedChange[] {
-  const changes = [...access.all('change').values()].map(({ change }) => change);
-  return changes.filter(({ writes: [first] }) => first && kindOf(first[0]) === 'disabled');
-}
-
-/** How many of those are not the caller's. They have their own bound, so they never block it. */
-export function othersNameChanges(machine: LockMachine, { principal }: Connection): number {
-  return nameChanges(machine).filter((each) => authorOf(machine.access, each) !== principal).length;
-}
 
 /** Returns the share that a disable or an enable would exceed. Settle all tallies first. */
 export function overDisabledShare(state: QuotaContext, caller: Connection): Excess | null {
@@ -34,12 +22,14 @@ export function overDisabledShare(state: QuotaContext, caller: Connection): Exce
   const account = caller.accounts.find(({ hasShare }) => hasShare);
   if (account === undefined || isOperator(caller.identity)) return null;
   const origin = originOf(machine.clusterId);
-  const made = nameChanges(machine).filter((change) => change.origin === origin);
+  const made = journalChanges(machine).filter(
+    (each) => each.origin === origin && isNameChange(each),
+  );
   const own = made.filter((change) => account.has(authorOf(machine.access, change)));
   const coming = (inFlight: InFlight): number =>
     inFlight.count(Tally.Disables) + inFlight.count(Tally.Enables);
-  const used = own.length + coming(account.inFlight);
-  const total = made.length + coming(accounts.inFlight);
+  const used = loadOf(machine, own) + coming(account.inFlight);
+  const total = loadOf(machine, made) + coming(accounts.inFlight);
   if (machine.shards.isSharded && isFull(used, total, SYNC_TENANT_CHANGES_MAX)) {
     return { field: 'changes', key: account.key };
   }
@@ -60,12 +50,10 @@ function isTableFull(
   const { disablers } = machine;
   const coming = account.inFlight.count(Tally.Disables);
   const held = disablers.filter((principal) => account.has(principal)).length;
-  const peers = otherShards(machine).map((shard) => peerOf(machine, shard)?.state);
-  const unsent = changes.filter(
-    (change) => change.attribution && !peers.every((peer) => isInEffect(change, peer)),
-  );
+  const isDelivered = deliveryTest(machine);
+  const unsent = changes.filter((change) => change.attribution && !isDelivered(change));
   // Until every shard has a name, the tenant may have disabled another in each of the others.
-  const elsewhere = (Math.min(held, unsent.length) + coming) * peers.length;
+  const elsewhere = (Math.min(held, unsent.length) + coming) * otherShards(machine).length;
   const total = disablers.length + accounts.inFlight.count(Tally.Disables) + elsewhere;
   return isFull(held + coming + elsewhere, total, DISABLED_NAMES_MAX - OPERATOR_DISABLED_RESERVE);
 }

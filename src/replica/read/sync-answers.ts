@@ -1,20 +1,18 @@
 /**
  * Answers the leader of another shard. A shard only ever takes changes from a node that it has
- * dialled itself, so the token of this exchange allows reading and nothing else.
- *
- * Each shard derives one token for each other shard from its secret. It learns the hash of the
- * other's token by asking it, at the addresses in the layout.
+ * dialled itself, so a request can change nothing here but the asker's addresses.
  */
-import { textBytes } from '../../collections/byte-text.js';
+
 import {
   includes,
   originOf,
   type SharedChange,
   type Vector,
 } from '../../core/locks/sync/journal.js';
+import { requestsAfter } from '../../core/locks/sync/requests.js';
 import {
+  isSyncV2,
   otherShards,
-  peerOf,
   rosterOf,
   syncOf,
   takesPart,
@@ -28,10 +26,11 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { isServing } from '../base/context.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
-import { SYNC_AGE_MS_MAX, SYNC_HOLD_MS, SYNC_PAGE_BYTES } from '../limits.js';
+import { SYNC_AGE_MS_MAX, SYNC_HEAD_START_MS, SYNC_PAGE_BYTES } from '../limits.js';
 import type { ReadContext } from './context.js';
 import { estimatedClockMs } from './node-report.js';
 import { configPage } from './shard-reads.js';
+import { isTrusted, ownKeyFor, rightOf } from './sync-access.js';
 import {
   decodeRequest,
   type ExchangeAnswer,
@@ -42,11 +41,6 @@ import {
 
 export const SEND_HELLO_FIRST = 'send hello first';
 
-/** The token with which this shard asks that cluster. No other cluster accepts it. */
-export function tokenFor({ machine, access }: ReadContext, clusterId: string): string {
-  return access.port.hashToken(textBytes(`${syncOf(machine.access).secret} ${clusterId}`));
-}
-
 /**
  * Returns the operation that stores newer addresses of a shard, or null. Only the operator's
  * commands change anything else in the layout, because moves depend on its digest.
@@ -54,7 +48,9 @@ export function tokenFor({ machine, access }: ReadContext, clusterId: string): s
 export function addressUpdate({ machine }: ReadContext, record: ShardRecord): PackValue[] | null {
   const known = shardNumbered(machine.shards, record.number);
   const isSame = known?.cluster_id === record.cluster_id && known.base === record.base;
-  const merged = isSame ? mergeRecords(known, { ...record, state: known.state }) : null;
+  const merged = isSame
+    ? mergeRecords(known, { ...record, state: known.state }, machine.featureLevel)
+    : null;
   const shardRecord = JSON.stringify(merged);
   if (merged === null || shardRecord === JSON.stringify(known)) return null;
   const fields = { shardRecord, actor: 'cluster', reason: `new addresses of ${record.name}` };
@@ -75,7 +71,7 @@ function changesAfter(state: ReadContext, seen: Vector): SharedChange[] {
   const changes: SharedChange[] = [];
   let bytes = 0;
   for (const { change, at } of lacking) {
-    const isEarly = change.origin === own && !change.isSentOnce && nowMs - at < SYNC_HOLD_MS;
+    const isEarly = change.origin === own && !change.isSentOnce && nowMs - at < SYNC_HEAD_START_MS;
     if (isEarly || bytes >= SYNC_PAGE_BYTES) break;
     changes.push(change);
     bytes += JSON.stringify(change).length;
@@ -83,12 +79,15 @@ function changesAfter(state: ReadContext, seen: Vector): SharedChange[] {
   return changes;
 }
 
-function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeContent {
-  const { machine, access, sharedConfig } = state;
-  const { isOn, seen, held, settled, restored } = syncOf(machine.access);
-  const { record, from, position } = request;
+function takeAddresses(state: ReadContext, { record, from }: ExchangeRequest): void {
   const update = record?.cluster_id === from ? addressUpdate(state, record) : null;
-  if (update !== null) access.port.submit(update);
+  if (update !== null) state.access.port.submit(update);
+}
+
+function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeContent {
+  const { machine, sharedConfig } = state;
+  const { isOn, seen, held, settled, restored } = syncOf(machine.access);
+  const { position, requestPage } = request;
   return {
     state: { isOn, seen, roster: rosterOf(machine), held, restored },
     settled,
@@ -97,12 +96,17 @@ function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeConte
     digest: sharedConfig.of(state).digest,
     revocations: machine.access.all('revoked').size,
     page: position === null ? null : configPage(state, position),
+    ...(requestPage !== undefined && { requests: requestsAfter(machine, requestPage) }),
   };
 }
 
 /** Returns an error code if there is no answer. A stranger gets that of any early request. */
-export function answerOf(state: ReadContext, bytes: Uint8Array): ExchangeAnswer | number {
-  const { machine, access, options } = state;
+export function answerOf(
+  state: ReadContext,
+  bytes: Uint8Array,
+  needsNoToken = false,
+): ExchangeAnswer | number {
+  const { machine, options } = state;
   const request = decodeRequest(bytes);
   if (request?.to !== machine.clusterId || !takesPart(machine)) return ErrorCode.Unauthenticated;
   const httpPort = options.httpPort ?? null;
@@ -111,18 +115,19 @@ export function answerOf(state: ReadContext, bytes: Uint8Array): ExchangeAnswer 
   if (asker === undefined) return ErrorCode.Unauthenticated;
   const ageMs = state.freshness.ageMs(state.appliedIndex, options.clock.nowUs());
   const isCurrent = isServing(state) || ageMs <= SYNC_AGE_MS_MAX;
-  if (!isCurrent || syncOf(machine.access).secret === '') return ErrorCode.NoQuorum;
-  const hashOf = (token: string): string => access.port.hashToken(textBytes(token));
-  const isKnown = hashOf(request.token) === peerOf(machine, asker)?.key;
+  const key = ownKeyFor(state, request.from);
+  if (!isCurrent || key === null) return ErrorCode.NoQuorum;
+  const right = needsNoToken ? 'announce' : rightOf(state, asker, request.token);
   // Within an entry, the journal may be ahead of the configuration.
   const isSteady = !state.applying.isInEntry;
-  const content = isKnown && isSteady ? contentFor(state, request) : null;
-  return { key: hashOf(tokenFor(state, request.from)), httpPort, content };
+  if (right === 'announce' && isSteady) takeAddresses(state, request);
+  const content = right !== 'none' && isSteady ? contentFor(state, request) : null;
+  return { key, httpPort, content, ...(isSyncV2(machine) && { level: machine.featureLevel }) };
 }
 
 export function answerExchange(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
-  const answer = answerOf(state, query.syncText);
+  const answer = answerOf(state, query.syncText, isTrusted(state, connection));
   if (typeof answer === 'number') {
     const message = answer === ErrorCode.Unauthenticated ? SEND_HELLO_FIRST : null;
     replyRefusal(state, connection, correlation, answer, message);

@@ -1,8 +1,9 @@
 /** What the leader of one shard asks a node of another with `shard_exchange`, and the answer. */
 import { textBytes } from '../../collections/byte-text.js';
 import type { SharedChange, Vector } from '../../core/locks/sync/journal.js';
-import { isSharedChange, isText, isVector } from '../../core/locks/sync/parse.js';
-import type { PeerState } from '../../core/locks/sync/records.js';
+import { isCount, isSharedChange, isText, isVector } from '../../core/locks/sync/parse.js';
+import { PAGE_REQUESTS_MAX, type PeerState } from '../../core/locks/sync/records.js';
+import type { SentRequests } from '../../core/locks/sync/requests.js';
 import { type ShardRecord, shardRecordOf } from '../../schema/shards/layout.js';
 import { SYNC_TEXT_BYTES_MAX } from '../../schema/shards/sync-commands.js';
 import type { ShardConfigPage } from './shard-reads.js';
@@ -17,6 +18,8 @@ export interface ExchangeRequest {
   readonly record: ShardRecord | null;
   /** Asks for the page of the configuration that begins here. */
   readonly position: number | null;
+  /** A shard that is starting asks for the remembered requests after the page of this number. */
+  readonly requestPage?: number;
 }
 
 export interface ExchangeContent {
@@ -29,6 +32,8 @@ export interface ExchangeContent {
   readonly digest: string;
   readonly revocations: number;
   readonly page: ShardConfigPage | null;
+  /** Null after the last page. An older node leaves it out. */
+  readonly requests?: SentRequests | null;
 }
 
 export interface ExchangeAnswer {
@@ -37,6 +42,8 @@ export interface ExchangeAnswer {
   readonly httpPort: number | null;
   /** Null unless the request had the right token. */
   readonly content: ExchangeContent | null;
+  /** The feature level of the answering shard, if that is 11 or more. */
+  readonly level?: number;
 }
 
 const TEXT_CHUNK_BYTES = 8_192;
@@ -67,10 +74,11 @@ function isShort(value: unknown): boolean {
 }
 
 export function decodeRequest(bytes: Uint8Array): ExchangeRequest | null {
-  const { to, from, token, seen, record, position } = decodeMessage(bytes);
+  const { to, from, token, seen, record, position, requestPage } = decodeMessage(bytes);
   if (!isText(to) || !isText(from) || !isText(token) || !isVector(seen)) return null;
   const start = Number.isSafeInteger(position) ? Number(position) : null;
-  return { to, from, token, seen, record: shardRecordOf(record), position: start };
+  const page = isCount(requestPage) && { requestPage: Number(requestPage) };
+  return { to, from, token, seen, record: shardRecordOf(record), position: start, ...page };
 }
 
 function isRecord(text: unknown): boolean {
@@ -85,12 +93,23 @@ function isPage(page: unknown): boolean {
   return isShort(digest) && isListOf(records, isRecord) && isListOf(revoked, isTokenId) && hasEnd;
 }
 
+function areRequests(page: unknown): boolean {
+  const { number, requests } = Object(page);
+  const isRequest = (each: unknown): boolean =>
+    Array.isArray(each) &&
+    each.length === 2 &&
+    isText(each[0]) &&
+    /^[0-9a-f]{32}$/.test(each[0]) &&
+    isCount(each[1]);
+  return isCount(number) && isListOf(requests, isRequest) && requests.length <= PAGE_REQUESTS_MAX;
+}
+
 function isChange(change: unknown): boolean {
   return isSharedChange(change) && JSON.stringify(change).length <= SYNC_TEXT_BYTES_MAX;
 }
 
 function isContent(content: unknown): boolean {
-  const { state, settled, shards, changes, digest, page } = Object(content);
+  const { state, settled, shards, changes, digest, page, requests = null } = Object(content);
   const { isOn, seen, roster, held, restored } = Object(state);
   return (
     typeof isOn === 'boolean' &&
@@ -100,6 +119,7 @@ function isContent(content: unknown): boolean {
     JSON.stringify([state, settled]).length <= SYNC_TEXT_BYTES_MAX / 2 &&
     isListOf(shards, (shard) => shardRecordOf(shard) !== null) &&
     isListOf(changes, isChange) &&
+    (requests === null || areRequests(requests)) &&
     (page === null || isPage(page))
   );
 }
@@ -107,8 +127,9 @@ function isContent(content: unknown): boolean {
 /** Null if the answer is malformed. */
 export function decodeAnswer(bytes: Uint8Array): ExchangeAnswer | null {
   const answer = decodeMessage(bytes);
-  const { key, httpPort, content } = answer;
+  const { key, httpPort, content, level = 0 } = answer;
   const hasPort = httpPort === null || Number.isSafeInteger(httpPort);
-  const isValid = isShort(key) && hasPort && (content === null || isContent(content));
+  const isValid =
+    isShort(key) && hasPort && isCount(level) && (content === null || isContent(content));
   return isValid ? (answer as unknown as ExchangeAnswer) : null;
 }

@@ -13,6 +13,7 @@ import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SYNC_NAME_BYTES_MAX, SYNC_NAMES_MAX, SYNC_REVOKED_MAX } from '../limits.js';
 import type { ReadContext } from '../read/context.js';
+import type { ShardConfigPage } from '../read/shard-reads.js';
 import type { ExchangeContent } from '../read/sync-messages.js';
 
 /** A page that begins here has no records, but it has the revoked tokens. */
@@ -45,48 +46,94 @@ function revocations(
   return { operations, revoked: unknown.slice(0, SYNC_REVOKED_MAX) };
 }
 
-export class Comparison {
-  /** Where the next page of the other shard's configuration begins; null if none is wanted. */
-  position: number | null = null;
-  private records: string[] = [];
-  /** What was last compared, or is being read now. */
-  private subject = '';
+/**
+ * `subject` identifies the two configurations that a phase is about. When either of them changes,
+ * the comparison begins again.
+ */
+type Phase =
+  /** The other shard's revoked tokens are wanted, even if the configurations are equal. */
+  | { readonly name: 'fresh' }
+  /** The configurations are equal, or a change that is on its way explains why they are not. */
+  | { readonly name: 'idle' }
+  /** They are equal, and only the revoked tokens are being read. A new shard lacks those. */
+  | { readonly name: 'readingRevoked' }
+  /** They differ, and the other's records are being read page by page. */
+  | Reading
+  /** They differ, and the difference has been reported. */
+  | { readonly name: 'reported'; readonly subject: string };
 
+interface Reading {
+  readonly name: 'readingRecords';
+  readonly subject: string;
+  readonly records: string[];
+  position: number;
+}
+
+export class Comparison {
+  private phase: Phase = { name: 'fresh' };
+
+  /** Where the next page of the other shard's configuration begins; null if none is wanted. */
+  get position(): number | null {
+    const { phase } = this;
+    if (phase.name === 'readingRevoked') return BEYOND_ALL;
+    return phase.name === 'readingRecords' ? phase.position : null;
+  }
+
+  /** `content` answers a request that asked for `position`. */
   advance(state: ReadContext, content: ExchangeContent): Compared {
-    const own = state.sharedConfig.of(state);
-    const { isOn, seen } = syncOf(state.machine.access);
+    const { phase } = this;
+    const { isOn, isBehind, seen } = syncOf(state.machine.access);
+    // In the middle of a merge, this shard's configuration is neither the old nor the new one.
+    if (isBehind && state.applying.isInEntry) return NOTHING;
     const { digest, page, state: its } = content;
-    const isEqual = digest === own.digest;
+    const own = state.sharedConfig.of(state);
+    if (digest === own.digest) return { ...EQUAL, ...this.onEqual(state, page) };
     const isQuiet = covers(seen, its.seen) && covers(its.seen, seen) && its.held.length === 0;
     const areBothOn = isOn && its.isOn;
-    const subject = isEqual
-      ? 'equal'
-      : `${own.digest} ${digest} ${content.revocations} ${areBothOn}`;
-    const soFar = isEqual ? EQUAL : NOTHING;
-    if (!isEqual && !isQuiet && areBothOn) {
-      [this.position, this.subject] = [null, this.subject && 'equal'];
+    if (areBothOn && !isQuiet) {
+      if (phase.name !== 'fresh') this.phase = { name: 'idle' };
       return NOTHING;
     }
-    if (subject !== this.subject) {
-      // Equal shards need each other's revoked tokens only once, for a shard that was added.
-      const isWanted = !isEqual || this.subject === '' || this.position !== null;
-      [this.subject, this.records] = [subject, []];
-      this.position = isWanted ? Number(isEqual) * BEYOND_ALL : null;
-      return soFar;
+    const subject = `${own.digest} ${digest} ${content.revocations} ${areBothOn}`;
+    if (!('subject' in phase) || phase.subject !== subject) {
+      this.phase = { name: 'readingRecords', subject, records: [], position: 0 };
+      return NOTHING;
     }
-    if (page === null || this.position === null) return soFar;
-    for (const record of page.records) this.records.push(record);
-    this.position = page.next_position;
-    if (this.position !== null) return soFar;
-    const taken = revocations(state, page.revoked ?? []);
-    if (taken.revoked.length === SYNC_REVOKED_MAX) this.subject = '';
-    const names = isEqual ? [] : differingRecords(own.records, this.records);
-    this.records = [];
+    if (phase.name === 'reported' || page === null) return NOTHING;
+    for (const record of page.records) phase.records.push(record);
+    if (page.next_position !== null) {
+      phase.position = page.next_position;
+      return NOTHING;
+    }
+    const taken = this.takeRevoked(state, page, { name: 'reported', subject });
     // A shard that is catching up differs for a moment.
-    if (!isQuiet && !isEqual) return taken;
-    const differing = names
-      .slice(0, SYNC_NAMES_MAX)
-      .map((each) => each.slice(0, SYNC_NAME_BYTES_MAX));
-    return { ...taken, differing, differingCount: names.length };
+    return isQuiet ? { ...taken, ...differencesOf(own.records, phase.records) } : taken;
   }
+
+  private onEqual(state: ReadContext, page: ShardConfigPage | null): Compared {
+    switch (this.phase.name) {
+      case 'fresh':
+      case 'readingRecords':
+        this.phase = { name: 'readingRevoked' };
+        return NOTHING;
+      case 'readingRevoked':
+        return page === null ? NOTHING : this.takeRevoked(state, page, { name: 'idle' });
+      default:
+        this.phase = { name: 'idle' };
+        return NOTHING;
+    }
+  }
+
+  /** Goes on to `next`, unless there may be more revoked tokens than one report can carry. */
+  private takeRevoked(state: ReadContext, last: ShardConfigPage, next: Phase): Compared {
+    const taken = revocations(state, last.revoked ?? []);
+    this.phase = taken.revoked.length === SYNC_REVOKED_MAX ? { name: 'fresh' } : next;
+    return taken;
+  }
+}
+
+function differencesOf(own: readonly string[], other: readonly string[]): Partial<Compared> {
+  const names = differingRecords(own, other);
+  const first = names.slice(0, SYNC_NAMES_MAX).map((each) => each.slice(0, SYNC_NAME_BYTES_MAX));
+  return { differing: first, differingCount: names.length };
 }

@@ -2,9 +2,10 @@
  * The leader's link to one other shard. It asks that shard for the changes that this one lacks, and
  * logs them with a report of what the other has. Nothing is logged while nothing changes.
  */
+import { assert } from '../../collections/assert.js';
 import { covers, isNext, type SharedChange, union } from '../../core/locks/sync/journal.js';
 import type { PeerReport, SyncReport } from '../../core/locks/sync/records.js';
-import { peerOf, syncOf } from '../../core/locks/sync/sync-state.js';
+import { isSyncV2, peerOf, syncOf } from '../../core/locks/sync/sync-state.js';
 import { Commands } from '../../schema/commands.js';
 import { type ShardRecord, shardNumbered } from '../../schema/shards/layout.js';
 import { SYNC_SUMMARY_BYTES_MAX } from '../../schema/shards/sync-commands.js';
@@ -12,7 +13,7 @@ import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SYNC_POLL_MS, SYNC_POLL_MS_LEAST } from '../limits.js';
 import type { ReadContext } from '../read/context.js';
-import { addressUpdate, tokenFor } from '../read/sync-answers.js';
+import { addressUpdate } from '../read/sync-answers.js';
 import {
   type ExchangeAnswer,
   type ExchangeContent,
@@ -54,7 +55,9 @@ export class PeerLink {
   /** ClockPort ms; Infinity while a request is under way. */
   dueMs = 0;
   private pauseMs = SYNC_POLL_MS_LEAST;
-  private turn = 0;
+  private addressIndex = 0;
+  /** While this shard is starting: the last page of remembered requests that it has taken. */
+  private requestPage = 0;
   /** The failures since the last answer, up to one for each address. */
   private failures: LinkFailure[] = [];
   private readonly comparison = new Comparison();
@@ -65,18 +68,25 @@ export class PeerLink {
     if (Number.isFinite(this.dueMs)) this.dueMs = Math.min(this.dueMs, nowMs + this.pauseMs);
   }
 
-  begin(state: ReadContext, shard: ShardRecord): [address: string, request: ExchangeRequest] {
+  begin(
+    state: ReadContext,
+    shard: ShardRecord,
+    token: string,
+  ): [address: string, request: ExchangeRequest] {
     const { access, shards, clusterId } = state.machine;
+    assert(Number.isFinite(this.dueMs), 'exchange: a link has one request under way');
+    const { isOn, seen } = syncOf(access);
     this.dueMs = Number.POSITIVE_INFINITY;
     const request = {
       to: shard.cluster_id,
       from: clusterId,
-      token: tokenFor(state, shard.cluster_id),
-      seen: syncOf(access).seen,
+      token,
+      seen,
       record: shardNumbered(shards, shards.self) ?? null,
       position: this.comparison.position,
+      ...(!isOn && isSyncV2(state.machine) && { requestPage: this.requestPage }),
     };
-    return [shard.addresses[this.turn % shard.addresses.length] as string, request];
+    return [shard.addresses[this.addressIndex % shard.addresses.length] as string, request];
   }
 
   /** Returns null if there is nothing to log. */
@@ -92,18 +102,19 @@ export class PeerLink {
         ? this.onFailure(shard, known, result)
         : this.onAnswer(state, known, result);
     const { operations, report } = findings;
-    const hasMore = operations.length > 0 || report.settled || report.revoked;
+    const hasMore = operations.length > 0 || report.settled || report.revoked || report.requests;
     const isNews = hasMore || JSON.stringify(report.peer) !== JSON.stringify(known);
     this.pauseMs = isNews ? SYNC_POLL_MS_LEAST : Math.min(SYNC_POLL_MS, 1.5 * this.pauseMs);
+    const isPaging = report.requests !== undefined || this.comparison.position !== null;
     const isAtOnce =
-      'contact' in result ? this.failures.length > 0 : this.comparison.position !== null;
+      'contact' in result ? this.failures.length > 0 : isPaging && result.content !== null;
     this.dueMs = nowMs + (isAtOnce ? 0 : this.pauseMs);
     return isNews ? findings : null;
   }
 
   /** The shard counts as silent only when each of its addresses has failed. */
   private onFailure(shard: ShardRecord, known: PeerReport, failure: LinkFailure): Findings {
-    this.turn += 1;
+    this.addressIndex += 1;
     this.failures.push(failure);
     const isOver = this.failures.length >= shard.addresses.length;
     const { contact, fault } = this.failures.find((each) => each.contact === 'refused') ?? failure;
@@ -114,10 +125,20 @@ export class PeerLink {
   }
 
   private onAnswer(state: ReadContext, known: PeerReport, answer: ExchangeAnswer): Findings {
-    const { key, content } = answer;
+    const { key, content, level = 0 } = answer;
     this.failures = [];
-    const peer: PeerReport = { ...known, contact: 'ok', key, fault: known.state ? '' : ONE_WAY };
+    // A follower that is a moment behind must not bring back the key of an earlier level.
+    const login = level >= (known.level ?? 0) && { key, ...(level > 0 && { level }) };
+    const fault = known.state ? '' : ONE_WAY;
+    const peer: PeerReport = { ...known, contact: 'ok', fault, ...login };
     if (content === null) return { operations: [], report: { peer } };
+    if (!content.requests) return this.onContent(state, peer, content);
+    // The start cannot end without the other shard's state, so that is logged after the last page.
+    this.requestPage = content.requests.number;
+    return { operations: [], report: { peer, requests: content.requests.requests } };
+  }
+
+  private onContent(state: ReadContext, peer: PeerReport, content: ExchangeContent): Findings {
     const { seen: own } = syncOf(state.machine.access);
     const settled = covers(own, content.settled) ? {} : { settled: content.settled };
     const changes = newChanges(union(own, content.settled), content);
@@ -139,7 +160,7 @@ export class PeerLink {
         // The changes follow on what the other shard has forgotten, so that is stored first.
         ...('settled' in settled
           ? []
-          : changes.map((each) => changeOperation(each, known.clusterId))),
+          : changes.map((each) => changeOperation(each, peer.clusterId))),
         ...operations,
       ],
       report: { peer: report, ...settled, ...(revoked.length > 0 && { revoked }) },

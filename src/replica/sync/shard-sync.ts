@@ -3,11 +3,13 @@
  * of its own members, and logs what it learns. Followers only answer.
  */
 import { US_PER_MS } from '../../collections/units.js';
+import { forgettableChanges } from '../../core/locks/sync/forget.js';
 import type { MemberAddress, SyncReport } from '../../core/locks/sync/records.js';
+import { expiredPages } from '../../core/locks/sync/requests.js';
 import {
   isAbreast,
+  isSyncV2,
   otherShards,
-  settledChanges,
   syncOf,
   takesPart,
 } from '../../core/locks/sync/sync-state.js';
@@ -28,6 +30,7 @@ import {
   encodeMessage,
 } from '../read/sync-messages.js';
 import { addOwnOperation } from '../write/own-operation.js';
+import { LinkSecret } from './link-secret.js';
 import { type Findings, type LinkFailure, PeerLink } from './peer-link.js';
 
 const REFUSED = 'it runs an earlier version, waits to rejoin, or does not know this shard';
@@ -41,6 +44,9 @@ class Term {
   loggedIndex = 0;
   position = 0;
   reviewDueMs = 0;
+  /** Identifies the changes that the last review wanted forgotten. */
+  forgettable = '';
+  readonly secret = new LinkSecret();
 
   constructor(readonly number: number) {}
 }
@@ -52,14 +58,23 @@ export class ShardSync {
 
   onTick(): void {
     const { machine, raft, options, appliedIndex } = this.state;
-    if (options.shardLinks === undefined || !machine.shards.isSharded) return;
+    // `shard add` gives a cluster its own record first. Until the next one arrives, it would find
+    // that it has caught up with every other shard, since it knows of none.
+    if (options.shardLinks === undefined || machine.shards.shards.length < 2) return;
     if (this.term?.number !== raft.term) this.term = new Term(raft.term);
     const { term } = this;
     if (!this.mayLog(term) || appliedIndex < term.loggedIndex) return;
+    const keys = term.secret.renew(this.state);
+    if (keys !== null) {
+      this.log(term, { operations: [], report: { keys } });
+      return;
+    }
     const { secret, position } = syncOf(machine.access);
     const { nowMs } = this;
-    if (nowMs >= term.reviewDueMs || secret === '') this.review(term);
-    if (secret === '') return;
+    // At feature level 10, the first report draws the secret.
+    const lacksSecret = secret === '' && !isSyncV2(machine);
+    if (nowMs >= term.reviewDueMs || lacksSecret) this.review(term);
+    if (lacksSecret) return;
     for (const shard of otherShards(machine)) {
       const link = term.links.get(shard.cluster_id) ?? new PeerLink();
       term.links.set(shard.cluster_id, link);
@@ -97,7 +112,8 @@ export class ShardSync {
 
   private poll(term: Term, link: PeerLink, shard: ShardRecord): void {
     const { state } = this;
-    this.ask(...link.begin(state, shard), (result) => {
+    const token = term.secret.tokenFor(state, shard.cluster_id);
+    this.ask(...link.begin(state, shard, token), (result) => {
       if (!this.mayLog(term)) {
         link.dueMs = 0;
         return;
@@ -127,8 +143,19 @@ export class ShardSync {
       JSON.stringify(members) !== JSON.stringify(stored.members) ||
       (stored.held.length > 0 && `${unsafeFacts(this.state)}` !== `${stored.unsafe}`) ||
       (!stored.isOn && isAbreast(machine)) ||
-      settledChanges(machine, clockMs(this.state)).length > 0;
+      this.hasMoreToForget(term);
     if (isDue) this.log(term, { operations: [], report: { members } });
+  }
+
+  /** A change that stays may rely on forgettable ones. Another report would not help with those. */
+  private hasMoreToForget(term: Term): boolean {
+    const { machine } = this.state;
+    const nowMs = clockMs(this.state);
+    const { length } = forgettableChanges(machine, nowMs);
+    const last = term.forgettable;
+    term.forgettable = JSON.stringify([length, syncOf(machine.access).settled]);
+    const areNew = length > 0 && term.forgettable !== last;
+    return areNew || expiredPages(machine.access, nowMs).length > 0;
   }
 
   /** A membership record has no HTTP port, so each member is asked for it once. */

@@ -3,6 +3,7 @@
  * applied.
  */
 import { startsWithText } from '../../collections/byte-text.js';
+import { authorOf } from '../../core/locks/sync/sync-state.js';
 import { CommandKind, isConfigChange, mayNarrow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -14,7 +15,7 @@ import type { Connection } from '../connections/connection.js';
 import { replyRefusal } from '../connections/replies.js';
 import { DETACHED, replyMoving } from '../connections/shard-replies.js';
 import { SYNC_JOURNAL_MAX, SYNC_POLL_MS } from '../limits.js';
-import { othersNameChanges } from '../quotas/disabled-share.js';
+import { isNameChange, journalChanges, loadOf } from '../quotas/journal-load.js';
 import { isDecided } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 
@@ -41,7 +42,12 @@ function isJournalFull({ machine, command: { kind } }: ReadContext, caller: Conn
   if (kind === CommandKind.TokenRevoke || kind === CommandKind.PrincipalRemove) return false;
   const { size } = machine.access.all('change');
   const bound = SYNC_JOURNAL_MAX * (mayNarrow(kind) ? 2 : 1);
-  return size >= bound && size - othersNameChanges(machine, caller) >= bound;
+  if (size < bound) return false;
+  // The disables and enables of others have their own bound, so they never block this caller.
+  const counted = journalChanges(machine).filter(
+    (change) => !isNameChange(change) || authorOf(machine.access, change) === caller.principal,
+  );
+  return loadOf(machine, counted) >= bound;
 }
 
 /** Replies and returns true if the command may not be logged. A decided retry always may. */

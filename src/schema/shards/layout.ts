@@ -10,6 +10,11 @@ import { type Table, tableOf } from './table.js';
 export const FEATURE_LEVEL_SHARDS = 9;
 /** From this level on, shards pass changes of the configuration to each other. */
 export const FEATURE_LEVEL_SYNC = 10;
+/**
+ * From this level on, a shard stores no secret, remembers requests apart from its journal, and
+ * forgets changes while others keep arriving. The copies of a request share what they have seen.
+ */
+export const FEATURE_LEVEL_SYNC_V2 = 11;
 /** Replicated behaviour (I11). Removed shards count, and so does the empty prefix. */
 export const SHARDS_MAX = 64;
 export const PREFIXES_MAX = 256;
@@ -35,7 +40,7 @@ export type ShardRecord = {
   readonly base: number;
   /** When the base was computed, in seconds since 1970. */
   readonly base_time: number;
-  /** Rises with each change of the two lists of `host:port`. */
+  /** Advances with each change of the two lists of `host:port`: see `nextVersion`. */
   readonly version: number;
   readonly addresses: readonly string[];
   readonly http: readonly string[];
@@ -102,8 +107,27 @@ export function parseShardRecord(text: string): ShardRecord | null {
   }
 }
 
-/** The higher base wins, and then the higher version. Null if they are two different clusters. */
-export function mergeRecords(left: ShardRecord, right: ShardRecord): ShardRecord | null {
+/**
+ * From feature level 11, versions are serial numbers that wrap around (RFC 1982). Every version has
+ * a newer one, so no record can keep the operator from changing a shard's addresses.
+ */
+export function nextVersion({ version }: ShardRecord): number {
+  return version === RESTORED_REVISION_MAX ? 0 : version + 1;
+}
+
+/** Positive if `left` has the newer addresses. */
+function compareVersions(left: ShardRecord, right: ShardRecord, level: number): number {
+  const lead = left.version - right.version;
+  const hasWrapped = level >= FEATURE_LEVEL_SYNC_V2 && Math.abs(lead) > RESTORED_REVISION_MAX / 2;
+  return hasWrapped ? -lead : lead;
+}
+
+/** The higher base wins, and then the newer version. Null if they are two different clusters. */
+export function mergeRecords(
+  left: ShardRecord,
+  right: ShardRecord,
+  level = FEATURE_LEVEL_SYNC_V2,
+): ShardRecord | null {
   const isOther = left.base === right.base && left.cluster_id !== right.cluster_id;
   if (isOther || left.name !== right.name) return null;
   const rank = Math.max(SHARD_STATES.indexOf(left.state), SHARD_STATES.indexOf(right.state));
@@ -113,7 +137,7 @@ export function mergeRecords(left: ShardRecord, right: ShardRecord): ShardRecord
     { ...right, state },
   ];
   const tie = JSON.stringify(one) > JSON.stringify(other) ? 1 : -1;
-  return (left.base - right.base || left.version - right.version || tie) > 0 ? one : other;
+  return (left.base - right.base || compareVersions(left, right, level) || tie) > 0 ? one : other;
 }
 
 /** Adds the record, or replaces that of its number. */

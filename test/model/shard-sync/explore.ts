@@ -15,8 +15,9 @@ function stepsFrom(scene: Scene, world: World, error?: PlantedError): Step[] {
     world.runs[name]?.length ===
     (scene.requests.find((each) => each.name === name)?.to?.length ?? 1);
   const steps = scene.requests.flatMap((request) => {
-    const { name, after, to = [...world.shards.keys()] } = request;
+    const { name, after, afterFirst, to = [...world.shards.keys()] } = request;
     if (isAnswered(name) || (after !== undefined && !isAnswered(after))) return [];
+    if (afterFirst !== undefined && !(afterFirst in world.runs)) return [];
     const left = to.filter((at) => !world.runs[name]?.some((each) => each.at === at));
     return left.map((at): Step => [`${name} at ${at}`, (next) => run(next, at, request, error)]);
   });
@@ -35,7 +36,27 @@ function fork(world: World): World {
   return { ...world, shards: copies, runs: { ...runs }, knowledge: [...knowledge] };
 }
 
+const STEADY_ROUNDS = 24;
+/** Each shard hears of the other's changes this many requests late. */
+const STEADY_LAG = 2;
+
+/** A client goes on sending requests to every shard. Returns true if the journals stay short. */
+function keepsUp(scene: Scene, world: World, error?: PlantedError): boolean {
+  const { shards } = world;
+  for (let round = 0; round < STEADY_ROUNDS; round += 1) {
+    const request = { name: `steady ${round}`, sets: scene.steady?.(round) ?? {} };
+    for (const at of shards.keys()) run(world, at, request, error);
+    for (const [to, from] of pairsOf(scene)) {
+      const { origin, seen } = shards[from]!;
+      const lacking = (seen[origin] ?? 0) - (shards[to]!.seen[origin] ?? 0);
+      pull(world, to, from, Math.max(0, lacking - STEADY_LAG), error);
+    }
+  }
+  return shards.every(({ journal }) => journal.length < (shards.length * STEADY_ROUNDS) / 2);
+}
+
 function violationIn(scene: Scene, world: World, error?: PlantedError): string | false {
+  if (scene.steady && !keepsUp(scene, world, error)) return 'steady changes are never forgotten';
   const isSettled = (): boolean => world.shards.every((each) => each.isOn && !each.journal.length);
   for (let round = 0; round < 2 || (round < 6 && !isSettled()); round += 1) {
     for (const [to, from] of pairsOf(scene)) pull(world, to, from, Infinity, error);

@@ -7,12 +7,15 @@ export interface Scene {
   readonly requests: readonly Request[];
   /** The shard 1 is backed up, lost and restored at any time. */
   readonly hasRestore?: boolean;
+  /** From every state, a client goes on to send one such request after another to all shards. */
+  steady?(round: number): Config;
   /** Returns the broken promise, given the configuration on which all shards have agreed. */
   judge(config: Config, world: World): string | false;
 }
 
 const tokenOf = (principal: string, hash: string) => ({ hash, expiresAt: 0, principal });
 const RULE = 'rule/jobs/lock/';
+const MEMBER = 'member/worker/jobs';
 const BASE: Config = {
   'principal/root': true,
   'principal/worker': true,
@@ -87,6 +90,39 @@ const SMALL = {
     ],
     judge: (config, world) =>
       world.runs['grant']?.length === 2 && !(RULE in config) && 'a confirmed grant was lost',
+  },
+  'late retry': {
+    shards: 2,
+    config: BASE,
+    requests: [
+      { name: 'grant', sets: { [MEMBER]: true }, to: [0, 1] },
+      { name: 'revoke', afterFirst: 'grant', needs: [MEMBER], sets: { [MEMBER]: null } },
+    ],
+    judge: (config, world) => ran(world, 'revoke') && MEMBER in config && 'a retry revived a role',
+  },
+  'rotation in an outage': {
+    shards: 2,
+    config: BASE,
+    requests: [
+      { name: 'mint', by: ['token/a'], sets: { 'token/c': tokenOf('root', 'c') }, to: [0] },
+      { name: 'revoke', by: ['token/b'], sets: { 'token/a': null }, to: [0, 1] },
+    ],
+    judge: (config, world) => {
+      const copies = world.runs['revoke']?.filter((each) => !each.knew.includes('revoke'));
+      const wasInTime = copies?.some((each) => each.knew.includes('mint')) ?? true;
+      const isRight = (ran(world, 'mint') && wasInTime) === 'token/c' in config;
+      return !isRight && 'a revocation has discarded what it had seen, or kept what it had not';
+    },
+  },
+  'steady changes': {
+    shards: 2,
+    config: BASE,
+    requests: [
+      { name: 'revoke', by: ['token/b'], sets: { 'token/a': null }, to: [0] },
+      { name: 'mint', by: ['token/a'], sets: { 'token/c': tokenOf('root', 'c') }, to: [1] },
+    ],
+    steady: (round) => ({ 'disabled/name/x': round % 2 === 0 || null }),
+    judge: (config) => 'disabled/name/x' in config && 'the last request was undone',
   },
   'last administrator': {
     shards: 2,

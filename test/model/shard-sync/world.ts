@@ -15,11 +15,13 @@ import {
   inOrder,
   isNext,
   type SharedChange,
-  settledCount,
+  stableVector,
   union,
   type Vector,
 } from '../../../src/core/locks/sync/journal.js';
 import { merge } from '../../../src/core/locks/sync/merge.js';
+import { finish } from '../../../src/core/locks/jobs.js';
+import { horizonsOf, settle, settledCount } from '../../../src/core/locks/sync/settle.js';
 
 export type Config = Record<string, FactValue>;
 
@@ -31,6 +33,10 @@ export const ERRORS = {
   'reuses versions after a restore': 'restore',
   'exports the grants of a backup': 'restore',
   'drops the narrowings of a backup': 'restore',
+  // These three are the rules of feature level 10.
+  'forgets a request with its change': 'late retry',
+  'lets no copy share what it has seen': 'rotation in an outage',
+  'forgets only what every later change has seen': 'steady changes',
 } as const;
 export type PlantedError = keyof typeof ERRORS;
 
@@ -46,6 +52,8 @@ export interface Request {
   readonly to?: readonly number[];
   /** It is sent only when all shards have answered this request. */
   readonly after?: string;
+  /** It is sent only when one shard has answered this request. */
+  readonly afterFirst?: string;
 }
 
 export interface Shard {
@@ -54,6 +62,8 @@ export interface Shard {
   journal: SharedChange[];
   seen: Vector;
   settled: Vector;
+  /** The requests whose changes have left the journal. */
+  remembered: string[];
   /** What each other shard has reported, by its origin. */
   reports: Record<string, { seen: Vector; roster: string; isOn: boolean }>;
   isOn: boolean;
@@ -73,7 +83,7 @@ export interface World {
 
 export function firstWorld(count: number, config: Config): World {
   const shards = Array.from({ length: count }, (_, at) => {
-    const empty = { journal: [], seen: {}, settled: {}, reports: {}, kept: [] };
+    const empty = { journal: [], seen: {}, settled: {}, remembered: [], reports: {}, kept: [] };
     return { origin: `s${at}`, config: { ...config }, isOn: true, ...empty };
   });
   return { shards, runs: {}, knowledge: shards.map(() => []), backup: null, isRestored: false };
@@ -92,9 +102,13 @@ function append(shard: Shard, name: string, writes: Write[], by: readonly string
   store(shard, writes);
   if (writes.length === 0) return;
   shard.seen = union(shard.seen, { [origin]: (shard.seen[origin] ?? 0) + 1 });
-  const names = { request: name, content: name, shard: origin, principal: '' };
+  const names = { request: name, content: name, shard: origin, principal: '', level: 11 };
   const change = { origin, seen: shard.seen, ...names, authority, isSentOnce: false, writes };
   shard.journal = [...shard.journal, change];
+}
+
+function nameOf({ content }: SharedChange): string {
+  return content.replace(/ at \d$/, '');
 }
 
 /** Returns false if the shard refuses the request. */
@@ -102,13 +116,13 @@ export function run(world: World, at: number, request: Request, error?: PlantedE
   const shard = world.shards[at] as Shard;
   const { name, by = [], needs = [], sets } = request;
   const knew = world.knowledge[at] as string[];
-  const isKnown = knew.includes(name);
+  const isKnown = [...shard.remembered, ...shard.journal.map(nameOf)].includes(name);
   if (!shard.isOn || (!isKnown && [...by, ...needs].some((key) => !(key in shard.config)))) {
     return false;
   }
   world.runs[name] = [...(world.runs[name] ?? []), { at, knew }].sort((a, b) => a.at - b.at);
   if (isKnown) return true;
-  world.knowledge[at] = [...knew, name].sort();
+  world.knowledge[at] = [...new Set([...knew, name])].sort();
   const before = new Map(Object.entries(shard.config));
   const after = new Map(before);
   for (const [key, value] of Object.entries(sets)) {
@@ -149,28 +163,48 @@ export function pull(
     if (!isNext(shard.seen, change)) continue;
     shard.journal = inOrder([...shard.journal, change]);
     shard.seen = union(shard.seen, change.seen);
-    heard.add(change.content.replace(/ at \d$/, ''));
+    heard.add(nameOf(change));
   }
   world.knowledge[to] = [...heard].sort();
   const report = { seen: peer.seen, roster: rosterOf(world), isOn: peer.isOn };
   shard.reports = Object.fromEntries(
     Object.entries({ ...shard.reports, [peer.origin]: report }).sort(),
   );
-  const reports = world.shards
-    .filter((each) => each !== shard)
-    .map(({ origin }) => shard.reports[origin]);
-  const isAbreast = reports.every(
-    (each) => each?.roster === rosterOf(world) && covers(shard.seen, each.seen),
-  );
-  if (!shard.isOn && !isAbreast) return;
-  store(shard, merge(shard.journal).facts);
+  if (!shard.isOn && !isAbreast(world, shard)) return;
+  const level = error === 'lets no copy share what it has seen' ? 10 : 11;
+  store(shard, merge(shard.journal, level).facts);
   if (!shard.isOn) turnOn(shard);
-  if (!isAbreast && error !== 'forgets a change that every shard has') return;
+  const dropped = settledIn(world, shard, error);
+  for (const { seen } of dropped) shard.settled = union(shard.settled, seen);
+  shard.journal = shard.journal.filter((change) => !dropped.includes(change));
+  if (error === 'forgets a request with its change') return;
+  shard.remembered = [...new Set([...shard.remembered, ...dropped.map(nameOf)])].sort();
+}
+
+function reportsOf(world: World, shard: Shard) {
+  const others = world.shards.filter((each) => each !== shard);
+  return others.map(({ origin }) => ({ origin, seen: {}, ...shard.reports[origin] }));
+}
+
+function isAbreast(world: World, shard: Shard): boolean {
+  return reportsOf(world, shard).every(
+    ({ roster, seen }) => roster === rosterOf(world) && covers(shard.seen, seen),
+  );
+}
+
+function settledIn(world: World, shard: Shard, error?: PlantedError): SharedChange[] {
+  const [{ journal }, reports] = [shard, reportsOf(world, shard)];
   const isEverywhere = (change: SharedChange): boolean =>
-    reports.every((each) => each?.isOn === true && includes(each.seen, change));
-  const count = settledCount(shard.journal, isEverywhere);
-  for (const { seen } of shard.journal.slice(0, count)) shard.settled = union(shard.settled, seen);
-  shard.journal = shard.journal.slice(count);
+    reports.every(({ isOn, seen }) => isOn === true && includes(seen, change));
+  if (!journal.some(isEverywhere)) return [];
+  if (error === 'forgets a change that every shard has') return journal.filter(isEverywhere);
+  if (error === 'forgets only what every later change has seen') {
+    return isAbreast(world, shard) ? journal.slice(0, settledCount(journal, isEverywhere)) : [];
+  }
+  if (reports.some(({ roster }) => roster !== rosterOf(world))) return [];
+  const seenBy = new Map(reports.map(({ origin, seen }) => [origin, seen]));
+  const horizons = horizonsOf(journal, stableVector(journal, shard.seen, seenBy));
+  return finish(settle(journal, merge(journal), horizons, isEverywhere));
 }
 
 function turnOn(shard: Shard): void {

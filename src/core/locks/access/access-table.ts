@@ -6,6 +6,8 @@
 import { startsWithText, textBytes } from '../../../collections/byte-text.js';
 import { type RecordHash, StateDigest } from '../../../collections/digest.js';
 import { PRINCIPAL_BUILT_IN } from '../command.js';
+import type { JournalRecord, RequestPage } from '../sync/records.js';
+import { RequestIndex } from '../sync/request-index.js';
 import {
   type AccessRecords,
   type ClusterRecord,
@@ -25,7 +27,7 @@ const UNCONFIGURED: ClusterRecord = {
 };
 
 /** No bound counts the records of these kinds, and no caller's rights depend on them. */
-const BOOKKEEPING = /^(use|sync|peer|change|pending|revoked)\//;
+const BOOKKEEPING = /^(use|sync|peer|change|pending|revoked|requests|keys)\//;
 
 /** A record as it was before a change. */
 export interface Touched {
@@ -63,7 +65,10 @@ export class AccessTable {
     change: new Map(),
     pending: new Map(),
     revoked: new Map(),
+    requests: new Map(),
+    keys: new Map(),
   };
+  readonly requests = new RequestIndex();
   private readonly namesByNumber = new Map<number, string>();
   private readonly namesByToken = new Map<string, string>();
   private touched: Map<string, Touched> | null = null;
@@ -126,6 +131,7 @@ export class AccessTable {
     if (text === undefined) delete this.texts[key];
     else this.texts[key] = text;
     if (kind === 'principal') this.unindex(name);
+    this.indexRequests(kind, name, record);
     if (record === undefined) this.maps[kind].delete(name);
     else this.maps[kind].set(name, record);
     if (kind === 'principal') this.index(name);
@@ -178,6 +184,14 @@ export class AccessTable {
     hash.finish();
     if (sign > 0) sum.add(hash.h0, hash.h1, hash.h2, hash.h3);
     else sum.subtract(hash.h0, hash.h1, hash.h2, hash.h3);
+  }
+
+  private indexRequests(kind: RecordKind, name: string, record: unknown): void {
+    if (kind === 'change') {
+      this.requests.replaceChange(this.get(kind, name), record as JournalRecord | undefined);
+    } else if (kind === 'requests') {
+      this.requests.replacePage(this.get(kind, name), record as RequestPage | undefined);
+    }
   }
 
   private index(name: string): void {

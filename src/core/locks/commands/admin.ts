@@ -152,7 +152,7 @@ export function namedEvent(state: MachineState, command: Command, kind: EventKin
 
 export function adminEvent(
   state: MachineState,
-  command: Command,
+  command: Pick<Command, 'principal'>,
   kind: EventKind,
   name: number,
 ): LockEvent {

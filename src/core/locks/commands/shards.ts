@@ -87,7 +87,11 @@ function mergeShard(state: MachineState, text: string): readonly ShardRecord[] |
   const { shards } = state;
   const given = parseShardRecord(text);
   if (given === null) return invalid('shard_record', 'shard_record is not the JSON of a shard');
-  const record = mergeRecords(shardNumbered(shards, given.number) ?? given, given);
+  const record = mergeRecords(
+    shardNumbered(shards, given.number) ?? given,
+    given,
+    state.featureLevel,
+  );
   if (record === null) return conflict(`shard ${given.number} is another cluster in this layout`);
   const isSelf = !shards.isSharded || record.number === shards.self;
   if (isSelf !== (record.cluster_id === state.clusterId)) {

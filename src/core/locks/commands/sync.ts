@@ -2,6 +2,7 @@
 import { byteText } from '../../../collections/byte-text.js';
 import { EventKind, ShardsAction } from '../../../schema/events.js';
 import {
+  nextVersion,
   type ShardRecord,
   shardNumbered,
   shardRecordOf,
@@ -11,29 +12,32 @@ import { Change } from '../access/change.js';
 import { dropPrincipal } from '../access/principal-rules.js';
 import type { Command } from '../command.js';
 import { endRevokedWaits } from '../grants/revoked-names.js';
+import type { Job } from '../jobs.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { applyJournal } from '../sync/apply-journal.js';
 import { kindOf, partsOf } from '../sync/facts.js';
-import { idOf, includes, isNext, type SharedChange, union, type Vector } from '../sync/journal.js';
-import { isCopy } from '../sync/merge.js';
+import { forget, forgetSettled } from '../sync/forget.js';
+import { includes, isCopy, isNext, type SharedChange } from '../sync/journal.js';
 import { markRevocations } from '../sync/own-changes.js';
 import {
   type MemberAddress,
   type PeerReport,
   REVOKED_TOKENS_MAX,
   type SyncReport,
+  type TimedRequest,
 } from '../sync/records.js';
+import { expiredPages, remember } from '../sync/requests.js';
 import { turnOn } from '../sync/start.js';
 import {
   addToJournal,
   isAbreast,
+  isSyncV2,
   journalOf,
   markRevoked,
   otherShards,
   peerOf,
   putSync,
-  settledChanges,
   syncOf,
   takesPart,
 } from '../sync/sync-state.js';
@@ -58,11 +62,11 @@ function applyChange(state: MachineState, command: Command): void {
   const change = contentOf<SharedChange>(command);
   const { seen, isOn } = syncOf(access);
   if (!isNext(seen, change)) return;
-  const isKnown = [...access.all('change').values()].some((each) => isCopy(each.change, change));
+  const isKnown = access.requests.changesOf(change.request).some((each) => isCopy(each, change));
   addToJournal(state, change);
   markRevocations(state, change.writes);
   putSync(access, { isBehind: true });
-  state.jobs.stepsLeft -= access.all('change').size >> 4;
+  state.jobs.stepsLeft -= change.writes.length;
   if (isKnown || change.writes.length === 0) return;
   namedEvent(state, command, EventKind.Access);
   // A principal that is created again before the next merge must have nothing of the old one.
@@ -79,27 +83,24 @@ function drawSecret(state: MachineState): void {
   putSync(state.access, { secret: words.map((word) => word.toString(16)).join('-') });
 }
 
-function forget({ access }: MachineState, changes: readonly SharedChange[], vector: Vector): void {
-  const { seen, settled } = syncOf(access);
-  for (const change of changes) access.put('change', idOf(change), undefined);
-  putSync(access, { seen: union(seen, vector), settled: union(settled, vector) });
-}
-
-function storePeer(state: MachineState, peer: PeerReport, report: SyncReport): void {
+function* storePeer(state: MachineState, peer: PeerReport, report: SyncReport): Job {
   const { access, now } = state;
-  const { settled = {}, revoked = [] } = report;
+  const { settled = {}, revoked = [], requests = [] } = report;
   const shard = shardOf(state, peer.clusterId);
   if (shard === undefined) return;
   const since = peerOf(state, shard)?.differingSince || Math.max(1, now);
   const differingSince = peer.differingCount > 0 ? since : 0;
   access.put('peer', String(shard.number), { ...peer, differingSince });
   for (const id of revoked) {
-    if (access.all('revoked').size < REVOKED_TOKENS_MAX) markRevoked(access, id);
+    if (access.all('revoked').size < REVOKED_TOKENS_MAX) markRevoked(state, id);
+    yield;
   }
+  const timed = requests.map(([digest, leftMs]): TimedRequest => [digest, now + leftMs]);
+  if (isSyncV2(state) && timed.length > 0) yield* remember(state, timed);
   if (report.settled === undefined) return;
   // A shard that was added or restored has these changes in the configuration that it was given.
   const skipped = journalOf(access).filter((change) => includes(settled, change));
-  forget(state, skipped, settled);
+  yield* forget(state, skipped, settled);
 }
 
 /** A list of addresses follows the members only if it had some of theirs. */
@@ -129,34 +130,49 @@ function storeMembers(
     return followed(own[list], of(old), of(members));
   });
   if (`${addresses} ${http}` === `${own.addresses} ${own.http}`) return;
-  const record = shardRecordOf({ ...own, addresses, http, version: own.version + 1 });
+  const version = isSyncV2(state) ? nextVersion(own) : own.version + 1;
+  const record = shardRecordOf({ ...own, addresses, http, version });
   if (record === null) return;
   shards.shards = withShard(shards.shards, record);
   announce(state, command, ShardsAction.Layout);
+}
+
+/** What a report sets off. Its length depends on the journal, so it runs as a job. */
+function* followReport(state: MachineState, report: SyncReport): Job {
+  const { access } = state;
+  const { isOn, isBehind, held: deferred } = syncOf(access);
+  if (report.peer !== undefined) yield* storePeer(state, report.peer, report);
+  let hasChanged = false;
+  if (isOn && (isBehind || deferred.length > 0)) hasChanged = yield* applyJournal(state);
+  if (!isOn && isAbreast(state)) hasChanged = yield* turnOn(state);
+  yield* forgetSettled(state);
+  for (const name of expiredPages(access, state.now)) {
+    access.put('requests', name, undefined);
+    yield;
+  }
+  if (hasChanged) yield* endRevokedWaits(state);
 }
 
 function applyReport(state: MachineState, command: Command): void {
   const { access } = state;
   if (!takesPart(state)) return;
   const report = contentOf<SyncReport>(command);
-  const before = syncOf(access);
-  if (before.secret === '') drawSecret(state);
+  if (!isSyncV2(state) && syncOf(access).secret === '') drawSecret(state);
+  if (isSyncV2(state) && report.keys !== undefined) {
+    access.put('keys', '', report.keys);
+    putSync(access, { secret: '' });
+  }
   putSync(access, { unsafe: report.unsafe });
   if (report.members !== undefined) storeMembers(state, command, report.members);
-  if (report.peer !== undefined) storePeer(state, report.peer, report);
-  if (before.isOn && (before.isBehind || before.held.length > 0)) applyJournal(state, command);
-  if (!before.isOn && isAbreast(state)) turnOn(state, command);
-  const settled = settledChanges(state);
-  forget(
-    state,
-    settled,
-    settled.reduce<Vector>((all, { seen }) => union(all, seen), {}),
-  );
+  state.jobs.stepsLeft -= access.all('change').size >> 4;
+  state.jobs.after(followReport(state, report));
 }
 
 function rotate(state: MachineState, command: Command, outcome: Outcome): void {
   if (!takesPart(state)) return;
-  drawSecret(state);
+  // A leader that finds no keys draws a new secret.
+  if (isSyncV2(state)) state.access.put('keys', '', undefined);
+  else drawSecret(state);
   outcome.revision = namedEvent(state, command, EventKind.Access).revision;
 }
 

@@ -1,69 +1,91 @@
-/** Brings a shard's configuration into line with its journal, and reports the writes that lost. */
-import { OutcomeCode } from '../../../schema/errors.js';
-import { EventKind } from '../../../schema/events.js';
-import type { Command } from '../command.js';
-import { namedEvent } from '../commands/admin.js';
-import { endRevokedWaits } from '../grants/revoked-names.js';
+/**
+ * Brings a shard's configuration into line with its journal.
+ *
+ * Invariant: afterwards, each fact that the journal writes has its merged value, unless the shard
+ * defers it or cannot store it (store-facts.ts). No command is applied in between.
+ */
+import { assert } from '../../../collections/assert.js';
+import type { Steps } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
-import { type Facts, isSameValue, type Write, writesBetween } from './facts.js';
-import { idOf, type SharedChange } from './journal.js';
-import { type Merged, merge } from './merge.js';
-import { observe, settingFacts } from './read-facts.js';
-import { CONFLICTS_MAX, type Conflict, type JournalRecord } from './records.js';
-import { storeFacts } from './store-facts.js';
-import { journalOf, putSync, syncOf } from './sync-state.js';
+import { reportConflicts } from './conflicts.js';
+import {
+  FACT_KINDS,
+  type FactKind,
+  type Facts,
+  isNarrowing,
+  isSameValue,
+  kindOf,
+  type Write,
+  writesBetween,
+} from './facts.js';
+import type { SharedChange } from './journal.js';
+import { append, mergeInSteps } from './merge.js';
+import { factReader, observe, settingFacts } from './read-facts.js';
+import { STORED_AT_ONCE_MAX } from './records.js';
+import { type Disablers, storeFacts } from './store-facts.js';
+import { isSyncV2, journalOf, putSync, syncOf } from './sync-state.js';
 
-const CONFLICT_KEYS_MAX = 4;
-const CONFLICT_KEY_BYTES_MAX = 128;
-
-/** Returns the writes that had an effect. */
-export function store(state: MachineState, command: Command, facts: Facts): Write[] {
-  const disablerOf = (key: string): SharedChange | undefined =>
-    journalOf(state.access)
-      .filter(({ attribution, writes }) => attribution && writes[0]?.[0] === key)
-      .at(-1);
-  return writesBetween(...observe(state, () => storeFacts(state, command, facts, disablerOf)));
-}
-
-function reportConflicts(state: MachineState, command: Command, merged: Merged): void {
-  const { access, now: at } = state;
-  for (const change of new Set([...merged.discarded.keys(), ...merged.overridden.keys()])) {
-    const record = access.get('change', idOf(change)) as JournalRecord;
-    const [discarded = [], overridden = []] = [merged.discarded, merged.overridden].map((each) =>
-      each.get(change),
-    );
-    const all = [...discarded, ...overridden];
-    if (all.length <= record.reported) continue;
-    access.put('change', idOf(change), { ...record, reported: all.length });
-    const keys = all.slice(0, CONFLICT_KEYS_MAX).map((key) => key.slice(0, CONFLICT_KEY_BYTES_MAX));
-    const cause = discarded.length > 0 ? 'discarded' : 'overridden';
-    const conflict: Conflict = {
-      cause,
-      shard: change.shard,
-      principal: change.principal,
-      keys,
-      at,
-    };
-    putSync(access, { conflicts: [...syncOf(access).conflicts, conflict].slice(-CONFLICTS_MAX) });
-    const code = cause === 'discarded' ? OutcomeCode.Forbidden : OutcomeCode.Conflict;
-    namedEvent(state, command, EventKind.Refused).cause = code;
+function disablersIn(journal: readonly SharedChange[]): Disablers {
+  const disablers = new Map<string, SharedChange>();
+  for (const change of journal) {
+    const [first] = change.writes;
+    if (first !== undefined && change.attribution) disablers.set(first[0], change);
   }
+  return disablers;
 }
 
-export function applyJournal(state: MachineState, command: Command): void {
+/** Stores the facts in one step. Returns the writes that had an effect. */
+export function store(
+  state: MachineState,
+  facts: Facts,
+  disablers = disablersIn(journalOf(state.access)),
+): Write[] {
+  state.jobs.stepsLeft -= facts.size;
+  return writesBetween(...observe(state, () => storeFacts(state, facts, disablers)));
+}
+
+/**
+ * The facts that differ from the configuration. Callers are admitted between two steps of a long
+ * merge, so those that take access away come first. Each other comes after what it refers to.
+ */
+function* differences(state: MachineState, facts: Facts): Steps<Write[]> {
+  const read = factReader(state);
+  const groups = new Map<FactKind | 'narrowing', Write[]>();
+  for (const [key, value] of facts) {
+    yield;
+    const write: Write = [key, value, read(key)];
+    if (isSameValue(value, write[2])) continue;
+    append(groups, isNarrowing(write) ? 'narrowing' : kindOf(key), write);
+  }
+  return (['narrowing', ...FACT_KINDS] as const).flatMap((group) => groups.get(group) ?? []);
+}
+
+/** Returns true if the configuration has changed. */
+function* storeInSteps(state: MachineState, facts: Facts, disablers: Disablers): Steps<boolean> {
+  if (!isSyncV2(state)) return store(state, facts, disablers).length > 0;
+  const writes = yield* differences(state, facts);
+  for (let at = 0; at < writes.length; at += STORED_AT_ONCE_MAX) {
+    const part = writes.slice(at, at + STORED_AT_ONCE_MAX);
+    store(state, new Map(part.map(([key, value]) => [key, value])), disablers);
+    yield;
+  }
+  return writes.length > 0;
+}
+
+/** Returns true if the configuration has changed, so that waits may have lost their right. */
+export function* applyJournal(state: MachineState): Steps<boolean> {
   const { access } = state;
+  const { unsafe, position } = syncOf(access);
   const journal = journalOf(access);
-  const merged = merge(journal);
-  const present = settingFacts(state);
-  const held = syncOf(access).unsafe.filter(
-    (key) =>
-      merged.facts.has(key) &&
-      !isSameValue(merged.facts.get(key) ?? null, present.get(key) ?? null),
+  const merged = yield* mergeInSteps(journal, state.featureLevel);
+  const [{ facts }, present] = [merged, settingFacts(state)];
+  const deferred = unsafe.filter(
+    (key) => facts.has(key) && !isSameValue(facts.get(key) ?? null, present.get(key) ?? null),
   );
-  for (const key of held) merged.facts.delete(key);
-  const writes = store(state, command, merged.facts);
-  putSync(access, { isBehind: false, held });
-  reportConflicts(state, command, merged);
-  state.jobs.stepsLeft -= merged.facts.size + journal.length;
-  if (writes.length > 0) state.jobs.after(endRevokedWaits(state));
+  for (const key of deferred) facts.delete(key);
+  const hasChanged = yield* storeInSteps(state, facts, disablersIn(journal));
+  assert(syncOf(access).position === position, 'exchange: the journal does not grow in a merge');
+  putSync(access, { isBehind: false, held: deferred });
+  yield* reportConflicts(state, merged);
+  return hasChanged;
 }

@@ -28,6 +28,10 @@ export interface SharedChange {
   readonly isExpiry?: true;
   /** The actor and the reason, if it disables a name. */
   readonly attribution?: readonly [actor: string, reason: string];
+  /** From feature level 11: for how long its shard keeps the result of the request. */
+  readonly keptMs?: number;
+  /** A feature level that every shard had when it was made. It is absent below 11. */
+  readonly level?: number;
 }
 
 const ORIGIN_DIGITS = 12;
@@ -38,6 +42,11 @@ export function originOf(clusterId: string): string {
 
 export function numberOf({ origin, seen }: SharedChange): number {
   return seen[origin] ?? 0;
+}
+
+/** What its shard knew just before it was made. */
+export function seenBefore(change: SharedChange): Vector {
+  return { ...change.seen, [change.origin]: numberOf(change) - 1 };
 }
 
 export function idOf(change: SharedChange): string {
@@ -85,24 +94,33 @@ export function inOrder(changes: Iterable<SharedChange>): SharedChange[] {
     .map(({ change }) => change);
 }
 
+/** True if both changes stem from one request, which a client sent to the shards of both. */
+export function isCopy(left: SharedChange, right: SharedChange): boolean {
+  const areConcurrent = !includes(left.seen, right) && !includes(right.seen, left);
+  return left.request === right.request && areConcurrent;
+}
+
 /**
- * Returns how many of the ordered changes can be forgotten. Every shard must have them, and every
- * other change must have seen them all, so that no merge depends on them again.
+ * Returns the stable changes: those that every change which is still to arrive has seen. `seen` is
+ * what this shard has, and `reports` has, by origin, what each other shard last said that it had.
+ *
+ * For example, s1 reports {main: 9, s1: 7}. If this shard has s1's changes up to the 7th, then the
+ * 8th will have seen all of that. If it has only five of them, the 6th may be older than the
+ * report. It has still seen whatever the 5th had seen.
  */
-export function settledCount(
+export function stableVector(
   ordered: readonly SharedChange[],
-  isEverywhere: (change: SharedChange) => boolean,
-): number {
-  const firstLacking = ordered.findIndex((change) => !isEverywhere(change));
-  const stable = firstLacking < 0 ? ordered.length : firstLacking;
-  const prefixes: Vector[] = [{}];
-  for (const change of ordered.slice(0, stable)) {
-    prefixes.push(union(prefixes.at(-1) as Vector, change.seen));
+  seen: Vector,
+  reports: ReadonlyMap<string, Vector>,
+): Vector {
+  const seenByLast = new Map(ordered.map((change) => [change.origin, change.seen]));
+  let stable = seen;
+  for (const [origin, report] of reports) {
+    const lacking = Object.keys(report).filter((each) => (report[each] ?? 0) > (seen[each] ?? 0));
+    // A change of a cluster that was lost or removed is on its way, and may have seen nothing.
+    if (lacking.some((each) => !reports.has(each))) return {};
+    const floor = lacking.includes(origin) ? seenByLast.get(origin) : report;
+    stable = intersection(stable, floor ?? {});
   }
-  let seenByRest = prefixes.at(-1) as Vector;
-  for (let count = ordered.length; count > 0 && stable > 0; count -= 1) {
-    if (count <= stable && covers(seenByRest, prefixes[count] as Vector)) return count;
-    seenByRest = intersection(seenByRest, (ordered[count - 1] as SharedChange).seen);
-  }
-  return 0;
+  return stable;
 }

@@ -1,20 +1,21 @@
 /**
- * Computes the facts from a journal. The result depends only on the set of changes, so shards that
- * have the same changes agree, in whatever order those arrived.
+ * Computes the facts from a journal.
  *
- * A write that narrows access always counts. Any other write is discarded if a fact that authorised
- * it, or that it refers to, was taken away concurrently or was itself discarded.
+ * Invariants:
+ * - The result depends only on the set of changes, so shards that have the same changes agree, in
+ *   whatever order those arrived.
+ * - A write that narrows access is never discarded.
+ * - Any other write counts only if each fact that authorised it, or that it refers to, holds for it
+ *   (`holdsFor`).
+ *
+ * Each write is visited a fixed number of times, and the caller may pause between two visits.
  */
-import {
-  type Facts,
-  type FactValue,
-  fingerprintOf,
-  isNarrowing,
-  isSameValue,
-  parentsOf,
-  type Write,
-} from './facts.js';
-import { includes, type SharedChange } from './journal.js';
+import { assert } from '../../../collections/assert.js';
+import { FEATURE_LEVEL_SYNC_V2 } from '../../../schema/shards/layout.js';
+import { finish, type Steps } from '../jobs.js';
+import { type Entry, FactHistory, type Need, satisfies } from './fact-history.js';
+import { type Facts, isNarrowing, isSameValue, parentsOf, type Write } from './facts.js';
+import { isCopy, type SharedChange, seenBefore, union, type Vector } from './journal.js';
 
 export interface Merged {
   /** The value of every fact that the journal has a write for. */
@@ -22,127 +23,143 @@ export interface Merged {
   /** The keys of the writes that were discarded, and of those that lost to a concurrent write. */
   readonly discarded: ReadonlyMap<SharedChange, readonly string[]>;
   readonly overridden: ReadonlyMap<SharedChange, readonly string[]>;
+  /** Every write in its order, and the same by the key of its fact. */
+  readonly entries: readonly Entry[];
+  readonly histories: ReadonlyMap<string, FactHistory>;
 }
 
-interface Entry {
-  readonly change: SharedChange;
-  readonly write: Write;
-  readonly isNarrowing: boolean;
-  /** The changes with which other shards made the same write for the same request. */
-  readonly copies: SharedChange[];
-  isDiscarded: boolean;
-}
-
-function areConcurrent(left: SharedChange, right: SharedChange): boolean {
-  return !includes(left.seen, right) && !includes(right.seen, left);
-}
-
-/** True if both changes stem from one request, which a client sent to the shards of both. */
-export function isCopy(left: SharedChange, right: SharedChange): boolean {
-  return left.request === right.request && areConcurrent(left, right);
-}
-
-/** A change that has seen one copy of a write counts as having seen them all. */
-function knows({ seen }: SharedChange, { change, copies }: Entry): boolean {
-  return includes(seen, change) || copies.some((copy) => includes(seen, copy));
-}
-
-function append<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
+export function append<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
   const list = lists.get(key);
   if (list === undefined) lists.set(key, [item]);
   else list.push(item);
 }
 
-function entriesOf(ordered: readonly SharedChange[]): Entry[] {
-  const byRequest = new Map<string, Entry[]>();
-  return ordered.flatMap((change) =>
-    change.writes.map((write) => {
-      const entry: Entry = {
-        change,
-        write,
-        isNarrowing: isNarrowing(write),
-        copies: [],
-        isDiscarded: false,
-      };
-      const name = `${change.request} ${write[0]}`;
-      for (const other of byRequest.get(name) ?? []) {
-        if (!isCopy(change, other.change) || !isSameValue(write[1], other.write[1])) continue;
-        entry.copies.push(other.change);
-        other.copies.push(change);
-      }
-      append(byRequest, name, entry);
-      return entry;
-    }),
-  );
+function newEntry(change: SharedChange, write: Write, order: number): Entry {
+  return {
+    change,
+    write,
+    order,
+    isNarrowing: isNarrowing(write),
+    copies: [],
+    seenByRequest: change.seen,
+    isDiscarded: false,
+  };
 }
 
-/** Of the writes of one fact, those that count and that no other has replaced, in their order. */
-function newestOf(entries: readonly Entry[]): Entry[] {
-  const lastByOrigin = new Map<string, Entry>();
+/**
+ * Shards reach a feature level one after another, and must merge alike meanwhile. So a copy shares
+ * what it has seen only if every shard had the level when it was made.
+ */
+function addCopy(entry: Entry, copy: Entry, level: number): void {
+  entry.copies.push(copy);
+  if (Math.min(level, copy.change.level ?? 0) < FEATURE_LEVEL_SYNC_V2) return;
+  entry.seenByRequest = union(entry.seenByRequest, copy.change.seen);
+}
+
+function linkCopies(entries: readonly Entry[], others: readonly Entry[], level: number): void {
+  const byKey = new Map(others.map((other) => [other.write[0], other]));
   for (const entry of entries) {
-    if (entry.isDiscarded) continue;
-    lastByOrigin.delete(entry.change.origin);
-    lastByOrigin.set(entry.change.origin, entry);
+    const other = byKey.get(entry.write[0]);
+    if (other === undefined || !isSameValue(entry.write[1], other.write[1])) continue;
+    addCopy(entry, other, level);
+    addCopy(other, entry, level);
   }
-  const last = [...lastByOrigin.values()];
-  const unseen = last.filter((old) =>
-    last.every((other) => other === old || !includes(other.change.seen, old.change)),
-  );
-  const unknown = unseen.filter((old) =>
-    unseen.every(
-      (other) => old.copies.includes(other.change) || other === old || !knows(other.change, old),
-    ),
-  );
-  // Two shards may have taken the same two requests in opposite orders.
-  return unknown.length > 0 ? unknown : unseen;
 }
 
-function resolve(entries: readonly Entry[]): FactValue {
-  const newest = newestOf(entries);
-  const winner = newest.filter((entry) => entry.isNarrowing).at(-1) ?? newest.at(-1);
-  return winner === undefined ? (entries[0] as Entry).write[2] : winner.write[1];
+function* entriesOf(ordered: readonly SharedChange[], level: number): Steps<Entry[]> {
+  const all: Entry[] = [];
+  const byRequest = new Map<string, [SharedChange, Entry[]][]>();
+  for (const change of ordered) {
+    const entries = change.writes.map((write, at) => newEntry(change, write, all.length + at));
+    for (const [other, others] of byRequest.get(change.request) ?? []) {
+      if (isCopy(change, other)) linkCopies(entries, others, level);
+    }
+    append(byRequest, change.request, [change, entries]);
+    all.push(...entries);
+    yield;
+  }
+  return all;
 }
 
-/** True if the fact was there for this write, and nobody took it away or replaced it unawares. */
-function holdsFor(entry: Entry, history: readonly Entry[] = [], fingerprint?: string): boolean {
-  const takesAway = ({ write: [, value], change }: Entry): boolean =>
-    change.isExpiry !== true &&
-    (value === null || (fingerprint !== undefined && fingerprintOf(value) !== fingerprint));
-  const isRival = (other: Entry): boolean =>
-    !knows(entry.change, other) && !knows(other.change, entry) && takesAway(other);
-  if (history.some(isRival)) return false;
-  const seen = history.filter(({ change }) => {
-    const isOwn = change === entry.change;
-    return isOwn ? fingerprint === undefined : includes(entry.change.seen, change);
-  });
-  if (seen.length === 0) return true;
-  const value = resolve(seen);
-  return fingerprint === undefined ? value !== null : fingerprintOf(value) === fingerprint;
+/** The facts that authorised the write, and those without which it cannot exist. */
+export function needsOf({ change, write, isNarrowing }: Entry): Need[] {
+  const authority: Need[] = isNarrowing ? [] : Object.entries(change.authority);
+  return [...authority, ...parentsOf(write).map((key): Need => [key])];
 }
 
-/** `ordered` is a journal in the order of `inOrder`. */
-export function merge(ordered: readonly SharedChange[]): Merged {
-  const entries = entriesOf(ordered);
-  const byKey = new Map<string, Entry[]>();
-  for (const entry of entries) append(byKey, entry.write[0], entry);
+/** A change may create what its writes refer to, but it cannot authorise itself. */
+export function viewOf({ change }: Entry, [, fingerprint]: Need): Vector {
+  return fingerprint === undefined ? change.seen : seenBefore(change);
+}
+
+/**
+ * True if the fact was there for this write, and nobody took it away without knowing of the write.
+ *
+ * Both halves are needed to undo a theft:
+ *   1. s1 is cut off, and main revokes the stolen token A.
+ *   2. At s1, the thief uses A to create the token B. The revocation is a rival of that write,
+ *      because neither knew of the other. So B is discarded.
+ *   3. The thief uses B to grant a role. Nobody has revoked B, so the grant has no rival. But the
+ *      only write of B that it saw is discarded, so B was not there for it.
+ *
+ * A revocation knows whatever any of its copies has seen:
+ *   1. s1 is down. At main, the owner of A creates B, and then a client revokes A.
+ *   2. s1 comes back, and gets the client's copy of the revocation before it hears of B.
+ *   3. That copy has not seen B, but main's copy has. So it is no rival, and B stays.
+ *
+ * A grant gets no such help from its copies, because each may have used another credential. With
+ * two tokens, each revoked in only one shard, its copies would otherwise vouch for each other.
+ */
+function holdsFor(entry: Entry, need: Need, history: FactHistory | undefined): boolean {
+  if (history === undefined) return true;
+  if (history.chains.some((chain) => chain.hasRival(entry, need))) return false;
+  const value = history.value(viewOf(entry, need));
+  // Without a write in view, the fact is older than the journal. The shard checked it at the time.
+  return value === undefined || satisfies(value, need);
+}
+
+/** From level 11, a request has not lost a write if one of its copies counts. */
+function isLost({ isDiscarded, copies }: Entry, level: number): boolean {
+  return isDiscarded && (level < FEATURE_LEVEL_SYNC_V2 || copies.every((copy) => copy.isDiscarded));
+}
+
+/** `ordered` is a journal in the order of `inOrder`, and `level` is this shard's feature level. */
+export function* mergeInSteps(ordered: readonly SharedChange[], level: number): Steps<Merged> {
+  const entries = yield* entriesOf(ordered, level);
+  const histories = new Map<string, FactHistory>();
+  for (const entry of entries) {
+    const history = histories.get(entry.write[0]) ?? new FactHistory();
+    histories.set(entry.write[0], history);
+    history.chainOf(entry).add(entry);
+    yield;
+  }
+  // A write comes after all that it has seen, so their verdicts are known when it gets its own.
+  for (const entry of entries) {
+    yield;
+    if (needsOf(entry).every((need) => holdsFor(entry, need, histories.get(need[0])))) continue;
+    assert(!entry.isNarrowing, 'merge: a write that narrows access is never discarded');
+    entry.isDiscarded = true;
+    histories.get(entry.write[0])?.chainOf(entry).discard(entry);
+  }
   const discarded = new Map<SharedChange, string[]>();
   for (const entry of entries) {
-    const { change, write } = entry;
-    const isAuthorised =
-      entry.isNarrowing ||
-      Object.entries(change.authority).every(([key, its]) => holdsFor(entry, byKey.get(key), its));
-    const hasParents = parentsOf(write).every((key) => holdsFor(entry, byKey.get(key)));
-    entry.isDiscarded = !isAuthorised || !hasParents;
-    if (entry.isDiscarded) append(discarded, change, write[0]);
+    if (isLost(entry, level)) append(discarded, entry.change, entry.write[0]);
   }
   const facts: Facts = new Map();
   const overridden = new Map<SharedChange, string[]>();
-  for (const [key, history] of byKey) {
-    const value = resolve(history);
+  for (const [key, history] of histories) {
+    const value = history.value(null);
+    assert(value !== undefined, 'merge: a history has at least one write');
     facts.set(key, value);
-    for (const { change, write } of history.length > 1 ? newestOf(history) : []) {
+    for (const { change, write } of history.newest(null)) {
       if (!isSameValue(write[1], value)) append(overridden, change, key);
     }
+    yield;
   }
-  return { facts, discarded, overridden };
+  return { facts, discarded, overridden, entries, histories };
+}
+
+/** Merges without a pause, so it must not run on a thread that serves requests. */
+export function merge(ordered: readonly SharedChange[], level = FEATURE_LEVEL_SYNC_V2): Merged {
+  return finish(mergeInSteps(ordered, level));
 }

@@ -1,11 +1,12 @@
 /** Records this shard's changes of the configuration in its journal, for the other shards. */
+import { assert } from '../../../collections/assert.js';
 import { byteText } from '../../../collections/byte-text.js';
 import { CommandKind } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { isPresent } from '../../../schema/flat-fields.js';
 import { layoutOf } from '../../../schema/layouts.js';
 import { ErrorReason } from '../../../schema/reasons.js';
-import { digestOfTexts, shardName } from '../../../schema/shards/layout.js';
+import { digestOfTexts, FEATURE_LEVEL_SYNC_V2, shardName } from '../../../schema/shards/layout.js';
 import { ANONYMOUS } from '../../../schema/verbs.js';
 import { subjectOf } from '../access/change.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
@@ -18,7 +19,17 @@ import { isNarrowing, kindOf, partsOf, type Write, writesBetween } from './facts
 import { originOf, type SharedChange, union, type Vector } from './journal.js';
 import { disabledKey, observe } from './read-facts.js';
 import { CHANGE_PART_BYTES } from './records.js';
-import { addToJournal, isShared, markRevoked, syncOf, takesPart } from './sync-state.js';
+import { isRemembered } from './requests.js';
+import {
+  addToJournal,
+  isShared,
+  isSyncV2,
+  markRevoked,
+  otherShards,
+  peerOf,
+  syncOf,
+  takesPart,
+} from './sync-state.js';
 
 type Heading = Omit<SharedChange, 'origin' | 'seen' | 'shard' | 'writes'>;
 
@@ -34,6 +45,7 @@ export function addOwnChange(
   knew: Vector = syncOf(state.access).seen,
 ): void {
   const { access, shards } = state;
+  assert(syncOf(access).isOn, 'exchange: a shard that is starting journals no change of its own');
   const parts: Write[][] = [[]];
   let bytes = 0;
   for (const write of writes) {
@@ -52,15 +64,17 @@ export function addOwnChange(
   }
 }
 
-export function markRevocations({ access }: MachineState, writes: readonly Write[]): void {
+export function markRevocations(state: MachineState, writes: readonly Write[]): void {
   for (const [key, value] of writes) {
-    if (kindOf(key) === 'token' && value === null) markRevoked(access, partsOf(key)[0] as string);
+    if (kindOf(key) === 'token' && value === null) markRevoked(state, partsOf(key)[0] as string);
   }
 }
 
 /** The digest of a command's fields. Unlike that of a stored result, it is equal in all shards. */
 function contentOf(command: Command): string {
-  const values = (layoutOf(command.kind)?.fields ?? []).map((layout) => {
+  // Each shard gets its own not_after, and a node of feature level 10 has no such field.
+  const fields = layoutOf(command.kind)?.fields.filter(({ field }) => field.name !== 'not_after');
+  const values = (fields ?? []).map((layout) => {
     const { name, type } = layout.field;
     if (name === 'actor' || name === 'reason' || !isPresent(command, layout)) return null;
     const [first = 0, second = 0] = layout.names.map((each) => Number(Reflect.get(command, each)));
@@ -78,11 +92,22 @@ function principalName({ access }: MachineState, { principal }: Command): string
   return principal === PRINCIPAL_CLUSTER ? 'cluster' : (access.nameOf(principal) ?? ANONYMOUS);
 }
 
-function hasForeign(state: MachineState, isMeant: (change: SharedChange) => boolean): boolean {
-  const own = originOf(state.clusterId);
-  const changes = [...state.access.all('change').values()].map(({ change }) => change);
-  const meant = changes.filter(isMeant);
-  return meant.length > 0 && meant.every(({ origin }) => origin !== own);
+/** True if there are such changes, and other shards made them all. */
+function areForeign({ clusterId }: MachineState, changes: readonly SharedChange[]): boolean {
+  return changes.length > 0 && changes.every(({ origin }) => origin !== originOf(clusterId));
+}
+
+/** True if another shard has run this request. Its change is here, and may have been undone. */
+function isLateCopy(state: MachineState, heading: Omit<Heading, 'authority'>): boolean {
+  const { access } = state;
+  if (isRemembered(state, heading)) return true;
+  // The journal of a shard that is starting is not in effect yet, so a revocation must still run.
+  return syncOf(access).isOn && areForeign(state, access.requests.changesOf(heading.request));
+}
+
+function isSyncV2Everywhere(state: MachineState): boolean {
+  const levels = otherShards(state).map((shard) => peerOf(state, shard)?.level ?? 0);
+  return Math.min(state.featureLevel, ...levels) >= FEATURE_LEVEL_SYNC_V2;
 }
 
 function isAbsent(state: MachineState, command: Command, { code, blob }: Outcome): boolean {
@@ -91,7 +116,7 @@ function isAbsent(state: MachineState, command: Command, { code, blob }: Outcome
 }
 
 /** Until the shard has caught up, it only remembers the narrowings that are still in effect. */
-function remember({ access }: MachineState, writes: readonly Write[]): void {
+function notePending({ access }: MachineState, writes: readonly Write[]): void {
   for (const write of writes) {
     access.put('pending', write[0], isNarrowing(write) ? { write, of: null } : undefined);
   }
@@ -106,6 +131,7 @@ function headingOf(state: MachineState, command: Command): Omit<Heading, 'author
     byteText(bytes, command.actorOffset, command.actorBytes),
     byteText(bytes, command.reasonOffset, command.reasonBytes),
   ] as const;
+  const keptMs = Math.max(state.settings.resultRetentionMs, command.notAfter - state.now);
   return {
     request: digestOfTexts([content + requestId]),
     content,
@@ -113,6 +139,8 @@ function headingOf(state: MachineState, command: Command): Omit<Heading, 'author
     isSentOnce: isOfNode || senderOf(state)?.isSentOnce === true,
     ...(kind === CommandKind.Disable && { attribution }),
     ...(isOfNode && requestId.startsWith(EXPIRY_REQUEST) && { isExpiry: true }),
+    ...(isSyncV2(state) && { keptMs: Math.ceil(keptMs) }),
+    ...(isSyncV2Everywhere(state) && { level: FEATURE_LEVEL_SYNC_V2 }),
   };
 }
 
@@ -133,8 +161,7 @@ function runRecorded(rule: Handler, state: MachineState, command: Command, outco
   const { access } = state;
   const { isOn } = syncOf(access);
   const heading = headingOf(state, command);
-  // This is the late copy of a request that has arrived from another shard, and may be undone.
-  if (isOn && hasForeign(state, ({ request }) => request === heading.request)) return;
+  if (isLateCopy(state, heading)) return;
   const authority = authorityOf(access, command, senderOf(state));
   if (authority === null) {
     outcome.code = OutcomeCode.Forbidden;
@@ -146,16 +173,18 @@ function runRecorded(rule: Handler, state: MachineState, command: Command, outco
   if (isAbsent(state, command, outcome)) {
     // The token may have been made in a shard that is down.
     const id = command.kind === CommandKind.TokenRevoke ? subjectOf(command) : '';
-    if (TOKEN_ID.test(id)) markRevoked(access, id);
+    if (TOKEN_ID.test(id)) markRevoked(state, id);
     // A script that repeats a removal for each shard must not fail because the shards were faster.
-    if (hasForeign(state, ({ content }) => content === heading.content)) {
+    const journal = [...access.all('change').values()].map(({ change }) => change);
+    const repeated = journal.filter(({ content }) => content === heading.content);
+    if (areForeign(state, repeated)) {
       Object.assign(outcome, { code: OutcomeCode.Ok, blob: new Uint8Array(0), message: '' });
     }
   }
   const writes = made.length > 0 ? made : restatedWrites(command, outcome);
   if (writes === null || !takesPart(state)) return;
   if (isOn) addOwnChange(state, { ...heading, authority }, writes);
-  else remember(state, writes);
+  else notePending(state, writes);
 }
 
 /** Wraps the rule of a change of the configuration. Without shards it adds nothing. */

@@ -21,7 +21,7 @@ function isName(value: unknown): boolean {
   return isText(value) && refuseName('', value) === null;
 }
 
-function isCount(value: unknown): boolean {
+export function isCount(value: unknown): boolean {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
@@ -87,7 +87,15 @@ function isWrite(write: unknown): boolean {
 }
 
 export function isSharedChange(value: unknown): value is SharedChange {
-  const { origin, seen, authority, writes, attribution = [] } = Object(value);
+  const {
+    origin,
+    seen,
+    authority,
+    writes,
+    attribution = [],
+    keptMs = 0,
+    level = 0,
+  } = Object(value);
   const isAttribution = (text: unknown): boolean =>
     isText(text) && text.length <= 2 * NAME_BYTES_MAX;
   return (
@@ -95,6 +103,7 @@ export function isSharedChange(value: unknown): value is SharedChange {
     isVector(seen) &&
     Object.hasOwn(seen, origin) &&
     isMapOf(authority, isText) &&
+    [keptMs, level].every(isCount) &&
     Array.isArray(writes) &&
     writes.every(isWrite) &&
     Array.isArray(attribution) &&

@@ -16,7 +16,16 @@ import {
   TOKEN_ID_DIGITS,
 } from '../access/records.js';
 import type { MachineState } from '../machine-state.js';
-import { ANONYMOUS_ROLE, ENCRYPTION, type Facts, type FactValue, OPEN, TLS } from './facts.js';
+import {
+  ANONYMOUS_ROLE,
+  ENCRYPTION,
+  type Facts,
+  type FactValue,
+  kindOf,
+  OPEN,
+  partsOf,
+  TLS,
+} from './facts.js';
 
 type Fact = readonly [key: string, value: FactValue];
 
@@ -110,6 +119,44 @@ export function recordFacts(kind: RecordKind, name: string, record: unknown): Fa
     default:
       return [];
   }
+}
+
+/** The record that has a fact, for the facts that `recordFacts` gives. */
+function placeOf({ access }: MachineState, key: string): [RecordKind, string] | null {
+  const kind = kindOf(key);
+  switch (kind) {
+    case 'role':
+    case 'rule':
+      return ['role', partsOf(key, 2)[0] as string];
+    case 'principal':
+    case 'tenant':
+    case 'login':
+    case 'member':
+      return ['principal', partsOf(key, 2)[0] as string];
+    case 'token':
+      return ['principal', access.ownerOfToken(partsOf(key)[0] as string) ?? ''];
+    case 'issuer':
+    case 'binding':
+    case 'quota':
+    case 'policy':
+      return [kind, partsOf(key)[0] as string];
+    default:
+      return null;
+  }
+}
+
+/** Returns a lookup of facts, which is valid until the configuration changes. */
+export function factReader(state: MachineState): (key: string) => FactValue {
+  const facts: Facts = new Map([...settingFacts(state), ...disabledFacts(state)]);
+  const read = new Set<string>();
+  return (key) => {
+    const place = facts.has(key) ? null : placeOf(state, key);
+    if (place !== null && !read.has(place.join('/'))) {
+      read.add(place.join('/'));
+      for (const fact of recordFacts(...place, state.access.get(...place))) facts.set(...fact);
+    }
+    return facts.get(key) ?? null;
+  };
 }
 
 /** Runs `change`, and returns the facts that it can have touched, as they were and as they are. */

@@ -1,16 +1,35 @@
-/** How a shard begins the exchange: after an upgrade, after it was added, and after a restore. */
+/**
+ * How a shard begins the exchange: after an upgrade, after it was added, and after a restore.
+ *
+ * Invariant: a shard journals nothing until it has every change that the others had when they first
+ * answered it. Of what it did or held before then, it passes on only narrowings.
+ *
+ * | the shard has                                     | it passes on                           |
+ * |---------------------------------------------------|----------------------------------------|
+ * | a grant from its backup                           | nothing                                |
+ * | a narrowing from its backup that the others know  | nothing, since they may have undone it |
+ * | a narrowing from its backup that they never saw   | the narrowing, dated to the backup     |
+ * | a narrowing that it made while it was starting    | the narrowing, dated now               |
+ *
+ * The third row is the hard one:
+ *   1. s1 is cut off. It revokes the token A, is backed up, and is then lost.
+ *   2. Main has never heard of that, so a thief uses A there to create the token B.
+ *   3. s1 is restored, gets main's configuration, and catches up. It now has B.
+ *   4. It revokes A again. As a change of today, that would have seen B, and B would stay. So the
+ *      change claims to have seen only what the backup had, and the merge discards B.
+ */
+import { assert } from '../../../collections/assert.js';
 import { liveShards } from '../../../schema/shards/layout.js';
 import type { AccessTable } from '../access/access-table.js';
-import type { Command } from '../command.js';
-import { endRevokedWaits } from '../grants/revoked-names.js';
+import type { Job, Steps } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import { applyJournal, store } from './apply-journal.js';
 import { type Facts, isNarrowing, isSameValue, type Write } from './facts.js';
 import { covers, idOf, intersection, numberOf, sizeOf, union, type Vector } from './journal.js';
 import { merge } from './merge.js';
 import { addOwnChange, markRevocations } from './own-changes.js';
-import { FIRST_SYNC_RECORD } from './records.js';
-import { journalOf, peerOf, putSync, syncOf } from './sync-state.js';
+import { FIRST_SYNC_RECORD, STORED_AT_ONCE_MAX } from './records.js';
+import { isAbreast, isSyncV2, journalOf, peerOf, putSync, syncOf } from './sync-state.js';
 
 const HEADING = { content: '', authority: {}, principal: 'cluster', isSentOnce: true };
 
@@ -32,30 +51,48 @@ function continueNewestBackup(state: MachineState): void {
 }
 
 /** `knew` are the changes that the narrowings come after. They are concurrent with all others. */
-function passOn(state: MachineState, command: Command, given: Write[], knew: Vector): void {
+function* passOn(state: MachineState, given: Write[], knew: Vector): Job {
   if (given.length === 0) return;
+  assert(given.every(isNarrowing), 'exchange: a shard that starts passes on only narrowings');
   const facts: Facts = new Map(given.map(([key, value]) => [key, value]));
   // The removal of a principal also ends what it has been given since.
-  const writes = [...given, ...store(state, command, facts).filter(([key]) => !facts.has(key))];
-  markRevocations(state, writes);
+  const implied: Write[] = [];
+  const partSize = isSyncV2(state) ? STORED_AT_ONCE_MAX : given.length;
+  for (let at = 0; at < given.length; at += partSize) {
+    const part: Facts = new Map(given.slice(at, at + partSize).map(([key, value]) => [key, value]));
+    for (const write of store(state, part)) if (!facts.has(write[0])) implied.push(write);
+    yield;
+  }
+  const writes = [...given, ...implied];
+  for (const write of writes) {
+    markRevocations(state, [write]);
+    yield;
+  }
   addOwnChange(state, { ...HEADING, request: state.clusterId }, writes, knew);
-  applyJournal(state, command);
-  state.jobs.after(endRevokedWaits(state));
+  yield* applyJournal(state);
 }
 
-/** Call it when the shard has caught up. It passes on the narrowings that the others may lack. */
-export function turnOn(state: MachineState, command: Command): void {
+/**
+ * Ends the start, and passes on the narrowings that the others may lack. Returns true if the
+ * configuration may have changed.
+ */
+export function* turnOn(state: MachineState): Steps<boolean> {
   const { access } = state;
+  assert(!syncOf(access).isOn && isAbreast(state), 'exchange: it begins once, after catching up');
   continueNewestBackup(state);
-  applyJournal(state, command);
+  const hasChanged = yield* applyJournal(state);
   const { seen, settled, restored } = syncOf(access);
   const pending = [...access.all('pending')].sort(([a], [b]) => (a < b ? -1 : 1));
-  for (const [key] of pending) access.put('pending', key, undefined);
+  for (const [key] of pending) {
+    access.put('pending', key, undefined);
+    yield;
+  }
   putSync(access, { isOn: true, restored: {} });
   const saved = pending.flatMap(([, { write, of }]) => (of && !covers(seen, of) ? [write] : []));
-  passOn(state, command, saved, union(settled, intersection(seen, restored)));
+  yield* passOn(state, saved, union(settled, intersection(seen, restored)));
   const recent = pending.flatMap(([, { write, of }]) => (of === null ? [write] : []));
-  passOn(state, command, recent, syncOf(access).seen);
+  yield* passOn(state, recent, syncOf(access).seen);
+  return hasChanged || saved.length + recent.length > 0;
 }
 
 /**
@@ -78,7 +115,9 @@ export function restartSync(access: AccessTable): void {
     }
     access.put('change', idOf(change), undefined);
   }
-  for (const number of [...access.all('peer').keys()]) access.put('peer', number, undefined);
+  for (const kind of ['peer', 'requests', 'keys'] as const) {
+    for (const name of [...access.all(kind).keys()]) access.put(kind, name, undefined);
+  }
   access.put('sync', '', {
     ...FIRST_SYNC_RECORD,
     restored: saved.isOn ? saved.seen : saved.restored,

@@ -18,7 +18,7 @@ import {
   Switch,
 } from '../access/records.js';
 import { putRule, verbsAt } from '../access/role-rules.js';
-import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
+import { PRINCIPAL_CLUSTER } from '../command.js';
 import { adminEvent } from '../commands/admin.js';
 import type { MachineState } from '../machine-state.js';
 import {
@@ -35,12 +35,16 @@ import type { SharedChange } from './journal.js';
 import { settingsOf } from './read-facts.js';
 import { authorOf } from './sync-state.js';
 
+/** The author of the events that a merge causes. */
+export const BY_CLUSTER = { principal: PRINCIPAL_CLUSTER };
+
+/** By the key of a disabled name: the last change that disabled it. */
+export type Disablers = ReadonlyMap<string, SharedChange>;
+
 interface Storing {
   readonly state: MachineState;
   readonly change: Change;
-  readonly command: Command;
-  /** The change that has disabled a name. */
-  disablerOf(key: string): SharedChange | undefined;
+  readonly disablers: Disablers;
 }
 
 type Store = (storing: Storing, key: string, value: FactValue) => void;
@@ -133,11 +137,7 @@ function storePolicy({ state, change }: Storing, key: string, value: FactValue):
   }
 }
 
-function storeDisabled(
-  { state, command, disablerOf }: Storing,
-  key: string,
-  value: FactValue,
-): void {
+function storeDisabled({ state, disablers }: Storing, key: string, value: FactValue): void {
   const { disabled } = state;
   const [scope, text = ''] = partsOf(key, 2);
   const [bytes, isPrefix] = [textBytes(text), scope === 'prefix'];
@@ -145,13 +145,13 @@ function storeDisabled(
   if ((known === undefined) === (value === null)) return;
   const keep = (kept: string): number => (kept ? state.keep(textBytes(kept), 0, kept.length) : 0);
   const name = known ? state.letPass(known.name) : state.keep(bytes, 0, bytes.length);
-  const event = adminEvent(state, command, known ? EventKind.Enabled : EventKind.Disabled, name);
+  const event = adminEvent(state, BY_CLUSTER, known ? EventKind.Enabled : EventKind.Disabled, name);
   event.place = Number(isPrefix);
   if (known !== undefined) {
     disabled.remove(known);
     return;
   }
-  const disabler = disablerOf(key);
+  const disabler = disablers.get(key);
   const [actor, reason] = (disabler?.attribution ?? ['', '']).map(keep) as [number, number];
   // The name counts against its tenant's share in every shard.
   const principal = disabler === undefined ? PRINCIPAL_CLUSTER : authorOf(state.access, disabler);
@@ -198,14 +198,9 @@ const STORES: Readonly<Record<FactKind, Store>> = {
   disabled: storeDisabled,
 };
 
-export function storeFacts(
-  state: MachineState,
-  command: Command,
-  facts: Facts,
-  disablerOf: Storing['disablerOf'],
-): void {
+export function storeFacts(state: MachineState, facts: Facts, disablers: Disablers): void {
   const change = new Change(state.access, state.featureLevel);
-  const storing = { state, change, command, disablerOf };
+  const storing = { state, change, disablers };
   for (const key of [...facts.keys()].sort(compareKeys)) {
     STORES[kindOf(key)](storing, key, facts.get(key) ?? null);
   }

@@ -1,7 +1,9 @@
 /** Reads and changes a shard's records of the exchange. */
+import { assert } from '../../../collections/assert.js';
 import {
   digestOfTexts,
   FEATURE_LEVEL_SYNC,
+  FEATURE_LEVEL_SYNC_V2,
   liveShards,
   type ShardRecord,
   shardNumbered,
@@ -10,30 +12,27 @@ import { ANONYMOUS } from '../../../schema/verbs.js';
 import type { AccessTable } from '../access/access-table.js';
 import { PRINCIPAL_BUILT_IN, PRINCIPAL_CLUSTER } from '../command.js';
 import type { MachineState } from '../machine-state.js';
+import { covers, idOf, includes, inOrder, isNext, type SharedChange, union } from './journal.js';
 import {
-  covers,
-  idOf,
-  includes,
-  inOrder,
-  type SharedChange,
-  settledCount,
-  union,
-} from './journal.js';
-import {
-  CHANGE_KEPT_MS,
   FIRST_SYNC_RECORD,
   type PeerRecord,
   type PeerState,
   REVOKED_TOKENS_MAX,
-  SHORT_JOURNAL_CHANGES,
   type SyncRecord,
 } from './records.js';
 
-export type SyncView = Pick<MachineState, 'access' | 'shards' | 'featureLevel' | 'now'>;
+export type SyncView = Pick<
+  MachineState,
+  'access' | 'shards' | 'featureLevel' | 'now' | 'settings'
+>;
 
 /** True if the rules of the exchange apply to this cluster's changes of the configuration. */
 export function isShared({ featureLevel, shards }: SyncView): boolean {
   return featureLevel >= FEATURE_LEVEL_SYNC && shards.isSharded;
+}
+
+export function isSyncV2({ featureLevel }: Pick<SyncView, 'featureLevel'>): boolean {
+  return featureLevel >= FEATURE_LEVEL_SYNC_V2;
 }
 
 /** True in a shard that may exchange changes: it is neither removed nor waiting to rejoin. */
@@ -47,8 +46,15 @@ export function syncOf(access: AccessTable): SyncRecord {
   return access.get('sync', '') ?? FIRST_SYNC_RECORD;
 }
 
+/** Asserts the invariants that SyncRecord states. */
 export function putSync(access: AccessTable, changed: Partial<SyncRecord>): void {
-  access.put('sync', '', { ...syncOf(access), ...changed });
+  const old = syncOf(access);
+  const now = { ...old, ...changed };
+  assert(covers(now.seen, now.settled), 'exchange: settled never exceeds seen');
+  assert(covers(now.seen, old.seen), 'exchange: seen never falls');
+  assert(covers(now.settled, old.settled), 'exchange: settled never falls');
+  assert(now.isOn || !old.isOn, 'exchange: only a restore starts it anew');
+  access.put('sync', '', now);
 }
 
 export function otherShards({ shards }: SyncView): ShardRecord[] {
@@ -86,36 +92,29 @@ export function authorOf(access: AccessTable, { principal }: SharedChange): numb
 
 export function addToJournal({ access, now }: SyncView, change: SharedChange): void {
   const { seen, position: last } = syncOf(access);
+  assert(isNext(seen, change), 'exchange: a change follows all that it has seen, and comes once');
   const position = last + 1;
   access.put('change', idOf(change), { change, position, at: now, reported: 0 });
   putSync(access, { seen: union(seen, change.seen), position });
 }
 
-/** True if the other shard has the change, and does not hold back any of its writes. */
+/** True if the other shard has the change, and defers none of its writes. */
 export function isInEffect(change: SharedChange, peer: PeerState | null | undefined): boolean {
   if (peer?.isOn !== true || !includes(peer.seen, change)) return false;
   return change.writes.every(([key]) => !peer.held.includes(key));
 }
 
-/** The first changes of the journal, which no merge needs any more. */
-export function settledChanges(state: SyncView, now = state.now): SharedChange[] {
-  const { access } = state;
-  const { isOn, isBehind, held } = syncOf(access);
-  const records = access.all('change');
-  if (records.size === 0 || !isOn || isBehind || held.length > 0 || !isAbreast(state)) return [];
+/** Returns a test of whether a change is in effect in every other shard. */
+export function deliveryTest(state: SyncView): (change: SharedChange) => boolean {
   const peers = otherShards(state).map((shard) => peerOf(state, shard)?.state);
-  const newestAt = records.size > SHORT_JOURNAL_CHANGES ? now : now - CHANGE_KEPT_MS;
-  const isEverywhere = (change: SharedChange): boolean =>
-    (records.get(idOf(change))?.at ?? now) <= newestAt &&
-    peers.every((peer) => isInEffect(change, peer));
-  const journal = journalOf(access);
-  return journal.slice(0, settledCount(journal, isEverywhere));
+  return (change) => peers.every((peer) => isInEffect(change, peer));
 }
 
 /** No command and no other shard can add a token with this id again. */
-export function markRevoked(access: AccessTable, id: string): void {
+export function markRevoked({ access, jobs }: MachineState, id: string): void {
   const revoked = access.all('revoked');
   if (revoked.has(id)) return;
+  jobs.stepsLeft -= revoked.size >> 6;
   let [newest, oldest, oldestId] = [0, Number.POSITIVE_INFINITY, ''];
   for (const [each, number] of revoked) {
     newest = Math.max(newest, number);

@@ -7,8 +7,10 @@ import type { ReadContext } from '../../../../src/replica/read/context.js';
 import { answerOf } from '../../../../src/replica/read/sync-answers.js';
 import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
+import type { CommandRow } from '../../../../src/schema/define.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
 import type { ShardRecord } from '../../../../src/schema/shards/layout.js';
-import { LoneLeader } from '../access/lone-leader.js';
+import { LoneLeader, outcomeOf } from '../access/lone-leader.js';
 
 const STEP_MS = 50;
 /** The promise: a change reaches each shard within this time of their being able to talk. */
@@ -16,6 +18,12 @@ const SPREAD_MS = 5_000;
 export const ROOT = newToken().token;
 
 type Backup = readonly [key: string, text: string][];
+
+export interface ShardOptions {
+  /** The feature level that it starts with; the highest by default. */
+  readonly level?: number;
+  readonly applyStepsMax?: number;
+}
 
 export class Shard extends LoneLeader {
   isCut = false;
@@ -26,10 +34,33 @@ export class Shard extends LoneLeader {
   constructor(
     readonly number: number,
     idByte = number + 1,
+    { level, applyStepsMax }: ShardOptions = {},
   ) {
-    super({}, undefined, null, idByte);
+    super({}, applyStepsMax, null, idByte);
     this.address = `host:${idByte}`;
+    if (level !== undefined) {
+      this.log.length = 0;
+      this.restart(level);
+    }
     this.connectRoot();
+  }
+
+  /** Starts from its log, and leads a new term. */
+  restart(level = this.featureLevel): void {
+    this.featureLevel = level;
+    this.start(false);
+    this.lead();
+    this.connectRoot();
+  }
+
+  get journalSize(): number {
+    return this.machine.access.all('change').size;
+  }
+
+  /** Sends a change with this request id, as a client does to each shard. Returns its outcome. */
+  request(request: string, command: CommandRow, fields: object, caller = this.root): string {
+    const all = { actor: 'test', reason: 'a test', ...fields };
+    return outcomeOf(caller.call(operationOf(command, all as never, { request })));
   }
 
   get state(): ReadContext {
@@ -54,7 +85,7 @@ export class Shard extends LoneLeader {
   /** What a backup has of the exchange. */
   backUp(): Backup {
     const texts = Object.entries(this.machine.access.texts);
-    return texts.filter(([key]) => /^(sync|peer|change|pending|revoked)\//.test(key));
+    return texts.filter(([key]) => /^(sync|peer|change|pending|revoked|requests|keys)\//.test(key));
   }
 
   /** A connection of a client that knows shards. */
@@ -80,8 +111,8 @@ export class LinkedShards {
   private readonly answers: (() => void)[] = [];
 
   /** `prepare` runs in each cluster before it becomes a shard. */
-  constructor(count: number, prepare: (shard: Shard) => void = () => undefined) {
-    this.all = Array.from({ length: count }, (_, number) => new Shard(number));
+  constructor(count: number, prepare: (shard: Shard) => void = () => undefined, options?: ShardOptions) {
+    this.all = Array.from({ length: count }, (_, number) => new Shard(number, undefined, options));
     for (const shard of this.all) prepare(shard);
     this.join();
   }
@@ -150,8 +181,8 @@ export function secure(shard: Shard): void {
   shard.change(Commands.AuthEnable);
 }
 
-export function linked(count = 2, prepare = secure) {
-  const shards = new LinkedShards(count, prepare);
+export function linked(count = 2, prepare = secure, options?: ShardOptions) {
+  const shards = new LinkedShards(count, prepare, options);
   shards.pass(1_000);
   const [main, s1, s2] = shards.all as [Shard, Shard, Shard];
   return { shards, main, s1, s2 };

@@ -1,0 +1,64 @@
+/** The rules of a merge as the reference states them, by comparing every pair of writes. */
+import {
+  type FactValue,
+  fingerprintOf,
+  isNarrowing,
+  isSameValue,
+  parentsOf,
+  type Write,
+} from '../../../src/core/locks/sync/facts.js';
+import { includes, type SharedChange } from '../../../src/core/locks/sync/journal.js';
+
+interface Written {
+  readonly change: SharedChange;
+  readonly write: Write;
+  /** It includes the write itself. */
+  copies: Written[];
+  counts: boolean;
+}
+
+const saw = (one: Written, other: Written) => includes(one.change.seen, other.change);
+const knew = (one: Written, other: Written) => other.copies.some((copy) => saw(one, copy));
+
+function areCopies(one: Written, other: Written): boolean {
+  const isSame = one.write[0] === other.write[0] && isSameValue(one.write[1], other.write[1]);
+  const areConcurrent = !saw(one, other) && !saw(other, one);
+  return isSame && areConcurrent && one.change.request === other.change.request;
+}
+
+function resultOf(writes: Written[]): FactValue {
+  const counting = writes.filter(({ counts }) => counts);
+  const heads = counting.filter((old) => !counting.some((each) => each !== old && saw(each, old)));
+  const newest = heads.filter(
+    (old) => !heads.some((each) => !old.copies.includes(each) && knew(each, old)),
+  );
+  const left = newest.length > 0 ? newest : heads;
+  const winner = left.findLast(({ write }) => isNarrowing(write)) ?? left.at(-1);
+  return winner === undefined ? writes[0]!.write[2] : winner.write[1];
+}
+
+function holds(all: Written[], one: Written, key: string, fingerprint?: string): boolean {
+  const isRight = (value: FactValue) =>
+    value !== null && (fingerprint ?? fingerprintOf(value)) === fingerprintOf(value);
+  const writes = all.filter(({ write }) => write[0] === key);
+  const isRival = (other: Written) =>
+    !isRight(other.write[1]) && !knew(one, other) && !other.copies.some((copy) => knew(copy, one));
+  const seen = writes.filter(
+    (other) => saw(one, other) && (fingerprint === undefined || other.change !== one.change),
+  );
+  return !writes.some(isRival) && (seen.length === 0 || isRight(resultOf(seen)));
+}
+
+export function naiveMerge(ordered: readonly SharedChange[]): Map<string, FactValue> {
+  const all = ordered.flatMap((change) =>
+    change.writes.map((write): Written => ({ change, write, copies: [], counts: true })),
+  );
+  for (const one of all) one.copies = all.filter((each) => each === one || areCopies(one, each));
+  for (const one of all.filter(({ write }) => !isNarrowing(write))) {
+    one.counts =
+      Object.entries(one.change.authority).every((need) => holds(all, one, ...need)) &&
+      parentsOf(one.write).every((key) => holds(all, one, key));
+  }
+  const keys = [...new Set(all.map(({ write }) => write[0]))];
+  return new Map(keys.map((key) => [key, resultOf(all.filter(({ write }) => write[0] === key))]));
+}

@@ -1,0 +1,111 @@
+/** No backup lets its holder ask a shard as another shard, and the operator's addresses win. */
+import t from 'tap';
+import { syncOf } from '../../../../src/core/locks/sync/sync-state.js';
+import { RESTORED_REVISION_MAX } from '../../../../src/limits.js';
+import { hashToken } from '../../../../src/net/bearer-token.js';
+import { decodeAnswer, encodeMessage } from '../../../../src/replica/read/sync-messages.js';
+import { Commands } from '../../../../src/schema/commands.js';
+import { nextVersion } from '../../../../src/schema/shards/layout.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
+import { linked, ROOT, Shard, secure } from './linked-shards.js';
+
+/** Asks `to` in the name of `from`, with another address. Returns what that achieves. */
+function poseAs(from: Shard, to: Shard, token: string, origin = {}, hasHandshake = false): string[] {
+  const record = { ...from.record, version: 7, addresses: ['elsewhere:1'] };
+  const ids = { to: to.machine.clusterId, from: from.machine.clusterId };
+  const syncText = encodeMessage({ ...ids, token, seen: {}, record, position: 0 });
+  const caller = to.connect(to.rootToken, origin);
+  caller.connection.hasHandshake = hasHandshake;
+  const { fields } = caller.call(operationOf(Commands.ShardExchange, { syncText }));
+  const hasMoved = to.submitted.splice(0).some(([kind]) => kind === Commands.ShardLayout.number);
+  const hasRead = decodeAnswer(fields[0] as Uint8Array)?.content !== null;
+  return [...(hasRead ? ['reads'] : []), ...(hasMoved ? ['moves'] : [])];
+}
+
+function tokenFrom(secret: string, to: Shard): string {
+  return hashToken(`${secret} ${to.machine.clusterId}`).toString('hex');
+}
+
+function lastToken(from: Shard, to: Shard): string {
+  return JSON.parse(Buffer.from(from.requests.get(to.address)!).toString('latin1')).token;
+}
+
+t.test('no text in the state of either shard is a token, or the secret of one', async (t) => {
+  const { main, s1 } = linked();
+  const stored = [main, s1].flatMap(({ machine }) => Object.values(machine.access.texts)).join();
+  const texts = [...new Set(stored.split('"'))];
+  const tokens = texts.flatMap((text) => [text, tokenFrom(text, main)]);
+  t.strictSame(tokens.flatMap((token) => poseAs(s1, main, token)), []);
+  t.strictSame(poseAs(s1, main, lastToken(s1, main)), ['reads', 'moves']);
+});
+
+for (const order of [[0, 1], [1, 0]]) {
+  t.test(`an older backup is worthless after the upgrade of the shards ${order}`, async (t) => {
+    const { shards, main, s1 } = linked(2, secure, { level: 10 });
+    const token = tokenFrom(syncOf(s1.machine.access).secret, main);
+    t.strictSame(poseAs(s1, main, token), ['reads'], 'level 10 needs it, but takes no address');
+    for (const number of order) {
+      shards.all[number]?.restart(11);
+      const made = shards.all.map((shard) => shard.principal(`p${number}-${shard.number}`));
+      shards.pass();
+      t.ok(made.every((each) => main.accepts(each) && s1.accepts(each)));
+    }
+    t.strictSame(poseAs(s1, main, token), []);
+    t.equal(syncOf(s1.machine.access).secret, '');
+  });
+}
+
+t.test('it is also worthless if the shards have not talked since the upgrade', async (t) => {
+  const { shards, main, s1 } = linked(2, secure, { level: 10 });
+  const token = tokenFrom(syncOf(s1.machine.access).secret, main);
+  s1.isCut = true;
+  for (const shard of shards.all) shard.restart(11);
+  shards.pass(1_000);
+  t.strictSame(poseAs(s1, main, token), []);
+});
+
+t.test('a token ends with the term of its leader, and the exchange goes on', async (t) => {
+  const { shards, main, s1 } = linked();
+  const old = lastToken(s1, main);
+  s1.restart();
+  const made = main.principal('ann');
+  shards.pass();
+  t.strictSame([poseAs(s1, main, old), s1.accepts(made)], [[], true]);
+});
+
+t.test('only a caller that could run any command needs no token', async (t) => {
+  const { main, s1 } = linked();
+  const member = { isTls: true, isMember: true };
+  t.strictSame(poseAs(s1, main, '', member), ['reads', 'moves']);
+  t.strictSame(poseAs(s1, main, '', member, true), [], 'a forwarded client');
+  t.strictSame(poseAs(s1, main, ROOT, { isTls: true, certificateName: 'root' }), []);
+  const open = linked(2, () => undefined);
+  t.strictSame(poseAs(open.s1, open.main, ''), ['reads', 'moves'], 'without authentication');
+});
+
+for (const version of [RESTORED_REVISION_MAX, RESTORED_REVISION_MAX - 1, 2 ** 51]) {
+  t.test(`the operator replaces addresses that have the version ${version}`, async (t) => {
+    const { shards, main, s1 } = linked(2, secure, { level: 10 });
+    const wrong = { ...s1.record, version, addresses: ['elsewhere:1'] };
+    for (const shard of shards.all) {
+      shard.learn(wrong);
+      shard.restart(11);
+    }
+    main.learn({ ...s1.record, version: nextVersion(wrong) });
+    shards.pass();
+    const stored = shards.all.map(({ machine }) => machine.shards.shards[1]?.addresses);
+    t.strictSame(stored, [[s1.address], [s1.address]]);
+  });
+}
+
+for (const level of [10, 11]) {
+  t.test(`at level ${level}, a shard that knows only itself does not begin`, async (t) => {
+    const shard = new Shard(1, 2, { level });
+    shard.links = { ask: () => undefined };
+    for (const { record } of [shard, new Shard(0)]) {
+      shard.learn(record);
+      shard.pass(2_000);
+      t.equal(shard.replica.syncStatus().syncing, false);
+    }
+  });
+}
