@@ -1,10 +1,16 @@
 /** An entry does the same in this build and in those of the recent releases and levels (I11). */
 import t from 'tap';
 import { testAgainstBuild } from './compare-builds.js';
-import { LAST_RELEASE_COMMIT, LEVEL_6_COMMIT, LEVEL_8_COMMIT } from './older-build.js';
+import {
+  LAST_RELEASE_COMMIT,
+  LEVEL_6_COMMIT,
+  LEVEL_8_COMMIT,
+  LEVEL_9_COMMIT,
+} from './older-build.js';
 
 t.setTimeout(0);
 
 testAgainstBuild(t, LEVEL_6_COMMIT, 6);
 testAgainstBuild(t, LEVEL_8_COMMIT, 8);
-testAgainstBuild(t, LAST_RELEASE_COMMIT, 9);
+testAgainstBuild(t, LEVEL_9_COMMIT, 9);
+testAgainstBuild(t, LAST_RELEASE_COMMIT, 10);

@@ -48,8 +48,11 @@ export const LEVEL_7_COMMIT = 'caccd11ca8f96d03789e87e453c131c9b50ac836';
 /** The last commit without feature level 9. */
 export const LEVEL_8_COMMIT = '012176bed906dc985cd54d6ad9ee856adfa866a4';
 
-/** The last release: feature level 9. */
-export const LAST_RELEASE_COMMIT = '1c37c9bbe1ea2551f7180011f860c7a45f147bcb';
+/** Version 0.2.0: feature level 9. */
+export const LEVEL_9_COMMIT = '1c37c9bbe1ea2551f7180011f860c7a45f147bcb';
+
+/** The last release, version 0.3.0: feature level 10. */
+export const LAST_RELEASE_COMMIT = '2f325566642897f7281c95feec2879be83d55d1b';
 
 /** The slice of a tap test that is needed here. */
 interface Declarer {

@@ -11,6 +11,11 @@ export interface Archive {
   readonly commit: string;
   /** The files are encrypted with the archive's file `key`. */
   readonly isEncrypted?: true;
+  /**
+   * `data` and `backup` are of the shard main, and `data-s1` is of a second shard. That one was down
+   * during the last changes of access, so they are still in main's journal.
+   */
+  readonly isShard?: true;
 }
 
 /** The archive's file `contents.json`. */
@@ -25,6 +30,8 @@ export interface Contents {
   readonly audit: object[];
   /** From level 4 authentication is on. The worker may use only the names under `held/`. */
   readonly authTokens?: { readonly admin: string; readonly worker: string };
+  /** For a shard: a token that main has revoked, and that s1 still accepts. */
+  readonly revokedToken?: string;
 }
 
 export const ARCHIVES: readonly Archive[] = [
@@ -37,8 +44,11 @@ export const ARCHIVES: readonly Archive[] = [
   { name: 'level-6-encrypted', level: 6, commit: commits.LEVEL_6_COMMIT, isEncrypted: true },
   { name: 'level-7', level: 7, commit: commits.LEVEL_7_COMMIT },
   { name: 'level-8', level: 8, commit: commits.LEVEL_8_COMMIT },
-  { name: 'level-9', level: 9, commit: commits.LAST_RELEASE_COMMIT },
-  { name: 'level-9-encrypted', level: 9, commit: commits.LAST_RELEASE_COMMIT, isEncrypted: true },
+  { name: 'level-9', level: 9, commit: commits.LEVEL_9_COMMIT },
+  { name: 'level-9-encrypted', level: 9, commit: commits.LEVEL_9_COMMIT, isEncrypted: true },
+  { name: 'level-10', level: 10, commit: commits.LAST_RELEASE_COMMIT },
+  { name: 'level-10-encrypted', level: 10, commit: commits.LAST_RELEASE_COMMIT, isEncrypted: true },
+  { name: 'level-10-shard', level: 10, commit: commits.LAST_RELEASE_COMMIT, isShard: true },
 ];
 
 export function fileOf({ name }: Archive): string {

@@ -3,8 +3,10 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { connect } from '../../../src/client/index.js';
+import { connect, isHoldfastError } from '../../../src/client/index.js';
+import { relocateLocalShards } from '../../../src/ops/local-cluster/local-shards.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
+import { FEATURE_LEVEL_TAIL } from '../../../src/storage/tail/write-ahead-tail.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
@@ -36,6 +38,48 @@ class Unpacked {
 
   at(name: string): string {
     return path.join(this.directory, name);
+  }
+
+  /** Counts the records that `verify` no longer finds when the write-ahead tail is taken away. */
+  async countTailRecords(): Promise<number> {
+    const words = ['verify', '--folder', this.at('data'), '--json', ...this.keyFlags];
+    const lastIndex = async (): Promise<number> =>
+      JSON.parse((await runInProcess(words)).out).log.last;
+    fs.renameSync(this.at('data/log/tail'), this.at('tail'));
+    const inSegments = await lastIndex();
+    fs.renameSync(this.at('tail'), this.at('data/log/tail'));
+    this.t.ok(inSegments > 0, 'the segments are read without the tail');
+    return (await lastIndex()) - inSegments;
+  }
+
+  /** Starts s1, which gets a revocation from the journal of `main`, or by a rejoin. */
+  async checkJournal(main: Cluster, isRestored: boolean): Promise<void> {
+    const s1 = await this.start('data-s1');
+    const login = { endpoints: s1.endpoints, authToken: this.contents.revokedToken!, ...PATIENT };
+    const isRefused = () =>
+      connect(login).then(
+        (client) => client.close().then(() => false),
+        (error) => isHoldfastError(error, 'UNAUTHENTICATED') || Promise.reject(error),
+      );
+    this.t.notOk(await isRefused(), 's1 has missed the revocation');
+    // Both shards have new addresses.
+    if (isRestored) {
+      const places = ['--at', main.endpointList, '--endpoints', s1.endpointList];
+      await json(
+        'shard',
+        'rejoin',
+        ...places,
+        '--grace',
+        '1s',
+        '--timeout',
+        '60s',
+        ...this.loginFlags,
+      );
+    } else {
+      const places = [main, s1].map(({ endpoints }) => ({ at: endpoints, http: [] }));
+      await relocateLocalShards(places, 'test', main.credentials);
+    }
+    await waitFor('the revocation at s1', isRefused, PATIENT.deadlineMs);
   }
 
   /** Starts a node on one of the archive's directories. */
@@ -74,8 +118,13 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   // A running node logs the use of a token, which changes its digest. So the replay is offline.
   const replayed = await json('verify', '--folder', stored.at('data'), ...stored.keyFlags);
   matchExactly(t, replayed, { sound: true, state: { revision, digest } });
+  if (archive.level >= FEATURE_LEVEL_TAIL) {
+    const count = await stored.countTailRecords();
+    t.ok(count > 0, `${count} records are only in the tail`);
+  }
   const cluster = await stored.start('data');
-  const read = await runInProcess(['audit', '--json', ...stored.loginFlags], cluster.endpointList);
+  const flags = [...stored.loginFlags, ...(archive.isShard ? ['--shard', 'main'] : [])];
+  const read = await runInProcess(['audit', '--json', ...flags], cluster.endpointList);
   // A read of the audit stream can itself be an event.
   matchExactly(
     t,
@@ -98,6 +147,7 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   t.equal((await fetch(url, { method: 'DELETE', headers })).status, 200, 'an old lease id works');
   t.ok((await client.get('held/alone', PATIENT)).holder!.token > revision, 'the waiter is granted');
   await stored.checkRules(cluster, archive.level);
+  if (archive.isShard) await stored.checkJournal(cluster, false);
 }
 
 async function restoreBackup(t: Test, archive: Archive): Promise<void> {
@@ -106,6 +156,7 @@ async function restoreBackup(t: Test, archive: Archive): Promise<void> {
   const places = ['--from', stored.at('backup'), '--to', stored.at('restored')];
   await json('restore', ...places, '--grace', '1s', ...memberArguments(1), ...stored.keyFlags);
   const cluster = await stored.start('restored/node-1');
+  if (archive.isShard) await stored.checkJournal(cluster, true);
   const { endpoints, credentials } = cluster;
   await using client = await connect({ endpoints, ...credentials, ...PATIENT });
   const { token } = await client.acquire('held/alone', { ...LONG, waitMs: 600_000 });

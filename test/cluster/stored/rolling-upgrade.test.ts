@@ -1,19 +1,23 @@
 /**
- * A cluster of the last release upgrades node by node and goes back, while clients of both versions
+ * A cluster of a recent release upgrades node by node and goes back, while clients of both versions
  * take turns on one lock and each keeps a lease.
  */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t, { type Test } from 'tap';
 import * as Library from '../../../src/client/index.js';
-import { buildOldCommit, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import {
+  buildOldCommit,
+  LAST_RELEASE_COMMIT,
+  LEVEL_9_COMMIT,
+  testWithOldBuild,
+} from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 import { ARCHIVES } from './archives.js';
 
 const LONG = { ttlMs: 600_000, waitMs: 600_000, deadlineMs: 60_000 };
-const { level } = ARCHIVES.find(({ commit }) => commit === LAST_RELEASE_COMMIT)!;
 
 /** Clients that take one lock in turn until they are stopped, and note what they see. */
 class Turns {
@@ -53,8 +57,9 @@ class Turns {
   }
 }
 
-async function upgradeAndBack(t: Test): Promise<void> {
-  const build = buildOldCommit('whole', LAST_RELEASE_COMMIT);
+async function upgradeAndBack(t: Test, commit: string): Promise<void> {
+  const { level } = ARCHIVES.find((archive) => archive.commit === commit)!;
+  const build = buildOldCommit('whole', commit);
   const released: typeof Library = await import(
     pathToFileURL(path.join(build, 'src/client/index.js')).href
   );
@@ -97,4 +102,7 @@ async function upgradeAndBack(t: Test): Promise<void> {
   for (const lease of leases) await t.resolves(lease.renew({ deadlineMs: LONG.deadlineMs }));
 }
 
-testWithOldBuild(t, 'a rolling upgrade from the last release, and back', upgradeAndBack);
+for (const commit of [LEVEL_9_COMMIT, LAST_RELEASE_COMMIT]) {
+  const name = `a rolling upgrade from ${commit.slice(0, 7)}, and back`;
+  testWithOldBuild(t, name, (t) => upgradeAndBack(t, commit));
+}

@@ -3,6 +3,7 @@
  * not exist yet. Only the older build writes: its node, its client and its `backup`. The node is
  * killed at the end, with some rows in a snapshot and some in the log after it.
  */
+import assert from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
@@ -11,13 +12,15 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Client, Lease } from '../../../src/client/index.js';
 import { buildOldCommit } from '../../model/older-build.js';
-import { Cluster } from '../harness/cluster.js';
+import { Cluster, type ClusterOptions } from '../harness/cluster.js';
 import { TERMS, TestIssuer } from '../harness/issuer.js';
 import { waitFor } from '../harness/wait-for.js';
 import { ARCHIVES, type Archive, type Contents, fileOf, jsonLines } from './archives.js';
 
 const LONG = { ttlMs: 3_600_000 };
 const WHY = { actor: 'test', reason: 'stored' };
+/** A stored shard dials the addresses in its layout, so they must not be those of another test. */
+const SHARD_HOST = '127.0.10.1';
 
 /** Leaves rows of every kind that the level has. Resolves with the leases that stay held. */
 async function fill(client: Client, level: number): Promise<Lease[]> {
@@ -61,21 +64,44 @@ async function createTokens({ auth }: Client): Promise<Contents['authTokens'] & 
   return { admin: await tokenOf('root'), worker: await tokenOf('worker') };
 }
 
+/** Runs the older build's command, and returns its output. */
+type Run = (...words: string[]) => string;
+
+/** Adds the shard s1, stores it, and then revokes a token in main. Resolves with that token. */
+async function leaveShardBehind(options: ClusterOptions, run: Run, to: string): Promise<string> {
+  const json = (...words: string[]) => JSON.parse(run(...words, '--json'));
+  const { token, token_id } = json('auth', 'token', 'create', 'worker');
+  const s1 = await Cluster.start(options);
+  try {
+    run('shard', 'add', 's1', '--at', s1.endpointList);
+    const isLinked = ({ peers }: { peers: { answers: boolean }[] }) => peers[0]?.answers;
+    await waitFor('the exchange', () => json('shard', 'list').sync.every(isLinked));
+    await s1.kill(1);
+    fs.renameSync(s1.dataDirectory(1), to);
+  } finally {
+    await s1.close();
+  }
+  assert.throws(() => run('auth', 'token', 'revoke', token_id), /s1 does not have it yet/);
+  return token;
+}
+
 async function store(archive: Archive, directory: string): Promise<void> {
-  const { level, commit, isEncrypted } = archive;
+  const { level, commit, isEncrypted, isShard } = archive;
   const build = buildOldCommit('whole', commit);
   const program = path.join(build, 'src/cli/main.js');
   const key = path.join(directory, 'key');
   if (isEncrypted) fs.writeFileSync(key, randomBytes(32).toString('hex'), { mode: 0o600 });
   const keyFlags = isEncrypted ? ['--encryption-key-file', key] : [];
   const levelFlags = level === 1 ? [] : ['--feature-level-max', String(level)];
-  const cluster = await Cluster.start({
+  const nodeOptions: ClusterOptions = {
     nodes: 1,
     hasHttp: false,
     hasBallast: level < 4, // these builds have no --no-ballast
     nodeProgram: () => program,
     nodeArguments: () => ['--snapshot-entries', '8', ...levelFlags, ...keyFlags],
-  });
+    ...(isShard && { nodeHost: () => SHARD_HOST }),
+  };
+  const cluster = await Cluster.start(nodeOptions);
   try {
     const status = () => cluster.status(1);
     await waitFor('the level', async () => level === 1 || (await status()).featureLevel === level);
@@ -94,19 +120,23 @@ async function store(archive: Archive, directory: string): Promise<void> {
     leases.push(await client.acquire('held/late', { ...LONG, session: null }));
 
     const env = { ...process.env, HOLDFAST_AUTH_TOKEN: authTokens?.admin };
-    const run = (...words: string[]): string => {
+    const run: Run = (...words) => {
       const line = [program, ...words, '--endpoints', cluster.endpointList];
       return execFileSync(process.execPath, line, { env, encoding: 'utf8' });
     };
+    const revokedToken =
+      isShard && (await leaveShardBehind(nodeOptions, run, path.join(directory, 'data-s1')));
+    const shardFlags = isShard ? ['--shard', 'main'] : [];
     const peers = ['--peers', cluster.peerEndpoint(1)];
-    run('backup', '--to', path.join(directory, 'backup'), ...peers, ...keyFlags);
-    const audit = jsonLines(run('audit', '--json'));
+    run('backup', '--to', path.join(directory, 'backup'), ...peers, ...keyFlags, ...shardFlags);
+    const audit = jsonLines(run('audit', '--json', ...shardFlags));
     // An entry between these two lines would change the digest. The new archive's test then fails,
     // and the archive has to be made again.
     const { revision, digest } = await status();
     await cluster.kill(1);
     const tokens = Object.fromEntries(leases.map(({ name, token }) => [name, token]));
-    const contents = { revision, digest, tokens, leaseId: leases[0]!.leaseId, audit, authTokens };
+    const { leaseId } = leases[0]!;
+    const contents = { revision, digest, tokens, leaseId, audit, authTokens, revokedToken };
     fs.writeFileSync(path.join(directory, 'contents.json'), JSON.stringify(contents, null, 2));
     fs.renameSync(cluster.dataDirectory(1), path.join(directory, 'data'));
     const flags = ['--owner=0', '--group=0', '--numeric-owner', '--sparse', '--exclude=ballast*'];

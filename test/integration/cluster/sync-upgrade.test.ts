@@ -5,14 +5,14 @@ import t from 'tap';
 import { connect, isHoldfastError } from '../../../src/client/index.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { LONG, Sharded, WHY } from '../../cluster/shards/sharded.js';
-import { buildOldCommit, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import { buildOldCommit, LEVEL_9_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 
 t.setTimeout(0);
 
 testWithOldBuild(t, 'from feature level 9', async (t) => {
-  const build = buildOldCommit('whole', LAST_RELEASE_COMMIT);
+  const build = buildOldCommit('whole', LEVEL_9_COMMIT);
   let program = path.join(build, 'src/cli/main.js');
   const shards = await Sharded.start({ test: t, auth: true, nodeProgram: () => program }, 2);
   const older = await import(pathToFileURL(path.join(build, 'src/client/index.js')).href);

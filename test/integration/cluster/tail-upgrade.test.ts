@@ -1,4 +1,4 @@
-/** A cluster of the last release gets the write-ahead tail under load, and one tail is repaired. */
+/** A cluster of version 0.2.0 gets the write-ahead tail under load, and one tail is repaired. */
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
@@ -9,7 +9,7 @@ import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { Load } from '../../cluster/harness/load.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { buildOldCommit, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import { buildOldCommit, LEVEL_9_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 import { flipAt } from '../../unit/storage/scrub/scrub-fixture.js';
 
@@ -22,7 +22,7 @@ const HOLD = ['--feature-level-max', '9'];
 t.setTimeout(0);
 
 async function upgrade(t: Test): Promise<void> {
-  const oldProgram = path.join(buildOldCommit('whole', LAST_RELEASE_COMMIT), 'src/cli/main.js');
+  const oldProgram = path.join(buildOldCommit('whole', LEVEL_9_COMMIT), 'src/cli/main.js');
   const commands = new Map<number, string[]>();
   const cluster = await Cluster.start({
     test: t,

@@ -20,7 +20,7 @@ const [IN_MAIN, IN_S1] = ['jobs/counter', 'eu/counter'];
 const PORTS = [7401, 7411];
 const BACKUPS = '/var/lib/holdfast-backup';
 
-const release = new Release(LAST_RELEASE_COMMIT);
+const release = new Release(process.env['HOLDFAST_TEST_RELEASE_COMMIT'] ?? LAST_RELEASE_COMMIT);
 const site = await Site.open(t, [...systemd.NODES, 'holdfast-4', 'holdfast-ops']);
 const follow = (page: string, heading: string) => systemd.follow(site, page, heading);
 const local = (name: string): string => path.join(site.workDirectory, name);

@@ -8,7 +8,7 @@ import t, { type Test } from 'tap';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { readVersion } from '../../../src/server/version.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { LAST_RELEASE_COMMIT, LEVEL_6_COMMIT } from '../../model/older-build.js';
+import { LAST_RELEASE_COMMIT, LEVEL_6_COMMIT, LEVEL_9_COMMIT } from '../../model/older-build.js';
 import { Release } from './release.js';
 import { type Job, Site } from './site.js';
 import * as systemd from './systemd.js';
@@ -133,13 +133,20 @@ async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
   await upgrade.check(t, 'old');
 }
 
-t.test('a cluster of the last release, with scheduled backups', async (t) => {
+async function upgradeWithBackups(t: Test, commit: string): Promise<void> {
   const site = await Site.open(t, [...systemd.NODES, 'holdfast-ops']);
-  const upgrade = new Upgrade(site, new Release(LAST_RELEASE_COMMIT));
+  const upgrade = new Upgrade(site, new Release(commit));
   await upgrade.release.deploy(site, 'holdfast.tgz');
   await upgrade.release.follow(site, 'maintenance.md', 'Prepare a machine');
   await upgrade.release.follow(site, 'backup.md', 'Schedule backups');
   await upgradeAndGoBack(t, upgrade, true);
   await failSteps(t, upgrade);
   await upgradeForGood(t, upgrade);
-});
+}
+
+t.test('a cluster of version 0.2.0, with scheduled backups', (t) =>
+  upgradeWithBackups(t, LEVEL_9_COMMIT),
+);
+t.test('a cluster of the last release, with scheduled backups', (t) =>
+  upgradeWithBackups(t, LAST_RELEASE_COMMIT),
+);
