@@ -6,6 +6,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import t from 'tap';
 import { filesBelow, projectFile } from '../repo/paths.js';
+import { ExchangeScript } from './exchange-script.js';
 import { LockScript } from './lock-script.js';
 import { RaftScript } from './raft-script.js';
 import { runScript } from './script.js';
@@ -16,6 +17,7 @@ for (const [directory, Script, least] of [
   ['raft', RaftScript, 11],
   ['locks', LockScript, 15],
   ['watches', LockScript, 3],
+  ['exchange', ExchangeScript, 5],
 ] as const) {
   const files = filesBelow(`test/golden/${directory}`);
   t.ok(files.length >= least, `the scripts of ${directory} are there`);

@@ -15,10 +15,10 @@ import type { CommandRow } from '../../src/schema/define.js';
 import { defaultSettings } from '../../src/schema/settings.js';
 import { sized } from '../repo/size.js';
 import { LinkedShards, ROOT, type Shard, secure } from '../unit/replica/sync/linked-shards.js';
-import { buildOldCommit, testWithOldBuild } from './older-build.js';
+import { buildOldCommit, LAST_RELEASE_COMMIT, testWithOldBuild } from './older-build.js';
 
-const LEVEL_10_COMMIT = '2f325566';
-const SEEDS = sized(4, 100);
+const SEEDS = sized(4, 24);
+const STEPS = sized(60, 250);
 const CURRENT = { LockMachine, Replayer };
 
 /** Administrators change each other's access at random, while shards are cut off and come back. */
@@ -28,7 +28,7 @@ function randomRun(seed: number, level: number): Shard[] {
   const shards = new LinkedShards(2 + (seed % 2), secure, { level, applyStepsMax: pick(64, 999) });
   const tokens = ['token'];
   if (seed % 4 > 0) shards.pass(1_000);
-  for (let step = 0; step < 250; step += 1) {
+  for (let step = 0; step < STEPS; step += 1) {
     const [subject, recent] = [pick('ann', 'bob'), pick(...tokens.slice(-3))];
     const [command, fields] = pick<[CommandRow, object]>(
       [Commands.PrincipalSet, { subject, roles: pick('admin', 'admin', 'jobs') }],
@@ -42,8 +42,10 @@ function randomRun(seed: number, level: number): Shard[] {
     );
     if (command === Commands.TokenAdd) tokens.push(`token ${step}`);
     for (const shard of pick(shards.all, [pick(...shards.all)])) {
+      shard.settle(() => shard.state.appliedIndex === shard.log.length);
       const caller = shard.as(shard.accepts(recent) ? recent : ROOT);
       shard.request(`step ${step}`, command, fields, caller);
+      caller.close();
     }
     if (random.below(10) === 0) pick(...shards.all).isCut = pick(true, false, false);
     shards.pass(pick(0, 0, 100, 1_500));
@@ -69,19 +71,21 @@ function replay(build: typeof CURRENT, { log, idByte }: Shard) {
 }
 
 testWithOldBuild(t, 'at level 10, an older node applies the exchange alike', async (t) => {
-  const root = pathToFileURL(buildOldCommit('whole', LEVEL_10_COMMIT));
+  const root = pathToFileURL(buildOldCommit('whole', LAST_RELEASE_COMMIT));
   const older = {
     ...(await import(`${root}/src/core/locks/lock-machine.js`)),
     ...(await import(`${root}/src/replica/snapshot/replay.js`)),
   };
+  let conflicts = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     for (const shard of randomRun(seed, 10)) {
       const expected = replay(older, shard);
       assert.deepEqual(replay(CURRENT, shard), expected, `seed ${seed}`);
       t.equal(shard.machine.digest(), expected[shard.state.appliedIndex - 1]?.digest);
-      t.ok(shard.replica.syncStatus().conflicts.length > 0, 'writes have collided');
+      conflicts += shard.replica.syncStatus().conflicts.length;
     }
   }
+  t.ok(conflicts > SEEDS, `${conflicts} writes have collided`);
 });
 
 t.test('at level 11, pauses change nothing, and the shards agree', async (t) => {

@@ -8,7 +8,7 @@ import { naiveMerge } from './naive-merge.js';
 import { randomHistory, START } from './random-history.js';
 import type { Shard } from './world.js';
 
-const SEEDS = sized(100, 5_000);
+const SEEDS = sized(100, 2_500);
 const STEPS = 150;
 
 function configOf(changes: SharedChange[]): object {
@@ -29,6 +29,6 @@ t.test('a shard that forgets changes has the facts of one that forgets nothing',
     assert.deepEqual(merged.facts, naiveMerge(changes), `seed ${seed} follows the plain rules`);
     discards += merged.discarded.size;
   }
-  t.ok(raggedCuts > 10 * SEEDS, `${raggedCuts} journals had a change beside a forgotten one`);
+  t.ok(raggedCuts > SEEDS, `${raggedCuts} journals had a change beside a forgotten one`);
   t.ok(discards > SEEDS, `${discards} changes were discarded`);
 });

@@ -1,6 +1,11 @@
 /** Long random runs of the model, with few names, so that many changes collide. */
 import { Prng } from '../../../src/collections/prng.js';
-import { idOf, includes, inOrder, type SharedChange } from '../../../src/core/locks/sync/journal.js';
+import {
+  idOf,
+  includes,
+  inOrder,
+  type SharedChange,
+} from '../../../src/core/locks/sync/journal.js';
 import { type Config, firstWorld, pull, type Request, run, type Shard } from './world.js';
 
 export const START: Config = {
@@ -10,23 +15,23 @@ export const START: Config = {
   'open/': true,
 };
 
-function drawRequest(random: Prng, name: string): Request {
+/** Each run uses only the first `kinds` kinds of requests, so that the small ones collide most. */
+function drawRequest(random: Prng, name: string, config: Config, kinds: number): Request {
   const pick = <Item>(...items: Item[]): Item => items[random.below(items.length)] as Item;
-  const who = pick('ann', 'bob');
-  const [principal, member] = [`principal/${who}`, `member/${who}/admin`];
-  const by = pick([], [], ['open/'], ['issuer/ci'], ['principal/ann', 'member/ann/admin']);
-  const change = pick<Pick<Request, 'sets' | 'needs'>>(
-    { sets: { [principal]: true, [member]: true } },
-    { sets: { [`${who}*`]: null } },
-    { sets: { [member]: pick(true, true, null) }, needs: [principal] },
-    { sets: { [`tenant/${who}`]: pick('a', 'b') }, needs: [principal] },
-    { sets: { 'issuer/ci': pick({ keys: 0 }, { keys: 1 }, null) } },
-    { sets: { 'open/': pick(true, true, null) } },
-    { sets: { 'disabled/name/x': pick(true, null) } },
-    { sets: { [`quota/${random.below(3)}`]: { rate: random.below(3) } } },
+  const toggled = (key: string): Config => ({ [key]: key in config ? null : true });
+  const [principal, member] = ['principal/ann', 'member/ann/admin'];
+  const by = ['open/', 'issuer/ci', member].filter((key) => key in config && pick(true, false));
+  const changes: Pick<Request, 'sets' | 'needs'>[] = [
     { sets: { [`quota/${name}`]: { rate: 1 } } },
-  );
-  return { name, by, ...change };
+    { sets: toggled('open/') },
+    { sets: { 'issuer/ci': pick({ keys: 0 }, { keys: 1 }, null) } },
+    { sets: toggled(member), needs: [principal] },
+    { sets: principal in config ? { 'ann*': null } : { [principal]: true, [member]: true } },
+    { sets: toggled('disabled/name/x') },
+    { sets: { 'tenant/ann': pick('a', 'b') }, needs: [principal] },
+    { sets: { [`quota/${random.below(3)}`]: { rate: random.below(3) } } },
+  ];
+  return { name, by, ...pick(...changes.slice(0, pick(1, kinds, kinds))) };
 }
 
 /**
@@ -35,10 +40,10 @@ function drawRequest(random: Prng, name: string): Request {
  */
 export function* randomHistory(seed: number, steps: number): Generator<[Shard, SharedChange[]]> {
   const random = new Prng(seed);
-  const count = 2 + random.below(3);
+  const count = 2 + Number(seed % 3 === 0);
   const world = firstWorld(count, START);
   const [all, copies] = [new Map<string, SharedChange>(), [] as [number, Request][]];
-  const [pullShare, copyShare] = [35 + random.below(45), random.below(101)];
+  const [pullShare, copyShare] = [25 + random.below(45), random.below(101)];
   const send = (at: number, request: Request): void => {
     run(world, at, request);
     for (const change of world.shards[at]!.journal) all.set(idOf(change), change);
@@ -54,7 +59,7 @@ export function* randomHistory(seed: number, steps: number): Generator<[Shard, S
     else if (copies.length > 0 && random.below(4) > 0) {
       send(...copies.splice(random.below(copies.length), 1)[0]!);
     } else {
-      const request = drawRequest(random, `r${step}`);
+      const request = drawRequest(random, `r${step}`, world.shards[at]!.config, 2 + (seed % 7));
       send(at, request);
       if (random.below(100) >= copyShare) continue;
       for (const other of world.shards.keys()) if (other !== at) copies.push([other, request]);

@@ -2,6 +2,8 @@
  * A model of shards that exchange their configuration. It merges with the product's rules, and
  * restates the rest: taking changes, acknowledging and forgetting them, a restore and its rejoin.
  */
+
+import { finish } from '../../../src/core/locks/jobs.js';
 import {
   type FactValue,
   fingerprintOf,
@@ -20,7 +22,6 @@ import {
   type Vector,
 } from '../../../src/core/locks/sync/journal.js';
 import { merge } from '../../../src/core/locks/sync/merge.js';
-import { finish } from '../../../src/core/locks/jobs.js';
 import { horizonsOf, settle, settledCount } from '../../../src/core/locks/sync/settle.js';
 
 export type Config = Record<string, FactValue>;

@@ -43,6 +43,8 @@ export const TIGHT_LIMITS: readonly Patch[] = [
   limit('READ_ROUNDS_MAX', '64', '2', 'replica/limits.ts'),
   limit('CAPACITY_INITIAL', '1_024', '4', 'core/locks/tables/table.ts'),
   limit('PAGE_BYTES', '1 << 18', '1 << 13', 'collections/byte-store.ts'),
+  limit('SHORT_JOURNAL_CHANGES', '512', '8', 'core/locks/sync/records.ts'),
+  limit('PAGE_REQUESTS_MAX', '128', '4', 'core/locks/sync/records.ts'),
 ];
 
 function limit(name: string, value: string, tight: string, file = 'limits.ts'): Patch {

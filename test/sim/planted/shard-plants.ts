@@ -11,6 +11,7 @@ const RESTORE = 'core/locks/snapshot/restored-state.ts';
 const LAYOUT = 'schema/shards/layout.ts';
 const REJOIN = 'ops/shards/rejoin.ts';
 const MERGE = 'core/locks/sync/merge.ts';
+const FORGET = 'core/locks/sync/forget.ts';
 const START = 'core/locks/sync/start.ts';
 const STORE_REFUSAL =
   'if (command.requestKind === RequestKind.Sequence) storeResult(state, command, outcome);';
@@ -267,7 +268,7 @@ const BUGS: readonly Plant[] = [
     name: 'the later of two concurrent writes wins',
     theme: 'access',
     checker: 'nothing comes back',
-    file: MERGE,
+    file: 'core/locks/sync/fact-history.ts',
     find: 'newest.filter((entry) => entry.isNarrowing).at(-1) ?? ',
     replace: '',
   },
@@ -284,8 +285,8 @@ const BUGS: readonly Plant[] = [
     theme: 'access',
     checker: 'spreads nothing',
     file: MERGE,
-    find: '!isAuthorised || !hasParents',
-    replace: '!isAuthorised && !hasParents',
+    find: '[...authority, ...parentsOf',
+    replace: '[...authority.slice(0, 0), ...parentsOf',
   },
   {
     name: 'a restored shard passes on the grants of its backup',
@@ -310,9 +311,34 @@ const BUGS: readonly Plant[] = [
     name: 'copies of one request count as concurrent changes',
     theme: 'access',
     checker: 'made once',
-    file: MERGE,
+    file: 'core/locks/sync/journal.ts',
     find: 'left.request === right.request && ',
     replace: 'left.request === right.content && ',
+  },
+  // The last three bring back the rules of feature level 10.
+  {
+    name: 'a request is forgotten with its change',
+    theme: 'access',
+    checker: 'nothing comes back',
+    file: FORGET,
+    find: 'if (isSyncV2(state)) yield* rememberChanges',
+    replace: 'if (!isSyncV2(state)) yield* rememberChanges',
+  },
+  {
+    name: 'a revocation does not know what its copy has seen',
+    theme: 'access',
+    checker: 'made once',
+    file: MERGE,
+    find: 'union(entry.seenByRequest, copy.change.seen)',
+    replace: 'union(entry.seenByRequest, {})',
+  },
+  {
+    name: 'changes are forgotten only when every later one has seen them',
+    theme: 'access',
+    checker: 'journal shrinks',
+    file: FORGET,
+    find: 'if (!isSyncV2(state)) {',
+    replace: 'if (state.featureLevel > 0) {',
   },
 ];
 

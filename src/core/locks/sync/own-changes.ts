@@ -18,7 +18,7 @@ import { authorityOf } from './authority.js';
 import { isNarrowing, kindOf, partsOf, type Write, writesBetween } from './facts.js';
 import { originOf, type SharedChange, union, type Vector } from './journal.js';
 import { disabledKey, observe } from './read-facts.js';
-import { CHANGE_PART_BYTES } from './records.js';
+import { CHANGE_PART_BYTES, type PendingRecord } from './records.js';
 import { isRemembered } from './requests.js';
 import {
   addToJournal,
@@ -116,9 +116,13 @@ function isAbsent(state: MachineState, command: Command, { code, blob }: Outcome
 }
 
 /** Until the shard has caught up, it only remembers the narrowings that are still in effect. */
-function notePending({ access }: MachineState, writes: readonly Write[]): void {
+function notePending(state: MachineState, writes: readonly Write[]): void {
+  const { access } = state;
   for (const write of writes) {
-    access.put('pending', write[0], isNarrowing(write) ? { write, of: null } : undefined);
+    // A narrowing from the backup must keep its date, or it would discard nothing (start.ts).
+    const of = (isSyncV2(state) && access.get('pending', write[0])?.of) || null;
+    const record: PendingRecord = { write, of, ...(of !== null && { isRepeated: true }) };
+    access.put('pending', write[0], isNarrowing(write) ? record : undefined);
   }
 }
 

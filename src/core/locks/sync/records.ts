@@ -151,6 +151,8 @@ export interface PendingRecord {
   readonly write: Write;
   /** From a backup: its change. It is dropped if the other shards know that change. */
   readonly of: Vector | null;
+  /** From feature level 11: it is from a backup, and was made again while the shard was starting. */
+  readonly isRepeated?: true;
 }
 
 /** The digest of a request, and when or after how many ms it may be forgotten. */

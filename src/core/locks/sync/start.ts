@@ -90,7 +90,9 @@ export function* turnOn(state: MachineState): Steps<boolean> {
   putSync(access, { isOn: true, restored: {} });
   const saved = pending.flatMap(([, { write, of }]) => (of && !covers(seen, of) ? [write] : []));
   yield* passOn(state, saved, union(settled, intersection(seen, restored)));
-  const recent = pending.flatMap(([, { write, of }]) => (of === null ? [write] : []));
+  const recent = pending.flatMap(([, { write, of, isRepeated }]) =>
+    of === null || isRepeated ? [write] : [],
+  );
   yield* passOn(state, recent, syncOf(access).seen);
   return hasChanged || saved.length + recent.length > 0;
 }
@@ -101,8 +103,8 @@ export function* turnOn(state: MachineState): Steps<boolean> {
  */
 export function restartSync(access: AccessTable): void {
   // These were passed on if the shard has begun the exchange since, and may have been undone.
-  for (const [key, { of }] of [...access.all('pending')]) {
-    if (of === null) access.put('pending', key, undefined);
+  for (const [key, { write, of }] of [...access.all('pending')]) {
+    access.put('pending', key, of === null ? undefined : { write, of });
   }
   const saved = access.get('sync', '');
   if (saved === undefined) return;

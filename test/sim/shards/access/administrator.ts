@@ -18,6 +18,8 @@ export interface Change {
   readonly fields: object;
   readonly item: Item;
   readonly isPresent: boolean;
+  /** Without it, each attempt is a new request. */
+  readonly requestId?: string;
 }
 
 export interface Token extends Change {
@@ -67,7 +69,7 @@ export function principalOf(subject: string, isPresent: boolean): Change {
 export async function send(
   scene: ShardsScene,
   { site, token, isPinned }: { site: Site; token: string; isPinned: boolean },
-  { command, fields, item }: Change,
+  { command, fields, item, requestId }: Change,
 ): Promise<Result> {
   const clock = scene.newProcess();
   const where = isPinned ? site.name : 'all';
@@ -82,7 +84,8 @@ export async function send(
     );
     const all = Client.routerOf(client);
     const router = isPinned ? new Router(all.mapCache, all.mapCache.home) : all;
-    const sending = sendAdmin(router, command, { ...fields, ...WHY }, { deadlineMs: CHANGE_MS });
+    const options = { deadlineMs: CHANGE_MS, ...(requestId !== undefined && { requestId }) };
+    const sending = sendAdmin(router, command, { ...fields, ...WHY }, options);
     result = { code: 'OK', lacking: changeOf(await sending).pendingShards ?? [] };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;

@@ -29,6 +29,7 @@ export class AccessLedger {
   readonly nothingReturns = new Verdict('nothing comes back');
   readonly spreadsNothing = new Verdict('spreads nothing');
   readonly noneSpecial = new Verdict('no shard is special');
+  readonly journalShrinks = new Verdict('journal shrinks');
   /** What must be in every shard at the end, and what must be in none, by whose promise. */
   readonly wanted = new Set<Item>();
   readonly unwanted = new Map<Item, Verdict>();
@@ -40,7 +41,14 @@ export class AccessLedger {
 
   get verdicts(): Verdict[] {
     const { madeOnce, callerKnows, nothingReturns, spreadsNothing, noneSpecial } = this;
-    return [madeOnce, callerKnows, nothingReturns, spreadsNothing, noneSpecial];
+    return [
+      madeOnce,
+      callerKnows,
+      nothingReturns,
+      spreadsNothing,
+      noneSpecial,
+      this.journalShrinks,
+    ];
   }
 
   onEntry(site: Site): void {

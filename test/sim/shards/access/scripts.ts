@@ -1,4 +1,5 @@
 /** The themes in which access changes while shards are down, cut off or restored. */
+import { SHORT_JOURNAL_CHANGES } from '../../../../src/core/locks/sync/records.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { pick } from '../../client/plan.js';
 import type { ShardOperator } from '../operator.js';
@@ -21,6 +22,10 @@ const ROOT = 'root-token';
 /** The promise: a change reaches each shard within this time of their being able to talk. */
 const SPREAD_MS = 5_000;
 const ATTEMPTS_MAX = 20;
+/** No round takes nearly this long. */
+const LONG_RETENTION_MS = 600_000;
+const STEADY_CHANGES = 48;
+const STEADY_PAUSE_MS = 250;
 const FOR_EVER_US = Number.POSITIVE_INFINITY;
 
 export class AccessScripts {
@@ -57,6 +62,7 @@ export class AccessScripts {
   async play(hasRestores: boolean): Promise<void> {
     const { world } = this.scene;
     const rounds = [this.outage, this.theft, this.rivals, this.removal, this.burst];
+    rounds.push(this.rotation, this.lateRetry, this.steady);
     for (let left = hasRestores ? 1 : 3; left > 0; left -= 1) {
       await pick(world, rounds).call(this, ...this.drawTwo());
       await this.settle();
@@ -257,6 +263,48 @@ export class AccessScripts {
       await this.settle();
     else this.ledger.wanted.add(grant.item);
     await this.takeAway(site, revocationOf(token), false);
+  }
+
+  /** A token makes its successor in one shard. A client then revokes it in all, one of them behind. */
+  private async rotation(behind: Site, site: Site): Promise<void> {
+    const { ledger } = this;
+    const [old, next] = [await this.newToken(site), tokenOf(this.newName(), 'root')];
+    this.isolate(behind);
+    await this.make(site, next, old.secret, true);
+    ledger.wanted.delete(old.item);
+    const { code } = await this.attempt(site, revocationOf(old), ROOT, false);
+    // A second attempt is another request, which no longer speaks for the first.
+    if (code === 'OK') ledger.wanted.add(next.item);
+    await this.takeAway(site, revocationOf(old), true);
+  }
+
+  /** A rule is granted and revoked. After other changes, the grant is retried at another shard. */
+  private async lateRetry(other: Site, site: Site): Promise<void> {
+    const fields = { changes: `resultRetentionMs=${LONG_RETENTION_MS}` };
+    await this.attempt(site, { command: Commands.SettingsSet, fields, item: '', isPresent: false });
+    if (site.machine.settings.resultRetentionMs !== LONG_RETENTION_MS) return;
+    const prefix = this.newName();
+    const grant = { ...ruleOf(prefix, true), requestId: `grant ${prefix}` };
+    await this.make(site, grant, ROOT, true);
+    await this.takeAway(site, ruleOf(prefix, false), true);
+    // In the build with tight limits, these push both changes out of every journal.
+    for (let count = 0; count < 8; count += 1) await this.make(site, quotaOf(this.newName()));
+    await this.settle();
+    await send(this.scene, { site: other, token: ROOT, isPinned: true }, grant);
+  }
+
+  /** A client keeps sending changes to every shard, each before the shards have passed on the last. */
+  private async steady(site: Site): Promise<void> {
+    const { scene, ledger } = this;
+    const [prefix, { access }] = [this.newName(), site.machine];
+    for (let count = 0; count < STEADY_CHANGES; count += 1) {
+      await send(scene, { site, token: ROOT, isPinned: false }, ruleOf(prefix, count % 2 === 0));
+      await scene.sleep(STEADY_PAUSE_MS);
+    }
+    // A fault may keep a shard from reporting, and a short journal is kept whole.
+    if (scene.plan.hasFaults || SHORT_JOURNAL_CHANGES > STEADY_CHANGES) return;
+    const [{ size }, made] = [access.all('change'), STEADY_CHANGES * this.sites.length];
+    ledger.journalShrinks.demand(size < 0.75 * made, () => `${site.name} keeps ${size} changes`);
   }
 
   /** The backup has a token that is revoked later, and changes that no other shard has seen. */

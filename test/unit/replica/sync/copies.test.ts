@@ -72,7 +72,10 @@ t.test('a request is remembered until its not_after, and then forgotten', async 
   t.equal(s1.request('late', Commands.RoleGrant, { ...RULE, notAfter: there }), 'OK');
   shards.pass(20_000);
   t.strictSame(s1.config, before);
-  t.strictSame(shards.all.map(({ machine }) => machine.access.all('requests').size), [0, 0]);
+  t.strictSame(
+    shards.all.map(({ machine }) => machine.access.all('requests').size),
+    [0, 0],
+  );
 });
 
 const CUTS = [

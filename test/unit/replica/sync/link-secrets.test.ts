@@ -10,7 +10,13 @@ import { operationOf } from '../../../../src/wire/client/encode.js';
 import { linked, ROOT, Shard, secure } from './linked-shards.js';
 
 /** Asks `to` in the name of `from`, with another address. Returns what that achieves. */
-function poseAs(from: Shard, to: Shard, token: string, origin = {}, hasHandshake = false): string[] {
+function poseAs(
+  from: Shard,
+  to: Shard,
+  token: string,
+  origin = {},
+  hasHandshake = false,
+): string[] {
   const record = { ...from.record, version: 7, addresses: ['elsewhere:1'] };
   const ids = { to: to.machine.clusterId, from: from.machine.clusterId };
   const syncText = encodeMessage({ ...ids, token, seen: {}, record, position: 0 });
@@ -35,11 +41,17 @@ t.test('no text in the state of either shard is a token, or the secret of one', 
   const stored = [main, s1].flatMap(({ machine }) => Object.values(machine.access.texts)).join();
   const texts = [...new Set(stored.split('"'))];
   const tokens = texts.flatMap((text) => [text, tokenFrom(text, main)]);
-  t.strictSame(tokens.flatMap((token) => poseAs(s1, main, token)), []);
+  t.strictSame(
+    tokens.flatMap((token) => poseAs(s1, main, token)),
+    [],
+  );
   t.strictSame(poseAs(s1, main, lastToken(s1, main)), ['reads', 'moves']);
 });
 
-for (const order of [[0, 1], [1, 0]]) {
+for (const order of [
+  [0, 1],
+  [1, 0],
+]) {
   t.test(`an older backup is worthless after the upgrade of the shards ${order}`, async (t) => {
     const { shards, main, s1 } = linked(2, secure, { level: 10 });
     const token = tokenFrom(syncOf(s1.machine.access).secret, main);

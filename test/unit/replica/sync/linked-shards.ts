@@ -8,8 +8,8 @@ import { answerOf } from '../../../../src/replica/read/sync-answers.js';
 import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
-import { operationOf } from '../../../../src/wire/client/encode.js';
 import type { ShardRecord } from '../../../../src/schema/shards/layout.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
 import { LoneLeader, outcomeOf } from '../access/lone-leader.js';
 
 const STEP_MS = 50;
@@ -111,7 +111,11 @@ export class LinkedShards {
   private readonly answers: (() => void)[] = [];
 
   /** `prepare` runs in each cluster before it becomes a shard. */
-  constructor(count: number, prepare: (shard: Shard) => void = () => undefined, options?: ShardOptions) {
+  constructor(
+    count: number,
+    prepare: (shard: Shard) => void = () => undefined,
+    options?: ShardOptions,
+  ) {
     this.all = Array.from({ length: count }, (_, number) => new Shard(number, undefined, options));
     for (const shard of this.all) prepare(shard);
     this.join();

@@ -2,7 +2,10 @@
 import t from 'tap';
 import { inOrder, type SharedChange } from '../../../../src/core/locks/sync/journal.js';
 import { merge } from '../../../../src/core/locks/sync/merge.js';
-import { SHORT_JOURNAL_CHANGES, STORED_AT_ONCE_MAX } from '../../../../src/core/locks/sync/records.js';
+import {
+  SHORT_JOURNAL_CHANGES,
+  STORED_AT_ONCE_MAX,
+} from '../../../../src/core/locks/sync/records.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
 import { times } from '../access/lone-leader.js';
@@ -12,8 +15,16 @@ const toggle = (turn: number) => (Math.floor(turn) % 2 === 0 ? Commands.Disable 
 
 /** Each gives the request that a shard gets in a turn. The same id makes it a copy. */
 const STEADY: Record<string, (turn: number, shard: number) => [string, CommandRow, object]> = {
-  'a tenant sends to every shard': (turn) => [`${turn}`, toggle(turn / 12), { name: `n${turn % 12}` }],
-  'a tenant changes one name in both shards': (turn, shard) => [`${turn} ${shard}`, toggle(turn + shard), { name: 'n' }],
+  'a tenant sends to every shard': (turn) => [
+    `${turn}`,
+    toggle(turn / 12),
+    { name: `n${turn % 12}` },
+  ],
+  'a tenant changes one name in both shards': (turn, shard) => [
+    `${turn} ${shard}`,
+    toggle(turn + shard),
+    { name: 'n' },
+  ],
   'a script creates and removes one principal': (turn) => [
     `${turn}`,
     turn % 2 === 0 ? Commands.PrincipalSet : Commands.PrincipalRemove,
