@@ -70,8 +70,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'the tail is not flushed',
     file: 'storage/tail/tail-file.ts',
-    find: 'const { O_RDWR, O_DSYNC, O_DIRECT } = fs.constants;',
-    replace: 'const { O_RDWR, O_DIRECT } = fs.constants; const O_DSYNC = 0;',
+    find: 'const { O_RDWR, O_DSYNC } = fs.constants;',
+    replace: 'const { O_RDWR } = fs.constants; const O_DSYNC = 0;',
     finding: /: lost entry/,
   },
   {
@@ -80,7 +80,7 @@ export const PLANTS: readonly Plant[] = [
     find: 'this.tail?.endLap();',
     replace: '',
     scenario: TRUNCATING,
-    finding: /is missing before the tail/,
+    finding: /is missing before the tail|differs from the one in its segment/,
   },
   {
     name: 'a stale frame is replayed as a part of the next lap',
@@ -93,7 +93,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'the tail is reused before LMDB has its records',
     file: TAIL,
     find: 'if (blocksFor(run) >',
-    replace: 'if (blocksFor(run) > this.blocks - this.block) this.rewind();\nif (blocksFor(run) >',
+    replace: 'if (blocksFor(run) > this.blocks - this.block) this.block = 0;\nif (blocksFor(run) >',
     scenario: OVERFLOWING,
     finding: /is missing before the tail|: lost entry/,
   },

@@ -9,9 +9,10 @@ import { historyDirectory } from '../history/history-directory.js';
 import { ifThere } from '../if-exists.js';
 import { Environment } from '../log/environment.js';
 import { corruptLog } from '../log/log-error.js';
+import { PageDamage } from '../log/pages.js';
 import { encryptRecord } from '../log/record.js';
 import { listSegments, segmentDirectory } from '../log/segment-files.js';
-import { PageDamage, PageFile } from '../scrub/page-file.js';
+import { PageFile } from '../scrub/page-file.js';
 import { listStates, logDirectory, type SnapshotPath } from '../scrub/paths.js';
 import { removeOtherIncoming } from '../snapshots/snapshot-directory.js';
 import { writeDurably } from '../snapshots/snapshot-files.js';
@@ -27,7 +28,7 @@ export interface EncryptEvents {
 const DATA = 'data.mdb';
 const SCRATCH = 'encrypting';
 const COMMIT_BYTES = 4 << 20;
-/** LMDB may leave free trailing pages unwritten, which would look like a truncated file. */
+/** LMDB may leave free trailing pages unwritten, which an older node takes for a truncated file. */
 const SLACK_BYTES = 1 << 20;
 
 /**

@@ -1,7 +1,8 @@
 /** Finds the files of a data directory whose records are not encrypted. It needs no key. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { PageDamage, PageFile } from '../scrub/page-file.js';
+import { PageDamage } from '../log/pages.js';
+import { PageFile } from '../scrub/page-file.js';
 import { hasPlainRecords } from '../tail/frames.js';
 import { TAIL_FILE } from '../tail/tail-file.js';
 import { ENVELOPE_HEADER_BYTES, looksEncrypted } from './cipher.js';

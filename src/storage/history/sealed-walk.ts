@@ -6,8 +6,9 @@
 
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { corruptLog } from '../log/log-error.js';
+import { PageDamage } from '../log/pages.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
-import { PageDamage, PageFile, type PageItem } from '../scrub/page-file.js';
+import { PageFile, type PageItem } from '../scrub/page-file.js';
 import { historySegments } from './history-directory.js';
 
 interface OpenSegment {

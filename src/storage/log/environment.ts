@@ -9,11 +9,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import * as lmdb from 'lmdb';
 import { syncDirectory } from '../sync-directory.js';
-import { isMetaPage, isPageSize, META } from './meta-page.js';
+import { MAP_BYTES, readMetaPages } from './meta-page.js';
+import { PageDamage } from './pages.js';
 import { setU64 } from './u64.js';
-
-/** Address space of one environment; a file never comes near it (SEGMENT_BYTES_MAX is less). */
-const MAP_BYTES = 512 << 20;
 
 /**
  * The library registers every environment here by name and never removes or reads it. Each segment
@@ -21,40 +19,8 @@ const MAP_BYTES = 512 << 20;
  */
 const EVER_OPENED = Reflect.get(lmdb, 'allDbs') as Map<string, unknown>;
 
-const ROOT_EMPTY = 0xffff_ffff_ffff_ffffn;
-
 export function dataFile(directory: string): string {
   return path.join(directory, 'data.mdb');
-}
-
-interface Meta {
-  readonly transaction: bigint;
-  /** Bytes that the file has to have. */
-  readonly bytes: number;
-  /** False when a tree would start beyond the last page. */
-  readonly areRootsSound: boolean;
-}
-
-/** The meta page at `position`, null when there is none. BigInt costs nothing at open. */
-function readMeta(handle: number, position: number, pageBytes: number): Meta | null {
-  const page = new DataView(new ArrayBuffer(META.bytes));
-  if (fs.readSync(handle, page, 0, META.bytes, position) !== META.bytes) return null;
-  if (!isMetaPage(page)) return null;
-  const lastPage = page.getBigUint64(META.lastPage, true);
-  if (lastPage >= BigInt(MAP_BYTES / pageBytes)) return null;
-  const roots = [META.freeRoot, META.mainRoot].map((at) => page.getBigUint64(at, true));
-  return {
-    transaction: page.getBigUint64(META.transaction, true),
-    bytes: (Number(lastPage) + 1) * pageBytes,
-    areRootsSound: roots.every((root) => root === ROOT_EMPTY || root <= lastPage),
-  };
-}
-
-function readPageBytes(handle: number): number {
-  const field = new DataView(new ArrayBuffer(4));
-  fs.readSync(handle, field, 0, 4, META.pageBytes);
-  const pageBytes = field.getUint32(0, true);
-  return isPageSize(pageBytes) ? pageBytes : 0;
 }
 
 /**
@@ -66,16 +32,11 @@ export function findDamage(directory: string): string | null {
   if (!fs.existsSync(file)) return 'data.mdb is missing';
   const handle = fs.openSync(file, 'r');
   try {
-    const size = fs.fstatSync(handle).size;
-    const pageBytes = readPageBytes(handle);
-    if (pageBytes === 0) return 'the page size in data.mdb is not valid';
-    const first = readMeta(handle, 0, pageBytes);
-    const second = readMeta(handle, pageBytes, pageBytes);
-    if (first === null || second === null) return 'a meta page of data.mdb is not valid';
-    // LMDB uses the newer one. The other may be half undone, after a commit that failed.
-    const newest = first.transaction > second.transaction ? first : second;
-    if (size < newest.bytes) return `data.mdb has ${size} bytes, wanted ${newest.bytes}`;
-    return newest.areRootsSound ? null : 'a tree of data.mdb starts beyond its last page';
+    readMetaPages(handle);
+    return null;
+  } catch (error) {
+    if (error instanceof PageDamage) return error.message;
+    throw error;
   } finally {
     fs.closeSync(handle);
   }
@@ -111,7 +72,7 @@ export class Environment {
   /**
    * Creates an environment atomically, by building it under another name and renaming it. The file
    * is extended sparsely to `fileBytes`, because LMDB may leave free trailing pages unwritten,
-   * which findDamage would take for truncation.
+   * which an older node takes for a file that was cut short.
    */
   static create(directory: string, fileBytes: number): Environment {
     const parent = path.dirname(directory);

@@ -110,8 +110,8 @@ export class SegmentedLog {
   /**
    * Commits the current state again, so that the tail's copy of it is no longer needed. There are
    * two reasons. After a failed write, LMDB may show a commit that is only in the page cache, which
-   * no sync repairs. Also, LMDB silently falls back to the previous commit if the newest meta page
-   * has a damaged number. The commit writes and deletes index 0, which no record has.
+   * no sync repairs. Also, both meta pages then have every record, whichever one LMDB opens. The
+   * commit writes and deletes index 0, which no record has.
    */
   repeatCommit(): void {
     if (this.newest.last < this.newest.first && this.active.isNew) return;
@@ -156,7 +156,7 @@ export class SegmentedLog {
     });
     this.pending.length = 0;
     this.framed = 0;
-    this.tail?.rewind();
+    this.tail?.rewind(this.lastIndex);
   }
 
   /** Commits, and then durably invalidates the frames of the tail. */

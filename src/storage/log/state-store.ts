@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { assert } from '../../collections/assert.js';
 import { Environment, findDamage } from './environment.js';
+import { hiddenState } from './hidden-commit.js';
 import { corruptState, LogError, LogErrorCode } from './log-error.js';
 import { DISK_ID_BYTES, decodeState, encodeState, type StateRecord } from './state-record.js';
 
@@ -50,7 +51,10 @@ export class StateStore {
         `Give node ${nodeId} a folder of its own: ${directory} belongs to node ${state.nodeId}.`,
       );
     }
-    return new StateStore(environment, state);
+    const store = new StateStore(environment, state);
+    const hidden = hiddenState(stateDirectory, state);
+    if (hidden !== null) store.save(hidden);
+    return store;
   }
 
   /**

@@ -2,14 +2,17 @@
  * Opens a log after verifying every record: checksum, chain, consecutive indexes and terms that
  * never fall. Even a bad last record is refused with LOG_CORRUPT and not truncated. LMDB commits
  * atomically, so it is no torn write and may have been acknowledged. The records that only the
- * write-ahead tail has are verified in the same way, and then moved into LMDB.
+ * write-ahead tail or a hidden commit has are verified in the same way, and then moved into LMDB.
  */
 import fs from 'node:fs';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { findConflict } from '../tail/conflict.js';
+import type { Run } from '../tail/frames.js';
 import { tailPath } from '../tail/tail-file.js';
 import { readWriteAheadTail, type TailOwner, WriteAheadTail } from '../tail/write-ahead-tail.js';
 import { Environment, findDamage } from './environment.js';
+import { hiddenRecords } from './hidden-commit.js';
 import { corruptLog } from './log-error.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from './record.js';
 import { listSegments, segmentDirectory } from './segment-files.js';
@@ -56,11 +59,11 @@ class Verifier {
   /** Index of the last good record; the next must follow it. */
   last: number;
   /** The chain of the first record is anchored only when nothing was dropped before it. */
-  private anchored: boolean;
+  anchored: boolean;
 
   constructor(
     first: number,
-    private readonly keys: OptionalKeys,
+    readonly keys: OptionalKeys,
   ) {
     this.last = first - 1;
     this.anchored = first === 1;
@@ -162,24 +165,41 @@ function verifyAll(
   return { segments, verifier };
 }
 
-/**
- * Verifies the records that only the tail has, and commits them to the newest segment. They are
- * copied as they are stored, so that a plain segment gets no encrypted record.
- */
-function replayTail(
+/** A copy of the record that LMDB has at `index`, or null if it has none. */
+function storedAt(
   directory: string,
-  owner: TailOwner,
-  { segments, verifier }: Verified,
-): WriteAheadTail | null {
+  segments: readonly Segment[],
+  index: number,
+): Uint8Array | null {
+  const segment = segments.findLast(({ first }) => first <= index);
+  if (segment === undefined) return null;
+  const environment = Environment.open(segmentDirectory(directory, segment.first));
+  const stored = environment.get(index)?.slice() ?? null;
+  environment.endReads();
+  environment.close();
+  return stored;
+}
+
+/** The records that only the tail has. Throws if it leaves a gap or contradicts LMDB. */
+function onlyInTail(directory: string, found: Run, { segments, verifier }: Verified): Uint8Array[] {
   const file = tailPath(directory);
-  const found = readWriteAheadTail(directory, owner);
-  if (found === null) return null;
-  if (typeof found === 'string') throw corruptLog(file, found);
   const next = verifier.last + 1;
   if (found.first > next) throw corruptLog(file, `index ${next} is missing before the tail`);
-  const lacking = found.values.slice(next - found.first);
+  const conflict = findConflict(found, verifier.last, (index) =>
+    storedAt(directory, segments, index),
+  );
+  if (conflict !== null) throw corruptLog(file, conflict);
+  return found.values.slice(next - found.first);
+}
+
+/** Verifies records from `file` that continue the log, and counts them into the newest segment. */
+function extend(
+  { segments, verifier }: Verified,
+  file: string,
+  values: readonly Uint8Array[],
+): void {
   const segment = segments.at(-1)!;
-  for (const stored of lacking) {
+  for (const stored of values) {
     const record = verifier.check(stored);
     if (typeof record === 'string') {
       throw corruptLog(file, `the record of index ${verifier.last + 1} ${record}`);
@@ -188,14 +208,29 @@ function replayTail(
     segment.last = verifier.last;
     segment.bytes += storedBytes(stored.length);
   }
-  if (lacking.length > 0) {
-    const environment = Environment.open(segmentDirectory(directory, segment.first));
-    environment.commit(() => {
-      for (const [at, stored] of lacking.entries()) environment.put(next + at, stored);
-    });
-    environment.close();
-  }
-  return new WriteAheadTail(directory, owner.diskId, found);
+}
+
+/**
+ * Commits to the newest segment the records that only the tail or a hidden commit has. The tail
+ * comes first, because it may have replaced the records of a commit that failed. They are copied as
+ * they are stored, so that a plain segment gets no encrypted record.
+ */
+function recoverRecords(directory: string, tail: Run | null, verified: Verified): void {
+  const { segments, verifier } = verified;
+  const segmentPath = segmentDirectory(directory, segments.at(-1)!.first);
+  const next = verifier.last + 1;
+  const framed = tail === null ? [] : onlyInTail(directory, tail, verified);
+  extend(verified, tailPath(directory), framed);
+  const lastCrc = verifier.anchored ? verifier.lastCrc : null;
+  const hidden = hiddenRecords(segmentPath, verifier.last, lastCrc, verifier.keys);
+  extend(verified, segmentPath, hidden);
+  const lacking = [...framed, ...hidden];
+  if (lacking.length === 0) return;
+  const environment = Environment.open(segmentPath);
+  environment.commit(() => {
+    for (const [at, stored] of lacking.entries()) environment.put(next + at, stored);
+  });
+  environment.close();
 }
 
 /** The term at `index`, 0 when the log does not hold it. */
@@ -228,10 +263,14 @@ export function openSegmentedLog(
   }
   const { segments, verifier } = verifyAll(directory, firsts, baseIndex, events, keys);
   events.onCommitting?.(true);
-  const tail = owner && replayTail(directory, owner, { segments, verifier });
+  const tail = owner && readWriteAheadTail(directory, owner);
+  if (typeof tail === 'string') throw corruptLog(tailPath(directory), tail);
+  recoverRecords(directory, tail, { segments, verifier });
   const { lastCrc, term, termStarts, commitIndex, memberships } = verifier;
   const log = new SegmentedLog(directory, segments, lastCrc, term, segmentBytesMax, keys);
-  if (tail !== null) log.attachTail(tail);
+  if (owner !== null && tail !== null) {
+    log.attachTail(new WriteAheadTail(directory, owner.diskId, tail));
+  }
   events.onCommitting?.(false);
   const isBehind = base === null || log.firstIndex > baseIndex;
   if (isBehind || termIn(verifier, log.firstIndex, baseIndex) === base.term) {

@@ -6,6 +6,7 @@
 import fs from 'node:fs';
 import { hexOf } from '../../collections/bytes.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { hiddenRecords } from '../log/hidden-commit.js';
 import type { OnProgress } from '../progress.js';
 import { tailPath } from '../tail/tail-file.js';
 import { FaultKind, type ScrubFault } from './fault.js';
@@ -28,7 +29,7 @@ import {
 } from './segment-check.js';
 import { checkSnapshot } from './snapshot-check.js';
 import { type Identity, readIdentity, statePath } from './state-check.js';
-import { type StoredRecord, tailRecordsAfter } from './tail-records.js';
+import { type StoredRecord, tailConflict, tailRecordsAfter } from './tail-records.js';
 
 /** Faults beyond this many are only counted. */
 export const FAULTS_REPORTED_MAX = 64;
@@ -149,7 +150,7 @@ class DirectoryCheck {
     return { ...chain, end: point, isEndHidden: isHidden };
   }
 
-  /** Extends `log` by the records that only the write-ahead tail has, and returns them. */
+  /** Extends `log` by the records that only the tail or a hidden commit has, and returns them. */
   checkTail(dataDirectory: string, { state }: Identity, log: SegmentChain): StoredRecord[] {
     if (log.segments === 0) return [];
     const file = tailPath(logDirectory(dataDirectory));
@@ -159,13 +160,33 @@ class DirectoryCheck {
       onFault(0, records);
       return [];
     }
+    // A damaged record in a segment would differ too, which is not the tail's fault.
+    const areSegmentsSound =
+      !log.isEndHidden && this.faults.every(({ kind }) => kind !== FaultKind.Log);
+    const conflict = areSegmentsSound ? tailConflict(dataDirectory, state, log.end.index) : null;
+    if (conflict !== null) onFault(0, conflict);
     const isOldest = log.end.index < log.first;
     const chain = new RecordChain(log.end, { onFault }, isOldest, this.options.keys);
     chain.isGapExplained = log.isEndHidden;
     for (const [index, stored] of records) chain.take(index, stored);
+    if (areSegmentsSound) this.addHidden(listLog(dataDirectory).at(-1)!, chain, records);
     this.committedIndex = Math.max(this.committedIndex, chain.commitIndex);
     log.end = chain.point;
     return records;
+  }
+
+  private addHidden({ directory }: SegmentPath, chain: RecordChain, records: StoredRecord[]): void {
+    const { index, crc } = chain.point;
+    const hidden = hiddenRecords(
+      directory,
+      index,
+      crc === CRC_UNKNOWN ? null : crc,
+      this.options.keys,
+    );
+    for (const [at, stored] of hidden.entries()) {
+      chain.take(index + 1 + at, stored);
+      records.push([index + 1 + at, stored]);
+    }
   }
 }
 

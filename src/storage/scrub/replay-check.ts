@@ -11,12 +11,13 @@ import { Replayer } from '../../replica/snapshot/replay.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { PageDamage } from '../log/pages.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
 import type { OnProgress } from '../progress.js';
 import { loadSnapshot } from '../snapshots/restore.js';
 import { readManifest } from '../snapshots/snapshot-files.js';
 import { FaultKind, type ScrubFault } from './fault.js';
-import { PageDamage, PageFile } from './page-file.js';
+import { PageFile } from './page-file.js';
 import { listHistory, listLog, type SegmentPath, type SnapshotPath } from './paths.js';
 import type { StoredRecord } from './tail-records.js';
 

@@ -4,8 +4,9 @@
  */
 
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { PageDamage } from '../log/pages.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
-import { PageDamage, PageFile } from './page-file.js';
+import { PageFile } from './page-file.js';
 
 /** An unknown checksum; the next record's chain is not checked. */
 export const CRC_UNKNOWN = -1;

@@ -3,8 +3,10 @@
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
 import { type BootstrapRecord, decodeBootstrap } from '../../wire/disk/bootstrap-record.js';
+import { hiddenState } from '../log/hidden-commit.js';
+import { PageDamage } from '../log/pages.js';
 import { decodeState, type StateRecord } from '../log/state-record.js';
-import { PageDamage, PageFile } from './page-file.js';
+import { PageFile } from './page-file.js';
 
 const KEY = 0;
 
@@ -39,7 +41,8 @@ function readState(stateDirectory: string): StateRecord | string {
       if (item.kind === 'damage') return item.found;
       if (item.key !== KEY) continue;
       const state = decodeState(item.value);
-      return typeof state === 'string' ? `the record ${state}` : state;
+      if (typeof state === 'string') return `the record ${state}`;
+      return hiddenState(stateDirectory, state) ?? state;
     }
     return 'the record is missing';
   } catch (error) {

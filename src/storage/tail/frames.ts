@@ -1,11 +1,36 @@
 /**
- * The disk format of the write-ahead tail, which must never change. A frame is whole blocks of 4
- * KiB. Each of its 512-byte sectors has, big-endian: u32 CRC of the rest, u64 lap, u8 first block
- * of the frame, u8 blocks of the frame, u8 1 if it has unencrypted records, a zero, and 496 bytes
- * of payload. The payload is u64 first index, u32 count, and each stored record after its u32
- * length. The CRC's seed is the CRC of the disk id, xor blocks of the file × 2^16 + sector number.
+ * The disk format of the write-ahead tail, which must never change. Integers are big-endian.
+ *
+ * The file is a sequence of 4 KiB blocks, and a frame is 1 to 16 whole blocks:
+ *
+ *     block  0         1         2         3         4
+ *            +---------+-------------------+---------+--------------------
+ *            | frame 0 | frame 1           | frame 3 | left by earlier laps
+ *            +---------+-------------------+---------+--------------------
+ *
+ * A block is eight sectors of 512 bytes. Each has a header, because any may reach the disk alone:
+ *
+ *     byte   0     4         12      13       14      15     16          512
+ *            +-----+---------+-------+--------+-------+------+-----------+
+ *            | CRC | lap     | frame | blocks | plain | zero | payload   |
+ *            +-----+---------+-------+--------+-------+------+-----------+
+ *
+ *     CRC     covers bytes 4 to 511. Its seed is the CRC of the disk id, xor
+ *             (blocks of the file × 2^16 + number of the sector in the file).
+ *     frame   is the first block of the sector's frame, and `blocks` is that frame's length.
+ *     plain   is 1 if the frame has unencrypted records.
+ *
+ * The payloads of a frame's sectors are joined, so a record may span sectors:
+ *
+ *            +-----------------+-----------+------------+--------+-----+-------+
+ *            | u64 first index | u32 count | u32 length | record | ... | zeros |
+ *            +-----------------+-----------+------------+--------+-----+-------+
+ *
+ * Invariant: every sector has a right checksum, from the file's creation on. A power cut leaves
+ * each sector wholly old or wholly new, so a wrong checksum is always damage.
  */
 import { crc32 } from 'node:zlib';
+import { assert } from '../../collections/assert.js';
 import { TAIL_BLOCKS, TAIL_FRAME_BLOCKS_MAX } from '../limits.js';
 import { viewOf } from '../log/record.js';
 import { getU64, setU64 } from '../log/u64.js';
@@ -67,8 +92,9 @@ export class FrameEncoder {
   constructor(
     private readonly target: Uint8Array,
     diskId: Uint8Array,
-    fileBlocks: number,
+    private readonly fileBlocks: number,
   ) {
+    assert(fileBlocks <= TAIL_BLOCKS, 'tail: the number of a block fits one byte');
     this.salt = saltOf(diskId, fileBlocks);
     this.view = viewOf(target);
     this.parts = Array.from({ length: FRAME_BYTES_MAX / SECTOR_BYTES }, (_, at) => ({
@@ -81,6 +107,8 @@ export class FrameEncoder {
   encode(lap: number, block: number, run: Run, isPlain: boolean): number {
     const { target, view } = this;
     const blocks = blocksFor(run);
+    assert(blocks <= TAIL_FRAME_BLOCKS_MAX, 'tail: a frame fits its buffer');
+    assert(block + blocks <= this.fileBlocks, 'tail: a frame ends within the file');
     this.payload.fill(0, this.pack(run), blocks * BLOCK_PAYLOAD_BYTES);
     for (let sector = 0; sector < blocks * SECTORS_PER_BLOCK; sector += 1) {
       const { share, checked } = this.parts[sector]!;
@@ -162,17 +190,28 @@ function survey(sectors: readonly Uint8Array[], salt: number): { lap: number; ow
 }
 
 /**
- * The records of the newest lap, or a description of the damage. A power cut leaves each sector
- * wholly old or wholly new. So an intact sector of an earlier lap proves that the frame at its
- * place was never acknowledged, and ends the lap. Damage never does.
+ * The records of the newest lap, or a description of the damage. The bytes may be anything, so
+ * nothing is asserted about them.
+ *
+ * A frame that may have been acknowledged is never dropped. Only an intact sector of an earlier lap
+ * proves that the write at its place never finished. Here are three frames of one block, with the
+ * lap of each sector, or x for a wrong checksum:
+ *
+ *     77777777 77777777 66666666   Two frames. The third was never begun.
+ *     77777777 77677767 66666666   One frame. The second is torn, so it was not acknowledged.
+ *     77777777 7x677767 66666666   The same, because a 6 still proves it.
+ *     77777777 7x777777 66666666   Damage: the x may have been a 7.
+ *     77777777 xxxxxxxx 66666666   Damage, for the same reason.
+ *     77777777 77677767 77777777   Damage: the third frame shows that the second was once whole.
+ *     77877777 77777777 66666666   No frames. Lap 8 has begun, so LMDB has all of lap 7.
+ *     xxxxxxxx 77777777 66666666   Damage: block 0 may have been all of lap 8.
  */
 export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents | string {
   const blocks = bytes.length / BLOCK_BYTES;
   if (!Number.isInteger(blocks) || blocks < 1 || blocks > TAIL_BLOCKS) {
     return `it has ${bytes.length} bytes, wanted ${TAIL_BLOCKS * BLOCK_BYTES}`;
   }
-  const sectors = sectorsOf(bytes);
-  const { lap, owners } = survey(sectors, saltOf(diskId, blocks));
+  const { lap, owners } = survey(sectorsOf(bytes), saltOf(diskId, blocks));
   if (owners.every((owner) => owner === DAMAGED)) {
     return 'every sector has a wrong checksum: it is cut short, overwritten or of another node';
   }
@@ -180,11 +219,23 @@ export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents 
   if (owners.slice(0, SECTORS_PER_BLOCK).every((owner) => owner === DAMAGED)) {
     return 'sector 0 has a wrong checksum';
   }
+  const run = decodeLap(bytes, owners);
+  return typeof run === 'string' ? run : { ...run, lap, blocks };
+}
+
+/** Any intact sector of a frame gives its length. Without one, only the first block is examined. */
+function frameBlocksAt(bytes: Uint8Array, owners: readonly number[], block: number): number {
+  const sector = owners.indexOf(block);
+  return sector < 0 ? 1 : Math.max(1, bytes[sector * SECTOR_BYTES + BLOCKS]!);
+}
+
+/** Joins the frames of the newest lap, up to the first that was not written whole. */
+function decodeLap(bytes: Uint8Array, owners: readonly number[]): Run | string {
   const values: Uint8Array[] = [];
   let [first, block] = [0, 0];
-  while (block < blocks) {
+  while (block * BLOCK_BYTES < bytes.length) {
     const start = block * SECTORS_PER_BLOCK;
-    const end = start + (sectors[owners.indexOf(block)]?.[BLOCKS] || 1) * SECTORS_PER_BLOCK;
+    const end = start + frameBlocksAt(bytes, owners, block) * SECTORS_PER_BLOCK;
     const frame = owners.slice(start, end);
     if (frame.includes(EARLIER_LAP)) break;
     if (frame.includes(DAMAGED)) {
@@ -196,13 +247,13 @@ export function decodeTail(bytes: Uint8Array, diskId: Uint8Array): TailContents 
       return `the frame at block ${block} is malformed`;
     }
     // An empty frame is the whole of its lap.
-    if (block === 0 && run.values.length === 0) return { ...EMPTY_RUN, lap, blocks };
+    if (block === 0 && run.values.length === 0) return EMPTY_RUN;
     values.push(...run.values);
     block = end / SECTORS_PER_BLOCK;
   }
   // A frame is begun only when the one before it is durable.
   if (owners.some((owner) => owner > block)) return `the frame at block ${block} is incomplete`;
-  return { lap, blocks, first, values };
+  return { first, values };
 }
 
 /** True if a sector of any lap has a part of an unencrypted record. */

@@ -1,14 +1,17 @@
-/** The file of the write-ahead tail. Each write is durable when it returns. */
+/**
+ * The file of the write-ahead tail. Each write is durable when it returns.
+ *
+ * Writes go through the page cache, because some file systems accept O_DIRECT at open and refuse
+ * it only at a write. write-ahead-tail.ts explains why what a failed write leaves there is safe.
+ */
 import fs from 'node:fs';
 import path from 'node:path';
 import { syncDirectory, writeSynced } from '../sync-directory.js';
 import { BLOCK_BYTES, FRAME_BYTES_MAX } from './frames.js';
 
-const { O_RDWR, O_DSYNC, O_DIRECT } = fs.constants;
+const { O_RDWR, O_DSYNC } = fs.constants;
 /** Elsewhere O_DSYNC may leave the data in the drive's cache, whereas Node's fdatasync does not. */
 const HAS_SYNCHRONOUS_WRITES = process.platform === 'linux';
-/** The allocator aligns memory to at least this. */
-const ALIGNMENT_MIN = 8;
 
 export const TAIL_FILE = 'tail';
 
@@ -16,33 +19,11 @@ export function tailPath(logDirectory: string): string {
   return path.join(logDirectory, TAIL_FILE);
 }
 
-function isRefusal(error: unknown): boolean {
-  return (error as NodeJS.ErrnoException).code === 'EINVAL';
-}
-
-/**
- * Direct I/O needs aligned memory, and JavaScript cannot see an address. So this tries to read one
- * block into each offset of a larger buffer. Null if none works, as on a disk with larger sectors.
- */
-function findAlignedMemory(handle: number): Uint8Array | null {
-  const memory = new Uint8Array(FRAME_BYTES_MAX + BLOCK_BYTES);
-  for (let offset = 0; offset < BLOCK_BYTES; offset += ALIGNMENT_MIN) {
-    try {
-      fs.readSync(handle, memory, offset, BLOCK_BYTES, BLOCK_BYTES);
-      return memory.subarray(offset, offset + FRAME_BYTES_MAX).fill(0);
-    } catch (error) {
-      if (!isRefusal(error)) throw error;
-    }
-  }
-  return null;
-}
-
 export class TailFile {
-  /** @param frame the memory that is written */
-  private constructor(
-    private readonly handle: number,
-    readonly frame: Uint8Array,
-  ) {}
+  /** The memory that is written. */
+  readonly frame: Uint8Array = new Uint8Array(FRAME_BYTES_MAX);
+
+  private constructor(private readonly handle: number) {}
 
   /** Creates or replaces the file atomically and durably. Every block is written and allocated. */
   static create(file: string, bytes: Uint8Array): void {
@@ -64,25 +45,8 @@ export class TailFile {
     }
   }
 
-  /** Bypasses the page cache if the file system allows it. */
   static open(file: string): TailFile {
-    const direct = HAS_SYNCHRONOUS_WRITES ? TailFile.openDirect(file) : null;
-    const flags = HAS_SYNCHRONOUS_WRITES ? O_RDWR | O_DSYNC : O_RDWR;
-    return direct ?? new TailFile(fs.openSync(file, flags), new Uint8Array(FRAME_BYTES_MAX));
-  }
-
-  private static openDirect(file: string): TailFile | null {
-    let handle: number;
-    try {
-      handle = fs.openSync(file, O_RDWR | O_DSYNC | O_DIRECT);
-    } catch (error) {
-      if (isRefusal(error)) return null;
-      throw error;
-    }
-    const frame = findAlignedMemory(handle);
-    if (frame !== null) return new TailFile(handle, frame);
-    fs.closeSync(handle);
-    return null;
+    return new TailFile(fs.openSync(file, HAS_SYNCHRONOUS_WRITES ? O_RDWR | O_DSYNC : O_RDWR));
   }
 
   /** Writes the first `bytes` of `frame`. After an error the caller must write nothing more. */

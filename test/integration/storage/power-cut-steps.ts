@@ -1,6 +1,6 @@
 /**
  * A recorded program: `STEP DISK` carries out one step of the storage layer on the data directory
- * below DISK. Its files need only the right names.
+ * below DISK. The files of the history need only the right names.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -13,6 +13,11 @@ import { segmentDirectory } from '../../../src/storage/log/segment-files.js';
 import { snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { SnapshotFiles, writeDurably } from '../../../src/storage/snapshots/snapshot-files.js';
 import { syncDirectory } from '../../../src/storage/sync-directory.js';
+import {
+  outgrowSegment,
+  replaceEntries,
+  SEGMENT_BYTES,
+} from '../../unit/storage/log/outgrown-segment.js';
 
 const [step = '', disk = ''] = process.argv.slice(2);
 const data = path.join(disk, 'a/b/data');
@@ -69,5 +74,9 @@ const STEPS: Record<string, () => unknown> = {
   cut: () => history.cutHistory(data, [segmentDirectory(history.historyDirectory(data), 11)]),
   wipe: () => history.wipeHistory(data),
 };
+for (const [kind, bytes] of Object.entries(SEGMENT_BYTES)) {
+  STEPS[`outgrow ${kind}`] = () => outgrowSegment(data, bytes);
+  STEPS[`truncate ${kind}`] = () => replaceEntries(data, bytes);
+}
 
 await STEPS[step]!();

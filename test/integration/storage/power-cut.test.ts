@@ -2,20 +2,38 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { crc32 } from 'node:zlib';
 import t, { type Test } from 'tap';
 import { Prng } from '../../../src/collections/prng.js';
+import { unpackEntries } from '../../../src/storage/log/protocol.js';
+import { checkDirectory } from '../../../src/storage/scrub/directory-check.js';
+import { listLog } from '../../../src/storage/scrub/paths.js';
 import { DiskModel, type Tree } from '../../power-cut/disk-model.js';
 import { survivalOf } from '../../power-cut/replay.js';
 import { appendNote, readTrace } from '../../power-cut/trace.js';
 import { compiledFile } from '../../repo/paths.js';
 import { buildShim } from '../../shim/fsync-shim.js';
+import { isShort, openLocal } from '../../unit/storage/log/local-log.js';
+import {
+  KEPT,
+  NEW_ENTRIES,
+  OLD_ENTRIES,
+  SEGMENT_BYTES,
+} from '../../unit/storage/log/outgrown-segment.js';
 
 const STEPS = compiledFile('test/integration/storage/power-cut-steps.ts');
 const DATA = 'a/b/data';
 const SEEDS = 60;
 
-/** What cuts leave during the last of `steps`, and after it. Each step is a process. */
-function cutsOf(t: Test, ...steps: string[]): { during: Tree[]; after: Tree[] } {
+/**
+ * What cuts leave during the last of `steps`, and after it. Each step is a process. The contents of
+ * a file are valid only while `inspect` runs.
+ */
+function inspectCuts<T>(
+  t: Test,
+  steps: readonly string[],
+  inspect: (tree: Tree) => T,
+): { during: T[]; after: T[] } {
   const root = fs.realpathSync(t.testdir({ disk: {} }));
   const [disk, trace] = [path.join(root, 'disk'), path.join(root, 'trace')];
   appendNote(trace, 'disk', { is: 'present', path: 'disk', inode: fs.statSync(disk).ino });
@@ -30,9 +48,15 @@ function cutsOf(t: Test, ...steps: string[]): { during: Tree[]; after: Tree[] } 
   const during = readTrace(trace).flatMap((record, at) => {
     model.apply(record);
     const length = at + 1 < from ? 0 : SEEDS;
-    return Array.from({ length }, (_, seed) => model.cut('disk', survivalOf(new Prng(seed))));
+    return Array.from({ length }, (_, seed) =>
+      inspect(model.cut('disk', survivalOf(new Prng(seed)))),
+    );
   });
   return { during, after: during.slice(-SEEDS) };
+}
+
+function cutsOf(t: Test, ...steps: string[]): { during: Tree[]; after: Tree[] } {
+  return inspectCuts(t, steps, (tree) => tree);
 }
 
 /** The indexes in the names of the directories that match `pattern`, ascending. */
@@ -88,5 +112,54 @@ for (const [step, left] of Object.entries(DELETIONS)) {
     const { during } = cutsOf(t, 'fill the history', step);
     t.strictSame(shapes(during, 'history/segment-*'), left);
     t.ok(during.every(hasOnlyWholeParts));
+  });
+}
+
+/** What verify and a start make of a tree: its faults, or the number of entries of each term. */
+function startFrom(tree: Tree, scratch: string): { log: string; wasShort: boolean } {
+  fs.rmSync(scratch, { recursive: true, force: true });
+  for (const [name, file] of tree) {
+    const location = path.join(scratch, name);
+    if (file === null) fs.mkdirSync(location, { recursive: true });
+    else {
+      fs.writeFileSync(location, file.content.head);
+      fs.truncateSync(location, file.content.size);
+    }
+  }
+  const directory = path.join(scratch, DATA);
+  const wasShort = isShort(listLog(directory)[0]!.directory);
+  const [fault] = checkDirectory(directory).faults;
+  if (fault !== undefined) return { log: fault.found, wasShort };
+  const { found, abandon } = openLocal(directory);
+  abandon();
+  const old = unpackEntries(found.tail).filter(({ term }) => term === 1).length;
+  return { log: `${old} old, ${found.lastIndex - old} new`, wasShort };
+}
+
+for (const kind of Object.keys(SEGMENT_BYTES)) {
+  t.test(`a truncation in a file beyond its sparse size leaves no damage: ${kind}`, async (t) => {
+    // Most cuts leave the same bytes as another.
+    const known = new Map<string, ReturnType<typeof startFrom>>();
+    const { during, after } = inspectCuts(
+      t,
+      ['start', `outgrow ${kind}`, `truncate ${kind}`],
+      (tree) => {
+        const key = [...tree]
+          .map(([name, file]) => [name, file?.content.size, file && crc32(file.content.head)])
+          .join();
+        if (!known.has(key)) known.set(key, startFrom(tree, path.join(t.testdirName, 'state')));
+        return known.get(key)!;
+      },
+    );
+    const replaced = Array.from(
+      { length: NEW_ENTRIES.length + 1 },
+      (_, count) => `${KEPT} old, ${count} new`,
+    );
+    t.strictSame(
+      [...new Set(during.map(({ log }) => log))],
+      [`${OLD_ENTRIES.length} old, 0 new`, ...replaced],
+      `${known.size} states`,
+    );
+    t.ok(after.every(({ log, wasShort }) => wasShort && log === replaced.at(-1)));
   });
 }

@@ -6,6 +6,8 @@
 import fs from 'node:fs';
 import type { Prng } from '../../../src/collections/prng.js';
 import { Environment } from '../../../src/storage/log/environment.js';
+import { META } from '../../../src/storage/log/meta-page.js';
+import { PAGE } from '../../../src/storage/log/pages.js';
 import { SimDirectory, SimFile, SimFiles, type SimNode } from './files.js';
 
 /** No such path exists on a real machine. */
@@ -236,18 +238,22 @@ function handleOf(media: Media, node: SimNode | StoredEnvironment): number {
   return lastHandle;
 }
 
-/** The two meta pages of an LMDB file of FILE_PAGES pages, as findDamage reads them. */
+/** An LMDB file as findDamage reads it: two meta pages, and a root in the last page. */
 function metaPages(): DataView {
-  const view = new DataView(new ArrayBuffer(2 * PAGE_BYTES));
+  const view = new DataView(new ArrayBuffer(FILE_PAGES * PAGE_BYTES));
+  const root = FILE_PAGES - 1;
   for (const page of [0, PAGE_BYTES]) {
-    view.setUint32(page + 24, 0xbeef_c0de, true);
-    view.setUint32(page + 28, 2, true);
-    view.setUint32(page + 48, PAGE_BYTES, true);
-    view.setBigUint64(page + 88, 2n, true);
-    view.setBigUint64(page + 136, 2n, true);
-    view.setBigUint64(page + 144, BigInt(FILE_PAGES - 1), true);
-    view.setBigUint64(page + 152, page === 0 ? 1n : 2n, true);
+    view.setUint32(page + META.magic, 0xbeef_c0de, true);
+    view.setUint32(page + META.format, 2, true);
+    view.setUint32(page + META.pageBytes, PAGE_BYTES, true);
+    view.setUint16(page + META.mainDepth, 1, true);
+    for (const field of [META.freeRoot, META.mainRoot, META.lastPage]) {
+      view.setUint32(page + field, root, true);
+    }
+    view.setUint32(page + META.transaction, page === 0 ? 2 : 1, true);
   }
+  view.setUint32(root * PAGE_BYTES + PAGE.number, root, true);
+  view.setUint32(root * PAGE_BYTES + PAGE.transaction, 2, true);
   return view;
 }
 

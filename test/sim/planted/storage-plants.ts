@@ -43,9 +43,9 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'storage: a file that was cut is mapped',
-    file: 'storage/log/environment.ts',
-    find: '(size < newest.bytes)',
-    replace: '(size < 0)',
+    file: 'storage/log/meta-page.ts',
+    find: '(size < wanted &&',
+    replace: '(size < 0 &&',
   },
   {
     name: 'storage: what waits for the disk leaves when any write is done',

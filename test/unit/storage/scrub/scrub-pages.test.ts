@@ -5,7 +5,8 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { Prng } from '../../../../src/collections/prng.js';
 import { Environment } from '../../../../src/storage/log/environment.js';
-import { PageDamage, PageFile } from '../../../../src/storage/scrub/page-file.js';
+import { PageDamage } from '../../../../src/storage/log/pages.js';
+import { PageFile } from '../../../../src/storage/scrub/page-file.js';
 
 /** Values below about half a page lie in it, others on pages of their own. */
 const SIZES = [0, 1, 25, 200, 1_900, 2_100, 4_072, 4_073, 9_000, 70_000];

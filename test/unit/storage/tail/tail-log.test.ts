@@ -7,16 +7,8 @@ import { unlockDirectory } from '../../../../src/storage/encryption/directory-ke
 import { generateKeyFile, type MasterKeys } from '../../../../src/storage/encryption/master-key.js';
 import { findPlainFiles } from '../../../../src/storage/encryption/plain-files.js';
 import { dataFile } from '../../../../src/storage/log/environment.js';
-import { GroupCommit } from '../../../../src/storage/log/group-commit.js';
-import { planOpening } from '../../../../src/storage/log/log.js';
 import { META } from '../../../../src/storage/log/meta-page.js';
-import { openFiles } from '../../../../src/storage/log/opening.js';
-import {
-  type LogRequest,
-  requestBytes,
-  unpackEntries,
-  writeRequest,
-} from '../../../../src/storage/log/protocol.js';
+import { unpackEntries } from '../../../../src/storage/log/protocol.js';
 import { checkDirectory } from '../../../../src/storage/scrub/directory-check.js';
 import { PageFile } from '../../../../src/storage/scrub/page-file.js';
 import { listLog } from '../../../../src/storage/scrub/paths.js';
@@ -27,13 +19,12 @@ import {
 import { readManifest } from '../../../../src/storage/snapshots/snapshot-files.js';
 import { BLOCK_BYTES } from '../../../../src/storage/tail/frames.js';
 import type { SnapshotManifest } from '../../../../src/wire/disk/snapshot-manifest.js';
-import { makeEntries, plain, type RequestFields } from '../../../conformance/log-driver.js';
+import { makeEntries, plain } from '../../../conformance/log-driver.js';
 import { filesContaining, storedIn } from '../encryption/disk-contents.js';
+import { EVENTS, openLocal } from '../log/local-log.js';
 import { flipAt, makeFixture } from '../scrub/scrub-fixture.js';
 import { lockEntry, machineWith } from '../snapshots/snapshot-maker.js';
 
-const ignore = (): void => undefined;
-const EVENTS = { beforeWrite: ignore, onDurable: ignore, onRead: ignore, onDone: ignore };
 const BLOCKS = 32;
 const root = t.testdir({});
 const keysOf = (name: string, previous?: MasterKeys): MasterKeys => {
@@ -48,21 +39,8 @@ function copyOf(directory: string): string {
   return copy;
 }
 
-/** The log thread's work, on this thread and without its timer. */
 function open(directory: string, masterKeys: MasterKeys | null = null) {
-  const { plan } = planOpening({ directory, nodeId: 1, masterKeys, segmentBytesMax: 1 << 20 });
-  const { state, log, found } = openFiles(plan, { ...EVENTS, onNote: ignore, onProgress: ignore });
-  const queue: LogRequest[] = [];
-  const source = { next: () => queue.shift() ?? null, release: ignore };
-  const group = new GroupCommit(source, EVENTS, state, log);
-  const ask = (request: LogRequest): unknown => queue.push(request) && group.run();
-  const append = (fields: RequestFields): void => {
-    const none = { resetTo: 0, truncateFrom: 0, entries: [], hardState: null, commitIndex: 0 };
-    const request = { ...none, ...fields, appendId: 1 };
-    const bytes = new Uint8Array(requestBytes(request));
-    writeRequest(bytes, new DataView(bytes.buffer), 0, request);
-    ask(bytes.buffer);
-  };
+  const { found, ask, append } = openLocal(directory, masterKeys);
   const kill = (): string => {
     const copy = copyOf(directory);
     ask({ kind: 'close' });
@@ -187,8 +165,11 @@ t.test('after a close, either meta page of LMDB has every record', async (t) => 
     ask({ kind: 'tail', callId: 1, blocks: BLOCKS });
     append({ entries: [lockEntry(14)] });
     ask({ kind: 'close' });
-    // This page now seems to be the newer one.
-    flipAt(dataFile(listLog(directory).at(-1)!.directory), page * 4_096 + META.transaction + 1);
+    // LMDB now takes the other page for the newer one.
+    const file = dataFile(listLog(directory).at(-1)!.directory);
+    const at = page * 4_096 + META.transaction;
+    fs.writeFileSync(file, fs.readFileSync(file).fill(0, at, at + 8));
+    t.equal(recordsInLmdb(directory), 14);
     t.equal(entriesOf(directory).length, 14);
   }
 });
@@ -289,28 +270,34 @@ t.test('an unused segment of an encrypted log is not taken for a plain one', asy
   t.strictSame(findPlainFiles(directory), []);
 });
 
-for (const call of ['openSync', 'readSync'] as const) {
-  t.test(`the tail works where ${call} refuses direct I/O`, async (t) => {
-    const { openSync, readSync } = fs;
-    const refusal = Object.assign(new Error('invalid argument'), { code: 'EINVAL' });
-    const opened: number[] = [];
-    let direct = -1;
-    t.capture(fs, 'openSync', (file: string, flags: number | string, mode?: number) => {
-      if (typeof flags !== 'number') return openSync(file, flags, mode);
-      const isDirect = (flags & fs.constants.O_DIRECT) !== 0;
-      if (isDirect && call === 'openSync') throw refusal;
-      opened.push(flags);
-      const handle = openSync(file, flags, mode);
-      direct = isDirect ? handle : -1;
-      return handle;
-    });
-    // Like a disk whose sectors have 8 KiB.
-    t.capture(fs, 'readSync', (...words: [number, Uint8Array, number, number, number]) => {
-      if (words[0] === direct && (words[3] | words[4]) % 8_192 !== 0) throw refusal;
-      return readSync(...words);
-    });
-    t.strictSame(entriesOf(killed()), ALL);
-    const flushes = process.platform === 'linux' ? fs.constants.O_DSYNC : 0;
-    t.equal(opened.at(-1), fs.constants.O_RDWR | flushes);
+t.test('a truncation that the disk lost does not replace acknowledged entries', async (t) => {
+  for (const last of [8, 10]) {
+    const { append, kill } = withTail();
+    const hardState = { term: 2, votedFor: 0 };
+    append({ hardState, truncateFrom: 8, entries: makeEntries(8, last, 2) });
+    const directory = kill();
+    const fileOf = (each: string): string => dataFile(listLog(each).at(-1)!.directory);
+    fs.copyFileSync(fileOf(TEMPLATE), fileOf(directory));
+    const message = `the record of index ${last} differs from the one in its segment`;
+    t.strictSame(
+      checkDirectory(directory).faults.map(({ found }) => found),
+      [message],
+    );
+    t.throws(() => open(directory), { code: 'LOG_CORRUPT', message });
+  }
+});
+
+t.test('the tail works on a file system that refuses direct writes', async (t) => {
+  const { openSync, writeSync } = fs;
+  const isDirect = new Map<number, boolean>();
+  t.capture(fs, 'openSync', (file: string, flags: number | string, mode?: number) => {
+    const handle = openSync(file, flags, mode);
+    isDirect.set(handle, typeof flags === 'number' && (flags & fs.constants.O_DIRECT) !== 0);
+    return handle;
   });
-}
+  t.capture(fs, 'writeSync', (...words: Parameters<typeof writeSync>) => {
+    if (!isDirect.get(words[0])) return writeSync(...words);
+    throw Object.assign(new Error('invalid argument'), { code: 'EINVAL' });
+  });
+  t.strictSame(entriesOf(killed()), ALL);
+});

@@ -1,0 +1,68 @@
+/**
+ * Reads a commit that LMDB does not show because its meta page has too low a number.
+ *
+ * Either the number is damaged, and the commit may have been acknowledged, or the commit failed at
+ * its last write (see meta-page.ts). Ignoring it could lose a vote or an entry in the first case,
+ * and refusing it would make a passing disk error permanent in the second. Keeping its contents is
+ * right in both, because a node may always have stored more than it acknowledged.
+ *
+ * Invariant: a hidden commit only adds to what is visible. A later attempt may have overwritten the
+ * pages of a failed commit, so whatever does not verify is left out, and is not damage.
+ */
+import type { OptionalKeys } from '../encryption/cipher.js';
+import { PageFile } from '../scrub/page-file.js';
+import { RecordHeader } from './record.js';
+import { decodeState, type StateRecord } from './state-record.js';
+
+/** Copies of the hidden commit's values with consecutive keys, from the key `from` on. */
+function hiddenValues(directory: string, from: number): Uint8Array[] {
+  const values: Uint8Array[] = [];
+  const file = PageFile.open(directory);
+  try {
+    if (!file.selectHidden()) return values;
+    for (const item of file.walk(from)) {
+      if (item.kind === 'damage' || item.key !== from + values.length) break;
+      values.push(item.value.slice());
+    }
+    return values;
+  } finally {
+    file.close();
+  }
+}
+
+/**
+ * The stored records of a segment's hidden commit that continue a log which ends at `lastIndex`.
+ * `lastCrc` is the checksum there, or null if it is unknown. The segment has passed findDamage.
+ */
+export function hiddenRecords(
+  segment: string,
+  lastIndex: number,
+  lastCrc: number | null,
+  keys: OptionalKeys,
+): Uint8Array[] {
+  const header = new RecordHeader();
+  const records: Uint8Array[] = [];
+  let crc = lastCrc;
+  for (const stored of hiddenValues(segment, lastIndex + 1)) {
+    if (typeof header.open(keys, lastIndex + 1 + records.length, stored) === 'string') break;
+    if (crc !== null && header.predecessorCrc !== crc) break;
+    crc = header.crc;
+    records.push(stored);
+  }
+  return records;
+}
+
+/** True if `next` has something that a save adds to `state`. No save takes any of these back. */
+function isLater(next: StateRecord, state: StateRecord): boolean {
+  if (next.term !== state.term) return next.term > state.term;
+  const fields = ['votedFor', 'bootstrapRecord', 'isEncrypted', 'hasTail'] as const;
+  return fields.some((field) => next[field] && !state[field]);
+}
+
+/** The record of a hidden commit in `state/`, if it is later than the `visible` one, or null. */
+export function hiddenState(stateDirectory: string, visible: StateRecord): StateRecord | null {
+  const [bytes] = hiddenValues(stateDirectory, 0);
+  if (bytes === undefined) return null;
+  const state = decodeState(bytes);
+  return typeof state !== 'string' && isLater(state, visible) ? state : null;
+}
