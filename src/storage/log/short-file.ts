@@ -24,7 +24,7 @@ import {
   valueBytesOf,
 } from './pages.js';
 
-/** False if a leaf node has its value on overflow pages that are not all among the first `pages`. */
+/** False if a leaf node has its value on overflow pages that reach beyond the first `pages`. */
 function hasWholeValue(view: DataView, node: number, pages: number): boolean {
   if ((view.getUint16(node + NODE.flags, true) & NODE_BIG) === 0) return true;
   const data = node + NODE.bytes + KEY_BYTES;

@@ -10,7 +10,7 @@
  * 4. A lap begins only when LMDB durably has every record of the one before.
  * 5. LMDB removes its newest records only while the newest lap is empty.
  *
- * In the examples, `7:12` is a block of lap 7 with entry 12. test/golden/tail has them as scripts.
+ * In the examples, `7:12` is a block of lap 7 with entry 12. test/golden/tail has such scripts.
  *
  * Laps (3 and 4). Old frames are never erased, so only the number tells them from new ones:
  *

@@ -64,7 +64,8 @@ function started(directory: string, keys: MasterKeys | null): string {
 function outcomeOf(directory: string, masterKeys: MasterKeys | null = null): string {
   const keys = unlockDirectory(directory, masterKeys)?.keys;
   const { faults, identity, log } = checkDirectory(directory, { keys });
-  const verified = `term ${identity.state?.term}, vote ${identity.state?.votedFor}, ${log.last} entries`;
+  const { state } = identity;
+  const verified = `term ${state?.term}, vote ${state?.votedFor}, ${log.last} entries`;
   const results = [
     faults.length > 0 ? 'damage' : verified,
     started(directory, masterKeys),
