@@ -36,8 +36,8 @@ function randomRun(seed: number, level: number): Shard[] {
       [Commands.PrincipalRemove, { subject }],
       [Commands.TokenAdd, { subject, tokenHash: hashToken(`token ${step}`) }],
       [Commands.TokenRevoke, { subject: tokenIdOf(recent) }],
-      [pick(Commands.RoleGrant, Commands.RoleRevoke), { subject: 'jobs', verbs: 'auth' }],
-      [pick(Commands.Disable, Commands.Enable), { name: pick('x', 'y') }],
+      [pick<CommandRow>(Commands.RoleGrant, Commands.RoleRevoke), { subject: 'jobs', verbs: 'auth' }],
+      [pick<CommandRow>(Commands.Disable, Commands.Enable), { name: pick('x', 'y') }],
       [Commands.QuotaSet, { scope: 'lock', subject: 'a', rateMax: 1 + random.below(3) }],
     );
     if (command === Commands.TokenAdd) tokens.push(`token ${step}`);

@@ -34,7 +34,7 @@ export function demandStored(set: ShardSet, record: ShardRecord): void {
   );
   if (stuck.length === 0) return;
   throw conflict(
-    `${stuck.map(nameOf).join(', ')} cannot replace the addresses of ${record.name} below feature ` +
-      `level ${FEATURE_LEVEL_SYNC_V2}; finish the upgrade, and run this command again`,
+    `${stuck.map(nameOf).join(', ')} cannot replace the addresses of ${record.name} below ` +
+      `feature level ${FEATURE_LEVEL_SYNC_V2}; finish the upgrade, and run this command again`,
   );
 }

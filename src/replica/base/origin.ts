@@ -12,6 +12,8 @@ export interface Origin {
   readonly certificateFault?: string;
   /** True when a verified node certificate proved that the peer is a member of this cluster. */
   readonly isMember: boolean;
+  /** The node that a verified node certificate names, which need not be a member; 0 for none. */
+  readonly nodeId?: number;
 }
 
 export const CERTIFICATE_REFUSED =

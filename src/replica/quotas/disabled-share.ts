@@ -5,14 +5,19 @@
  */
 import { DISABLED_NAMES_MAX } from '../../core/locks/commands/admin.js';
 import { originOf, type SharedChange } from '../../core/locks/sync/journal.js';
-import { authorOf, deliveryTest, otherShards } from '../../core/locks/sync/sync-state.js';
+import {
+  authorOf,
+  deliveryTest,
+  otherShards,
+  unorderedJournal,
+} from '../../core/locks/sync/sync-state.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { Account } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { type InFlight, Tally } from '../connections/in-flight.js';
 import { OPERATOR_DISABLED_RESERVE, SYNC_TENANT_CHANGES_MAX } from '../limits.js';
 import type { Excess, QuotaContext } from './context.js';
-import { isNameChange, journalChanges, loadOf } from './journal-load.js';
+import { isNameChange, loadOf } from './journal-load.js';
 import { isOperator } from './operator-reserve.js';
 import { isBeyondShare } from './share.js';
 
@@ -22,7 +27,7 @@ export function overDisabledShare(state: QuotaContext, caller: Connection): Exce
   const account = caller.accounts.find(({ hasShare }) => hasShare);
   if (account === undefined || isOperator(caller.identity)) return null;
   const origin = originOf(machine.clusterId);
-  const made = journalChanges(machine).filter(
+  const made = unorderedJournal(machine.access).filter(
     (each) => each.origin === origin && isNameChange(each),
   );
   const own = made.filter((change) => account.has(authorOf(machine.access, change)));

@@ -35,6 +35,8 @@ export interface Findings {
 }
 
 const ONE_WAY = 'it cannot reach this shard, or has not tried yet';
+/** These take about three seconds, in which the other shard should have learnt a new key. */
+const EMPTY_ANSWERS_MAX = 10;
 
 /** Every node must be able to decode the operation, whatever a name contains. */
 export function summary(text: string): string {
@@ -60,6 +62,8 @@ export class PeerLink {
   private requestPage = 0;
   /** The failures since the last answer, up to one for each address. */
   private failures: LinkFailure[] = [];
+  /** The answers without content since the last one with it. */
+  private emptyAnswers = 0;
   private readonly comparison = new Comparison();
 
   /** This shard has a new change, so the other one's report is wanted soon. */
@@ -129,7 +133,8 @@ export class PeerLink {
     this.failures = [];
     // A follower that is a moment behind must not bring back the key of an earlier level.
     const login = level >= (known.level ?? 0) && { key, ...(level > 0 && { level }) };
-    const fault = known.state ? '' : ONE_WAY;
+    this.emptyAnswers = content === null ? this.emptyAnswers + 1 : 0;
+    const fault = known.state && this.emptyAnswers < EMPTY_ANSWERS_MAX ? '' : ONE_WAY;
     const peer: PeerReport = { ...known, contact: 'ok', fault, ...login };
     if (content === null) return { operations: [], report: { peer } };
     if (!content.requests) return this.onContent(state, peer, content);

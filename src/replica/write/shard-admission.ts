@@ -3,7 +3,7 @@
  * applied.
  */
 import { startsWithText } from '../../collections/byte-text.js';
-import { authorOf } from '../../core/locks/sync/sync-state.js';
+import { authorOf, unorderedJournal } from '../../core/locks/sync/sync-state.js';
 import { CommandKind, isConfigChange, mayNarrow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -15,7 +15,7 @@ import type { Connection } from '../connections/connection.js';
 import { replyRefusal } from '../connections/replies.js';
 import { DETACHED, replyMoving } from '../connections/shard-replies.js';
 import { SYNC_JOURNAL_MAX, SYNC_POLL_MS } from '../limits.js';
-import { isNameChange, journalChanges, loadOf } from '../quotas/journal-load.js';
+import { isNameChange, loadOf } from '../quotas/journal-load.js';
 import { isDecided } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 
@@ -44,7 +44,7 @@ function isJournalFull({ machine, command: { kind } }: ReadContext, caller: Conn
   const bound = SYNC_JOURNAL_MAX * (mayNarrow(kind) ? 2 : 1);
   if (size < bound) return false;
   // The disables and enables of others have their own bound, so they never block this caller.
-  const counted = journalChanges(machine).filter(
+  const counted = unorderedJournal(machine.access).filter(
     (change) => !isNameChange(change) || authorOf(machine.access, change) === caller.principal,
   );
   return loadOf(machine, counted) >= bound;

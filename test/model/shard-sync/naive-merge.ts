@@ -20,10 +20,14 @@ interface Written {
 const saw = (one: Written, other: Written) => includes(one.change.seen, other.change);
 const knew = (one: Written, other: Written) => other.copies.some((copy) => saw(one, copy));
 
+function isSameRequest(one: Written, other: Written): boolean {
+  const areConcurrent = !saw(one, other) && !saw(other, one);
+  return one === other || (areConcurrent && one.change.request === other.change.request);
+}
+
 function areCopies(one: Written, other: Written): boolean {
   const isSame = one.write[0] === other.write[0] && isSameValue(one.write[1], other.write[1]);
-  const areConcurrent = !saw(one, other) && !saw(other, one);
-  return isSame && areConcurrent && one.change.request === other.change.request;
+  return isSame && isSameRequest(one, other);
 }
 
 function resultOf(writes: Written[]): FactValue {
@@ -42,7 +46,9 @@ function holds(all: Written[], one: Written, key: string, fingerprint?: string):
     value !== null && (fingerprint ?? fingerprintOf(value)) === fingerprintOf(value);
   const writes = all.filter(({ write }) => write[0] === key);
   const isRival = (other: Written) =>
-    !isRight(other.write[1]) && !knew(one, other) && !other.copies.some((copy) => knew(copy, one));
+    !isRight(other.write[1]) &&
+    !knew(one, other) &&
+    !all.some((copy) => isSameRequest(copy, other) && knew(copy, one));
   const seen = writes.filter(
     (other) => saw(one, other) && (fingerprint === undefined || other.change !== one.change),
   );
@@ -53,7 +59,7 @@ export function naiveMerge(ordered: readonly SharedChange[]): Map<string, FactVa
   const all = ordered.flatMap((change) =>
     change.writes.map((write): Written => ({ change, write, copies: [], counts: true })),
   );
-  for (const one of all) one.copies = all.filter((each) => each === one || areCopies(one, each));
+  for (const one of all) one.copies = all.filter((each) => areCopies(one, each));
   for (const one of all.filter(({ write }) => !isNarrowing(write))) {
     one.counts =
       Object.entries(one.change.authority).every((need) => holds(all, one, ...need)) &&

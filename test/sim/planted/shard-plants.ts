@@ -329,8 +329,8 @@ const BUGS: readonly Plant[] = [
     theme: 'access',
     checker: 'made once',
     file: MERGE,
-    find: 'union(entry.seenByRequest, copy.change.seen)',
-    replace: 'union(entry.seenByRequest, {})',
+    find: 'isSharing ? copy.seen : {}',
+    replace: 'isSharing ? {} : {}',
   },
   {
     name: 'changes are forgotten only when every later one has seen them',

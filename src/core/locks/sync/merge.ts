@@ -26,6 +26,8 @@ export interface Merged {
   /** Every write in its order, and the same by the key of its fact. */
   readonly entries: readonly Entry[];
   readonly histories: ReadonlyMap<string, FactHistory>;
+  /** The changes that other shards made for the same request. They may write other facts. */
+  readonly copies: ReadonlyMap<SharedChange, readonly SharedChange[]>;
 }
 
 export function append<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
@@ -46,39 +48,48 @@ function newEntry(change: SharedChange, write: Write, order: number): Entry {
   };
 }
 
+/** A change with its writes. */
+type Made = readonly [change: SharedChange, entries: readonly Entry[]];
+
 /**
+ * Tells the writes of a change about one of its copies.
+ *
  * Shards reach a feature level one after another, and must merge alike meanwhile. So a copy shares
  * what it has seen only if every shard had the level when it was made.
  */
-function addCopy(entry: Entry, copy: Entry, level: number): void {
-  entry.copies.push(copy);
-  if (Math.min(level, copy.change.level ?? 0) < FEATURE_LEVEL_SYNC_V2) return;
-  entry.seenByRequest = union(entry.seenByRequest, copy.change.seen);
-}
-
-function linkCopies(entries: readonly Entry[], others: readonly Entry[], level: number): void {
+function addCopy([, entries]: Made, [copy, others]: Made, level: number): void {
+  const isSharing = Math.min(level, copy.level ?? 0) >= FEATURE_LEVEL_SYNC_V2;
+  const seenByRequest = union(entries[0]?.seenByRequest ?? {}, isSharing ? copy.seen : {});
   const byKey = new Map(others.map((other) => [other.write[0], other]));
   for (const entry of entries) {
     const other = byKey.get(entry.write[0]);
-    if (other === undefined || !isSameValue(entry.write[1], other.write[1])) continue;
-    addCopy(entry, other, level);
-    addCopy(other, entry, level);
+    if (other && isSameValue(entry.write[1], other.write[1])) entry.copies.push(other);
+    entry.seenByRequest = seenByRequest;
   }
 }
 
-function* entriesOf(ordered: readonly SharedChange[], level: number): Steps<Entry[]> {
-  const all: Entry[] = [];
-  const byRequest = new Map<string, [SharedChange, Entry[]][]>();
+function* entriesOf(
+  ordered: readonly SharedChange[],
+  level: number,
+): Steps<Pick<Merged, 'entries' | 'copies'>> {
+  const entries: Entry[] = [];
+  const copies = new Map<SharedChange, SharedChange[]>();
+  const byRequest = new Map<string, Made[]>();
   for (const change of ordered) {
-    const entries = change.writes.map((write, at) => newEntry(change, write, all.length + at));
-    for (const [other, others] of byRequest.get(change.request) ?? []) {
-      if (isCopy(change, other)) linkCopies(entries, others, level);
+    const own = change.writes.map((write, at) => newEntry(change, write, entries.length + at));
+    const made: Made = [change, own];
+    for (const other of byRequest.get(change.request) ?? []) {
+      if (!isCopy(change, other[0])) continue;
+      addCopy(made, other, level);
+      addCopy(other, made, level);
+      append(copies, change, other[0]);
+      append(copies, other[0], change);
     }
-    append(byRequest, change.request, [change, entries]);
-    all.push(...entries);
+    append(byRequest, change.request, made);
+    entries.push(...own);
     yield;
   }
-  return all;
+  return { entries, copies };
 }
 
 /** The facts that authorised the write, and those without which it cannot exist. */
@@ -125,7 +136,7 @@ function isLost({ isDiscarded, copies }: Entry, level: number): boolean {
 
 /** `ordered` is a journal in the order of `inOrder`, and `level` is this shard's feature level. */
 export function* mergeInSteps(ordered: readonly SharedChange[], level: number): Steps<Merged> {
-  const entries = yield* entriesOf(ordered, level);
+  const { entries, copies } = yield* entriesOf(ordered, level);
   const histories = new Map<string, FactHistory>();
   for (const entry of entries) {
     const history = histories.get(entry.write[0]) ?? new FactHistory();
@@ -156,7 +167,7 @@ export function* mergeInSteps(ordered: readonly SharedChange[], level: number): 
     }
     yield;
   }
-  return { facts, discarded, overridden, entries, histories };
+  return { facts, discarded, overridden, entries, histories, copies };
 }
 
 /** Merges without a pause, so it must not run on a thread that serves requests. */

@@ -17,9 +17,9 @@ import { badRequestReason } from '../queries/bad-request-reason.js';
 import { authorityOf } from './authority.js';
 import { isNarrowing, kindOf, partsOf, type Write, writesBetween } from './facts.js';
 import { originOf, type SharedChange, union, type Vector } from './journal.js';
+import { areForeign, isSkippedCopy } from './late-copies.js';
 import { disabledKey, observe } from './read-facts.js';
 import { CHANGE_PART_BYTES, type PendingRecord } from './records.js';
-import { isRemembered } from './requests.js';
 import {
   addToJournal,
   isShared,
@@ -29,6 +29,7 @@ import {
   peerOf,
   syncOf,
   takesPart,
+  unorderedJournal,
 } from './sync-state.js';
 
 type Heading = Omit<SharedChange, 'origin' | 'seen' | 'shard' | 'writes'>;
@@ -92,19 +93,6 @@ function principalName({ access }: MachineState, { principal }: Command): string
   return principal === PRINCIPAL_CLUSTER ? 'cluster' : (access.nameOf(principal) ?? ANONYMOUS);
 }
 
-/** True if there are such changes, and other shards made them all. */
-function areForeign({ clusterId }: MachineState, changes: readonly SharedChange[]): boolean {
-  return changes.length > 0 && changes.every(({ origin }) => origin !== originOf(clusterId));
-}
-
-/** True if another shard has run this request. Its change is here, and may have been undone. */
-function isLateCopy(state: MachineState, heading: Omit<Heading, 'authority'>): boolean {
-  const { access } = state;
-  if (isRemembered(state, heading)) return true;
-  // The journal of a shard that is starting is not in effect yet, so a revocation must still run.
-  return syncOf(access).isOn && areForeign(state, access.requests.changesOf(heading.request));
-}
-
 function isSyncV2Everywhere(state: MachineState): boolean {
   const levels = otherShards(state).map((shard) => peerOf(state, shard)?.level ?? 0);
   return Math.min(state.featureLevel, ...levels) >= FEATURE_LEVEL_SYNC_V2;
@@ -165,7 +153,7 @@ function runRecorded(rule: Handler, state: MachineState, command: Command, outco
   const { access } = state;
   const { isOn } = syncOf(access);
   const heading = headingOf(state, command);
-  if (isLateCopy(state, heading)) return;
+  if (isSkippedCopy(state, command, heading)) return;
   const authority = authorityOf(access, command, senderOf(state));
   if (authority === null) {
     outcome.code = OutcomeCode.Forbidden;
@@ -179,8 +167,7 @@ function runRecorded(rule: Handler, state: MachineState, command: Command, outco
     const id = command.kind === CommandKind.TokenRevoke ? subjectOf(command) : '';
     if (TOKEN_ID.test(id)) markRevoked(state, id);
     // A script that repeats a removal for each shard must not fail because the shards were faster.
-    const journal = [...access.all('change').values()].map(({ change }) => change);
-    const repeated = journal.filter(({ content }) => content === heading.content);
+    const repeated = unorderedJournal(access).filter(({ content }) => content === heading.content);
     if (areForeign(state, repeated)) {
       Object.assign(outcome, { code: OutcomeCode.Ok, blob: new Uint8Array(0), message: '' });
     }

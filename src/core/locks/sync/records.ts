@@ -151,7 +151,7 @@ export interface PendingRecord {
   readonly write: Write;
   /** From a backup: its change. It is dropped if the other shards know that change. */
   readonly of: Vector | null;
-  /** From feature level 11: it is from a backup, and was made again while the shard was starting. */
+  /** From feature level 11: it is from a backup, and was made again during the start. */
   readonly isRepeated?: true;
 }
 
@@ -165,7 +165,7 @@ export interface RequestPage {
   readonly requests: readonly TimedRequest[];
 }
 
-/** By the id of each other shard's cluster: the hash of the token that the leader presents there. */
+/** By each other shard's cluster id: the hash of the token that the leader presents there. */
 export type LinkKeys = Readonly<Record<string, string>>;
 
 export interface SyncRecords {

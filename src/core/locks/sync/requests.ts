@@ -7,8 +7,8 @@
  *   3. A tenant makes hundreds of changes, so both shards shorten their journals.
  *   4. A load balancer sends the retry of the grant to s1, which must not take it for a new one.
  *
- * Invariant: for as long as a shard keeps the result of a request, every shard that has its change
- * has the request either in its journal or in a page here. No amount of other changes shortens that.
+ * Invariant: for `keptMs` after a change has arrived here, its request is either in the journal or
+ * in a page. No amount of other changes shortens that time.
  */
 import { assert } from '../../../collections/assert.js';
 import { digestOfTexts } from '../../../schema/shards/layout.js';
@@ -18,7 +18,7 @@ import type { SharedChange } from './journal.js';
 import { type JournalRecord, PAGE_REQUESTS_MAX, type TimedRequest } from './records.js';
 import type { SyncView } from './sync-state.js';
 
-type Request = Pick<SharedChange, 'request' | 'principal'>;
+export type Request = Pick<SharedChange, 'request' | 'principal'>;
 
 /** As with stored results, each principal has its own request ids. */
 function digestOf({ request, principal }: Request): string {
@@ -51,7 +51,6 @@ export function* remember({ access, now }: SyncView, given: Iterable<TimedReques
   }
 }
 
-/** A change arrives here after it was made, so its time ends here after it ends in its origin. */
 export function* rememberChanges(state: SyncView, records: readonly JournalRecord[]): Job {
   const ends = new Map<string, number>();
   for (const { change, at } of records) {

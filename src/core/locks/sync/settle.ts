@@ -97,7 +97,7 @@ function reliedOnBy(entry: Entry, { histories }: Merged, decided: Vector): Relie
     return history === undefined ? [] : witnessesOf(entry, need, history, decided);
   });
   const competitors = competitorsOf(entry, histories.get(entry.write[0]) as FactHistory, decided);
-  return [...entry.copies, ...competitors, ...witnesses];
+  return [...competitors, ...witnesses];
 }
 
 /**
@@ -119,6 +119,7 @@ export function* settle(
     for (const [origin, number] of Object.entries(seenBefore(change))) {
       append(keeps, `${origin}:${number}`, change);
     }
+    for (const copy of merged.copies.get(change) ?? []) append(keeps, idOf(change), copy);
     yield;
   }
   for (const entry of merged.entries) {

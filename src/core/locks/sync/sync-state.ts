@@ -80,8 +80,13 @@ export function isAbreast(state: SyncView): boolean {
   });
 }
 
+/** The order differs between nodes, so no replicated result may depend on it. */
+export function unorderedJournal(access: AccessTable): SharedChange[] {
+  return [...access.all('change').values()].map(({ change }) => change);
+}
+
 export function journalOf(access: AccessTable): SharedChange[] {
-  return inOrder([...access.all('change').values()].map(({ change }) => change));
+  return inOrder(unorderedJournal(access));
 }
 
 /** This shard's number for the principal that made a change; the cluster's if it is gone. */

@@ -265,7 +265,7 @@ export class AccessScripts {
     await this.takeAway(site, revocationOf(token), false);
   }
 
-  /** A token makes its successor in one shard. A client then revokes it in all, one of them behind. */
+  /** A token makes its successor in one shard. A client revokes it in all, while one is behind. */
   private async rotation(behind: Site, site: Site): Promise<void> {
     const { ledger } = this;
     const [old, next] = [await this.newToken(site), tokenOf(this.newName(), 'root')];
@@ -293,7 +293,7 @@ export class AccessScripts {
     await send(this.scene, { site: other, token: ROOT, isPinned: true }, grant);
   }
 
-  /** A client keeps sending changes to every shard, each before the shards have passed on the last. */
+  /** A client keeps sending changes to every shard, each before the last has been passed on. */
   private async steady(site: Site): Promise<void> {
     const { scene, ledger } = this;
     const [prefix, { access }] = [this.newName(), site.machine];

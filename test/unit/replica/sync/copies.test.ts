@@ -129,3 +129,50 @@ t.test('the copies of a grant do not vouch for each other', async (t) => {
   shards.pass();
   t.notOk(shards.all.some(({ machine }) => machine.access.get('principal', 'eve')));
 });
+
+t.test('copies that take away different facts still share what they have seen', async (t) => {
+  const { shards, main, s1 } = linked();
+  const [old, { token, hash: tokenHash }] = [main.principal('ann', 'admin'), newToken()];
+  shards.pass();
+  s1.isCut = true;
+  main.ask(Commands.TokenAdd, { subject: 'root', tokenHash }, main.as(old));
+  main.change(Commands.TokenRevoke, { subject: tokenIdOf(old) });
+  for (const shard of shards.all) shard.request('r', Commands.PrincipalRemove, { subject: 'ann' });
+  s1.isCut = false;
+  shards.pass();
+  t.strictSame([main.accepts(token), s1.accepts(token)], [true, true]);
+});
+
+t.test('a late copy takes away the grants that the first copy had missed', async (t) => {
+  const { shards, main, s1 } = linked();
+  main.principal('bob');
+  shards.pass();
+  main.isCut = true;
+  main.change(Commands.PrincipalSet, { subject: 'bob', roles: 'admin,app' });
+  main.change(Commands.RoleGrant, RULE);
+  for (const shard of [s1, main]) {
+    shard.request('roles', Commands.PrincipalSet, { subject: 'bob', roles: '' });
+    shard.request('verbs', Commands.RoleRevoke, { subject: 'app', verbs: 'force,lock' });
+    main.isCut = false;
+    shards.pass();
+  }
+  const { access } = main.machine;
+  t.strictSame([access.get('principal', 'bob')?.roles, access.get('role', 'app')?.rules], [[], []]);
+  t.strictSame(s1.config, main.config);
+});
+
+t.test('a starting shard runs a late revocation, but no grant that was undone', async (t) => {
+  const { shards, main, s2 } = linked(3, prepare);
+  for (const [grant, fields, revocation, more] of UNDONE) {
+    main.request(grant.name, grant, fields);
+    main.change(revocation, { ...fields, ...more });
+  }
+  main.request('late', Commands.Disable, { name: 'late' });
+  s2.isCut = true;
+  const s1 = shards.restore({ 1: [] }, prepare)[1]!;
+  shards.pass();
+  t.equal(s1.replica.syncStatus().syncing, false);
+  for (const [grant, fields] of UNDONE) s1.request(grant.name, grant, fields);
+  s1.request('late', Commands.Disable, { name: 'late' });
+  t.strictSame(s1.config, main.config);
+});

@@ -121,3 +121,14 @@ for (const level of [10, 11]) {
     }
   });
 }
+
+t.test('a new leader that the other shard cannot reach says so, or uses TLS', async (t) => {
+  const { shards, main, s1 } = linked();
+  const node = { isTls: true, nodeId: 9 };
+  t.strictSame(poseAs(s1, main, '', node), [], 'a node that is no member needs the token');
+  s1.address = 'unreachable:1';
+  s1.restart();
+  shards.pass();
+  t.match(s1.replica.syncStatus().peers[0]?.fault, /cannot reach this shard/);
+  t.strictSame(poseAs(s1, main, '', node), ['reads'], 'unless its key cannot be learnt');
+});
