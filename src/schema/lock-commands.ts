@@ -281,7 +281,9 @@ export const LOCK_COMMANDS = {
     ...CONVERSION,
     number: 49,
     verb: 'self',
-    meaning: 'Makes an exclusive lease shared, with the same token. No writer gets in between.',
+    meaning:
+      'Makes an exclusive lease shared, with the same token. No writer gets in between. ' +
+      'Always send the token: without it, a late copy of the request can undo a later upgrade.',
     priority: 'high',
     http: {
       method: 'POST',

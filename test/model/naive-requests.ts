@@ -21,7 +21,8 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** The compared parameters as one string. */
 function parametersOf(command: ModelCommand): string {
   const { kind, session, name, ttlMs, waitMs, mode, permits, capacity, expectedRevision } = command;
-  const { owner, metadata, notAfter, lockDelayMs, holdMsMax, lease, target } = command;
+  const notAfter = kind === CommandKind.Acquire ? command.notAfter : undefined;
+  const { owner, metadata, lockDelayMs, holdMsMax, lease, target } = command;
   const first = [kind, session, name, ttlMs, waitMs, mode, permits, capacity, expectedRevision];
   const last = [owner, metadata, notAfter, lockDelayMs, holdMsMax, lease, target];
   const { isPrefix = false, token, mark, refusals, targetSession } = command;
@@ -292,7 +293,8 @@ function answerFree(machine: NaiveMachine, command: ModelCommand, execute: Execu
   const found = findFree(machine, principal, request.id);
   if (found !== undefined) return known(machine, found, command);
   if (notAfter !== undefined) {
-    if (notAfter > machine.now + machine.settings.notAfterMsAhead) {
+    const leastAheadMs = kind === CommandKind.Acquire ? 0 : 60_000;
+    if (notAfter > machine.now + Math.max(leastAheadMs, machine.settings.notAfterMsAhead)) {
       return refuse(OutcomeCode.BadRequest, 'not_after');
     }
     if (machine.now >= notAfter) return refuse(OutcomeCode.DeadlinePassed);

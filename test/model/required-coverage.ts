@@ -281,6 +281,10 @@ export const REQUIRED_FOR_ACCESS: readonly string[] = [
     ...fields.map((field) => `${command} BadRequest ${field}`),
   ]),
   'PrincipalSet Limit roles',
+  ...['PrincipalSet', 'RoleGrant', 'TokenAdd'].flatMap((command) => [
+    `${command} DeadlinePassed`,
+    `${command} BadRequest not_after`,
+  ]),
   ...['SessionRenew Forbidden', 'Acquire Forbidden', 'a revocation ended a wait'],
   ...['AuthInit Ok', 'AuthInit BadRequest principal', 'TokensUsed Ok', 'TokensUsed Forbidden'],
   'Note Ok',

@@ -167,7 +167,7 @@ const MAKERS: readonly (readonly [weight: number, kind: number, make: Maker])[] 
   [2, CommandKind.TokenRevoke, revokeToken],
   [4, CommandKind.RoleGrant, grant],
   [3, CommandKind.RoleRevoke, revoke],
-  [1, CommandKind.RoleRemove, (pick) => ({ subject: pick.mostly(ROLES, BAD_NAMES) })],
+  [2, CommandKind.RoleRemove, (pick) => ({ subject: pick.mostly(ROLES, BAD_NAMES) })],
   [4, CommandKind.AuthEnable, enable],
   [1, CommandKind.AuthDisable, () => ({})],
   [2, CommandKind.IssuerSet, setIssuer],

@@ -6,6 +6,7 @@
 import { PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';
 import { CommandKind, commandRow } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { NOT_AFTER } from '../../src/schema/not-after.js';
 import { Mode } from '../../src/schema/primitives.js';
 import { SettingNumber } from '../../src/schema/settings.js';
 import { type Draft, HUGE, NAMES, OTHER_PRINCIPAL } from './drafts.js';
@@ -244,11 +245,25 @@ function alter(command: ModelCommand, draft: Draft): ModelCommand {
   }
 }
 
+/** Gives some of the changes that can widen access a `not_after`, or another one than before. */
+function withExpiry(
+  machine: NaiveMachine,
+  command: ModelCommand,
+  { notAfterAhead }: Draft,
+): ModelCommand {
+  const mayExpire =
+    machine.featureLevel >= NOT_AFTER.level && commandRow(command.kind)?.fields.includes(NOT_AFTER);
+  if (!mayExpire || notAfterAhead === undefined) return command;
+  // The drafts aim at the bound of an acquire, which is 1,000. That of a change is 60,000.
+  const aheadMs = notAfterAhead < 1_000 ? notAfterAhead : notAfterAhead + 59_000;
+  return { ...command, notAfter: Math.max(0, machine.now + aheadMs) };
+}
+
 function repeatOf(machine: NaiveMachine, history: LogHistory, draft: Draft): ModelCommand {
   const earlier = history.commands[history.commands.length - 1 - draft.historyBack];
   const isNamed = earlier !== undefined && earlier.request.kind !== 'none';
   if (!isNamed) return acquireOf(machine, history, draft);
-  return draft.op === 'repeat' ? earlier : alter(earlier, draft);
+  return draft.op === 'repeat' ? withExpiry(machine, earlier, draft) : alter(earlier, draft);
 }
 
 /** Rounds `ms` up to a multiple of `gridMs`. */
@@ -342,7 +357,8 @@ export function resolveDraft(
   const named = pickRequest(machine, history, draft);
   const session = pickSession(machine, draft);
   const id = draft.style === 'none' ? `r${draft.freeId}` : history.freshId();
-  if (draft.access !== undefined) return accessCommandOf(machine.access, draft, id);
+  if (draft.access !== undefined)
+    return withExpiry(machine, accessCommandOf(machine.access, draft, id), draft);
   if (draft.primitive !== undefined && !needsSession(machine, draft)) {
     const head = draft.style === 'sequence' ? named : { request: { kind: 'free', id } as const };
     return primitiveCommandOf(machine, draft, { head, lease, session, id });

@@ -5,6 +5,7 @@
 import { Commands } from '../../src/schema/commands.js';
 import type { CommandRow } from '../../src/schema/define.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { NOT_AFTER } from '../../src/schema/not-after.js';
 import { operationOf } from '../../src/wire/client/encode.js';
 import type { Plan } from './plan.js';
 import { isDecided } from './sim-call.js';
@@ -16,6 +17,8 @@ import { type Keyring, TENANTS } from './sim-tenant.js';
 const PACE_US = [3_000, 30_000] as const;
 const PATIENCE_US = 400_000;
 const DEADLINE_MS = 2_000;
+/** So short that a change often expires when it has to be sent again. */
+const EXPIRY_MS = 400;
 const ROOT_TOKEN = 'root';
 const LIMITS = ['rateMax', 'leasesMax', 'waitsMax', 'sessionsMax', 'resultsMax', 'connectionsMax'];
 /** The checkers assume that resultRetentionMs stays as it is. */
@@ -41,6 +44,8 @@ export class SimAccessOperator {
   private readonly queue: Change[] = [];
   private readonly correlations = new Set<number>();
   private lastRequest = 0;
+  /** That of the first change in the queue, once it was sent with one. */
+  private notAfter: number | undefined;
   private sentUs = Number.NEGATIVE_INFINITY;
   private isStopping = false;
 
@@ -179,7 +184,10 @@ export class SimAccessOperator {
     if (change === undefined || serving === undefined) return;
     if (this.correlations.size > 0 || !client.isConnected) client.connect(serving);
     const [row, fields] = change;
-    const named = { ...fields, actor: 'ops', reason: 'drill' };
+    const machine = serving.parts?.machine;
+    if (machine && machine.featureLevel >= NOT_AFTER.level)
+      this.notAfter ??= machine.now + EXPIRY_MS;
+    const named = { ...fields, notAfter: this.notAfter, actor: 'ops', reason: 'drill' };
     const operation = operationOf(row, named as never, { request: `access-${this.lastRequest}` });
     this.correlations.add(client.send(operation, DEADLINE_MS));
     this.sentUs = cluster.world.nowUs;
@@ -191,6 +199,11 @@ export class SimAccessOperator {
     this.sentUs = Number.NEGATIVE_INFINITY;
     // A token whose expiry has passed on its way is refused before it is logged.
     if (!isDecided(reply) && code !== OutcomeCode.BadRequest) return;
+    if (code === OutcomeCode.DeadlinePassed) {
+      // It is sent again with the same request id and a later time.
+      this.notAfter = undefined;
+      return;
+    }
     if (code === OutcomeCode.Ok && typeof revision === 'number' && revision > 0) {
       this.history.acknowledged.push({ revision, atUs: this.cluster.world.nowUs });
     }
@@ -200,6 +213,7 @@ export class SimAccessOperator {
 
   private next(): void {
     this.correlations.clear();
+    this.notAfter = undefined;
     this.lastRequest += 1;
   }
 

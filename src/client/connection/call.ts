@@ -80,6 +80,8 @@ export interface CallSpec {
   readonly listener?: CallListener;
   /** The call is not resent on another connection. */
   readonly isPinned?: boolean;
+  /** The operation has expired on purpose. It has no effect, and that refusal is its result. */
+  readonly isTimeProbe?: boolean;
 }
 
 /** Index of the acknowledgement in a logged operation. */
@@ -98,6 +100,7 @@ class KeptSpec {
   readonly isOwnWork: boolean | undefined;
   readonly listener: CallListener | undefined;
   readonly isPinned: boolean | undefined;
+  readonly isTimeProbe: boolean | undefined;
 
   constructor(spec: CallSpec) {
     this.operation = spec.operation;
@@ -111,6 +114,7 @@ class KeptSpec {
     this.isOwnWork = spec.isOwnWork;
     this.listener = spec.listener;
     this.isPinned = spec.isPinned;
+    this.isTimeProbe = spec.isTimeProbe;
   }
 }
 
@@ -172,7 +176,7 @@ export class Call {
 
   /** True when an attempt of a logged operation was written whose outcome is not known. */
   get mayHaveEffect(): boolean {
-    return this.spec.isLogged && this.hasLostAttempt;
+    return this.spec.isLogged && this.hasLostAttempt && this.spec.isTimeProbe !== true;
   }
 
   /** True when an attempt was never answered: it may still be applied, even after a later one. */

@@ -164,7 +164,7 @@ export class Leader implements ConnectionListener {
     }
     call.attemptAnswered(reply.clusterTimeMs >= 0);
     call.answeredBy = connection;
-    if (isSuccess) call.settle(reply);
+    if (isSuccess || answersProbe(call, reply)) call.settle(reply);
     else this.#onRefusal(connection, call, reply);
     this.#dispatchWaiting();
   }
@@ -365,6 +365,11 @@ export class Leader implements ConnectionListener {
     // An idle client searches again at its next call.
     if (!this.#calls.isEmpty || this.#sessions.hasSessions) this.#tracker.seekLater();
   }
+}
+
+/** A refusal has a cluster time only if it went through the log. */
+function answersProbe({ spec }: Call, { code, clusterTimeMs }: Reply): boolean {
+  return spec.isTimeProbe === true && code === ErrorCode.DeadlinePassed && clusterTimeMs >= 0;
 }
 
 /** An earlier attempt of the call may have had an effect, whatever `error` says of itself. */

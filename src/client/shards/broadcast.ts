@@ -11,6 +11,7 @@ import { isAbsentByMessage } from '../../views/released-messages.js';
 import { peersInDoubt, pendingText, unconfirmedText } from '../../views/sync-status.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { sendChange } from '../connection/expiring-change.js';
 import {
   asHoldfastError,
   ErrorCode,
@@ -56,7 +57,7 @@ async function answersOf(
     sendToNew();
     if (!mapCache.isCurrent(shard)) return undefined;
     mapCache.checkOpen();
-    return shard.leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: true }).result;
+    return sendChange(shard.leader, operation, timeLeft);
   };
   const sendToNew = (): void => {
     for (const shard of [mapCache.home, ...mapCache.live]) {
@@ -160,7 +161,7 @@ export async function changeAt(
   operation: PackValue[],
   timeLeft: TimeLeft,
 ): Promise<Spreading> {
-  const sending = shard.leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: true }).result;
+  const sending = sendChange(shard.leader, operation, timeLeft);
   const reply = await sending;
   if (mapCache.live.length === 1) return reply;
   const spread = await awaitSpread(mapCache, shard, timeLeft).catch(asHoldfastError);

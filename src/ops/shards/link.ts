@@ -1,10 +1,12 @@
 /** An operator's connection to one cluster. It follows that cluster's leader, and no redirect. */
 import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
 import { checkEndpoints } from '../../client/connection/endpoints.js';
+import { sendChange } from '../../client/connection/expiring-change.js';
 import { Leader } from '../../client/connection/leader.js';
 import { ClientContext } from '../../client/context.js';
 import { explainUnknown, isAboveLevel, isBadRequest } from '../../client/errors.js';
 import type { Clock } from '../../client/time/clock.js';
+import { TimeLeft } from '../../client/time/time-left.js';
 import type { ShardStatus } from '../../replica/read/shard-reads.js';
 import { Commands } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
@@ -100,8 +102,10 @@ export class ShardLink {
   }
 
   private send({ name, isLogged }: CommandRow, operation: PackValue[]): Promise<Reply> {
-    const { deadlineMs } = this.operator;
-    const { result } = this.leader.call({ operation, deadlineMs, isLogged, isEssential: true });
+    const { clock, deadlineMs } = this.operator;
+    const result = isLogged
+      ? sendChange(this.leader, operation, new TimeLeft(clock, deadlineMs), { isEssential: true })
+      : this.leader.call({ operation, deadlineMs, isLogged, isEssential: true }).result;
     const level = FEATURE_LEVEL_SHARDS;
     return result.catch((error) => explainUnknown(error, { name, level }));
   }

@@ -50,7 +50,7 @@ function sample({ name, type, min }: FieldRow): PackValue {
 
 function operationFor(command: CommandRow, caller: MatrixCaller, field: string, place: Place) {
   const needed = command.fields.filter(
-    ({ isNeeded, name }) => isNeeded || name === 'unfinished' || name === 'unused',
+    ({ isNeeded, name }) => isNeeded || ['unfinished', 'unused', 'not_after'].includes(name),
   );
   const fields = Object.fromEntries(needed.map((each) => [each.key, sample(each)]));
   if (field !== '') fields[field] = field === 'lease' ? caller.leases[place] : `${place}x`;
@@ -206,7 +206,7 @@ function requestFor(route: Route, caller: MatrixCaller, field: string, place: Pl
   const subject = pathParameter(route.path);
   const path = route.path.replace(/\{.*\}/, encodeURIComponent(String(known[subject] ?? 'x')));
   const parameters = [...route.query, ...route.body].filter(
-    ({ name, isNeeded }) => isNeeded || name === field,
+    ({ name, isNeeded }) => isNeeded || name === field || name === 'not_after',
   );
   const values = Object.fromEntries(
     parameters.map(({ name, type }) => [name, known[name] ?? (type === 'count' ? 1 : 'x')]),

@@ -278,7 +278,8 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
   ForceRelease: async (tenant) =>
     tenant.send(Commands.ForceRelease, { ...(await tenant.take()), ...WHY }),
   Disable: fixed(Commands.Disable, { ...ALL, ...WHY }),
-  Enable: fixed(Commands.Enable, { ...ALL, ...WHY }),
+  Enable: (tenant) =>
+    tenant.send(Commands.Enable, { ...ALL, ...WHY, notAfter: tenant.nowMs + LONG_MS }),
   DisabledNames: fixed(Commands.DisabledNames, ALL),
   ReportRefusal: fixed(Commands.ReportRefusal, { ...CROWDED, token: 1, mark: 2, refusals: 1 }),
 };

@@ -4,7 +4,7 @@
  * one per result, from the committed log, because clients need not have seen every result.
  */
 import type { LedgerEntry, SeenOutcome } from '../ledger.js';
-import { idWith, operationsOf, textOf } from './logged-operation.js';
+import { idWith, notAfterIn, operationsOf, textOf } from './logged-operation.js';
 import { Verdict } from './verdict.js';
 
 const OK = 0;
@@ -16,7 +16,6 @@ const BAD_REQUEST = 23;
 const KIND = { open: 32, acquire: 36, cancel: 39 } as const;
 /** Renewals and keep-alives: carried out whatever their id is. */
 const UNNAMED = new Set([33, 37, 40]);
-const NOT_AFTER_AT = 14;
 const NEVER = Number.POSITIVE_INFINITY;
 const text = new TextDecoder();
 
@@ -79,9 +78,9 @@ class Log {
     this.verdict.demand(!isPlain || !replay, () => {
       return `${id} is answered again at ${stampMs}, kept until ${known?.until}`;
     });
-    const logged = fields[0] === KIND.acquire ? fields[NOT_AFTER_AT] : undefined;
-    const notAfter = typeof logged === 'number' ? logged : 0;
-    const isVoid = notAfter > 0 && stampMs >= notAfter;
+    const logged = notAfterIn(fields);
+    const notAfter = logged ?? 0;
+    const isVoid = logged !== undefined && stampMs >= notAfter;
     this.verdict.demand(!isVoid || code === DEADLINE_PASSED, () => {
       return `${id} is carried out at ${stampMs}, not after ${notAfter}`;
     });

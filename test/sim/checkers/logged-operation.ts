@@ -57,3 +57,14 @@ export function textOf(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   return value instanceof Uint8Array ? text.decode(value) : undefined;
 }
+
+/** The position of `not_after`, by the number of each command that has it. */
+const NOT_AFTER_AT: Readonly<Record<number, number>> = {
+  ...{ 36: 14, 44: 9, 50: 17, 64: 11, 66: 10, 68: 10 },
+  ...{ 71: 9, 72: 7, 73: 16, 74: 8, 76: 12, 78: 13 },
+};
+
+export function notAfterIn(fields: readonly unknown[]): number | undefined {
+  const value = fields[NOT_AFTER_AT[fields[0] as number] ?? -1];
+  return typeof value === 'number' ? value : undefined;
+}

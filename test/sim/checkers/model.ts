@@ -18,6 +18,7 @@ import {
   hexOf,
   type LoggedOperation,
   levelIn,
+  notAfterIn,
   operationsOf,
   stampIn,
   textOf,
@@ -143,6 +144,7 @@ export class Reader {
       kind: kind as number,
       principal,
       request: requestOf(request, acknowledged),
+      notAfter: notAfterIn(fields),
       session: session == null ? undefined : this.sessions.numberOf(hexOf(session)),
     };
     if (head.kind in ACCESS_FIELDS) return { ...head, ...accessFields(fields) };
@@ -253,7 +255,6 @@ function acquireFields(fields: readonly unknown[]): Partial<ModelCommand> {
     expectedRevision: at(11),
     owner: textOf(fields[12]),
     metadata: textOf(fields[13]),
-    notAfter: at(14),
     lockDelayMs: at(15),
     holdMsMax: at(16),
     acceptsHoldMax: flagOf(fields[17]),

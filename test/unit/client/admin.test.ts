@@ -58,7 +58,8 @@ t.test('each admin command is one request with an id, an actor and a reason', as
     [CommandKind.ForceRelease, 'a', lease, 41, ...words],
     [CommandKind.ForceRelease, 'a', null, null, ...words],
     [CommandKind.Disable, 'a', null, ...words],
-    [CommandKind.Enable, null, '', ...words],
+    // This is the probe for the cluster time. An OK to it is the stored result of the id.
+    [CommandKind.Enable, null, '', ...words, 0],
     [CommandKind.ExpireSession, lease, ...words],
     [CommandKind.ReportRefusal, 'a', 40, 41, 3, 'redis'],
     [CommandKind.ReportRefusal, 'a', 40, 41, 3],

@@ -45,6 +45,25 @@ t.test('a not_after is not carried into the time of another shard', async (t) =>
   matchExactly(t, answer, { error: { code: 'BAD_REQUEST', field: 'shard' } });
 });
 
+t.test('a change expires in the time of the shard that it names', async (t) => {
+  const { main, b, ask } = await loneGateways(t);
+  const line = 'POST /v1/auth/roles/app/grant';
+  const body = { request_id: 'k', verbs: 'lock', actor: 'ops', reason: 'test', not_after: 0 };
+  const { error } = await ask(main, `${line}?shard=b`, body);
+  matchExactly(t, error, { code: 'DEADLINE_PASSED', message: /^the change arrived too late/ });
+  const timed = { ...body, not_after: error.cluster_time + 10_000 };
+  t.ok((await ask(main, `${line}?shard=b`, timed)).revision);
+  b.node.pass(61_000);
+  matchExactly(t, await ask(main, `${line}?shard=b`, timed), {
+    error: { code: 'DEADLINE_PASSED' },
+  });
+  const status = main.node.replica.syncStatus();
+  main.node.replica.syncStatus = () => ({ ...status, syncing: true });
+  matchExactly(t, await ask(main, line, timed), {
+    error: { field: 'shard', message: /not_after is in the time of one shard/ },
+  });
+});
+
 t.test('a caller that follows 421 with ?shard= gets through a detour', async (t) => {
   const { main, a, ask } = await loneGateways(t, ['main', 'a']);
   const first = await ask(main, ACQUIRE, { request_id: 'old' });
