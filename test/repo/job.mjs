@@ -3,6 +3,7 @@
 import path from 'node:path';
 import { root } from '../../src/tools/project.mjs';
 import { CHECKS } from './checks.mjs';
+import { withOldestGo } from './oldest-go.mjs';
 import { runProgram } from './process-group.mjs';
 import { node20Directory } from './programs.mjs';
 import { programFor } from './shared-process.mjs';
@@ -10,6 +11,10 @@ import { programFor } from './shared-process.mjs';
 /** For the full size, and for tests that work at the speed of a registry. */
 const LONG_FILE_MS_MAX = 1_800_000;
 const OUTPUT_LINES_MAX = 300;
+
+function withPrograms({ needs }, env) {
+  return needs.includes('go') ? withOldestGo(env) : env;
+}
 
 function environmentOf({ options }) {
   const env = { ...process.env };
@@ -30,7 +35,7 @@ async function runFiles(job, isShown) {
   // These import packages, which a fresh clone has only just installed.
   const { outputOf } = await import('../../src/tools/compile.mjs');
   const { excerptOf, runFile } = await import('./tap.mjs');
-  const env = environmentOf(job);
+  const env = withPrograms(job, environmentOf(job));
   const isLong = env.HOLDFAST_TEST_SIZE === 'full' || job.options.includes('registry');
   const result = await runFile(programFor(job.files.map(outputOf)), {
     isShown,
@@ -61,5 +66,5 @@ export function runJob(job, isShown) {
   const words = job.name.split(' ');
   if (job.kind === 'check') return runAsOneTest(CHECKS[words[1]]);
   console.log(`== ${job.name}`);
-  return runAsOneTest(words, { isShown: true });
+  return runAsOneTest(words, { isShown: true, env: withPrograms(job, process.env) });
 }

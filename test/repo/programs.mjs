@@ -2,12 +2,13 @@
  * The programs that a row of test/tiers.txt can need: how to find each, and which packages have it.
  *
  * Most come from Debian. Those from conda-forge stay off PATH, in HOLDFAST_TEST_TOOLS_BIN, because
- * the benchmarks' tests would find that etcd, and that Go would hide Debian's older one.
+ * the benchmarks' tests would find that etcd. `go` is the oldest Go that the client supports.
  */
 
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { goVersionIn, OLDEST_GO, withOldestGo } from './oldest-go.mjs';
 
 const onPath = () => (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
 
@@ -75,7 +76,11 @@ export const PROGRAMS = {
   eventlet: debianPython('python3-eventlet', 'eventlet'),
   flock: debian('util-linux bsdutils make procps', 'flock', 'script', 'make', 'ps'),
   gevent: debianPython('python3-gevent', 'gevent'),
-  go: debian('golang-go', 'go'),
+  go: {
+    apt: `golang-${OLDEST_GO}-go`,
+    isThere: () => goVersionIn(withOldestGo(process.env)) !== undefined,
+    isRightVersion: () => goVersionIn(withOldestGo(process.env)) === OLDEST_GO,
+  },
   'go-etcd': goLibrary('golang-etcd-server-dev', 'go.etcd.io/etcd/clientv3'),
   'go-newest': conda('go-nocgo=1.26.3', 'go'),
   'go-pgx': goLibrary('golang-github-jackc-pgx-v4-dev', 'github.com/jackc/pgx/v4'),
@@ -118,9 +123,12 @@ export const PROGRAMS = {
   venv: debianPython('python3-venv', 'ensurepip'),
 };
 
-/** Those of these programs that this machine lacks. */
-export function missingOf(names) {
-  return [...new Set(names)].filter((name) => !PROGRAMS[name].isThere());
+/** Those of these programs that this machine lacks. Another version will do unless `isExact`. */
+export function missingOf(names, isExact = false) {
+  return [...new Set(names)].filter((name) => {
+    const { isThere, isRightVersion = isThere } = PROGRAMS[name];
+    return !(isExact ? isRightVersion() : isThere());
+  });
 }
 
 /** The packages of these programs from one source, `apt` or `conda`. */

@@ -62,7 +62,8 @@ function provide(needs, job, running) {
 
 /** Starts to install the programs that the jobs need, or throws if they must be there already. */
 function providePrograms(jobs, mayInstall) {
-  const missing = missingOf(jobs.flatMap(({ needs }) => needs).filter((need) => need !== 'dist'));
+  const programs = jobs.flatMap(({ needs }) => needs).filter((need) => need !== 'dist');
+  const missing = missingOf(programs, mayInstall);
   const unavailable = mayInstall ? missing.filter((name) => PROGRAMS[name].advice) : missing;
   if (unavailable.length > 0) {
     const problem = `no test was started, because this is missing: ${unavailable.join(', ')}`;

@@ -1,9 +1,11 @@
-/** Checks all Go in the repository, and runs the client's own tests, with the Go on PATH. */
+/** Checks all Go in the repository, and runs the client's own tests, with the oldest Go. */
 import t from 'tap';
 import { projectFile, projectRoot } from '../../repo/paths.js';
 import { run } from '../package/project.js';
-import { GO_ENVIRONMENT } from './go-environment.js';
+import { GO_ENVIRONMENT, testOldestGo } from './go-environment.js';
 import { GO, otherGoFiles, vetOtherPrograms } from './go-programs.js';
+
+testOldestGo(t);
 
 t.test('gofmt', async (t) => {
   t.equal(await run(projectRoot, ['gofmt', '-d', GO, ...otherGoFiles]), '');
