@@ -4,7 +4,6 @@ import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js
 import { badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
 import { acquire } from './lease/acquire.js';
 import type { AcquireResult, OwnedPlan, Refused } from './lease/acquire-plan.js';
-import { Claim, Claims } from './lease/claims.js';
 import { Handle } from './lease/handle.js';
 import {
   type Acquirer,
@@ -14,6 +13,7 @@ import {
 } from './lease/in-order.js';
 import { type Asked, Lease, SemaphoreLease } from './lease/lease.js';
 import type { LeaseSet } from './lease/lease-set.js';
+import { LocalAcquire, LocalAcquires } from './lease/local-acquires.js';
 import { runLocked } from './lease/locked-work.js';
 import type { OwnedLease } from './lease/owned-lease.js';
 import { type OwnerScope, Owners } from './lease/owners.js';
@@ -57,7 +57,7 @@ export class Locking {
   readonly #mapCache: ShardMapCache;
   readonly #reentrancy: Reentrancy;
   readonly #owners: Owners;
-  readonly #claims: Claims;
+  readonly #localAcquires: LocalAcquires;
   readonly #takeOvers: TakeOvers;
   /** The leases that have no session. */
   readonly #alone: Set<OwnedLease>;
@@ -68,7 +68,7 @@ export class Locking {
     this.#mapCache = router.mapCache;
     this.#reentrancy = whole ? whole.#reentrancy : new Reentrancy();
     this.#owners = whole ? whole.#owners : new Owners();
-    this.#claims = whole ? whole.#claims : new Claims();
+    this.#localAcquires = whole ? whole.#localAcquires : new LocalAcquires();
     this.#takeOvers = whole ? whole.#takeOvers : new TakeOvers();
     this.#alone = whole ? whole.#alone : new Set();
   }
@@ -265,9 +265,9 @@ export class Locking {
   ): void {
     const timeLeft = this.#router.timeLeft(plan.deadlineMs);
     const shard = this.#router.ownerOf(plan.name);
-    const isClaim = session === undefined && shard.sessions.isShort(plan.ttlMs);
-    const result = isClaim ? new Claim(this.#claims, plan, given) : given;
-    if (isClaim && this.#claims.add(plan) && plan.waitMs > 0) {
+    const isCounted = session === undefined && shard.sessions.isShort(plan.ttlMs);
+    const result = isCounted ? new LocalAcquire(this.#localAcquires, plan, given) : given;
+    if (isCounted && this.#localAcquires.add(plan) && plan.waitMs > 0) {
       this.#route('short', plan, timeLeft, result);
       return;
     }

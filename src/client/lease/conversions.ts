@@ -38,7 +38,7 @@ export interface Convertible {
 
 type Command = typeof Commands.Upgrade | typeof Commands.Downgrade;
 
-/** The handle that asks for an upgrade. Both are called in the upgrade's turn. */
+/** The handle that asks for an upgrade. Both are called while the upgrade runs. */
 export interface Upgrader {
   /** Throws if the handle may not upgrade. */
   check(): void;
@@ -94,7 +94,7 @@ export class Conversions {
 
   #enqueue<Value>(
     deadlineMs: number,
-    turn: (timeLeft: TimeLeft) => Promise<Value>,
+    convert: (timeLeft: TimeLeft) => Promise<Value>,
   ): Promise<Value> {
     const { context } = this.#dependencies;
     const timeLeft = new TimeLeft(context.clock, deadlineMs);
@@ -104,7 +104,7 @@ export class Conversions {
       deadlineMs,
       signal: undefined,
       codeAtDeadline: () => ErrorCode.DeadlinePassed,
-    }).then(() => turn(timeLeft));
+    }).then(() => convert(timeLeft));
     this.#last = Promise.allSettled([before, converted]).then(ignore);
     return converted;
   }

@@ -141,7 +141,7 @@ export class Sessions {
     timeLeft: TimeLeft,
     signal: AbortSignal | undefined,
   ): Promise<SessionCore> {
-    // The first claim on the lock waits for the shared session, and must not be overtaken.
+    // The first acquire of the lock waits for the shared session, and must not be overtaken.
     await this.shared(ttlMs, timeLeft, signal);
     if (!this.isShort(ttlMs)) return this.shared(ttlMs, timeLeft, signal);
     const wantedMs = ttlMs ?? SHARED_SESSION_TTL_MS;

@@ -30,15 +30,15 @@ export async function* mergeWatches(
   const revisions = streams.map(() => -1);
   let wake: (() => void) | undefined;
   for (;;) {
-    const turn = ready.shift();
-    if (turn === undefined) {
+    const arrival = ready.shift();
+    if (arrival === undefined) {
       await new Promise<void>((resolve) => {
         wake = resolve;
       });
       continue;
     }
-    const { at } = turn;
-    const item = await turn.next;
+    const { at } = arrival;
+    const item = await arrival.next;
     if (item === undefined) return;
     if (item.type === 'snapshot') {
       if (item.isFirst && item !== heads[at]) throw new SnapshotRestarted();

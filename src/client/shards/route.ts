@@ -72,7 +72,7 @@ export class Route {
       // Every attempt under this id was refused, so the previous owner cannot have a result.
       if (isDetour && this.hasOwnId && !this.mayHaveEffect) this.checkedEpoch = redirect.epoch;
       else if (isPinned) throw withOwner(error, shardName(mapCache.layout, redirect.owner));
-      else await this.#turn(redirect, timeLeft, signal);
+      else await this.#followRedirect(redirect, timeLeft, signal);
       this.#hops += 1;
     }
     if (!redirect || this.#hops > HOPS_WITHOUT_PAUSE) await this.#pause(error, timeLeft, signal);
@@ -87,7 +87,11 @@ export class Route {
     return isHidden ? withOutcome(error, 'unknown') : error;
   }
 
-  async #turn(redirect: Redirect, timeLeft: TimeLeft, signal?: AbortSignal): Promise<void> {
+  async #followRedirect(
+    redirect: Redirect,
+    timeLeft: TimeLeft,
+    signal?: AbortSignal,
+  ): Promise<void> {
     const { mapCache } = this.source;
     const { name, shard: from } = this;
     if (redirect.checkedEpoch > 0) this.checkedEpoch = redirect.checkedEpoch;

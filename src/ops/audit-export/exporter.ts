@@ -54,7 +54,7 @@ export class Exporter {
   private readonly layout: LayoutWatch;
   private readonly running: Promise<void>[] = [];
   private readonly failures: unknown[] = [];
-  private turn: Promise<unknown> = Promise.resolve();
+  private lastDelivery: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly plan: ExportPlan) {
     this.home = openSource(plan.cluster, plan.stop.signal);
@@ -162,8 +162,8 @@ export class Exporter {
       if (page === undefined) return;
       stream.lag = page.revision - (position.next ?? page.next) + 1;
       const isCaughtUp = page.next > page.revision;
-      const delivered = this.turn.then(() => this.deliver(stream, page));
-      this.turn = delivered.catch(() => undefined);
+      const delivered = this.lastDelivery.then(() => this.deliver(stream, page));
+      this.lastDelivery = delivered.catch(() => undefined);
       if (!(await delivered)) return;
       if (isCaughtUp && stream.isRemoved) return this.end(stream);
       if (isCaughtUp && this.plan.isOnce) return;

@@ -59,8 +59,8 @@ export async function requestJson<Answer>(
       const further: Promise<Answer>[] = [];
       const askOthers = (_ip: string, others: readonly string[]): void => {
         for (const [at, ip] of others.entries()) {
-          const turn = delay((at + 1) * NEXT_ADDRESS_MS, undefined, { signal });
-          further.push(turn.then(() => ask({ ...endpoint, ip })));
+          const due = delay((at + 1) * NEXT_ADDRESS_MS, undefined, { signal });
+          further.push(due.then(() => ask({ ...endpoint, ip })));
           further[at]?.then(resolve, () => undefined);
         }
       };

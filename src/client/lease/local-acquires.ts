@@ -5,10 +5,10 @@ import type { OwnedLease } from './owned-lease.js';
 
 type Names = Pick<AcquirePlan, 'name' | 'names'>;
 
-export class Claims {
+export class LocalAcquires {
   readonly #counts = new Map<string, number>();
 
-  /** Returns true if one of the names was claimed already. */
+  /** Returns true if one of the names was counted already. */
   add({ name, names }: Names): boolean {
     if (names === undefined) return this.#change(name, 1) > 1;
     return names.filter((each) => this.#change(each, 1) > 1).length > 0;
@@ -28,23 +28,23 @@ export class Claims {
   }
 }
 
-/** Passes the result of an acquire on, and drops its claim at the failure or the lease's end. */
-export class Claim implements Resolver<OwnedLease> {
+/** Passes the result of an acquire on, and counts it until its failure or the lease's end. */
+export class LocalAcquire implements Resolver<OwnedLease> {
   constructor(
-    private readonly claims: Claims,
+    private readonly acquires: LocalAcquires,
     private readonly names: Names,
     private readonly result: Resolver<OwnedLease>,
   ) {}
 
   resolve(ownedLease: OwnedLease): void {
-    const { claims, names } = this;
-    if (ownedLease.hold.hasEnded) claims.drop(names);
-    else ownedLease.onEnd(() => claims.drop(names));
+    const { acquires, names } = this;
+    if (ownedLease.hold.hasEnded) acquires.drop(names);
+    else ownedLease.onEnd(() => acquires.drop(names));
     this.result.resolve(ownedLease);
   }
 
   reject(error: unknown): void {
-    this.claims.drop(this.names);
+    this.acquires.drop(this.names);
     this.result.reject(error);
   }
 }
