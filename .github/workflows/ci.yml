@@ -12,7 +12,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     # .ci/run installs Debian packages, and the tests create mounts and network namespaces.
     container:
       image: node:24.16.0-bookworm

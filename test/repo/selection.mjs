@@ -9,12 +9,16 @@ import { covers, groupsOf, isTestFile, rowOf, tableProblems } from './table.mjs'
 /** A new file can be run by its name before it has a row. */
 const NO_ROW = { kind: 'files', tier: 'no row', seconds: 0, options: [], needs: [] };
 
+/** `long:interfaces` is an alias for these groups. */
+const INTERFACES = ['long:cli', 'long:streams', 'long:shards', 'long:security'];
+
 /** `gate` includes the quick tier, and `long` all of its groups. */
 function tiersOf(rows, word) {
   const long = groupsOf(rows).map((group) => `long:${group}`);
   if (word === 'quick') return ['quick'];
   if (word === 'gate') return ['quick', 'gate'];
   if (word === 'long') return long;
+  if (word === 'long:interfaces') return INTERFACES;
   if (!word.startsWith('long:')) return undefined;
   if (long.includes(word)) return [word];
   throw new Error(`there is no group ${word.slice(5)}; there are ${groupsOf(rows).join(', ')}`);

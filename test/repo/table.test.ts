@@ -136,6 +136,18 @@ t.test('the workflow and CONTRIBUTING know every group', async (t) => {
   for (const group of groups) t.match(page, `\n| \`${group}\` |`, group);
 });
 
+t.test(
+  'interfaces is an alias for four groups, and the workflow does not run it too',
+  async (t) => {
+    const list = (...groups: string[]) =>
+      execFileSync('bash', [projectFile('.ci/long'), '--list', ...groups], { encoding: 'utf8' })
+        .split('\n')
+        .sort();
+    t.strictSame(list('interfaces'), list('cli', 'streams', 'shards', 'security'));
+    t.notOk(groupsOf(rows).includes('interfaces'));
+  },
+);
+
 t.test('the queue starts the longest first, passes a blocked job, and ends alone', async (t) => {
   const job = (name: string, seconds: number, ...options: string[]) => ({ name, seconds, options });
   const jobs = [job('short', 1), job('alone', 9, 'alone'), job('blocked', 8), job('long', 5)];
