@@ -7,6 +7,7 @@ import { ROUTES } from '../../../src/gateway/http/api/routes.js';
 import { COMMAND_ROWS, CommandKind, Commands } from '../../../src/schema/commands.js';
 import { type CommandRow, type FieldRow, optional } from '../../../src/schema/define.js';
 import { faultField } from '../../../src/schema/faults.js';
+import { NOT_AFTER } from '../../../src/schema/not-after.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { attributionIn } from '../../../src/wire/client/audit.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
@@ -56,7 +57,7 @@ t.test('every field of a request changes its digest', async (t) => {
       const isAdded = ['accepts_hold_max', 'checked_epoch', 'lock_name', 'within'].includes(
         field.name,
       );
-      const distinct = isAdded ? 1 : field.type === 'bool' ? 2 : 3;
+      const distinct = isAdded || field === NOT_AFTER ? 1 : field.type === 'bool' ? 2 : 3;
       t.equal(new Set(digests).size, distinct, `${row.name} ${field.name}`);
     }
   }

@@ -274,8 +274,8 @@ const ADMIN_FAULTS: readonly (readonly [string, readonly PackValue[], number, Pa
 t.test('malformed fields of operator and guard commands are named', async (t) => {
   for (const operation of [FORCE, RULE, RULE.with(0, 44), EXPEL, REPORT]) {
     t.equal(faultOf(operation), '');
-    const checkedEpoch = operation === FORCE || operation === REPORT ? [null] : [];
-    t.equal(faultOf([...operation, ...checkedEpoch, null]), 'fields', 'one element more');
+    const optional = operation === RULE || operation === EXPEL ? [] : [null];
+    t.equal(faultOf([...operation, ...optional, null]), 'fields', 'one element more');
     for (const request of [null, '', 0, 'x'.repeat(65)]) {
       t.equal(faultOf(replaced(operation, 1, request)), 'request', JSON.stringify(request));
     }
