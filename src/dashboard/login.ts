@@ -80,7 +80,7 @@ export function Who({ login: { caller, onLeave } }: { login: Login }) {
   const hasToken = caller.token_id !== null;
   const how = hasToken || caller.principal === ANONYMOUS ? '' : ' (client certificate)';
   return html`<p class="who">
-    <span class="pill" id="who">${caller.principal}${how}</span>
+    <span class="pill" id="who" title=${caller.principal}>${caller.principal}${how}</span>
     <button class="link" onClick=${onLeave}>${hasToken ? 'log out' : 'log in with a token'}</button>
   </p>`;
 }

@@ -72,6 +72,26 @@ t.test('a token opens the page, survives a reload, and is in no URL or cookie', 
   await page.close();
 });
 
+t.test('with shards, the login stays on the first line of the header', async (t) => {
+  const { page } = await open(browser, base, {});
+  // The node stands in for two shards.
+  const shards = ['main', 's1'].map((name) => ({ name, state: 'active', addresses: [] }));
+  const json = { shard: 'main', attached: true, shards, prefixes: [] };
+  await page.route(/shard=s1/, (route) =>
+    route.continue({ url: route.request().url().replace('shard=s1', 'shard=main') }),
+  );
+  await page.route(/v1\/shards(\?|$)/, (route) => route.fulfill({ json }));
+  await logIn(page, rootToken);
+  await page.locator('#up').getByText('shards healthy').waitFor();
+  const box = async (selector: string) => (await page.locator(`header ${selector}`).boundingBox())!;
+  for (const width of [920, 1_024, 1_220, 1_221, 1_280, 1_300, 1_366, 1_440, 1_520, 1_920]) {
+    await page.setViewportSize({ width, height: 900 });
+    const [brand, who] = [await box('h1'), await box('.who')];
+    t.ok(who.y < brand.y + brand.height && who.x + who.width <= width, `${width} pixels`);
+  }
+  await page.close();
+});
+
 t.test('a principal with few verbs sees its part, and is never refused', async (t) => {
   const token = await tokenWith('viewer', ['list', 'watch']);
   const { page } = await open(browser, base, { viewport: SIZES[0] });
