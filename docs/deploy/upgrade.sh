@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The steps of an upgrade, for all machines of all shards. docs/operations/maintenance.md explains
+# The steps of an upgrade, for all machines of all shards. docs/operations/upgrading.md explains
 # them. A step checks every machine before it stops a node, and may be repeated.
 #
 #   bash upgrade.sh prepare | install HOST... | verify | back | rescue HOST | accept | update-files
@@ -82,6 +82,7 @@ verify() {
   all=$(members)
   for name in $(awk '{ print $1 }' <<< "$all" | uniq); do
     http=$(awk -v name="$name" '$1 == name { printf "%s%s:%d", n++ ? "," : "", $2, $3 + 100 }' <<< "$all")
+    echo "shard $name"
     holdfast verify --scrub --shard "$name" --http "$http"
   done
 }

@@ -128,6 +128,7 @@ t.test('an upgrade from the last release covers both shards', async (t) => {
   await follow('upgrading.md', 'Accept the upgrade');
   const isRaised = async () => (await levels()).every((level) => level === FEATURE_LEVEL_MAX);
   await waitFor('the new level', isRaised, PATIENCE_MS);
+  await follow('upgrading.md', 'Compare the shards');
   await follow('upgrading.md', 'Update the units');
   t.equal(await onNodes('cat /run/units/*.notified | grep -c READY=1'), '2\n2\n2\n');
   await checkCounting(t);
