@@ -4,7 +4,7 @@ import { MS_PER_S } from '../../collections/units.js';
 import { addShard } from '../../ops/shards/add.js';
 import { reconcile } from '../../ops/shards/reconcile.js';
 import { conflict } from '../../ops/shards/refusal.js';
-import { type Rejoined, rejoinShards } from '../../ops/shards/rejoin.js';
+import { explainRefusedLogin, type Rejoined, rejoinShards } from '../../ops/shards/rejoin.js';
 import { removeShard } from '../../ops/shards/remove.js';
 import { setAddresses } from '../../ops/shards/set-addresses.js';
 import type { ShardSet } from '../../ops/shards/shard-set.js';
@@ -148,5 +148,5 @@ export function rejoin(input: CommandInput): Promise<number> {
       ]);
     },
     seeds,
-  );
+  ).catch(explainRefusedLogin);
 }

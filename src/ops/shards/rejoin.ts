@@ -2,12 +2,15 @@
  * Lets restored shards serve again. They learn from all other shards what they own, continue above
  * every earlier token (I2), and wait out the leases that their old nodes may have granted (I1).
  */
+
+import { HoldfastError, isHoldfastError } from '../../client/errors.js';
 import {
   RESTORE_REVISION_BUMP,
   REVISIONS_PER_SECOND,
 } from '../../core/locks/snapshot/restored-state.js';
 import { RESTORED_REVISION_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import {
   type Layout,
   layoutDigest,
@@ -140,4 +143,16 @@ export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rej
     await link.change(Commands.ShardAttach, { layoutDigest: layoutDigest(layout), graceMs });
   }
   return { ...outline, linkFaults: await awaitLinks(set, all) };
+}
+
+/** Throws the error of a rejoin again, with the way out if a shard did not know the operator. */
+export function explainRefusedLogin(error: unknown): never {
+  if (!isHoldfastError(error, 'UNAUTHENTICATED')) throw error;
+  const { number, outcome, details } = error;
+  if (details.reason === ErrorReason.TlsRequired) throw error;
+  const message =
+    `${error.message.replace(/\.$/, '')}. A restored shard knows only the tokens of its backup. ` +
+    'If yours is newer, run holdfast auth recover --data DIR for one of its nodes, restart ' +
+    'that node, and give the printed token with --join-token-file';
+  throw new HoldfastError(number, { message, outcome, details, cause: error });
 }

@@ -59,6 +59,11 @@ t.test('auth enable needs an administrator who can log in, and confirmation', as
   matchExactly(t, await run('auth whoami', ''), { status: ExitCode.Forbidden, err: hint });
 });
 
+t.test('a rejoin with an unknown token says how to get one that the shard knows', async (t) => {
+  const err = /tokens of its backup.*auth recover.*restart.*--join-token-file/s;
+  matchExactly(t, await run('shard rejoin', 'hf_newer'), { status: ExitCode.Forbidden, err });
+});
+
 t.test('principals and roles are changed only as far as they are named', async (t) => {
   await output('auth role grant jobs lock --prefix jobs/ list,watch force');
   await output('auth role revoke jobs force --prefix jobs/');
