@@ -36,7 +36,10 @@ function randomRun(seed: number, level: number): Shard[] {
       [Commands.PrincipalRemove, { subject }],
       [Commands.TokenAdd, { subject, tokenHash: hashToken(`token ${step}`) }],
       [Commands.TokenRevoke, { subject: tokenIdOf(recent) }],
-      [pick<CommandRow>(Commands.RoleGrant, Commands.RoleRevoke), { subject: 'jobs', verbs: 'auth' }],
+      [
+        pick<CommandRow>(Commands.RoleGrant, Commands.RoleRevoke),
+        { subject: 'jobs', verbs: 'auth' },
+      ],
       [pick<CommandRow>(Commands.Disable, Commands.Enable), { name: pick('x', 'y') }],
       [Commands.QuotaSet, { scope: 'lock', subject: 'a', rateMax: 1 + random.below(3) }],
     );

@@ -2,7 +2,8 @@
  * Sends a change of the configuration to one cluster, so that no copy of it can widen access after
  * the call's deadline has passed in that cluster's time. schema/not-after.ts has the rule.
  *
- * Invariant: all attempts of one call that can take effect have the same `not_after`.
+ * Invariant: in one cluster, all attempts of a call that can take effect have the same
+ * `not_after`.
  *
  * Only a committed entry gives a usable time. Suppose that a cluster has been idle for two hours.
  * A read then reports the time of the last entry, and a change based on it has expired already.
@@ -57,7 +58,12 @@ async function resultOfExpiring(call: Call): Promise<Reply> {
   }
 }
 
-/** Rejects like a call. An operation that cannot widen access is sent at once, as it is. */
+function nullIfAboveLevel(error: unknown): null {
+  if (isAboveLevel(error)) return null;
+  throw error;
+}
+
+/** Rejects like a call. An operation that cannot widen access is sent as it is. */
 export async function sendChange(
   leader: Leader,
   operation: PackValue[],
@@ -75,16 +81,18 @@ export async function sendChange(
     });
   };
   const position = notAfterPosition(operation);
-  if (position < 0) return send(operation).result;
-  let probed: Reply;
+  const { earlier, leave } = leader.changeOrder.enter(timeLeft);
   try {
-    probed = await send(withElement(operation, position, 0), true).result;
-  } catch (error) {
+    const probe = position < 0 ? null : send(withElement(operation, position, 0), true);
+    if (earlier !== null) await Promise.allSettled([earlier, probe?.result]);
     // The level in the handshake would not do, because it can rise while a connection is open.
-    if (isAboveLevel(error)) return send(operation).result;
-    throw error;
+    const probed = probe && (await probe.result.catch(nullIfAboveLevel));
+    // The results are returned and not awaited, so that the next change follows at once.
+    if (probed === null) return send(operation).result;
+    if (probed.code !== ErrorCode.DeadlinePassed) return probed;
+    const notAfter = probed.clusterTimeMs + Math.min(Math.ceil(timeLeft.ms), CHANGE_AHEAD_MS);
+    return resultOfExpiring(send(withElement(operation, position, notAfter)));
+  } finally {
+    leave();
   }
-  if (probed.code !== ErrorCode.DeadlinePassed) return probed;
-  const notAfter = probed.clusterTimeMs + Math.min(Math.ceil(timeLeft.ms), CHANGE_AHEAD_MS);
-  return resultOfExpiring(send(withElement(operation, position, notAfter)));
 }

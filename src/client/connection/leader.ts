@@ -21,6 +21,7 @@ import type { ClientContext } from '../context.js';
 import { clientClosed, ErrorCode, HoldfastError, withOutcome } from '../errors.js';
 import type { Tracing } from '../tracing.js';
 import { type Binding, Call, type CallSpec, type Carrier } from './call.js';
+import { ChangeOrder } from './change-order.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
 import type { Connection, ConnectionListener } from './connection.js';
 import { LeaderTracker } from './leader-tracker.js';
@@ -45,6 +46,7 @@ export interface LeaderPlan extends SearchTarget {
 }
 
 export class Leader implements ConnectionListener {
+  readonly changeOrder: ChangeOrder;
   readonly #context: ClientContext;
   readonly #plan: LeaderPlan;
   readonly #budget: RetryBudget;
@@ -62,6 +64,7 @@ export class Leader implements ConnectionListener {
 
   constructor(context: ClientContext, plan: LeaderPlan) {
     this.#context = context;
+    this.changeOrder = new ChangeOrder(context);
     this.#plan = plan;
     this.#budget = new RetryBudget(context.clock);
     this.#sessions = new SessionAttacher(context, (call) => this.#dispatch(call));

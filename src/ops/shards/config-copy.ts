@@ -47,11 +47,11 @@ function named(keys: readonly string[]): string[] {
 }
 
 /**
- * Resolves with the refusals. Changes for a detached shard get CONFLICT once it has rejoined,
- * because they could then undo later ones.
+ * Resolves with the refusals. Changes for a new cluster or a detached shard get CONFLICT once it
+ * has joined, because they could then undo later ones.
  */
 async function send({ link, map }: Shard, changes: readonly ConfigChange[]): Promise<unknown[]> {
-  const idPrefix = map.attached ? '' : DETACHED_REQUEST;
+  const idPrefix = map.attached && map.shards.length > 0 ? '' : DETACHED_REQUEST;
   const refusals: unknown[] = [];
   for (const [command, fields] of changes) {
     await link.change(command, fields as never, idPrefix).catch((error) => {

@@ -34,7 +34,7 @@ function isPaused({ machine: { shards, now }, command }: ReadContext): boolean {
   return false;
 }
 
-const REJOINED = 'this change was meant for a detached shard, which has rejoined meanwhile';
+const REJOINED = 'this change was meant for a shard that has been added or has rejoined meanwhile';
 const JOURNAL_FULL = 'too many changes have not reached every shard; see holdfast shard list';
 
 /** A token or a principal can always be revoked. Their number bounds these changes. */

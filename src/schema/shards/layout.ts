@@ -19,7 +19,7 @@ export const FEATURE_LEVEL_SYNC_V2 = 11;
 export const SHARDS_MAX = 64;
 export const PREFIXES_MAX = 256;
 export const PAUSE_MS_MAX = 60_000;
-/** A change of the configuration whose request id begins with this is only for a detached shard. */
+/** A change of the configuration whose request id begins with this fails at an attached shard. */
 export const DETACHED_REQUEST = 'holdfast-detached:';
 /** The name of shard 0, the original cluster. */
 export const MAIN = 'main';

@@ -144,3 +144,23 @@ t.test(
     t.ok(after.token > before.token, `${before.token}, then ${after.token}`);
   },
 );
+
+t.test('a stalled add changes nothing once another one has finished', async (t) => {
+  const world = loneShards();
+  const { main, a } = world;
+  main.node.change(Commands.RoleGrant, { subject: 'app', verbs: 'lock' });
+  const add = (set: ShardSet) => addShard(set, { ...NOW, name: 'a', at: [a.address] });
+  const stalled = operate(world, main, async (set) => {
+    const joiner = await set.reach([a.address]);
+    const change = joiner.link.change.bind(joiner.link);
+    set.reach = async () => joiner;
+    joiner.link.change = async (...request) => {
+      await withShards(set.operator, [[main.address]], add);
+      for (const { node } of [main, a]) node.change(Commands.RoleRemove, { subject: 'app' });
+      await change(...request);
+      throw new Error('the role is back');
+    };
+    return add(set).catch((error) => error.message);
+  });
+  t.match(await stalled, /has been added or has rejoined meanwhile/);
+});

@@ -201,3 +201,19 @@ t.test('a grant that the shard commands copy expires too', async (t) => {
   main.node.pass(FORGOTTEN_MS);
   t.equal(outcomeOf(main.node.root.call(sentTo(main, RoleGrant).at(-1)!)), 'DEADLINE_PASSED');
 });
+
+t.test('a revocation does not overtake a grant that was not awaited', async (t) => {
+  const { client, main, run, grant } = await connected();
+  await run(grant());
+  await run(Promise.all([grant(), client.auth.removeRole('app', WHO)]));
+  t.equal(outcomeOf(main.node.ask(Commands.RoleRemove, { subject: 'app' })), 'BAD_REQUEST role');
+});
+
+t.test('a grant that gets no answer does not keep a revocation from being sent', async (t) => {
+  const { client, main, run, grant } = await connected();
+  await run(grant());
+  const deliver = main.onRequest.bind(main);
+  main.onRequest = (request) => void (request.command === RoleGrant.number || deliver(request));
+  grant({ deadlineMs: 60_000 }).catch(() => undefined);
+  t.ok((await run(client.auth.removeRole('app', WHO))).revision);
+});
