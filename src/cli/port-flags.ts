@@ -35,7 +35,8 @@ export const PORT_FLAGS = {
     { placeholder: 'N', parse: parseThreads },
     'auto',
     `threads that read and write client connections, from 0 to ${IO_THREADS_MAX}; ` +
-      'auto starts two to four on a Linux machine with at least four cores',
+      'auto starts two to four on a Linux machine with at least four cores, ' +
+      'and one on a smaller one if the node has TLS',
   ),
   httpEngine: defaulted(
     'http-engine',

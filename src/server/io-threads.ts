@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import type { PortPolicy } from '../net/port-policy.js';
 import { loadDuplicate } from '../net/threads/descriptors.js';
-import { IoThreads } from '../net/threads/io-threads.js';
+import { IoThreads, type IoThreadsOptions } from '../net/threads/io-threads.js';
 import type { Logger } from '../observe/logger.js';
 import type { ServeOptions } from './serve-options.js';
 
@@ -13,6 +13,11 @@ const AUTO_THREADS_MIN = 2;
 const AUTO_THREADS_MAX = 4;
 /** So few connections cannot fill the main thread, and a hand-off would only add latency. */
 const AUTO_KEPT_CONNECTIONS = 32;
+/**
+ * Without free cores a thread only protects the heartbeats, so more connections stay. Reading or
+ * closing one with TLS takes up to 0.1 ms, so a round with all of them is shorter than a heartbeat.
+ */
+const TLS_KEPT_CONNECTIONS = 256;
 
 /** A number of I/O threads was given, and this installation cannot have any. */
 export class IoThreadsUnavailable extends Error {
@@ -24,14 +29,32 @@ export function autoThreadCount(cores: number): number {
   return free < AUTO_THREADS_MIN ? 0 : Math.min(free, AUTO_THREADS_MAX);
 }
 
+/**
+ * With `auto`, a node with TLS has a thread on any machine, which bounds the TLS sockets in one
+ * round of the main thread's event loop. Node.js completes a TLS write only at the end of a round,
+ * and holds later writes back until then. So while the main thread reads or closes thousands of
+ * sockets, each peer gets one heartbeat at most, and the followers elect another leader.
+ */
+function planThreads(
+  wanted: ServeOptions['ioThreads'],
+  cores: number,
+  hasTls: boolean,
+): Pick<IoThreadsOptions, 'count' | 'keptMax'> {
+  if (wanted !== 'auto') return { count: wanted, keptMax: 0 };
+  const count = autoThreadCount(cores);
+  if (count === 0 && hasTls) return { count: 1, keptMax: TLS_KEPT_CONNECTIONS };
+  return { count, keptMax: AUTO_KEPT_CONNECTIONS };
+}
+
 /** Null for a node without I/O threads. Rejects with IoThreadsUnavailable. */
 export async function openIoThreads(
   wanted: ServeOptions['ioThreads'],
   policy: PortPolicy,
   logger: Logger,
   onFailure: (reason: string) => void,
+  cores: number = availableParallelism(),
 ): Promise<IoThreads | null> {
-  const count = wanted === 'auto' ? autoThreadCount(availableParallelism()) : wanted;
+  const { count, keptMax } = planThreads(wanted, cores, policy.certificate !== null);
   if (count === 0) return null;
   const duplicate = await loadDuplicate();
   if (typeof duplicate === 'string') {
@@ -41,6 +64,5 @@ export async function openIoThreads(
     return null;
   }
   logger.info({ threads: count }, 'starting the I/O threads');
-  const keptMax = wanted === 'auto' ? AUTO_KEPT_CONNECTIONS : 0;
   return new IoThreads({ count, keptMax, duplicate, policy, onFailure });
 }

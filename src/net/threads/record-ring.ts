@@ -79,6 +79,12 @@ export class RecordRing {
     if (read !== null) Atomics.wait(this.cells, READ, read, ms);
   }
 
+  /** Reader: true if the largest record and its padding might not fit, so the writer may wait. */
+  get isCrowded(): boolean {
+    const used = (Atomics.load(this.cells, WRITTEN) - (this.cells[READ] as number)) | 0;
+    return used >= IO_RING_BYTES - 2 * sizeOf(RECORD_BYTES_MAX);
+  }
+
   /** Reader: handles the records that are there now, and returns their number. */
   drain(onRecord: OnRecord): number {
     const { cells, words } = this;

@@ -11,15 +11,13 @@ const readBuffer = Buffer.allocUnsafeSlow(RECORD_BYTES_MAX);
 /** A TLS socket writes later, and gets this long for its last bytes before it is destroyed. */
 const LAST_WRITE_MS_MAX = 250;
 
-function ignore(): void {
-  // 'close' follows every error.
-}
-
 export interface PumpHost {
   readonly reporter: Reporter;
   readonly backlogs: Int32Array;
   /** A pump's input did not fit the ring. */
   onQueued(): void;
+  /** Called after each step in the life of a socket. It may carry out orders. */
+  readonly onWork: () => void;
   onClose(slot: number): void;
 }
 
@@ -50,11 +48,13 @@ export class SocketPump {
       writable: true,
     };
     const onread = mayBeTls ? {} : { onread: { buffer: readBuffer, callback } };
-    this.socket = new Socket({ ...options, ...onread }).on('error', ignore);
+    // 'close' follows every error.
+    this.socket = new Socket({ ...options, ...onread }).on('error', host.onWork);
     this.socket.on('close', () => {
       this.isClosed = true;
       clearTimeout(this.destroyTimer);
       host.onClose(slot);
+      host.onWork();
     });
     if (!mayBeTls) this.socket.on('end', () => this.report(Report.Ended));
   }
@@ -66,6 +66,8 @@ export class SocketPump {
     socket.allowHalfOpen = true;
     socket.on('data', (chunk: Buffer) => this.onData(chunk, chunk.length));
     socket.on('end', () => this.report(Report.Ended));
+    if (this.isTls) socket.on('error', this.host.onWork);
+    this.host.onWork();
   }
 
   /** The bytes are borrowed for the call. */
@@ -126,6 +128,7 @@ export class SocketPump {
       this.updateReading();
       this.host.onQueued();
     }
+    this.host.onWork();
     return true;
   }
 
@@ -142,5 +145,6 @@ export class SocketPump {
   /** After the close the slot may be another connection's, so nothing is sent. */
   private report(report: number): void {
     if (!this.isClosed) this.host.reporter.send(report, this.slot);
+    this.host.onWork();
   }
 }

@@ -34,6 +34,11 @@ const host: PumpHost = {
     // The main thread may be waiting for room in the other ring.
     if (!isTakingOrders) reporter.waitForRoom(takeOrders);
   },
+  onWork(): void {
+    // A round in which thousands of sockets are read or closed outlasts an election timeout. The
+    // main thread must not wait for its end, because it sends no heartbeat over TLS meanwhile.
+    if (!isTakingOrders && orders.isCrowded) takeOrders();
+  },
   onClose(slot: number): void {
     pumps[slot] = null;
     reporter.send(Report.Closed, slot);

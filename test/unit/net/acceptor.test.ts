@@ -16,7 +16,9 @@ import { OPEN_POLICY, type PortPolicy } from '../../../src/net/port-policy.js';
 import { originOf } from '../../../src/net/socket-origin.js';
 import { TcpServer } from '../../../src/net/tcp-server.js';
 import { checkNodeCertificate, readTlsFiles } from '../../../src/net/tls/node-certificate.js';
+import type { Logger } from '../../../src/observe/logger.js';
 import { validFor } from '../../../src/ops/certificates/issue.js';
+import { openIoThreads } from '../../../src/server/io-threads.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { decodeReplies } from '../../../src/wire/client/reply-decoder.js';
 import { type Pem, TestCa, writePem } from '../../cluster/harness/tls.js';
@@ -262,4 +264,22 @@ t.test('a thread sends its last TLS writes before it stops', NEEDS_THREADS, asyn
   socket.destroy();
   await threads.close();
   t.equal(await received, 'last words');
+});
+
+t.test('by default few TLS sockets share the main thread with peers', NEEDS_THREADS, async (t) => {
+  const logger = { info: () => undefined } as unknown as Logger;
+  const open = (policy: PortPolicy, cores: number) =>
+    openIoThreads('auto', policy, logger, (reason) => t.fail(reason), cores);
+  t.equal(await open(OPEN_POLICY, 2), null, 'a small machine without TLS has no thread');
+  for (const [cores, kept] of [
+    [2, 256],
+    [4, 32],
+  ] as const) {
+    const threads = await open({ ...OPEN_POLICY, certificate }, cores);
+    t.teardown(() => threads?.close());
+    const { served, secure } = await listen(t, { certificate }, { threads, handshakeMs: 600_000 });
+    await Promise.all(Array.from({ length: kept + 20 }, () => secure()));
+    await waitFor('all handshakes', () => served.length === kept + 20);
+    t.equal(served.filter((socket) => socket instanceof tls.TLSSocket).length, kept);
+  }
 });
