@@ -16,7 +16,7 @@ const (
 var probeTime = time.Second
 
 type shardMap struct {
-	ClusterID string `json:"cluster_id"` // A released node does not send this.
+	ClusterID string `json:"cluster_id"` // An older node does not send this.
 	Attached  bool
 	Shards    []struct {
 		Name      string
@@ -24,13 +24,13 @@ type shardMap struct {
 	}
 }
 
-// clusters returns the ids of the node's cluster and of its shards.
+// clusters returns the ids of the node's shards and of its cluster.
 func (m *shardMap) clusters() (ids []string) {
-	if m.ClusterID != "" {
-		ids = append(ids, m.ClusterID)
-	}
 	for _, shard := range m.Shards {
 		ids = append(ids, shard.ClusterID)
+	}
+	if m.ClusterID != "" && indexOf(ids, m.ClusterID) < 0 {
+		ids = append(ids, m.ClusterID)
 	}
 	return ids
 }
@@ -59,6 +59,12 @@ func mapRequest(found *shardMap) *request {
 	return &request{method: "GET", path: "/v1/shards", expects: "shards", answer: found, shard: mainShard}
 }
 
+func checkRequest(found *shardMap) *request {
+	r := mapRequest(found)
+	r.isCheck = true
+	return r
+}
+
 // Shards returns the names of all shards. A call about a lock goes to the one that owns it.
 func (c *Client) Shards(ctx context.Context) ([]string, error) {
 	var found shardMap
@@ -71,7 +77,7 @@ func (c *Client) Shards(ctx context.Context) ([]string, error) {
 // checkCluster learns whether there are shards, and refuses endpoints that lead to two clusters.
 func (c *Client) checkCluster(ctx context.Context) (mismatch error) {
 	var found shardMap
-	first := mapRequest(&found)
+	first := checkRequest(&found)
 	if err := c.call(ctx, first); err != nil {
 		return err
 	}
@@ -79,9 +85,6 @@ func (c *Client) checkCluster(ctx context.Context) (mismatch error) {
 		c.shards = map[string]string{}
 	}
 	known, results, count := found.clusters(), make(chan error), 0
-	if len(known) > 0 {
-		c.clusters.Store(&known)
-	}
 	for _, endpoint := range c.route(mainShard).sound() {
 		if endpoint != first.endpoint && len(known) > 0 {
 			count++
@@ -98,7 +101,8 @@ func (c *Client) checkCluster(ctx context.Context) (mismatch error) {
 
 func (c *Client) probe(ctx context.Context, endpoint, first string, known []string) error {
 	var found shardMap
-	if c.send(ctx, endpoint, mapRequest(&found), probeTime) != nil || len(found.clusters()) == 0 {
+	// The attempt fails at another cluster, but it still reads that cluster's map.
+	if c.send(ctx, endpoint, checkRequest(&found), probeTime) == nil || len(found.clusters()) == 0 {
 		return nil
 	}
 	for _, id := range found.clusters() {

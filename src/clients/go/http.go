@@ -33,6 +33,7 @@ type request struct {
 	waitUntil     instant
 	once          bool // With once, no node is tried twice.
 	blocks        bool // The node answers only when the wait ends.
+	isCheck       bool // It asks a node for its cluster, so it may go to any node.
 	priority      priority
 	onFirstSend   func() // This runs once, after the wait for the first lane.
 	onFault       func(endpoint string, fault *Error)
@@ -54,7 +55,7 @@ type connections struct {
 	pool        pool
 	blocking    pool                     // Requests that block have a pool of their own, so that they leave a connection for a renewal.
 	names       sync.Map                 // The key is an endpoint, and the value its *hostName.
-	clusters    atomic.Pointer[[]string] // The first check has found these ids. It is nil without any.
+	clusters    atomic.Pointer[[]string] // These are the deployment's ids. It is nil without any.
 
 	mu       sync.Mutex
 	attempts map[*request]func() // Each function interrupts its attempt.
@@ -120,27 +121,15 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 	}
 	name, began := c.nameOf(r.endpoint), now()
 	conn := pool.take(r.endpoint, name, config)
-	var isSent atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
-	traced, isInQuestion := httptrace.WithClientTrace(ctx, trace), false
-	fault, err := exchange(traced, conn, token, r)
-	if errors.Is(err, errUnconfirmed) {
-		// If the checked connection ends, the request's own dial refuses those addresses again.
-		if err = c.checkNode(ctx, conn, token); err == nil {
-			fault, err = exchange(traced, conn, token, r)
-		} else {
-			isInQuestion = true
-		}
-	}
-	if isSent.Load() && r.method != http.MethodGet && (fault == nil || fault.refusal.Outcome != "none") {
-		r.isInDoubt = true
-	}
+	check := new(nodeCheck)
+	fault, err := c.exchangeChecked(ctx, conn, token, r, check)
+	isInQuestion := check.isInQuestion.Load()
 	address, _ := conn.address.Load().(string)
 	// A wait, or an attempt that the caller has ended at once, says nothing about the address.
 	if err == nil || ctx.Err() == nil || (!r.blocks && now()-began >= attemptTime/20) {
 		name.note(address, err != nil)
 	}
-	pool.give(conn, err == nil && r.stream == nil && c.closed.Err() == nil)
+	pool.give(conn, err == nil && check.hasPassed.Load() && r.stream == nil && c.closed.Err() == nil)
 	if err == nil {
 		c.answers.Add(1)
 		return fault
@@ -161,22 +150,23 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 	return fault
 }
 
-// checkNode connects to an address that DNS need not confirm. It fails unless the node is of the client's deployment.
-func (c *connections) checkNode(ctx context.Context, conn connection, token string) error {
-	var found shardMap
-	r := mapRequest(&found)
-	r.endpoint = conn.endpoint
-	fault, err := exchange(context.WithValue(ctx, checkingKey{}, true), conn, token, r)
-	if fault != nil {
-		return fmt.Errorf("it does not name its cluster: %s", fault.Message)
-	} else if err == nil && !found.isOf(*c.clusters.Load()) {
-		return errors.New("it is not known as a node of this client's cluster")
+// exchange returns a node's refusal, or else an error if there was no answer of a node.
+func exchange(
+	ctx context.Context, conn connection, token string, clusters []string, r *request,
+) (*Error, error) {
+	var isSent atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
+	fault, err := roundTrip(httptrace.WithClientTrace(ctx, trace), conn, token, clusters, r)
+	hasNoEffect := r.method == http.MethodGet || (fault != nil && fault.refusal.Outcome == "none")
+	if isSent.Load() && !hasNoEffect {
+		r.isInDoubt = true
 	}
-	return err
+	return fault, err
 }
 
-// exchange returns a node's refusal, or else an error if there was no answer of a node.
-func exchange(ctx context.Context, conn connection, token string, r *request) (*Error, error) {
+func roundTrip(
+	ctx context.Context, conn connection, token string, clusters []string, r *request,
+) (*Error, error) {
 	var body bytes.Buffer
 	if r.body != nil {
 		encoder := json.NewEncoder(&body)
@@ -185,7 +175,7 @@ func exchange(ctx context.Context, conn connection, token string, r *request) (*
 			return nil, err
 		}
 	}
-	sent, err := http.NewRequestWithContext(ctx, r.method, r.endpoint+r.path, &body)
+	sent, err := http.NewRequestWithContext(ctx, r.method, conn.endpoint+r.path, &body)
 	if err != nil {
 		return nil, err
 	}
@@ -193,6 +183,9 @@ func exchange(ctx context.Context, conn connection, token string, r *request) (*
 	sent.Header.Set("Content-Type", "application/json")
 	if token != "" {
 		sent.Header.Set("Authorization", "Bearer "+token)
+	}
+	if len(clusters) > 0 {
+		sent.Header.Set(clusterHeader, strings.Join(clusters, ","))
 	}
 	if r.secret != "" {
 		sent.Header.Set("Holdfast-Session-Secret", r.secret)

@@ -36,7 +36,7 @@ type lanes struct {
 
 type shardLanes struct {
 	busy   int
-	queues [laneless][]*turn
+	queues [laneless][]*queuedRequest
 	last   priority // This kind had the last turn.
 }
 
@@ -53,8 +53,8 @@ func (s *shardLanes) next() priority {
 	return laneless
 }
 
-// turn is a request's place in a queue for a lane.
-type turn struct {
+// queuedRequest is a request's place in a queue for a lane.
+type queuedRequest struct {
 	opened         chan struct{}
 	isOpen, isLeft bool
 }
@@ -63,7 +63,7 @@ func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
 
 // enter waits for a lane. If it returns true, the caller must leave the lane.
 func (l *lanes) enter(ctx, closed context.Context, shard string, p priority, deadline instant) bool {
-	own := &turn{opened: make(chan struct{})}
+	own := &queuedRequest{opened: make(chan struct{})}
 	l.mu.Lock()
 	s := l.byShard[shard]
 	if s == nil {

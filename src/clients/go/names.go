@@ -28,12 +28,6 @@ const (
 // Where no node can be checked, the answer of a slow lookup counts as confirmed for this long.
 var lateAnswerTime = 10 * time.Second
 
-// errUnconfirmed means that DNS has not confirmed the addresses, so the node must be checked first.
-var errUnconfirmed = errors.New("the connection on which it was checked has ended")
-
-// checkingKey marks the context of the request that checks a node.
-type checkingKey struct{}
-
 // hostName is what the client knows of the host of one endpoint.
 type hostName struct {
 	resolve  func(ctx context.Context, host string) ([]string, error)
@@ -100,17 +94,24 @@ func (n *hostName) dial(ctx context.Context, hostPort string) (net.Conn, string,
 
 // find returns the addresses in the order in which to try them.
 func (n *hostName) find(ctx context.Context, host string) ([]string, error) {
-	if net.ParseIP(host) != nil {
+	canCheck := n.canCheck()
+	check, _ := ctx.Value(nodeCheckKey{}).(*nodeCheck)
+	if canCheck && check == nil {
+		return nil, errUnchecked
+	} else if net.ParseIP(host) != nil {
 		return []string{host}, nil
 	}
-	canCheck := n.canCheck()
 	isConfirmed := n.confirm(ctx, host, canCheck)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.addresses) == 0 || (!isConfirmed && !canCheck) {
 		return nil, errors.New("the host name has no address")
-	} else if !isConfirmed && ctx.Value(checkingKey{}) == nil {
-		return nil, errUnconfirmed
+	} else if !isConfirmed && check.hasPassed.Load() {
+		// A proxy may close each connection after one answer. The call then gets a new one, and
+		// relies on its header, but only at an address that DNS confirms.
+		return nil, errUnchecked
+	} else if !isConfirmed {
+		check.isInQuestion.Store(true)
 	}
 	addresses := append([]string(nil), n.addresses...)
 	sort.SliceStable(addresses, func(a, b int) bool {

@@ -169,6 +169,23 @@ func TestAKeptAddressGetsARequestOnlyIfItIsShownToBeOurs(t *testing.T) {
 	}
 }
 
+func TestEveryNewConnectionIsChecked(t *testing.T) {
+	node, client := start(t)
+	client.learn([]string{"ours"})
+	call := func(check script) error {
+		node.scripts.Store("/v1/shards", check)
+		client.pool.dropIdle()
+		r := &request{method: "POST", path: "/v1/locks/a/acquire", shard: mainShard, once: true}
+		return client.call(context.Background(), r)
+	}
+	wantError(t, call(always(mapOf("theirs", true))), ErrUnavailable)
+	wantError(t, call(refuse("FORBIDDEN", "")), ErrForbidden)
+	if node.saw("/acquire") > 0 {
+		t.Error("a node that failed the check got the call")
+	}
+	wantError(t, call(always(mapOf("", true))), nil) // An older node names no cluster.
+}
+
 func TestWithoutAClusterIDAnAnswerThatCameLateIsUsed(t *testing.T) {
 	node, _ := start(t)
 	client, gate := connected(t, mapOf("", true), node), make(chan struct{})

@@ -215,21 +215,21 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 		t.Fatal("the wrong shard got a lane")
 	}
 	l.leave("other", false)
-	var turns [laneless]*turn
-	for p := range turns {
-		turns[p] = &turn{opened: make(chan struct{})}
-		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], turns[p])
+	var queued [laneless]*queuedRequest
+	for p := range queued {
+		queued[p] = &queuedRequest{opened: make(chan struct{})}
+		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], queued[p])
 	}
-	if l.leave("main", false); turns[ordinary].isOpen || !turns[urgent].isOpen {
+	if l.leave("main", false); queued[ordinary].isOpen || !queued[urgent].isOpen {
 		t.Fatal("the urgent request did not go first")
 	}
 	for count := 0; count < 100; count++ {
-		l.byShard["main"].queues[behind] = append(l.byShard["main"].queues[behind], &turn{opened: make(chan struct{})})
+		l.byShard["main"].queues[behind] = append(l.byShard["main"].queues[behind], &queuedRequest{opened: make(chan struct{})})
 	}
 	for count := 0; count < 3; count++ {
 		l.leave("main", false)
 	}
-	if !turns[ordinary].isOpen || !turns[mayWait].isOpen || !turns[behind].isOpen {
+	if !queued[ordinary].isOpen || !queued[mayWait].isOpen || !queued[behind].isOpen {
 		t.Fatal("the kinds did not take turns")
 	}
 	if l.leave("main", true); l.limit() != lanesLeast+1 {

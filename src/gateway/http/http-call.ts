@@ -6,6 +6,7 @@
  */
 import type { Credential } from '../../replica/connections/identity.js';
 import { HTTP_BODY_BYTES_MAX } from '../limits.js';
+import { HttpHeader } from './api/route.js';
 import type { RequestHead } from './request-head.js';
 
 export type Headers = readonly (readonly [string, string])[];
@@ -59,6 +60,8 @@ export class HttpCall {
   isEventSource = false;
   /** Set for a hop, which this shard answers itself. */
   routing: Routing | null = null;
+  /** The response's header Holdfast-Cluster, or '' for none. */
+  clusters = '';
   private isStreaming = false;
   private heldBody: Promise<Buffer | null> | null = null;
 
@@ -118,7 +121,7 @@ export class HttpCall {
       this.abort();
       return;
     }
-    this.port.respond(status, headers, body);
+    this.port.respond(status, this.withClusters(headers), body);
     this.isOver = true;
   }
 
@@ -132,7 +135,7 @@ export class HttpCall {
   beginStream(headers: Headers, onWritable: () => void): void {
     if (this.isOver) return;
     this.isStreaming = true;
-    this.port.beginStream(headers, onWritable);
+    this.port.beginStream(this.withClusters(headers), onWritable);
     this.port.closeOnHangUp();
   }
 
@@ -161,5 +164,9 @@ export class HttpCall {
     this.isOver = true;
     this.isGone = true;
     this.guard(this.onGone);
+  }
+
+  private withClusters(headers: Headers): Headers {
+    return this.clusters === '' ? headers : [...headers, [HttpHeader.Cluster, this.clusters]];
   }
 }

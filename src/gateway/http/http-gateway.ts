@@ -1,5 +1,5 @@
 /**
- * A node's HTTP gateway: checks a request's Host, Origin and credentials,
+ * A node's HTTP gateway: checks a request's Host, Origin, cluster and credentials,
  * finds its route and reads its body.
  *
  * The route's kind selects operation-routes.ts, stream-routes.ts or node-routes.ts. Every path is
@@ -30,9 +30,10 @@ import {
   readKnownMembers,
   type Values,
 } from './api/requests.js';
-import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
+import { HttpHeader, pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller } from './authentication.js';
 import { cancelMany } from './cancel-many.js';
+import { ClusterHeader, OTHER_CLUSTER } from './cluster-header.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
 import { isEventSource } from './event-source.js';
 import { FrameSocket } from './frame-socket.js';
@@ -102,6 +103,7 @@ const WEBSOCKET_ADVICE = 'ask for a WebSocket; a proxy must pass Upgrade and Con
 export class HttpGateway {
   private readonly server: HttpServer;
   private readonly origins: OriginPolicy;
+  private readonly clusters: ClusterHeader;
   private readonly authentication: Authentication;
   private readonly operations: OperationRoutes;
   private readonly streams: StreamRoutes;
@@ -114,6 +116,7 @@ export class HttpGateway {
   constructor(private readonly options: HttpGatewayOptions) {
     const nodeInfo = (): NodeInfo => this.nodeInfo();
     this.origins = new OriginPolicy(options.host, options.names);
+    this.clusters = new ClusterHeader(options.clusterId, options.shards);
     this.operations = new OperationRoutes(options, nodeInfo);
     this.authentication = new Authentication(options.replica, nodeInfo, (call) =>
       this.onCall(call),
@@ -199,6 +202,7 @@ export class HttpGateway {
     const caller = this.authentication.authenticate(call);
     if (caller === null) return;
     call.head.identity = caller.identity;
+    call.clusters = this.clusters.updateFor(call.head.clusters);
     if (path === WEBSOCKET_PATH) answerBad(call, this.nodeInfo(), 'upgrade', WEBSOCKET_ADVICE);
     else if (route === null) answerNoRoute(call, this.nodeInfo(), path, allowed);
     else if (isBroken) answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
@@ -232,7 +236,9 @@ export class HttpGateway {
       refusal = this.origins.originRefusal(origin, host);
     }
     if (refusal !== '') answerError(call, this.nodeInfo(), ErrorCode.Forbidden, refusal);
-    return refusal === '';
+    else if (this.clusters.accepts(call.head.clusters)) return true;
+    else answerBad(call, this.nodeInfo(), HttpHeader.Cluster, OTHER_CLUSTER);
+    return false;
   }
 
   private onPost(call: HttpCall, caller: HttpCaller, route: Route, subject: string): void {

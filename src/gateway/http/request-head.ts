@@ -38,6 +38,8 @@ export class RequestHead {
   hasTwoKeys = false;
   secret = '';
   deadline = '';
+  /** All Holdfast-Cluster headers, joined by commas. */
+  clusters = '';
   trace = '';
   lastEventId = '';
   websocketVersion = '';
@@ -93,6 +95,9 @@ export class RequestHead {
         break;
       case HttpHeader.Deadline:
         this.deadline ||= value;
+        break;
+      case HttpHeader.Cluster:
+        this.clusters += this.clusters === '' ? value : `,${value}`;
         break;
       case HttpHeader.Trace:
         this.trace ||= value;

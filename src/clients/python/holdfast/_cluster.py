@@ -5,9 +5,9 @@ from functools import partial
 
 from . import _clock
 from ._config import Endpoint
+from ._deployment import clusters_of
 from ._errors import BadRequest, HoldfastError, Json
-from ._http import Request
-from ._names import clusters_of
+from ._http import Request, check_request
 from ._once import Once
 from ._scope import Job, Scope, block
 from ._threads import start_thread
@@ -33,14 +33,13 @@ class Cluster:
         if self._is_checked:
             return
         transport = self._transport
-        first = block(transport.call(self._scope, Request("GET", "/v1/shards", "shards"), timeout))
+        first = block(transport.call(self._scope, check_request(), timeout))
         known, others = clusters_of(first.body), {}
-        transport.names.clusters = known
+        transport.deployment.learn(known)
 
         def probe(endpoint: Endpoint) -> None:
             with suppress(HoldfastError):
-                request = Request("GET", "/v1/shards", "shards")
-                reply = transport.connections.send(self._scope, endpoint, request, PROBE_S)
+                reply = transport.connections.send(self._scope, endpoint, check_request(), PROBE_S)
                 others[endpoint] = clusters_of(reply.body)
 
         unasked = [each for each in transport.routes["main"].sound() if each != first.endpoint]
@@ -51,7 +50,9 @@ class Cluster:
         for job in probes:
             block(job.join(self._scope, until))
         for endpoint, clusters in others.copy().items():
-            if clusters and not clusters & known:
+            if clusters and set(clusters).isdisjoint(known):
+                # The next check may choose the other cluster.
+                transport.connections.drop_idle()
                 ids = f"{first.endpoint} is of {min(known)}, and {endpoint} of {min(clusters)}"
                 raise BadRequest(f"the endpoints lead to two clusters: {ids}")
         self._is_sharded = [each["name"] for each in first.body["shards"]] not in ([], ["main"])

@@ -7,12 +7,14 @@ import ssl
 import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import NamedTuple
 from urllib.parse import urlencode
 
 from . import _clock, _plain_http
 from ._config import Config, Endpoint
+from ._deployment import CLUSTER_HEADER, OTHER_CLUSTER, Deployment, clusters_of
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
 from ._names import Address, Name, Names
@@ -52,6 +54,12 @@ class Request:
     """True if the node answers only when the wait ends."""
     is_in_doubt: bool = False
     """True if an attempt was sent whose result is unknown."""
+    is_check: bool = False
+    """True if it asks a node for its cluster, so that it may go to any node."""
+
+
+def check_request() -> Request:
+    return Request("GET", "/v1/shards", "shards", is_check=True)
 
 
 class Reply(NamedTuple):
@@ -70,6 +78,8 @@ class _Connection(HTTPConnection):
     """The address of the host that has accepted the connection."""
     is_in_question = False
     """True while neither DNS nor the node has shown that this address is our deployment's."""
+    is_checked = False
+    """True once it may carry calls."""
 
 
 class _Idle(NamedTuple):
@@ -80,9 +90,12 @@ class _Idle(NamedTuple):
 
 
 class Connections:
-    def __init__(self, config: Config, names: Names, size: Callable[[], int]) -> None:
+    def __init__(
+        self, config: Config, names: Names, deployment: Deployment, size: Callable[[], int]
+    ) -> None:
         """Idle connections are closed while the pool has more than `size` in all."""
         self._config, self._names, self._size = config, names, size
+        self._deployment = deployment
         self._busy: set[HTTPConnection] = set()
         self._idle: list[_Idle] = []
         self._lock = threading.RLock()
@@ -108,17 +121,17 @@ class Connections:
         is_kept, began, limit = False, _clock.now(), timeout
         try:
             self._busy.add(connection)
+            can_check = bool(self._deployment.ids)
+            connect = partial(_connect, scope, connection, name, tls, timeout, can_check)
             if connection.sock is None:
                 self._trim()
-                _connect(scope, connection, name, tls, timeout, bool(self._names.clusters))
-            if connection.is_in_question:
-                self._check_node(scope, connection, endpoint, token)
-            sock = connection.sock
+                connect()
+            if can_check and not connection.is_checked and not request.is_check:
+                connection.sock.settimeout(timeout)
+                self._check_node(scope, connection, endpoint, token, connect)
             limit += blocking_time(request, began)
-            sock.settimeout(limit)
-            with listening(lambda: shut_down(sock), scope.signals):
-                scope.check()
-                reply = _exchange(connection, endpoint, request, token)
+            connection.sock.settimeout(limit)
+            reply = self._ask(scope, connection, endpoint, request, token)
             self._answered_at = _clock.now()
             name.note(connection.address, False)
             if request.expects == STREAM and not reply.body:
@@ -152,18 +165,55 @@ class Connections:
             if not is_kept:
                 connection.close()
 
-    def _check_node(self, scope: Scope, connection: _Connection, to: Endpoint, token: str) -> None:
-        """Raise `ValueError` unless this very connection leads to the client's deployment."""
-        sock = connection.sock
+    def _ask(
+        self, scope: Scope, connection: _Connection, to: Endpoint, request: Request, token: str
+    ) -> Reply:
+        """Exchange a request for a reply, and note what that shows about the node's cluster."""
+        sock, deployment = connection.sock, self._deployment
+        clusters = "" if request.is_check else ",".join(deployment.ids)
         with listening(lambda: shut_down(sock), scope.signals):
             scope.check()
-            found = _exchange(connection, to, Request("GET", "/v1/shards", "shards"), token).body
-        if "error" in found:
-            raise ValueError(f"it does not name its cluster: {error_of(found['error'])}")
-        if not self._names.is_ours(found):
-            raise ValueError("it is not known as a node of this client's cluster")
+            reply = _exchange(connection, to, request, token, clusters)
+        error = reply.body.get("error")
+        if error and error.get("field") == CLUSTER_HEADER:
+            raise ValueError(OTHER_CLUSTER)
+        if clusters and CLUSTER_HEADER in reply.headers:
+            deployment.learn(reply.headers[CLUSTER_HEADER].split(","))
+        if request.is_check and not error:
+            connection.is_checked = self._accepts(connection, reply.body)
+        return reply
+
+    def _accepts(self, connection: _Connection, found: Json) -> bool:
+        deployment, ids = self._deployment, clusters_of(found)
+        if not ids or not deployment.ids:
+            # An older node names no cluster, so only DNS can vouch for it.
+            return not connection.is_in_question
+        is_ours = deployment.is_ours(found)
+        if is_ours and found.get("attached"):
+            deployment.learn(ids)
+        return is_ours
+
+    def _check_node(
+        self,
+        scope: Scope,
+        connection: _Connection,
+        to: Endpoint,
+        token: str,
+        connect: Callable[[], None],
+    ) -> None:
+        """Raise unless this connection leads to the client's deployment."""
+        error = self._ask(scope, connection, to, check_request(), token).body.get("error")
+        if error and connection.is_in_question:
+            raise ValueError(f"it does not name its cluster: {error_of(error)}")
+        if error:
+            raise error_of(error)
+        if not connection.is_checked:
+            raise ValueError(OTHER_CLUSTER)
         if connection.sock is None:
-            raise ValueError("it closed the connection after naming its cluster")
+            # A proxy may close each connection after one answer. The call's header still holds.
+            connect()
+            if connection.is_in_question:
+                raise ValueError("it closed the connection after naming its cluster")
         connection.is_in_question = False
 
     def _trim(self) -> None:
@@ -225,11 +275,13 @@ def blocking_time(request: Request, now: float) -> float:
 
 
 def _exchange(
-    connection: HTTPConnection, endpoint: Endpoint, request: Request, token: str
+    connection: HTTPConnection, endpoint: Endpoint, request: Request, token: str, clusters: str
 ) -> Reply:
     headers = {"Content-Type": _plain_http.JSON}
     if token:
         headers["Authorization"] = f"Bearer {token}"
+    if clusters:
+        headers[CLUSTER_HEADER] = clusters
     if request.secret:
         headers["Holdfast-Session-Secret"] = request.secret
     query = f"?{urlencode(request.query)}" if request.query else ""

@@ -3,8 +3,8 @@
 Every new connection looks its name up. If that fails or is slow, it uses the last good answer. A
 lookup has a thread of its own, so it outlives the attempt that started it and blocks no other.
 
-An address that DNS has not confirmed may be another cluster's by now. A connection to it carries
-no call until the node has shown that it belongs to the client's deployment.
+An address that DNS has not confirmed may be another cluster's by now. It is used only by a client
+that can check whether the node belongs to its deployment.
 """
 
 import ipaddress
@@ -13,7 +13,7 @@ from typing import Any
 
 from . import _clock
 from ._config import Endpoint
-from ._errors import Json, Unavailable
+from ._errors import Unavailable
 from ._scope import Job, Scope, block
 from ._threads import start_thread
 
@@ -102,21 +102,9 @@ class Name:
 class Names:
     def __init__(self) -> None:
         self._names: dict[Endpoint, Name] = {}
-        self.clusters: set[str] = set()
-        """The ids that the client's first check has found. Without any, no node can be checked."""
 
     def of(self, endpoint: Endpoint) -> Name:
         return self._names.get(endpoint) or self._names.setdefault(endpoint, Name(endpoint))
-
-    def is_ours(self, found: Json) -> bool:
-        """Judge a node by its shard map. A restored copy lists our shards too, but is detached."""
-        ids = clusters_of(found) if found.get("attached") else {found.get("cluster_id", "")}
-        return bool(ids & self.clusters)
-
-
-def clusters_of(found: Json) -> set[str]:
-    """Return the ids of the node's cluster and of its shards. A released node may name none."""
-    return {each["cluster_id"] for each in [found, *found["shards"]] if "cluster_id" in each}
 
 
 def _is_address(host: str) -> bool:

@@ -7,6 +7,7 @@ from functools import partial
 
 from . import _clock
 from ._config import Config, Endpoint, log
+from ._deployment import Deployment
 from ._errors import (
     HoldfastError,
     LockBusy,
@@ -42,8 +43,9 @@ class Transport:
         self.config = config
         self.lanes = lanes = Lanes()
         self.names = Names()
-        self.connections = Connections(config, self.names, lambda: lanes.limit + 1)
-        self._blocking = Connections(config, self.names, lambda: LANES_MOST)
+        self.deployment = Deployment()
+        self.connections = Connections(config, self.names, self.deployment, lambda: lanes.limit + 1)
+        self._blocking = Connections(config, self.names, self.deployment, lambda: LANES_MOST)
         """Requests that block have a pool of their own, so that they leave one for a renewal."""
         self.routes: dict[str, Route] = defaultdict(lambda: Route(config.endpoints))
         self.workers = Workers()

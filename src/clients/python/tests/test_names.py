@@ -132,6 +132,20 @@ class KeptAddresses(NameTest):
                 self.answer_map(answer)
                 self.assert_served_by(self.spare)
 
+    def test_an_address_that_dns_confirms_is_checked_but_need_name_no_cluster(self):
+        self.enterContext(mock.patch("holdfast._names.LOOKUP_SLOW_S", 120))
+        for own, node in (("theirs", self.spare), (None, self.node)):
+            with self.subTest(own):
+                self.connect(shard_map("ours"))
+                self.answer_map(shard_map(own))
+                self.assert_served_by(node)
+
+    def test_a_refused_check_at_such_an_address_is_the_error_of_the_call(self):
+        self.enterContext(mock.patch("holdfast._names.LOOKUP_SLOW_S", 120))
+        self.connect(shard_map("ours"))
+        self.answer_map(refusal("FORBIDDEN"))
+        self.assertRaises(holdfast.Forbidden, self.get_anew)
+
     def test_a_lookup_that_hangs_confirms_nothing(self):
         self.connect(shard_map("ours"))
         self.dns_is_up.clear()

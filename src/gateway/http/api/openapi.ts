@@ -60,6 +60,10 @@ function headersOf(route: Route): Schema[] {
     const trace = { type: 'string' };
     headers.push(header(HttpHeader.Trace, false, trace, 'W3C Trace Context.'));
   }
+  if (route.verb !== null) {
+    const text = 'Cluster ids, separated by commas. A node of another deployment refuses.';
+    headers.push(header(HttpHeader.Cluster, false, { type: 'string' }, text));
+  }
   return headers;
 }
 

@@ -47,6 +47,7 @@ export const HttpHeader = {
   Key: 'idempotency-key',
   Secret: 'holdfast-session-secret',
   Deadline: 'holdfast-deadline-ms',
+  Cluster: 'holdfast-cluster',
   Trace: 'traceparent',
 } as const;
 
