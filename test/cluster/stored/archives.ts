@@ -12,7 +12,7 @@ export interface Archive {
   /** The files are encrypted with the archive's file `key`. */
   readonly isEncrypted?: true;
   /**
-   * `data` and `backup` are of the shard main, and `data-s1` is of a second shard. That one was down
+   * `data` and `backup` are of the shard main, and `data-s1` of a second shard. That one was down
    * during the last changes of access, so they are still in main's journal.
    */
   readonly isShard?: true;

@@ -1,4 +1,4 @@
-/** The Python and Go clients refuse a cluster that has replaced theirs, but not a restored shard. */
+/** The Python and Go clients refuse a cluster that replaced theirs, but not a restored shard. */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import http from 'node:http';

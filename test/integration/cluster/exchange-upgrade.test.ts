@@ -23,7 +23,7 @@ const RULE = { verbs: ['lock' as const] };
 
 t.setTimeout(0);
 
-/** Sends a change as an HTTP caller must: the same request to the next node, until it is decided. */
+/** Sends a change as an HTTP caller must: the same request to the next node, until one decides. */
 async function post(shards: Sharded, shard: string, route: string, fields: object): Promise<void> {
   const headers = { authorization: `Bearer ${shards.token}`, 'content-type': 'application/json' };
   const body = JSON.stringify({ ...fields, ...WHY, request_id: crypto.randomUUID() });
