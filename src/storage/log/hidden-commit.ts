@@ -9,8 +9,12 @@
  * Invariant: a hidden commit only adds to what is visible. A later attempt may have overwritten the
  * pages of a failed commit, so whatever does not verify is left out, and is not damage.
  */
+import fs from 'node:fs';
+import path from 'node:path';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { PageFile } from '../scrub/page-file.js';
+import { syncDirectory } from '../sync-directory.js';
+import { dataFile, Environment } from './environment.js';
 import { RecordHeader } from './record.js';
 import { decodeState, type StateRecord } from './state-record.js';
 
@@ -65,4 +69,33 @@ export function hiddenState(stateDirectory: string, visible: StateRecord): State
   if (bytes === undefined) return null;
   const state = decodeState(bytes);
   return typeof state !== 'string' && isLater(state, visible) ? state : null;
+}
+
+function copyDirectoryOf(directory: string): string {
+  return path.join(directory, 'recovering');
+}
+
+/**
+ * Stores what a hidden commit had, in a closed environment. LMDB takes the pages of that commit for
+ * free ones, so a crash within a new commit could destroy them. The commit is therefore made in a
+ * copy, which then replaces the file.
+ */
+export function recommit(directory: string, write: (environment: Environment) => void): void {
+  const copy = copyDirectoryOf(directory);
+  fs.mkdirSync(copy);
+  fs.copyFileSync(dataFile(directory), dataFile(copy));
+  const environment = Environment.open(copy);
+  // The commit syncs the whole file.
+  environment.commit(() => write(environment));
+  environment.close();
+  fs.renameSync(dataFile(copy), dataFile(directory));
+  finishRecommit(directory);
+}
+
+/** Call it at each start. A killed `recommit` may have left a copy, or an unsynced rename. */
+export function finishRecommit(directory: string): void {
+  const copy = copyDirectoryOf(directory);
+  if (!fs.existsSync(copy)) return;
+  syncDirectory(directory);
+  fs.rmSync(copy, { recursive: true });
 }

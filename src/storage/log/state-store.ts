@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { assert } from '../../collections/assert.js';
 import { Environment, findDamage } from './environment.js';
-import { hiddenState } from './hidden-commit.js';
+import { finishRecommit, hiddenState, recommit } from './hidden-commit.js';
 import { corruptState, LogError, LogErrorCode } from './log-error.js';
 import { DISK_ID_BYTES, decodeState, encodeState, type StateRecord } from './state-record.js';
 
@@ -51,10 +51,12 @@ export class StateStore {
         `Give node ${nodeId} a folder of its own: ${directory} belongs to node ${state.nodeId}.`,
       );
     }
-    const store = new StateStore(environment, state);
+    finishRecommit(stateDirectory);
     const hidden = hiddenState(stateDirectory, state);
-    if (hidden !== null) store.save(hidden);
-    return store;
+    if (hidden === null) return new StateStore(environment, state);
+    environment.close();
+    recommit(stateDirectory, (copy) => copy.put(KEY, encodeState(hidden)));
+    return new StateStore(Environment.open(stateDirectory), hidden);
   }
 
   /**

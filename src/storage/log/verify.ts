@@ -12,7 +12,7 @@ import type { Run } from '../tail/frames.js';
 import { tailPath } from '../tail/tail-file.js';
 import { readWriteAheadTail, type TailOwner, WriteAheadTail } from '../tail/write-ahead-tail.js';
 import { Environment, findDamage } from './environment.js';
-import { hiddenRecords } from './hidden-commit.js';
+import { finishRecommit, hiddenRecords, recommit } from './hidden-commit.js';
 import { corruptLog } from './log-error.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from './record.js';
 import { listSegments, segmentDirectory } from './segment-files.js';
@@ -225,12 +225,16 @@ function recoverRecords(directory: string, tail: Run | null, verified: Verified)
   const hidden = hiddenRecords(segmentPath, verifier.last, lastCrc, verifier.keys);
   extend(verified, segmentPath, hidden);
   const lacking = [...framed, ...hidden];
-  if (lacking.length === 0) return;
-  const environment = Environment.open(segmentPath);
-  environment.commit(() => {
+  const write = (environment: Environment): void => {
     for (const [at, stored] of lacking.entries()) environment.put(next + at, stored);
-  });
-  environment.close();
+  };
+  finishRecommit(segmentPath);
+  if (hidden.length > 0) recommit(segmentPath, write);
+  else if (framed.length > 0) {
+    const environment = Environment.open(segmentPath);
+    environment.commit(() => write(environment));
+    environment.close();
+  }
 }
 
 /** The term at `index`, 0 when the log does not hold it. */

@@ -4,7 +4,7 @@ import path from 'node:path';
 import t from 'tap';
 import { unlockDirectory } from '../../../../src/storage/encryption/directory-keys.js';
 import { generateKeyFile, type MasterKeys } from '../../../../src/storage/encryption/master-key.js';
-import { dataFile } from '../../../../src/storage/log/environment.js';
+import { dataFile, Environment } from '../../../../src/storage/log/environment.js';
 import { LogError } from '../../../../src/storage/log/log-error.js';
 import { META } from '../../../../src/storage/log/meta-page.js';
 import { checkDirectory } from '../../../../src/storage/scrub/directory-check.js';
@@ -124,5 +124,26 @@ for (const part of ['state', SEGMENT]) {
     const redirect: Change = (bytes, newer, older) =>
       bytes.writeUInt8(bytes[older + META.mainRoot]!, newer + META.mainRoot);
     t.equal(outcomeOf(changed(original, part, redirect)), 'damage');
+  });
+}
+
+for (const part of ['state', SEGMENT]) {
+  t.test(`a crash while a hidden commit of ${part} is recovered loses nothing`, async (t) => {
+    const directory = changed(afterTerms(5), part, (bytes, newer) =>
+      bytes.writeUInt8(0, newer + META.transaction),
+    );
+    const { commit } = Environment.prototype;
+    // A commit that is cut short may have overwritten every page that LMDB takes to be free.
+    Environment.prototype.commit = function (this: Environment) {
+      this.close();
+      const bytes = fs.readFileSync(dataFile(this.directory));
+      const pageBytes = bytes.readUInt32LE(META.pageBytes);
+      const start = rootOf(bytes, bytes[META.transaction] === 0 ? 0 : pageBytes);
+      fs.writeFileSync(dataFile(this.directory), bytes.fill(0, start, start + pageBytes));
+      throw new Error('power cut');
+    };
+    t.throws(() => started(directory, null), /power cut/);
+    Environment.prototype.commit = commit;
+    t.equal(outcomeOf(changed(directory, part, () => undefined)), kept(5));
   });
 }
