@@ -85,7 +85,7 @@ func (s *session) withdrawAll(ctx context.Context, acquires []terms, then func(c
 	}
 	r := s.request("POST", "/v1/requests/cancel", "results", object{"request_ids": keys}, &answer)
 	r.query.Set("shard", s.shard)
-	// A released node does not have this route.
+	// An older node does not have this route.
 	isAnswered := len(keys) > 1 && s.client.call(ctx, r) == nil && len(answer.Results) == len(keys)
 	for at, t := range acquires {
 		if t := t; !isAnswered || answer.Results[at].Error != nil {

@@ -133,7 +133,7 @@ class Cleanup:
             request = ask("POST", "/v1/requests/cancel", "results", {"request_ids": keys})
             results: list[Json] = block(session.transport.call(scope, request)).body["results"]
             return results
-        except HoldfastError:  # A released node does not have this route.
+        except HoldfastError:  # An older node does not have this route.
             for asked in acquires:
                 self._cancel_alone(scope, asked)
             return []

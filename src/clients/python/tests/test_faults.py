@@ -138,7 +138,7 @@ class Faults(NodeTest):
         self.assertEqual(len(self.node.peers), 2)
 
     def test_a_watch_of_a_prefix_in_several_shards_is_merged(self):
-        answers = ["COMPACTED", "BAD_REQUEST"]  # The second is that of a released node.
+        answers = ["COMPACTED", "BAD_REQUEST"]  # The second is that of an older node.
 
         def unless_merged():
             is_merged = "merge=true" in self.node.requests[-1]
