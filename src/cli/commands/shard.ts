@@ -88,7 +88,7 @@ export const shardCommands: readonly CommandSpec[] = [
     scope: 'all',
     summary: 'change the addresses that the layout has for a shard',
     details:
-      'The layout follows the members by itself. Run this only if clients reach the shard at ' +
+      'The layout follows the members by itself. Run this if clients reach the shard at ' +
       'other addresses than its members advertise, for example through a load balancer.',
     arguments: [NAME],
     options: [

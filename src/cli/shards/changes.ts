@@ -128,7 +128,7 @@ export function rejoin(input: CommandInput): Promise<number> {
     async (all, askNode) => {
       const unixSeconds = Date.now() / MS_PER_S;
       const silent = [...all.faults.values()].some((fault) => isHoldfastError(fault, 'NO_QUORUM'));
-      if (silent) input.output.note('give --at for a restored shard that has new addresses');
+      if (silent) input.output.note('give --at for each shard that has new addresses');
       if (plan.graceMs !== undefined) {
         const usual = await rejoinShards(all, { unixSeconds, isDryRun: true });
         if (plan.graceMs < usual.graceMs) {

@@ -16,7 +16,7 @@ export async function demandLevel(set: ShardSet, { link }: Shard, level: number)
     const message = `shards need feature level ${level}; upgrade every node of`;
     if (poll === LEVEL_POLLS) {
       throw new HoldfastError(ErrorCode.UnsupportedVersion, {
-        message: `${message} ${link.addresses.join()}`,
+        message: `${message} ${link.addresses.join()}, and remove any --feature-level-max`,
       });
     }
     await set.sleep(LEVEL_POLL_MS);

@@ -13,7 +13,6 @@
  */
 import { assert } from '../../collections/assert.js';
 import { textBytes } from '../../collections/byte-text.js';
-import type { PeerRecord } from '../../core/locks/sync/records.js';
 import { isSyncV2, peerOf, syncOf } from '../../core/locks/sync/sync-state.js';
 import { FEATURE_LEVEL_SYNC_V2, type ShardRecord } from '../../schema/shards/layout.js';
 import type { Connection } from '../connections/connection.js';
@@ -42,34 +41,17 @@ export function ownKeyFor(state: ReadContext, clusterId: string): string | null 
 }
 
 /**
- * What a connection proves without a token. A `trusted` caller could run any command here. A `node`
- * has a node certificate, but not a member's. It may be of another shard, or have been removed.
+ * True for a caller that needs no token: any while authentication is off, and any node of the
+ * shared CA. That matters when step 3 is impossible, because the asker has moved. A node's
+ * connection that has sent a hello does not count, because it may carry a client's requests.
  */
-export type Standing = 'trusted' | 'node' | 'stranger';
-
-export function standingOf({ access }: ReadContext, connection: Connection): Standing {
-  const { isTls, isMember, nodeId = 0 } = connection.origin;
-  if (access.identities.isOpen) return 'trusted';
-  // A node's connection that has sent a hello may carry a client's requests.
-  if (!isTls || connection.hasHandshake) return 'stranger';
-  if (isMember) return 'trusted';
-  return nodeId === 0 ? 'stranger' : 'node';
+export function isTrusted({ access }: ReadContext, { origin, hasHandshake }: Connection): boolean {
+  return access.identities.isOpen || ((origin.nodeId ?? 0) > 0 && !hasHandshake);
 }
 
-export function rightOf(
-  state: ReadContext,
-  asker: ShardRecord,
-  token: string,
-  standing: Standing,
-): ExchangeRight {
-  if (standing === 'trusted') return 'announce';
+export function rightOf(state: ReadContext, asker: ShardRecord, token: string): ExchangeRight {
   const peer = peerOf(state.machine, asker);
-  const right = peer?.key === keyOf(state, token) ? rightOfToken(state, peer) : 'none';
-  // Step 3 above is impossible while only the asker can connect, but it must still get revocations.
-  return right === 'none' && standing === 'node' && peer?.contact === 'silent' ? 'read' : right;
-}
-
-function rightOfToken(state: ReadContext, peer: PeerRecord): ExchangeRight {
+  if (peer?.key !== keyOf(state, token)) return 'none';
   if ((peer.level ?? 0) >= FEATURE_LEVEL_SYNC_V2) return 'announce';
   // The token of a shard at level 10 is in its backups. It must not outlive that shard's upgrade
   // merely because this one has not been able to ask for the new key.

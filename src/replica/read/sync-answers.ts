@@ -30,7 +30,7 @@ import { SYNC_AGE_MS_MAX, SYNC_HEAD_START_MS, SYNC_PAGE_BYTES } from '../limits.
 import type { ReadContext } from './context.js';
 import { estimatedClockMs } from './node-report.js';
 import { configPage } from './shard-reads.js';
-import { ownKeyFor, rightOf, type Standing, standingOf } from './sync-access.js';
+import { isTrusted, ownKeyFor, rightOf } from './sync-access.js';
 import {
   decodeRequest,
   type ExchangeAnswer,
@@ -104,7 +104,7 @@ function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeConte
 export function answerOf(
   state: ReadContext,
   bytes: Uint8Array,
-  standing: Standing = 'stranger',
+  needsNoToken = false,
 ): ExchangeAnswer | number {
   const { machine, options } = state;
   const request = decodeRequest(bytes);
@@ -117,7 +117,7 @@ export function answerOf(
   const isCurrent = isServing(state) || ageMs <= SYNC_AGE_MS_MAX;
   const key = ownKeyFor(state, request.from);
   if (!isCurrent || key === null) return ErrorCode.NoQuorum;
-  const right = rightOf(state, asker, request.token, standing);
+  const right = needsNoToken ? 'announce' : rightOf(state, asker, request.token);
   // Within an entry, the journal may be ahead of the configuration.
   const isSteady = !state.applying.isInEntry;
   if (right === 'announce' && isSteady) takeAddresses(state, request);
@@ -127,7 +127,7 @@ export function answerOf(
 
 export function answerExchange(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
-  const answer = answerOf(state, query.syncText, standingOf(state, connection));
+  const answer = answerOf(state, query.syncText, isTrusted(state, connection));
   if (typeof answer === 'number') {
     const message = answer === ErrorCode.Unauthenticated ? SEND_HELLO_FIRST : null;
     replyRefusal(state, connection, correlation, answer, message);

@@ -295,6 +295,8 @@ const BUGS: readonly Plant[] = [
     file: START,
     find: 'if (!isNarrowing(write) || ',
     replace: 'if ((isNarrowing(write) && write.length < 0) || ',
+    // The assertion would end the node before the checker sees the grant.
+    also: [{ file: START, find: 'given.every(isNarrowing)', replace: 'given.length > 0' }],
   },
   {
     name: 'changes are taken only from main',

@@ -85,11 +85,11 @@ t.test('a token ends with the term of its leader, and the exchange goes on', asy
   t.strictSame([poseAs(s1, main, old), s1.accepts(made)], [[], true]);
 });
 
-t.test('only a caller that could run any command needs no token', async (t) => {
+t.test('with authentication, only a node certificate replaces the token', async (t) => {
   const { main, s1 } = linked();
-  const member = { isTls: true, isMember: true };
-  t.strictSame(poseAs(s1, main, '', member), ['reads', 'moves']);
-  t.strictSame(poseAs(s1, main, '', member, true), [], 'a forwarded client');
+  const node = { isTls: true, nodeId: 9 };
+  t.strictSame(poseAs(s1, main, '', node), ['reads', 'moves']);
+  t.strictSame(poseAs(s1, main, '', node, true), [], 'a forwarded client');
   t.strictSame(poseAs(s1, main, ROOT, { isTls: true, certificateName: 'root' }), []);
   const open = linked(2, () => undefined);
   t.strictSame(poseAs(open.s1, open.main, ''), ['reads', 'moves'], 'without authentication');
@@ -122,13 +122,10 @@ for (const level of [10, 11]) {
   });
 }
 
-t.test('a new leader that the other shard cannot reach says so, or uses TLS', async (t) => {
-  const { shards, main, s1 } = linked();
-  const node = { isTls: true, nodeId: 9 };
-  t.strictSame(poseAs(s1, main, '', node), [], 'a node that is no member needs the token');
+t.test('without TLS, a new leader that the other shard cannot reach says so', async (t) => {
+  const { shards, s1 } = linked();
   s1.address = 'unreachable:1';
   s1.restart();
   shards.pass();
   t.match(s1.replica.syncStatus().peers[0]?.fault, /cannot reach this shard/);
-  t.strictSame(poseAs(s1, main, '', node), ['reads'], 'unless its key cannot be learnt');
 });
