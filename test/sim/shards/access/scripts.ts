@@ -171,7 +171,9 @@ export class AccessScripts {
     await this.scene.until(3 * SPREAD_MS, () =>
       this.sites.every(({ cluster }) => {
         const status = cluster.serving()?.replica?.syncStatus();
-        return status?.peers.every((peer) => peer.has_position === status.position);
+        // A shard that is still starting keeps a change to itself, and tells the caller so.
+        if (status?.syncing !== true) return false;
+        return status.peers.every((peer) => peer.has_position === status.position);
       }),
     );
   }
