@@ -6,6 +6,7 @@
 import { Buckets, HOLD_BOUNDS_MS, LATENCY_BOUNDS_MS } from '../collections/buckets.js';
 import { US_PER_MS } from '../collections/units.js';
 import type { LockMachine } from '../core/locks/lock-machine.js';
+import type { Run } from '../core/locks/runs/run.js';
 import { LOG_APPENDS_MAX } from '../limits.js';
 import { CommandKind } from '../schema/commands.js';
 import { isLoggedCommand } from '../schema/define.js';
@@ -43,11 +44,25 @@ export class ReplicaMetrics {
   private readonly requestedUs = new Float64Array(LOG_APPENDS_MAX);
   private countedAppendId = 0;
 
-  /** Called for every operation. */
-  onApplied(kind: number, code: number): void {
+  /** Counts operations of one command that had the same outcome code. */
+  onApplied(kind: number, code: number, count = 1): void {
     const at = kind * NUMBERS_MAX + code;
-    this.outcomes[at] = (this.outcomes[at] as number) + 1;
-    this.inEntry[kind] = (this.inEntry[kind] as number) + 1;
+    this.outcomes[at] = (this.outcomes[at] as number) + count;
+    this.inEntry[kind] = (this.inEntry[kind] as number) + count;
+  }
+
+  /** Counts the operations and the events of a run; `events` has recorded them. */
+  onRun(run: Run, now: number, events: EventRing): void {
+    let releases = 0;
+    for (let row = 0; row < run.count; row += 1) {
+      if (run.isGrant(row)) continue;
+      releases += 1;
+      const token = run.tokens[row] as number;
+      if (token >= events.oldest) this.holds.observe(now - events.stampOf(token));
+    }
+    this.onApplied(CommandKind.Acquire, ErrorCode.Ok, run.count - releases);
+    this.onApplied(CommandKind.Release, ErrorCode.Ok, releases);
+    this.ended[LeaseEnd.Released] = (this.ended[LeaseEnd.Released] as number) + releases;
   }
 
   /** Ends an entry. `tookMs`: time since its batch was opened, -1 if another node proposed it. */

@@ -16,6 +16,7 @@ import { FreeSpace } from './base/free-space.js';
 import { knownMembers, membersInEntry, membersOfState } from './base/members.js';
 import { MembershipView, type NewestMembers } from './base/membership-view.js';
 import type { ReplicaOptions } from './base/options.js';
+import { RunCounts } from './base/run-counts.js';
 import { ClusterClock } from './batches/cluster-clock.js';
 import { Pacer } from './batches/pacer.js';
 import { type PendingBatch, PendingBatches } from './batches/pending.js';
@@ -58,6 +59,7 @@ export class ReplicaState {
   readonly work = new WorkMeter();
   readonly shrinker = new Shrinker();
   readonly counters = createCounters();
+  readonly runs: RunCounts;
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();
   readonly waitWatchers: WaitWatchers = new WaitWatchers(this);
@@ -129,6 +131,7 @@ export class ReplicaState {
 
   constructor(readonly options: ReplicaOptions) {
     const { logState } = options;
+    this.runs = new RunCounts(options.usesRuns ?? true);
     this.membershipView = new MembershipView(options);
     this.digestWork = new DigestWork(options.clock);
     const start = options.start ?? null;

@@ -134,13 +134,16 @@ const PLAIN_FIELDS: ReadonlyMap<number, readonly string[]> = new Map([
   [CommandKind.Release, ['kind', 'principal', 'request', 'session', 'lease']],
 ]);
 
-/** As the decoder would say it, so that the model judges the fast paths too. */
-function isFast(filled: Command, command: ModelCommand): boolean {
-  const allowed = PLAIN_FIELDS.get(command.kind) ?? [];
-  return (
-    Math.max(filled.ttlMs, filled.waitMs) < 2 ** 30 &&
-    Object.entries(command).every(([name, value]) => value === undefined || allowed.includes(name))
+/** As the decoders would say it, so that the model judges the fast path too. */
+function classify(target: Command, command: ModelCommand): void {
+  const { kind, request, session } = command;
+  const basic = PLAIN_FIELDS.get(kind) ?? [];
+  target.hasOptions = Object.entries(command).some(
+    ([name, value]) => value !== undefined && !basic.includes(name),
   );
+  const isInSession = request.kind === 'sequence' && session !== undefined;
+  const isBare = request.kind === 'none' && session === undefined;
+  target.isOrdinary = !target.hasOptions && (kind === CommandKind.Acquire ? isInSession : isBare);
 }
 
 /**
@@ -184,5 +187,5 @@ export function fillCommand(
     [target.secret0, target.secret1, target.secret2, target.secret3] = secret;
   }
   target.bytes = ranges.toBytes();
-  target.isFast = isFast(target, command);
+  classify(target, command);
 }

@@ -9,6 +9,7 @@ import type { MachineCounts } from '../../src/core/locks/machine-reader.js';
 import { Outcome } from '../../src/core/locks/outcome.js';
 import type { LockPage } from '../../src/core/locks/queries/lock-state.js';
 import type { OwnLeasePage } from '../../src/core/locks/queries/lookups.js';
+import { Run } from '../../src/core/locks/runs/run.js';
 import type { RestoreInputs } from '../../src/core/locks/snapshot/restored-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
@@ -25,6 +26,7 @@ import type {
   ModelStep,
 } from './model-types.js';
 import { checkUsage, comparableOptions } from './production-views.js';
+import { newestRow } from './run-row.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
 const encoder = new TextEncoder();
@@ -74,6 +76,10 @@ export class ProductionMachine {
    */
   stepsMax = Number.POSITIVE_INFINITY;
   repeats = 0;
+  /** False turns the fast path off; `inRuns` counts what it took. */
+  usesRuns = true;
+  readonly inRuns = { grants: 0, releases: 0 };
+  private readonly run = new Run();
 
   constructor(
     settings: Settings,
@@ -189,12 +195,22 @@ export class ProductionMachine {
       isNamed ? this.symbols.idOf(named) : null,
       secret === undefined ? null : (this.secrets.get(`session ${secret}`) ?? UNKNOWN),
     );
+    const isTried = this.usesRuns && this.command.isOrdinary;
+    if (isTried && this.machine.tryInRun(this.command, this.run)) return this.takeRow();
     while (!this.machine.apply(this.command, this.outcome)) {
       this.repeats += 1;
       this.resume();
     }
     this.learnLeases();
     return this.plainOutcome(this.outcome);
+  }
+
+  private takeRow(): ModelOutcome {
+    const { outcome, event } = newestRow(this.run, this.machine.now);
+    this.inRuns[this.run.isGrant(0) ? 'grants' : 'releases'] += 1;
+    this.run.count = 0;
+    Object.assign(this.machine.events.add(), event);
+    return this.plainOutcome(outcome);
   }
 
   /** Ends the entry that answered `outcomes`. */

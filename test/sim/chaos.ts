@@ -184,6 +184,7 @@ class ChaosRun {
       seen: new Map([
         ...verdicts.map(({ checker, seen }): [string, number] => [checker, seen]),
         ['snapshots', ledger.snapshots],
+        ['fast path', ledger.inRuns],
         ['members', this.members.changes],
       ]),
       snapshots: cluster.counts,

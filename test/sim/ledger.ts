@@ -1,14 +1,17 @@
 /**
  * Records what each node applied, and checks that all nodes agree across restarts on every entry,
  * outcome, event and digest (I5). Also checks that an applied entry is durable on a majority (I10).
+ * Some nodes have the fast path off, so this also compares the two paths.
  */
 import { crc32 } from 'node:zlib';
 import type { Command } from '../../src/core/locks/command.js';
+import type { LockEvent } from '../../src/core/locks/event.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
 import type { Outcome } from '../../src/core/locks/outcome.js';
 import { type Entry, EntryKind } from '../../src/core/raft/message.js';
 import type { EventOptions } from '../../src/schema/rows/lease-options.js';
 import { decodeMembers, type MemberRecord } from '../../src/wire/disk/membership-record.js';
+import { newestRow } from '../model/run-row.js';
 import { operationsOf } from './checkers/logged-operation.js';
 
 /** One committed event, as a watcher would be told of it. */
@@ -89,8 +92,9 @@ class Draft {
   completionSum = 0;
   stampMs = 0;
   outcomes: SeenOutcome[] = [];
-  /** Those that the replica has taken from the machine already. */
   events: SeenEvent[] = [];
+  /** How many of the events that the machine still holds are among them. */
+  copied = 0;
   completions: SeenCompletion[] = [];
 }
 
@@ -145,6 +149,8 @@ export class Ledger {
   readonly problems: string[] = [];
   /** Snapshots that a node went on from. */
   snapshots = 0;
+  /** Operations that took the fast path at the node that was the first to apply them. */
+  inRuns = 0;
   /** A leader made a change of members. */
   onConfig: (nodeId: number, config: Config) => void = () => undefined;
   /** A node was the first to apply an entry. */
@@ -237,22 +243,40 @@ export class Ledger {
 
   /** Listens to one life of a node's machine. */
   attach(nodeId: number, machine: LockMachine, entryAt: (index: number) => Entry | undefined) {
-    const { beginEntry, apply, endEntry } = machine;
+    const { beginEntry, apply, tryInRun, endEntry } = machine;
     const draft = new Draft();
     this.drafts.set(nodeId, draft);
+    const takeOutcome = (outcome: Outcome): void => {
+      draft.sum = mixOutcome(draft.sum, outcome);
+      if (machine.appliedIndex > this.entries.length) draft.outcomes.push(copyOutcome(outcome));
+    };
+    const takeEvents = (): void => {
+      for (; draft.copied < machine.events.count; draft.copied += 1) {
+        draft.events.push(copyEvent(machine, machine.events.at(draft.copied), draft.stampMs));
+      }
+    };
     machine.beginEntry = (index, stampMs, ...entropy): void => {
       draft.sum = mix(stampMs, entropy[0]);
       draft.completionSum = 0;
       draft.stampMs = stampMs;
       draft.outcomes = [];
       draft.events = [];
+      draft.copied = 0;
       draft.completions = [];
       beginEntry.call(machine, index, stampMs, ...entropy);
     };
     machine.apply = (command: Command, outcome: Outcome): boolean => {
       if (!apply.call(machine, command, outcome)) return false;
-      draft.sum = mixOutcome(draft.sum, outcome);
-      if (machine.appliedIndex > this.entries.length) draft.outcomes.push(copyOutcome(outcome));
+      takeOutcome(outcome);
+      return true;
+    };
+    machine.tryInRun = (command, run): boolean => {
+      if (!tryInRun.call(machine, command, run)) return false;
+      const { outcome, event } = newestRow(run, machine.now);
+      takeEvents();
+      draft.events.push(copyEvent(machine, event, draft.stampMs));
+      takeOutcome(outcome);
+      if (machine.appliedIndex > this.entries.length) this.inRuns += 1;
       return true;
     };
     const { completions } = machine;
@@ -267,12 +291,13 @@ export class Ledger {
     };
     const { drop } = machine.events;
     machine.events.drop = (): void => {
-      draft.events = draft.events.concat(copyEvents(machine, draft.stampMs));
+      takeEvents();
+      draft.copied = 0;
       drop.call(machine.events);
     };
     machine.endEntry = (): void => {
       endEntry.call(machine);
-      draft.events = draft.events.concat(copyEvents(machine, draft.stampMs));
+      takeEvents();
       this.onApplied(nodeId, machine, draft, entryAt(machine.appliedIndex));
     };
   }
@@ -367,22 +392,8 @@ export class Ledger {
   }
 }
 
-function copyEvents(machine: LockMachine, stampMs: number): SeenEvent[] {
-  const copies: SeenEvent[] = [];
-  for (let i = 0; i < machine.events.count; i += 1) {
-    const event = machine.events.at(i);
-    const { kind, revision, token, place, cause, options } = event;
-    const lock = text.decode(machine.eventName(event));
-    copies.push({
-      kind,
-      revision,
-      token,
-      place,
-      cause,
-      lock,
-      stampMs,
-      ...(options && { options }),
-    });
-  }
-  return copies;
+function copyEvent(machine: LockMachine, event: LockEvent, stampMs: number): SeenEvent {
+  const { kind, revision, token, place, cause, options } = event;
+  const lock = text.decode(machine.eventName(event));
+  return { kind, revision, token, place, cause, lock, stampMs, ...(options && { options }) };
 }

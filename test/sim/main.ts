@@ -2,6 +2,7 @@
  * `npm run sim -- --seeds N [--seed S]` or `--seeds A..B`: runs seeds in several processes and
  * continues after failures. --client selects the client simulation (client/run.ts), and
  * --primitives the same with all lock primitives. --shards runs several clusters (shards/run.ts).
+ * --paths compares the fast path with the general one (paths/run.ts).
  * --planted checks that planted bugs are caught.
  */
 import { fork } from 'node:child_process';
@@ -24,6 +25,8 @@ const REPORT_MS = 10_000;
 /** Seeds that a process gets at once, and below which one process does all. */
 const SHARE = 10;
 const ALONE_MAX = 20;
+/** With fewer, a sweep would say nothing about the fast path. */
+const IN_RUNS_PER_SEED_MIN = 5;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -31,6 +34,7 @@ const { values, positionals } = parseArgs({
     client: { type: 'boolean', default: false },
     primitives: { type: 'boolean', default: false },
     shards: { type: 'boolean', default: false },
+    paths: { type: 'boolean', default: false },
     planted: { type: 'boolean', default: false },
     record: { type: 'boolean', default: false },
     seeds: { type: 'string' },
@@ -41,7 +45,7 @@ const { values, positionals } = parseArgs({
 });
 
 const scenario =
-  (['shards', 'primitives', 'client'] as const).find((name) => values[name]) ?? 'cluster';
+  (['paths', 'shards', 'primitives', 'client'] as const).find((name) => values[name]) ?? 'cluster';
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -122,8 +126,11 @@ async function main(range: Range, jobs: number): Promise<void> {
     );
   };
   await (scenario === 'client' ? sweep() : withTightImage(sweep));
+  const inRuns = totals.seen['fast path'] ?? 0;
+  const isThin = !isAlone && inRuns < IN_RUNS_PER_SEED_MIN * range.count;
+  if (isThin) say(`FAILED: only ${inRuns} operations took the fast path`);
   report(totals, startedMs, isAlone ? 1 : jobs);
-  process.exitCode = totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
+  process.exitCode = !isThin && totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
 }
 
 /** Hunts the selected bugs of the cluster, then the client's. Resolves with the exit code. */

@@ -7,6 +7,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type ChaosResult, runChaos } from './chaos.js';
 import { runClientSeed, runPrimitivesSeed } from './client/run.js';
+import { runPathsSeed } from './paths/run.js';
 import { runShardsSeed } from './shards/run.js';
 import type { Scenario } from './sweep.js';
 
@@ -22,6 +23,11 @@ export async function openRunner(image: string): Promise<RunSeed> {
 /** All but the plain client simulation need the tight build in `image`. */
 export async function openScenario(name: string, image = ''): Promise<Scenario> {
   if (name === 'client') return { name, runSeed: runClientSeed };
+  if (name === 'paths') {
+    const url = pathToFileURL(path.join(image, 'test/sim/paths/run.js')).href;
+    const tight = (await import(url)) as { runPathsSeed: typeof runPathsSeed };
+    return { name, runSeed: (seed) => (seed % 2 === 0 ? tight.runPathsSeed : runPathsSeed)(seed) };
+  }
   if (name === 'shards') {
     const url = pathToFileURL(path.join(image, 'test/sim/shards/run.js')).href;
     const tight = (await import(url)) as { runShardsSeed: typeof runShardsSeed };

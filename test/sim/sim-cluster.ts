@@ -448,6 +448,7 @@ export class SimCluster {
       compaction: this.options.compaction ?? DEFAULT_POLICY,
       shrinking: this.options.shrinking,
       applyStepsMax: this.options.applyStepsMax ?? Number.POSITIVE_INFINITY,
+      usesRuns: node.nodeId % 3 !== 0,
       stateBytesMax: this.options.stateBytesMax,
       start,
       ...this.portsOf(node),

@@ -13,16 +13,8 @@ const TRACE_LINES = 60;
 /** What a sweep needs to know of one seed. */
 export type SeedResult = Pick<
   ChaosResult,
-  | 'seed'
-  | 'problems'
-  | 'operations'
-  | 'faults'
-  | 'faultCounts'
-  | 'seen'
-  | 'snapshots'
-  | 'digest'
-  | 'trace'
->;
+  'seed' | 'problems' | 'operations' | 'faults' | 'faultCounts' | 'seen' | 'digest' | 'trace'
+> & { readonly snapshots: Partial<ChaosResult['snapshots']> };
 
 /** One of the simulator's scenarios. */
 export interface Scenario {

@@ -3,7 +3,7 @@
  */
 import { Viewer } from '../../collections/viewer.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
-import type { LoggedCommands } from '../../schema/commands.js';
+import { CommandKind, type LoggedCommands } from '../../schema/commands.js';
 import {
   defineProperties,
   type FieldOf,
@@ -25,16 +25,21 @@ const NO_BYTES = new Uint8Array(0);
 const NO_FIELDS: readonly FieldLayout[] = [];
 const ALL_FIELDS = allFields(true);
 
+/** The name, TTL and wait of an acquire, or the lease of a release. It is -1 for other commands. */
+export function basicFieldsOf(kind: number): number {
+  if (kind === CommandKind.Acquire) return 3;
+  return kind === CommandKind.Release ? 1 : -1;
+}
+
 /**
  * The head of an operation. The properties of its fields come from the schema
  * (schema/flat-fields.ts).
  */
 class CommandRecord {
-  /**
-   * True for a release, and for an acquire with no fields but name, TTL and wait, and no number
-   * from 2^30 up. These may take the fast paths.
-   */
-  isFast = false;
+  /** True if the fast path may take it. wire/client/ordinary-operation.ts has the conditions. */
+  isOrdinary = false;
+  /** False for an acquire or a release that has only its basic fields, so no option needs a look. */
+  hasOptions = true;
   /** Keeps the decoder's DataView from one operation to the next. */
   readonly viewer = new Viewer();
   kind = 0;
@@ -113,7 +118,8 @@ class CommandRecord {
     this.fields = NO_FIELDS;
     this.filled = 0;
     this.fieldCount = 0;
-    this.isFast = false;
+    this.isOrdinary = false;
+    this.hasOptions = true;
     this.kind = 0;
     this.principal = 0;
     this.bytes = NO_BYTES;

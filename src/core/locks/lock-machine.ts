@@ -10,6 +10,7 @@
 
 import { assert } from '../../collections/assert.js';
 import type { ShrinkPass } from '../../collections/sparse-slots.js';
+import { CommandKind } from '../../schema/commands.js';
 import type { Settings } from '../../schema/settings.js';
 import type { Command } from './command.js';
 import { dispatch } from './commands/dispatch.js';
@@ -21,6 +22,8 @@ import { OUT_OF_STEPS } from './jobs.js';
 import { MachineReader } from './machine-reader.js';
 import { MachineState } from './machine-state.js';
 import type { Outcome } from './outcome.js';
+import type { Run } from './runs/run.js';
+import { tryGrant, tryRelease } from './runs/run-rules.js';
 import { type RestoreInputs, restoredState } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
@@ -141,6 +144,28 @@ export class LockMachine extends MachineReader {
     this.isInterrupted = false;
     state.isWindowChecked = false;
     if (!jobs.isIdle) jobs.run();
+    jobs.stepsLeft -= 1;
+    return true;
+  }
+
+  /**
+   * The fast path: applies an ordinary command and adds its row to `run`, in place of an outcome and
+   * an event. If it returns false, the caller empties the run and gives the command to `apply`.
+   */
+  tryInRun(command: Command, run: Run): boolean {
+    const { state } = this;
+    const { jobs, events } = state;
+    assert(jobs.isIdle && !this.isInterrupted, 'apply: the work before a run is finished');
+    assert(command.isOrdinary && !run.isFull, 'apply: a run with room takes ordinary commands');
+    if (run.count === 0) {
+      run.firstRevision = state.revision + 1;
+      run.firstPosition = events.position + 1;
+    }
+    const isAcquire = command.kind === CommandKind.Acquire;
+    if (!(isAcquire ? tryGrant(state, command, run) : tryRelease(state, command, run)))
+      return false;
+    run.count += 1;
+    events.position += 1;
     jobs.stepsLeft -= 1;
     return true;
   }

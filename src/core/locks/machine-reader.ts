@@ -156,11 +156,11 @@ export class MachineReader {
   }
 
   /**
-   * Writes the event's lock name to `target` at `at`, which must have NAME_BYTES_MAX bytes free.
+   * Writes the `name` of an event to `target` at `at`, which must have NAME_BYTES_MAX bytes free.
    * Returns its length, 0 if the event has no lock.
    */
-  copyName(event: LockEvent, target: DataView, at: number): number {
-    return event.name === 0 ? 0 : this.state.store.copyTo(event.name, target, at);
+  copyName(name: number, target: DataView, at: number): number {
+    return name === 0 ? 0 : this.state.store.copyTo(name, target, at);
   }
 
   /** A copy of the lock name an event is about. */

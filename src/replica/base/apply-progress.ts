@@ -1,4 +1,5 @@
 /** The position in an entry that takes several turns to apply, and the entries read from disk. */
+import { Run } from '../../core/locks/runs/run.js';
 import type { Entry } from '../../core/raft/message.js';
 import { EntryReader } from '../../wire/disk/entry.js';
 
@@ -6,6 +7,8 @@ export class ApplyProgress {
   /** The entry after `appliedIndex` while it is partly applied, else null. */
   entry: Entry | null = null;
   readonly reader = new EntryReader();
+  /** Empty, except while `applyRun` fills it. */
+  readonly run = new Run();
   /** Operations of `entry` that have their outcome. */
   position = 0;
   /** True if the reader is at an operation that has no outcome yet. */

@@ -9,6 +9,7 @@ import type { MemberRecord } from '../../wire/disk/membership-record.js';
 import type { Counters } from '../counters.js';
 import type { MembershipView, NewestMembers } from './membership-view.js';
 import type { ReplicaOptions } from './options.js';
+import type { RunCounts } from './run-counts.js';
 
 export interface BaseContext {
   readonly options: ReplicaOptions;
@@ -19,6 +20,7 @@ export interface BaseContext {
   readonly isShuttingDown: boolean;
   readonly membershipView: MembershipView;
   readonly counters: Counters;
+  readonly runs: RunCounts;
 }
 
 /** The newest members that this node knows of. */

@@ -53,6 +53,8 @@ export interface ReplicaOptions {
   readonly compaction?: CompactionPolicy;
   /** Steps after which a turn pauses an entry or an access review; no limit by default. */
   readonly applyStepsMax?: number;
+  /** False sends every operation down the general path. Tests compare the two paths with it. */
+  readonly usesRuns?: boolean;
   /** As leader, this node adds no lock state beyond this size. No bound by default. */
   readonly stateBytesMax?: number | undefined;
   /** When sparse tables shrink; DEFAULT_SHRINKING by default. */

@@ -59,11 +59,11 @@ export class InFlight {
     }
   }
 
-  /** Adds to the work of the operation that was counted last. */
-  addWork(cost: number): void {
-    const { counts } = this.entries.at(-1) as EntryTallies;
-    counts[Tally.Work] = (counts[Tally.Work] as number) + cost;
-    this.totals[Tally.Work] = this.count(Tally.Work) + cost;
+  /** Adds to one tally of the entry that was given to `add` last. */
+  addMore(tally: Tally, count: number): void {
+    const { counts } = this.entries[this.entries.length - 1] as EntryTallies;
+    counts[tally] = (counts[tally] as number) + count;
+    this.totals[tally] = this.count(tally) + count;
   }
 
   /** Forgets the entries up to `index`. */

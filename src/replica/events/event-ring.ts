@@ -7,8 +7,9 @@
 import { assert } from '../../collections/assert.js';
 import type { LockEvent } from '../../core/locks/event.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
+import type { Run } from '../../core/locks/runs/run.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
-import { EventKind } from '../../schema/events.js';
+import { EventKind, LeaseEnd } from '../../schema/events.js';
 import type { EventOptions } from '../../schema/rows/lease-options.js';
 import type { AuditedEvent } from '../../wire/client/audit.js';
 import { WATCH_EVENTS_KEPT, WATCH_EVENTS_LEAST, WATCH_NAME_BYTES_KEPT } from '../limits.js';
@@ -94,10 +95,33 @@ export class EventRing {
       this.indexes[slot] = appliedIndex;
       this.positions[slot] = event.position;
       if (event.options !== null) this.options.set(this.jumps.ordinalOf(this.next), event.options);
-      this.keepName(slot, machine, event);
+      this.keepName(slot, machine, event.name);
       this.next += 1;
     }
     if (this.next > this.oldest) this.forget();
+  }
+
+  /** Takes the events of a run, which has at least one. */
+  recordRun(machine: LockMachine, run: Run): void {
+    const { now, appliedIndex } = machine;
+    if (run.firstRevision !== this.next) this.begin(run.firstRevision);
+    const firstOrdinal = this.jumps.ordinalOf(this.next) | 0;
+    for (let row = 0; row < run.count; row += 1) {
+      if (this.capacity < this.eventsMax && this.isFull()) this.grow();
+      const slot = (firstOrdinal + row) & (this.capacity - 1);
+      const isGrant = run.isGrant(row);
+      this.kinds[slot] = isGrant ? EventKind.Granted : EventKind.Ended;
+      this.causes[slot] = isGrant ? 0 : LeaseEnd.Released;
+      this.principals[slot] = run.principals[row] as number;
+      this.tokens[slot] = run.tokens[row] as number;
+      this.places[slot] = 0;
+      this.stamps[slot] = now;
+      this.indexes[slot] = appliedIndex;
+      this.positions[slot] = run.firstPosition + row;
+      this.keepName(slot, machine, run.names[row] as number);
+      this.next += 1;
+    }
+    this.forget();
   }
 
   kindOf(revision: number): number {
@@ -195,13 +219,13 @@ export class EventRing {
   }
 
   /** Names are never split: where the longest would not fit, they begin at the start again. */
-  private keepName(slot: number, machine: LockMachine, event: LockEvent): void {
+  private keepName(slot: number, machine: LockMachine, name: number): void {
     const left = this.names.length - this.namesAt;
     if (left < NAME_BYTES_MAX) {
       this.namesEnd += left;
       this.namesAt = 0;
     }
-    const length = machine.copyName(event, this.namesView, this.namesAt);
+    const length = machine.copyName(name, this.namesView, this.namesAt);
     assert(length <= NAME_BYTES_MAX, 'events: a name fits the ring of names');
     this.nameStarts[slot] = this.namesEnd;
     this.nameLengths[slot] = length;

@@ -15,6 +15,8 @@ import { Tally } from '../connections/in-flight.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
 import { isBeyondShare } from './share.js';
 
+/** What an acquire of one lock adds, without its strings. */
+export const ACQUIRE_ROW_BYTES = ROW_BYTES.result + NAME_ROW_BYTES;
 /** The sizes of sessions and results are not tracked, so a tenant is charged for large ones. */
 const SESSION_BYTES = ROW_BYTES.session + METADATA_BYTES_MAX;
 const RESULT_UNIT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
@@ -41,8 +43,7 @@ export function bytesAddedBy({ machine, command }: QuotaContext): number {
     return SESSION_BYTES + ROW_BYTES.result;
   }
   if (command.kind !== CommandKind.Acquire) return 0;
-  let bytes = ROW_BYTES.result + command.requestBytes + NAME_ROW_BYTES + command.nameBytes;
-  if (command.isFast) return bytes;
+  let bytes = ACQUIRE_ROW_BYTES + command.requestBytes + command.nameBytes;
   for (let at = 1; at < command.nameCount; at += 1) {
     bytes += NAME_ROW_BYTES + command.nameBytesAt(at);
   }
@@ -112,7 +113,8 @@ function tryEnding(state: QuotaContext): boolean {
   return true;
 }
 
-function bytesOf({ machine, appliedIndex }: QuotaContext, account: Account): number {
+/** The memory that an account is charged for, including what is in flight. */
+export function bytesOf({ machine, appliedIndex }: QuotaContext, account: Account): number {
   const used = account.counts(machine.usage, appliedIndex);
   const results = (used.freeResults + used.sessionResults) * RESULT_UNIT_BYTES;
   const coming = account.inFlight.count(Tally.Bytes);

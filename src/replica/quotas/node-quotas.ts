@@ -69,22 +69,30 @@ export function refuseOverRate(
   isHighPriority: boolean,
   nowUs: number,
 ): boolean {
+  const excess = chargeRates(state, connection, isHighPriority, nowUs);
+  if (excess !== null) replyLimit(state, connection, correlation, excess);
+  return excess !== null;
+}
+
+/** Charges one request to each of the connection's buckets, or returns the rate that it exceeds. */
+export function chargeRates(
+  state: QuotaContext,
+  { accounts }: Connection,
+  isHighPriority: boolean,
+  nowUs: number,
+): Excess | null {
   const { buckets } = state.accounts;
-  const { accounts } = connection;
   // All buckets are asked before any is charged, so that a refused request costs nothing.
   for (let pass = 0; pass < 2; pass += 1) {
     for (const { quota, key, priorityKey } of accounts) {
       if (quota.rate === undefined) continue;
       const bucket = buckets.of(isHighPriority ? priorityKey : key, nowUs);
       const waitMs = bucket.waitMs(rateFor(quota.rate, isHighPriority), nowUs);
-      if (waitMs > 0) {
-        replyLimit(state, connection, correlation, { field: 'rate', key, retryAfterMs: waitMs });
-        return true;
-      }
+      if (waitMs > 0) return { field: 'rate', key, retryAfterMs: waitMs };
       bucket.balance -= pass;
     }
   }
-  return false;
+  return null;
 }
 
 /** Charges one request to the bucket of `key`. Returns 0, or the ms until the bucket covers it. */

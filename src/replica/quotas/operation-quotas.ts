@@ -127,8 +127,19 @@ function nameOf(command: Command, at: number): string {
   return byteText(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
 }
 
-function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
-  if (state.accounts.hasLockQuotas) return true;
+function hasLockQuota({ accounts, command }: QuotaContext): boolean {
+  for (let at = 0; at < command.nameCount; at += 1) {
+    const offset = command.nameOffsetAt(at);
+    if (accounts.lockQuotaOf(command.bytes, offset, command.nameBytesAt(at)) !== NO_QUOTA)
+      return true;
+  }
+  return false;
+}
+
+/** True if the acquire must be counted under its names, so that a quota can tell who will wait. */
+export function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
+  const { hasLockQuotas, hasWaitQuotas } = state.accounts;
+  if (hasLockQuotas && (hasWaitQuotas || hasLockQuota(state))) return true;
   for (let at = 0; at < accounts.length; at += 1) {
     if ((accounts[at] as Account).quota.waits !== undefined) return true;
   }
@@ -182,8 +193,8 @@ function findExcess(
     if (excess !== null) return excess;
   }
   const excess = overClusterBound(state, tallies);
-  const hasLockQuota = (tallies & ACQUIRES) !== 0 && state.accounts.hasLockQuotas;
-  return excess ?? (hasLockQuota ? overLockQuota(state, tallies, waiters) : null);
+  const isCounted = waiters.length > 0 && state.accounts.hasLockQuotas;
+  return excess ?? (isCounted ? overLockQuota(state, tallies, waiters) : null);
 }
 
 function overQuota(state: QuotaContext, account: Account, tallies: number): Excess | null {
@@ -208,11 +219,11 @@ function freeResults({ machine, accounts }: QuotaContext): number {
   return machine.usage.freeResults + accounts.inFlight.count(Tally.FreeResults);
 }
 
-function sessionResults({ machine, accounts }: QuotaContext): number {
+export function sessionResults({ machine, accounts }: QuotaContext): number {
   return machine.usage.sessionResults + accounts.inFlight.count(Tally.SessionResults);
 }
 
-function sessionResultsMax({ machine }: QuotaContext): number {
+export function sessionResultsMax({ machine }: QuotaContext): number {
   return machine.access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
 }
 

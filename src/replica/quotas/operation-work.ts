@@ -60,7 +60,7 @@ export function tallyWork(state: QuotaContext, accounts: readonly Account[]): vo
     assert(!account.inFlight.isEmpty, 'an operation is tallied before its work');
     const visits = maySearch ? visitsOf(state, account) : 0;
     const cost = priceOf(kind, { names, bytes, events, visits });
-    if (cost > 1) account.inFlight.addWork(Math.round(cost));
+    if (cost > 1) account.inFlight.addMore(Tally.Work, Math.round(cost));
   }
 }
 

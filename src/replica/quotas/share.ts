@@ -7,3 +7,8 @@ const SHARE_OF_FREE = 3;
 export function isBeyondShare(own: number, total: number, capacity: number): boolean {
   return own > 0 && own >= SHARE_OF_FREE * (capacity - total);
 }
+
+/** How much of what is `free` a tenant that has `own` can take before it is beyond its share. */
+export function roomInShare(own: number, free: number): number {
+  return (SHARE_OF_FREE * free - own) / (SHARE_OF_FREE + 1);
+}

@@ -8,6 +8,7 @@ import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { Outcome } from '../../core/locks/outcome.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import { decodeOperation } from '../../wire/client/operation.js';
+import { decodeOrdinary } from '../../wire/client/ordinary-operation.js';
 import { EntryReader } from '../../wire/disk/entry.js';
 
 /** Begins the entry at `index`, and positions `reader` before its first operation. */
@@ -33,13 +34,21 @@ export function beginEntry(
 }
 
 /** Decodes the reader's current operation into `command`, principal included. */
-export function decodeLogged(reader: EntryReader, data: Uint8Array, command: Command): void {
-  const fault = decodeOperation(data, reader.start, reader.end, command);
+export function decodeLogged(
+  reader: EntryReader,
+  data: Uint8Array,
+  command: Command,
+  mayBeOrdinary = true,
+): void {
+  const { start, end } = reader;
+  const isOrdinary = mayBeOrdinary && decodeOrdinary(data, start, end, command) === end;
+  const fault = isOrdinary ? 0 : decodeOperation(data, start, end, command);
   assert(fault === 0, 'apply: what was admitted decodes alike on every node');
   assert(reader.version <= OPERATION_VERSION, 'I11: this build knows the operation');
   command.principal = reader.principal;
 }
 
+/** It takes the general path, so a replay's digest also checks what a node has applied in runs. */
 export class Replayer {
   private readonly reader = new EntryReader();
   private readonly command = new Command();

@@ -1,6 +1,7 @@
 /**
  * Admits a request to the open batch, routes it as a read, or rejects it. Its bytes are validated
  * in place and copied once; that copy is both the log value and the replication payload.
+ * This is the general path, and admit-run.ts is the fast one.
  */
 
 import { US_PER_MS } from '../../collections/units.js';
@@ -30,6 +31,7 @@ import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
 import { SEND_HELLO_FIRST } from '../read/sync-answers.js';
+import { admitRun } from './admit-run.js';
 import { makeRoomForToken } from './expired-tokens.js';
 import { beatIfBusy } from './heartbeats.js';
 import { chargeThrottle, isOverThrottle, isShed } from './overload.js';
@@ -56,7 +58,8 @@ export function admitFrame(
   followAccess(state);
   reviewConnection(state, connection);
   if (frame.open(bytes, start, end) === 0) {
-    while (frame.next()) {
+    while (frame.next(state.runs.isOn ? state.command : null)) {
+      if (frame.isOrdinary && !admitRun(state, connection, nowUs)) break;
       connection.unanswered += 1;
       admitRequest(state, connection, bytes, nowUs);
     }
@@ -100,8 +103,8 @@ function admitOperation(
   nowUs: number,
 ): void {
   const { frame, command } = state;
-  const { correlation } = frame;
-  const fault = decodeOperation(bytes, frame.operationStart, frame.operationEnd, command);
+  const { correlation, operationStart: start, operationEnd: end } = frame;
+  const fault = frame.isOrdinary ? 0 : decodeOperation(bytes, start, end, command);
   if (fault !== 0) {
     replyFault(state, connection, bytes, fault);
     return;
@@ -113,7 +116,7 @@ function admitOperation(
   }
   const row = commandRow(command.kind) as CommandRow;
   if (!isAllowed(state, connection, correlation, row)) return;
-  if (!command.isFast && refuseAboveLevel(state, connection, correlation, row)) return;
+  if (command.hasOptions && refuseAboveLevel(state, connection, correlation, row)) return;
   const { writer, open } = state;
   const isHigh = row.priority === 'high';
   const hasAccounts = connection.accounts.length > 0;
@@ -134,13 +137,7 @@ function admitOperation(
   if (isThrottled) chargeThrottle(state, connection, row, nowUs);
   if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);
   if (row.isAdmin) addSender(state, connection, row);
-  writer.addOperation(
-    connection.principal,
-    OPERATION_VERSION,
-    bytes,
-    frame.operationStart,
-    frame.operationEnd,
-  );
+  writer.addOperation(connection.principal, OPERATION_VERSION, bytes, start, end);
   open.add(connection, correlation, nowUs + frame.deadlineMs * US_PER_MS);
   closeIfFull(state);
 }
@@ -202,7 +199,7 @@ function isAllowed(
     replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, text, -1, field, reason);
     return false;
   }
-  if (!command.isFast && !hasPrintableOwner(command)) {
+  if (!hasPrintableOwner(command)) {
     const message = 'owner must be UTF-8 without control characters';
     replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, message, -1, 'owner');
     return false;

@@ -35,6 +35,7 @@ import {
 } from '../limits.js';
 import { RETRY_LIMIT_MS } from '../quotas/node-quotas.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
+import { applyRun, takeEvents } from './apply-run.js';
 import type { ApplyContext } from './context.js';
 
 /** Far more steps than fit into APPLY_US_MAX. */
@@ -132,7 +133,9 @@ function applySlice(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   passOn(state);
   if (!isResumed) return false;
   while (machine.isReady) {
-    if (!applying.hasOperation && !applying.reader.next()) return machine.resume();
+    if (applying.hasOperation) decodeLogged(applying.reader, entry.data, state.command, false);
+    else if (!applying.reader.hasNext) return machine.resume();
+    else if (!applyRun(state, entry.data, callers)) continue;
     applying.hasOperation = !applyOperation(state, entry, callers, applying.position);
     if (!applying.hasOperation) applying.position += 1;
     passOn(state);
@@ -162,22 +165,14 @@ function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   counters.applied_operations += applying.position;
 }
 
-function takeEvents({ machine, events, meters }: ApplyContext): void {
-  events.record(machine);
-  meters.onEvents(machine, events);
-  machine.events.drop();
-}
-
-/** Returns false if the machine paused before the operation had its outcome. */
+/** Applies `state.command` on the general path. False if the machine paused before it had its outcome. */
 function applyOperation(
   state: ApplyContext,
   entry: Entry,
   callers: PendingBatch | null,
   position: number,
 ): boolean {
-  const { machine, applying, command, outcome } = state;
-  decodeLogged(applying.reader, entry.data, command);
-  if (state.work.isOn && !applying.hasOperation) state.work.begin(state, command);
+  const { machine, command, outcome } = state;
   if (!machine.apply(command, outcome)) return false;
   state.meters.onApplied(command.kind, outcome.code);
   if (outcome.replay) state.counters.duplicates += 1;

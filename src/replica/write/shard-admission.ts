@@ -22,7 +22,7 @@ import type { ReadContext } from '../read/context.js';
 const PAUSED = 'new acquires of this lock are paused, so that it can move to another shard';
 
 /** The pause waits for the holders of paused locks, so it must let them finish their work. */
-function isPaused({ machine: { shards, now }, command }: ReadContext): boolean {
+export function isPaused({ machine: { shards, now }, command }: ReadContext): boolean {
   if (now >= shards.pausedUntil) return false;
   const hasPause = (offset: number, length: number): boolean =>
     now < shards.cellOf(Cell.PausedUntil, command.bytes, offset, length);

@@ -3,6 +3,7 @@
  * node writes an array32 header, so that it can fill in the count afterwards; readers accept any
  * width.
  */
+import type { Command } from '../../core/locks/command.js';
 import {
   CORRELATION_MAX,
   FRAME_BYTES_MAX,
@@ -24,6 +25,7 @@ import {
   unsignedAt,
 } from '../msgpack/reader.js';
 import { putU32 } from '../msgpack/writer.js';
+import { decodeOrdinary, NOT_ORDINARY } from './ordinary-operation.js';
 
 export const FRAME_VERSION = 1;
 /** The only shard. */
@@ -111,6 +113,8 @@ export class FrameReader {
   /** Range of the operation's own MessagePack array. */
   operationStart = 0;
   operationEnd = 0;
+  /** True if next() has decoded the operation into the command that it was given. */
+  isOrdinary = false;
   /**
    * After next() returned false: 0 at the end of a valid frame, else the error code to send
    * (correlation 0) before closing the connection.
@@ -138,20 +142,23 @@ export class FrameReader {
     return 0;
   }
 
-  /** Moves to the next request. False at the end, or at a broken item: see `fault`. */
-  next(): boolean {
+  /**
+   * Moves to the next request. False at the end, or at a broken item: see `fault`. Given a command,
+   * it decodes an ordinary operation into that, instead of only finding its end.
+   */
+  next(command: Command | null = null): boolean {
     if (this.fault !== 0) return false;
     if (this.remaining === 0) {
       if (this.position !== this.end) this.fault = ErrorCode.BadRequest;
       return false;
     }
     this.remaining -= 1;
-    if (this.readItem()) return true;
+    if (this.readItem(command)) return true;
     this.fault = ErrorCode.BadRequest;
     return false;
   }
 
-  private readItem(): boolean {
+  private readItem(command: Command | null): boolean {
     const bytes = this.bytes;
     const end = this.end;
     let at = this.position;
@@ -163,14 +170,16 @@ export class FrameReader {
     const deadlineMs = unsignedAt(bytes, at, end);
     if (deadlineMs < NIL) return false;
     at += integerBytes(bytes[at]!);
-    const next = skipAt(bytes, at, end, NESTING_DEPTH_MAX);
+    let next = command === null ? NOT_ORDINARY : decodeOrdinary(bytes, at, end, command);
+    this.isOrdinary = next !== NOT_ORDINARY;
+    if (!this.isOrdinary) next = skipAt(bytes, at, end, NESTING_DEPTH_MAX);
     if (next < 0) return false;
     this.correlation = correlation;
     this.deadlineMs = deadlineMs < 0 ? REQUEST_DEADLINE_DEFAULT_MS : deadlineMs;
     if (deadlineMs > REQUEST_DEADLINE_MAX_MS) this.deadlineMs = REQUEST_DEADLINE_MAX_MS;
     this.operationStart = at;
     this.operationEnd = next;
-    this.command = commandAt(bytes, at, next);
+    this.command = this.isOrdinary ? bytes[at + 1]! : commandAt(bytes, at, next);
     this.position = next;
     return true;
   }

@@ -4,12 +4,9 @@
  * The same code runs at admission and at apply, and it consults no state, so an operation that was
  * admitted decodes alike on every node.
  */
-import type { Command } from '../../core/locks/command.js';
-import {
-  ACKNOWLEDGED_SINGLES_MAX,
-  OPERATION_BYTES_MAX,
-  REQUEST_ID_BYTES_MAX,
-} from '../../limits.js';
+import { basicFieldsOf, type Command } from '../../core/locks/command.js';
+import { OPERATION_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
+import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { Fault, faultOf } from '../../schema/faults.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
@@ -18,7 +15,6 @@ import { layoutOf } from '../../schema/layouts.js';
 import {
   arrayAt,
   arrayHeaderBytes,
-  INVALID,
   idAt,
   integerBytes,
   NIL,
@@ -27,19 +23,18 @@ import {
   unsignedAt,
   wordAt,
 } from '../msgpack/reader.js';
-import { decodeFastFields } from './fast-operation.js';
+import { decodeAcknowledged, FAULT_ACKNOWLEDGED } from './acknowledged.js';
 import { checkFields, decodeFields } from './field-decoder.js';
 
 const HEAD_FIELDS = HEAD_ROWS.length;
+const ACQUIRE_FIELDS_KNOWN_TO_ALL = 12;
 const FAULT_REQUEST = faultOf('request');
 const FAULT_SESSION = faultOf('session');
-const FAULT_ACKNOWLEDGED = faultOf('acknowledged');
 const FAULT_TRACE = faultOf('trace');
 
 /**
  * Decodes the operation at `start` … `end` into `command`, whose ranges then point into `bytes`.
  * The caller sets the principal afterwards. After a fault the command must not be used.
- * Only tests turn `mayBeFast` off, to compare the two ways of reading the fields.
  *
  * @returns Fault.None, or a fault for faultCode and faultField
  */
@@ -48,7 +43,6 @@ export function decodeOperation(
   start: number,
   end: number,
   command: Command,
-  mayBeFast = true,
 ): number {
   command.reset();
   command.bytes = bytes;
@@ -65,11 +59,10 @@ export function decodeOperation(
   command.fieldCount = fieldCount;
   at = decodeHead(bytes, at + integerBytes(bytes[at]!), end, count, command);
   if (at < 0) return -at;
-  command.isFast = mayBeFast && decodeFastFields(bytes, at, end, command);
-  if (command.isFast) return checkHead(layout.row, command);
   at = decodeFields(bytes, at, end, fieldCount, layout, command);
   if (at < 0) return -at;
   if (at !== end) return Fault.Operation;
+  command.hasOptions = hasOptions(command);
   if (command.prefixOffset >= 0 && command.nameOffset < 0) command.isPrefix = true;
   const fault = checkHead(layout.row, command) || checkFields(layout, fieldCount, command);
   if (command.isPrefix) {
@@ -77,6 +70,13 @@ export function decodeOperation(
     command.nameBytes = command.prefixBytes;
   }
   return fault === Fault.None && hasZeroSecret(command) ? faultOf('secret') : fault;
+}
+
+/** Older clients write a nil for each option that they know. A later nil needs a feature level. */
+function hasOptions({ kind, fieldCount, filled }: Command): boolean {
+  const basic = basicFieldsOf(kind);
+  if (kind !== CommandKind.Acquire) return fieldCount > basic;
+  return fieldCount > ACQUIRE_FIELDS_KNOWN_TO_ALL || filled >>> basic !== 0;
 }
 
 /** A secret is 128 random bits, so all zeros is a mistake. */
@@ -151,33 +151,4 @@ function decodeRequest(bytes: Uint8Array, at: number, end: number, command: Comm
   command.requestOffset = at + rangeHeaderBytes(bytes[at]!);
   command.requestBytes = length;
   return command.requestOffset + length;
-}
-
-/** nil, a cumulative ack, or [cumulative ack, sequence, ...] with sequences above that ack. */
-function decodeAcknowledged(
-  bytes: Uint8Array,
-  from: number,
-  end: number,
-  command: Command,
-): number {
-  const cumulative = unsignedAt(bytes, from, end);
-  if (cumulative !== INVALID) {
-    command.cumulativeAck = cumulative;
-    return from + integerBytes(bytes[from]!);
-  }
-  const count = arrayAt(bytes, from, end);
-  if (count < 1 || count > 1 + ACKNOWLEDGED_SINGLES_MAX) return -FAULT_ACKNOWLEDGED;
-  let at = from + arrayHeaderBytes(bytes[from]!);
-  const ack = unsignedAt(bytes, at, end);
-  if (ack < 0) return -FAULT_ACKNOWLEDGED;
-  command.cumulativeAck = ack;
-  at += integerBytes(bytes[at]!);
-  for (let single = 0; single < count - 1; single += 1) {
-    const sequence = unsignedAt(bytes, at, end);
-    if (sequence <= ack) return -FAULT_ACKNOWLEDGED;
-    command.acknowledged[single] = sequence;
-    at += integerBytes(bytes[at]!);
-  }
-  command.acknowledgedCount = count - 1;
-  return at;
 }

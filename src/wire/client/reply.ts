@@ -31,7 +31,6 @@ import {
   writeText,
   writeValue,
 } from '../msgpack/writer.js';
-import { isFastOutcome, putFastOutcome } from './fast-reply.js';
 
 /** An upper bound on an outcome's size without its blob: 14 integers, two ids and two headers. */
 const OUTCOME_BYTES_MAX = 14 * INTEGER_BYTES_MAX + 2 * PACKED_ID_BYTES + 2 * HEADER_BYTES_MAX;
@@ -43,10 +42,6 @@ const HEAD_FIELDS = 4;
  */
 export function encodeOutcome(out: OutBuffer, correlation: number, outcome: Outcome): void {
   out.reserve(OUTCOME_BYTES_MAX + outcome.blob.length);
-  if (isFastOutcome(outcome)) {
-    out.length = putFastOutcome(out.view, out.length, correlation, outcome);
-    return;
-  }
   const bytes = out.bytes;
   const writers = writersFor(outcome);
   let at = putArrayHeader(bytes, out.length, HEAD_FIELDS + writers.length);

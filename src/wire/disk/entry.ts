@@ -160,6 +160,10 @@ export class EntryReader {
     return true;
   }
 
+  get hasNext(): boolean {
+    return this.remaining > 0;
+  }
+
   /** Moves to the next operation. False at the end. */
   next(): boolean {
     if (this.remaining === 0) return false;

@@ -37,6 +37,8 @@ t.test('the shipped client breaks no rule, and every checker has work', async (t
     const count = runs.reduce((sum, { seen }) => sum + (seen[checker] ?? 0), 0);
     t.ok(count > SEEDS.length, `${checker} looked at ${count} things`);
   }
+  const inRuns = runs.reduce((sum, { seen }) => sum + (seen['fast path'] ?? 0), 0);
+  t.ok(inRuns > 2_000, `${inRuns} of its operations took the fast path`);
 });
 
 t.test('a seed gives the same trace in another process and after other seeds', async (t) => {

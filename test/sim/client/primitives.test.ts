@@ -31,7 +31,7 @@ t.test('no rule is broken, every primitive occurs, and every checker has work', 
     runs.flatMap(({ problems }) => problems),
     [],
   );
-  for (const name of [...PRIMITIVES, ...CHECKERS]) {
+  for (const name of [...PRIMITIVES, ...CHECKERS, 'fast path']) {
     const count = runs.reduce((sum, { seen }) => sum + (seen[name] ?? 0), 0);
     t.ok(count > 0, `${name}: ${count}`);
   }

@@ -166,6 +166,7 @@ class ClientRun implements Programs {
       seen: new Map([
         ...verdicts.map(({ checker, seen }): [string, number] => [checker, seen]),
         ...(primitives?.counts ?? []),
+        ['fast path', ledger.inRuns],
       ]),
       snapshots: cluster.counts,
       digest: `${world.events} events ${world.digest} ${crc} ${ledger.entries.at(-1)?.digest}`,

@@ -18,6 +18,7 @@ export class Hunt {
     cluster: new Comparison(this.untouched),
     primitives: new Comparison(this.untouched, 'primitives'),
     shards: new Comparison(this.untouched, 'shards'),
+    paths: new Comparison(this.untouched, 'paths'),
   };
 
   constructor(private readonly recorded: ReadonlyMap<string, number>) {}

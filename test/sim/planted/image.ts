@@ -24,7 +24,7 @@ export interface Patch {
   readonly replace: string;
 }
 
-const COPIED = ['src', 'test/sim', 'test/model'];
+const COPIED = ['src', 'test/sim', 'test/model', 'test/unit/replica/access/lone-leader.js'];
 /** The directories below src that run in the programs of the client simulation. */
 const LIBRARY = ['client', 'guards'];
 
@@ -40,6 +40,7 @@ export const TIGHT_LIMITS: readonly Patch[] = [
   limit('BATCH_OPERATIONS_MAX', '4_096', '6', 'replica/limits.ts'),
   limit('APPLY_OPERATIONS_MAX', '16_384', '8', 'replica/limits.ts'),
   limit('APPLY_EVENTS_MAX', '32', '2', 'replica/limits.ts'),
+  limit('RUN_OPERATIONS_MAX', '64', '3', 'core/locks/runs/run.ts'),
   limit('READ_ROUNDS_MAX', '64', '2', 'replica/limits.ts'),
   limit('CAPACITY_INITIAL', '1_024', '4', 'core/locks/tables/table.ts'),
   limit('PAGE_BYTES', '1 << 18', '1 << 13', 'collections/byte-store.ts'),

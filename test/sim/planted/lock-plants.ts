@@ -146,13 +146,6 @@ export const LOCK_PLANTS: readonly Plant[] = [
     name: 'results: an id on another lock gets the result of the first',
     every: AIM_EVERY['reused ids'],
     file: 'core/locks/dedup/parameters.ts',
-    find: 'hash.bytes(bytes, command.nameOffset, command.nameBytes);',
-    replace: 'hash.bytes(bytes, command.nameOffset, 0);',
-  },
-  {
-    name: 'results: a plain acquire of another lock gets the result of the first',
-    every: AIM_EVERY['reused ids'],
-    file: 'core/locks/dedup/parameters.ts',
     find: 'hash.bytes(command.bytes, command.nameOffset, command.nameBytes);',
     replace: 'hash.bytes(command.bytes, command.nameOffset, 0);',
   },

@@ -10,6 +10,7 @@ import type { Scenario } from '../sweep.js';
 const RUNNERS: Record<string, [file: string, name: string]> = {
   primitives: ['client/run.js', 'runPrimitivesSeed'],
   shards: ['shards/run.js', 'runShardsSeed'],
+  paths: ['paths/run.js', 'runPathsSeed'],
 };
 
 const [image = '', scenario = '', checker = '', ...seeds] = process.argv.slice(2);

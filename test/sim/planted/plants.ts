@@ -12,6 +12,7 @@ import { MEMBER_PLANTS } from './member-plants.js';
 import { OPERATOR_PLANTS } from './operator-plants.js';
 import { PRIMITIVE_PLANTS } from './primitive-plants.js';
 import { RAFT_PLANTS } from './raft-plants.js';
+import { RUN_PLANTS } from './run-plants.js';
 import { SHARD_PLANTS } from './shard-plants.js';
 import { STORAGE_PLANTS } from './storage-plants.js';
 
@@ -22,7 +23,7 @@ export interface Plant extends Patch {
   /** Only multiples of this are tried: the seeds that have what the bug needs (plan.ts). */
   readonly every?: number;
   /** The simulation that hunts it; absent for that of the cluster. */
-  readonly scenario?: 'primitives' | 'shards';
+  readonly scenario?: 'primitives' | 'shards' | 'paths';
   /** With primitives or shards, only the seeds of this theme are tried. */
   readonly theme?: Theme | ShardTheme;
   /** The checker that must catch it; by default, any. */
@@ -60,4 +61,5 @@ export const PLANTS: readonly Plant[] = [
   ...ACCESS_PLANTS,
   ...PRIMITIVE_PLANTS,
   ...SHARD_PLANTS,
+  ...RUN_PLANTS,
 ];

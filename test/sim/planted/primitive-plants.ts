@@ -123,8 +123,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   ),
   plant(
     'the client is not told of the maximum hold',
-    'wire/client/fast-reply.ts',
-    'if (outcome.holdMsMax !== 0 || outcome.isBestEffort) return false;',
+    LEASES,
+    'outcome.holdMsMax = leases.holdMsMax[lease] as number;',
     '',
   ),
   plant(

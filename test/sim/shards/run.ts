@@ -115,6 +115,7 @@ function judge(scene: ShardsScene, deaths: readonly string[]): SeedResult {
     ...verdicts.map((verdict) => [verdict.checker, verdict.seen] as const),
     ...logs.flatMap((log) => [...log.counts]),
     ['grants after a move', names.crossings],
+    ...sites.map(({ cluster }) => ['fast path', cluster.ledger.inRuns] as const),
     ['redirects', requests.redirects],
     ['replays after a move', requests.foreignReplays],
     ['jumps inside a watch', jumpsSurvived(history.watches, names)],

@@ -7,7 +7,7 @@ const EXPECTED = [
   ...['shard add', 'shard move', 'shard sync', 'shard rejoin', 'shard remove'],
   ...['one owner', 'claims at the owner', 'tokens', 'one effect', 'safe deadline', 'reads'],
   ...['streams', 'isolation', 'grants after a move', 'replays after a move'],
-  ...['made once', 'caller knows', 'nothing comes back', 'spreads nothing'],
+  ...['made once', 'caller knows', 'nothing comes back', 'spreads nothing', 'fast path'],
 ];
 const ROUNDS_MAX = 100;
 

@@ -34,7 +34,7 @@ type Fault = readonly [field: string, message?: string];
 export function readAcquire(state: MachineState, command: Command, outcome: Outcome): boolean {
   const policies = policiesOf(state, command);
   const fault =
-    (command.isFast ? null : checkModeAndNames(state, command)) ??
+    (command.hasOptions ? checkModeAndNames(state, command) : null) ??
     readTimes(state, command, policies) ??
     readOptions(state, command, policies);
   if (fault === null) return true;
@@ -102,11 +102,14 @@ function checkModeAndNames(state: MachineState, command: Command): Fault | null 
 /** Thousands of years, but still exact when a cluster time is added. */
 const ENDLESS_MS = 2 ** 48;
 
+export function isUnlimitedWait({ featureLevel }: MachineState, { waitMs }: Command): boolean {
+  return waitMs === WAIT_UNLIMITED_MS && featureLevel >= FEATURE_LEVEL_UNLIMITED_WAITS;
+}
+
 function readTimes(state: MachineState, command: Command, policies: Policies): Fault | null {
   const { settings, acquire } = state;
   acquire.ttlMs = command.ttlMs === -1 ? settings.leaseTtlMsDefault : command.ttlMs;
-  const isUnlimited =
-    command.waitMs === WAIT_UNLIMITED_MS && state.featureLevel >= FEATURE_LEVEL_UNLIMITED_WAITS;
+  const isUnlimited = isUnlimitedWait(state, command);
   acquire.waitMs = isUnlimited ? ENDLESS_MS : Math.max(0, command.waitMs);
   if (policies.length > 0) {
     const fault = applyPolicies(state, command, policies);
@@ -118,7 +121,6 @@ function readTimes(state: MachineState, command: Command, policies: Policies): F
     return ['ttl_ms'];
   }
   if (command.waitMs > settings.waitMsGreatest && !isUnlimited) return ['wait_ms'];
-  if (command.isFast) return null;
   if (command.expectedRevision !== -1 && command.waitMs > 0) return ['expected_revision'];
   if (command.askYield && command.waitMs <= 0) return ['ask_yield', 'ask_yield needs a wait'];
   return null;
@@ -145,7 +147,7 @@ function beyondPolicy(field: string, ms: number, limit: number): Fault | null {
 
 function readOptions(state: MachineState, command: Command, policies: Policies): Fault | null {
   state.acquire.options = null;
-  if (command.isFast && policies.length === 0) return null;
+  if (!command.hasOptions && policies.length === 0) return null;
   const { lockDelayMs, holdMsMax: asked, holdMsMin } = command;
   const { leaseTtlMsGreatest } = state.settings;
   if (lockDelayMs > leaseTtlMsGreatest) return ['lock_delay_ms'];

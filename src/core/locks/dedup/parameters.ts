@@ -51,41 +51,25 @@ for (const row of COMMAND_ROWS) APPENDED[row.number] = appendedFields(row);
  */
 export function digestParameters(state: MachineState, command: Command): void {
   const { hash } = state;
-  if (command.isFast) digestFast(hash, command);
-  else digestGeneral(hash, command);
-  hash.finish();
-  state.parameters0 = hash.h0 | 0;
-  state.parameters1 = hash.h1 | 0;
-}
-
-/** Computes the same hash as digestGeneral, skipping fields that a fast command cannot have. */
-function digestFast(hash: RecordHash, command: Command): void {
-  const { ttlMs, waitMs, hasLease } = command;
-  const hasSession = command.hasSession && command.requestKind !== RequestKind.Sequence;
-  const times = (ttlMs >= 0 ? HAS_TTL : 0) | (waitMs >= 0 ? HAS_WAIT : 0);
-  const fields = (hasLease ? HAS_LEASE : HAS_NAME) | (hasSession ? HAS_SESSION : 0) | times;
+  const fields = basicFields(command) | (command.hasOptions ? optionFields(command) : 0);
   hash.beginWith(TAG_PARAMETERS, command.kind | fields);
-  if (hasSession) hash.id(command.session0, command.session1, command.session2, command.session3);
-  if (hasLease) hash.id(command.lease0, command.lease1, command.lease2, command.lease3);
-  else hash.bytes(command.bytes, command.nameOffset, command.nameBytes);
-  if (ttlMs >= 0) hash.words(ttlMs, 0);
-  if (waitMs >= 0) hash.words(waitMs, 0);
-}
-
-function digestGeneral(hash: RecordHash, command: Command): void {
-  const { bytes } = command;
-  const fields = presentFields(command);
-  hash.begin(TAG_PARAMETERS);
-  hash.word(command.kind | fields);
   if ((fields & HAS_SESSION) !== 0) {
     hash.id(command.session0, command.session1, command.session2, command.session3);
   }
   if (command.hasLease) hash.id(command.lease0, command.lease1, command.lease2, command.lease3);
   if (command.hasTarget)
     hash.id(command.target0, command.target1, command.target2, command.target3);
-  if ((fields & HAS_NAME) !== 0) hash.bytes(bytes, command.nameOffset, command.nameBytes);
+  if ((fields & HAS_NAME) !== 0) hash.bytes(command.bytes, command.nameOffset, command.nameBytes);
   if ((fields & HAS_TTL) !== 0) hash.number(command.ttlMs);
   if ((fields & HAS_WAIT) !== 0) hash.number(command.waitMs);
+  if (command.hasOptions) digestOptions(hash, command, fields);
+  hash.finish();
+  state.parameters0 = hash.h0 | 0;
+  state.parameters1 = hash.h1 | 0;
+}
+
+function digestOptions(hash: RecordHash, command: Command, fields: number): void {
+  const { bytes } = command;
   digestRange(hash, bytes, command.ownerOffset, command.ownerBytes);
   digestRange(hash, bytes, command.actorOffset, command.actorBytes);
   digestRange(hash, bytes, command.metadataOffset, command.metadataBytes);
@@ -118,13 +102,18 @@ function digestAppended(hash: RecordHash, command: Command, layout: FieldLayout)
   for (const value of values) hash.number(value);
 }
 
-function presentFields(command: Command): number {
+function basicFields(command: Command): number {
   let fields = 0;
   if (command.hasSession && command.requestKind !== RequestKind.Sequence) fields |= HAS_SESSION;
   if (command.hasLease || command.hasTarget) fields |= HAS_LEASE;
   if (command.nameOffset >= 0) fields |= HAS_NAME;
   if (command.ttlMs >= 0) fields |= HAS_TTL;
   if (command.waitMs >= 0) fields |= HAS_WAIT;
+  return fields;
+}
+
+function optionFields(command: Command): number {
+  let fields = 0;
   if (command.ownerOffset >= 0 || command.actorOffset >= 0) fields |= HAS_OWNER;
   if (Math.max(command.metadataOffset, command.reasonOffset, command.guardOffset) >= 0)
     fields |= HAS_METADATA;

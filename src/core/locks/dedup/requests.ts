@@ -22,7 +22,7 @@ import { digestParameters } from './parameters.js';
 import { freeResultsBound } from './reserve.js';
 
 /** A cumulative ack that rises by more sequences than this is applied by a job. */
-const ACK_RISE_AT_ONCE_MAX = 2_048;
+export const ACK_RISE_AT_ONCE_MAX = 2_048;
 
 /** Refuses with BAD_REQUEST or LIMIT, naming the field. */
 export function refuseField(outcome: Outcome, code: number, field: string): void {
@@ -305,7 +305,11 @@ function writeCancelled(state: MachineState, slot: number): void {
 }
 
 /** False, and nothing changed, when a pending wait or a sequence past the window is named. */
-function applyAcknowledgements(state: MachineState, session: number, command: Command): boolean {
+export function applyAcknowledgements(
+  state: MachineState,
+  session: number,
+  command: Command,
+): boolean {
   const ack = command.cumulativeAck;
   const singles = command.acknowledgedCount;
   const { sessions } = state;

@@ -126,7 +126,7 @@ export function appendToSession(state: MachineState, lease: number, session: num
   sessions.lastLease[session] = lease;
 }
 
-function removeFromSession(state: MachineState, lease: number): void {
+export function removeFromSession(state: MachineState, lease: number): void {
   const { leases, sessions } = state;
   const session = leases.session[lease] as number;
   if (session === NONE) return;
@@ -138,7 +138,7 @@ function removeFromSession(state: MachineState, lease: number): void {
   else leases.previousInSession[next] = previous;
 }
 
-function rememberEnd(
+export function rememberEnd(
   { leases, ended }: MachineState,
   lease: number,
   cause: number,
@@ -155,7 +155,7 @@ function rememberEnd(
   );
 }
 
-function removeLease(state: MachineState, lease: number, names: number): void {
+export function removeLease(state: MachineState, lease: number, names: number): void {
   const counts = refundClaim(state, state.leases, lease);
   assert(counts.leases >= names, 'a lease is counted for its principal');
   counts.leases -= names;

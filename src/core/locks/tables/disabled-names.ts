@@ -60,12 +60,13 @@ export class DisabledNames {
 
   /** The first rule that covers the lock of this name, or undefined. */
   covering(bytes: Uint8Array, offset: number, length: number): DisabledRule | undefined {
-    if (this.rules.length === 0) return undefined;
-    return this.rules.find((rule) => {
+    for (let at = 0; at < this.rules.length; at += 1) {
+      const rule = this.at(at);
       const ruled = this.store.lengthOf(rule.name);
-      if (rule.isPrefix ? length < ruled : length !== ruled) return false;
-      return this.startsWith(bytes, offset, rule.name);
-    });
+      if (rule.isPrefix ? length < ruled : length !== ruled) continue;
+      if (this.startsWith(bytes, offset, rule.name)) return rule;
+    }
+    return undefined;
   }
 
   /** Adds each rule to the state digest. */

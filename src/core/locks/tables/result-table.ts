@@ -9,8 +9,11 @@ import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes, hashPair } from '../../../collections/hash-index.js';
 import { relinkSlot } from '../../../collections/slot-list.js';
+import { CommandKind } from '../../../schema/commands.js';
+import { OutcomeCode } from '../../../schema/errors.js';
 import type { Jobs } from '../jobs.js';
 import type { Outcome } from '../outcome.js';
+import type { Run } from '../runs/run.js';
 import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 import { RESULT_UNIT_SHIFT, type Usage } from './usage.js';
@@ -328,6 +331,26 @@ export class ResultTable extends Table {
     this.releaseBlob(slot);
     const blob = outcome.blob;
     if (blob.length > 0) this.setBlob(slot, this.store.store(blob, 0, blob.length));
+  }
+
+  /** Stores the grant that is being added to `run` as the final result of a new record. */
+  writeGrant(slot: number, run: Run, entryTime: number): void {
+    const { words } = this;
+    const { leaseIds, count: row } = run;
+    this.state[slot] = ResultState.Final;
+    this.code[slot] = OutcomeCode.Ok;
+    this.kind[slot] = CommandKind.Acquire;
+    this.cause[slot] = 0;
+    this.entryTime[slot] = entryTime;
+    for (let word = 0; word < 4; word += 1) {
+      words[slot * 8 + word] = leaseIds[4 * row + word] as number;
+      words[slot * 8 + 4 + word] = 0;
+    }
+    this.token[slot] = this.revision[slot] = run.tokens[row] as number;
+    this.deadline[slot] = run.deadlines[row] as number;
+    this.ttlMs[slot] = run.ttlsMs[row] as number;
+    this.holderSince[slot] = 0;
+    this.holderPrincipal[slot] = 0;
   }
 
   /** Fills `outcome` with the stored result; `replay` stays the caller's. */

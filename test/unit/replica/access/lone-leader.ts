@@ -39,6 +39,8 @@ export class Caller {
   readonly replies = new Map<number, Reply>();
   /** The events of all its watches. */
   readonly events: unknown[][] = [];
+  /** What each flush has sent, if the node `keepsBytes`. */
+  readonly received: Uint8Array[] = [];
   readonly connection: Connection;
   readonly hello: Reply;
   private last = 0;
@@ -52,6 +54,7 @@ export class Caller {
     const flush = (): void => {
       this.connection.sealFrame();
       const bytes = this.connection.out.take();
+      if (node.keepsBytes) this.received.push(bytes);
       for (let at = 0, end = 0; at < bytes.length; at = end) {
         end = at + frameBytesAt(bytes, at, bytes.length);
         for (const reply of decodeReplies(bytes, at + 4, end)!) {
@@ -88,11 +91,11 @@ export class Caller {
   }
 
   /** Sends the operations in one frame. Returns the correlation of the first. */
-  send(operations: readonly (readonly PackValue[])[]): number {
+  send(operations: readonly (readonly PackValue[])[], deadlineMs = 60_000): number {
     const out = new OutBuffer();
     const position = beginFrame(out);
     const first = this.last + 1;
-    for (const operation of operations) encodeRequest(out, ++this.last, 60_000, operation);
+    for (const operation of operations) encodeRequest(out, ++this.last, deadlineMs, operation);
     endFrame(out, position, operations.length);
     this.node.replica.receive(this.connection, out.bytes, 4, out.length);
     return first;
@@ -124,7 +127,9 @@ export class LoneLeader {
   exposed: string | null = null;
   plain: number[] = [];
   joinedIndex = 0;
-  /** These two apply from the next `start` on. */
+  keepsBytes = false;
+  /** These three apply from the next `start` on. */
+  usesRuns = true;
   featureLevel = FEATURE_LEVEL_MAX;
   port: Partial<SecurityPort> = {};
   /** Its way to the other shards. */
@@ -178,6 +183,7 @@ export class LoneLeader {
       start,
       history: this.history,
       applyStepsMax: this.applyStepsMax,
+      usesRuns: this.usesRuns,
       stateBytesMax: this.stateBytesMax,
       log: {
         append: ({ appendId, entries, hardState }) => {

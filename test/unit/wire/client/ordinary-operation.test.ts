@@ -8,6 +8,8 @@ import { Command } from '../../../../src/core/locks/command.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { Fault } from '../../../../src/schema/faults.js';
 import { decodeOperation } from '../../../../src/wire/client/operation.js';
+import { decodeOrdinary, NOT_ORDINARY } from '../../../../src/wire/client/ordinary-operation.js';
+import { skipAt } from '../../../../src/wire/msgpack/reader.js';
 import { fc } from '../../../repo/fast-check.js';
 import { bitFlips, holds, packOurs, readBack, validOperations } from '../oracle.js';
 
@@ -16,30 +18,38 @@ const sequence = fc.oneof(fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1,
 const optional = fc.oneof(fc.constant(null), fc.nat(300), fc.nat(86_400_000));
 const name = fc.stringMatching(/^[a-z0-9/._ä-]{1,60}$/);
 const none = fc.constant(null);
-/** Request, session, acknowledgement and trace, as the client and the HTTP gateway write them. */
-const head = fc.oneof(
-  fc.tuple(sequence, id, fc.oneof(optional, fc.constant([6, 9])), fc.option(id)),
-  fc.tuple(fc.oneof(id, fc.uuid()), fc.option(id), none, fc.option(id)),
-);
-/** A name, then any number of the other fields, of which only the TTL and the wait are set. */
+/** Request, session, acknowledgement and trace, as the client writes them. */
+const head = fc.tuple(sequence, id, fc.oneof(optional, fc.constant([6, 9])), fc.option(id));
 const acquireFields = fc
-  .tuple(name, optional, optional, fc.integer({ min: 1, max: 12 }))
-  .map(([text, ttl, wait, count]) => [text, ttl, wait, ...Array(9).fill(null)].slice(0, count));
+  .tuple(
+    name,
+    optional,
+    fc.oneof(optional, fc.constant(2 ** 32 - 1)),
+    fc.integer({ min: 1, max: 3 }),
+  )
+  .map(([text, ttl, wait, count]) => [text, ttl, wait].slice(0, count));
 
 const plainOperations = fc
   .oneof(
     fc.tuple(fc.constant(CommandKind.Acquire), head, acquireFields),
-    fc.tuple(fc.constant(CommandKind.Release), head, fc.tuple(id)),
-    fc.tuple(fc.constant(CommandKind.Release), fc.tuple(none, none, none, none), fc.tuple(id)),
+    fc.tuple(
+      fc.constant(CommandKind.Release),
+      fc.tuple(none, none, none, fc.option(id)),
+      fc.tuple(id),
+    ),
   )
   .map(([kind, first, fields]) => packOurs([kind, ...first, ...fields]));
 
-/** Both ways on the same bytes: the short one on a command that others have used. */
+/** Both decoders on the same bytes: the fast one on a command that others have used. */
 function compare(bytes: Uint8Array, used: Command): void {
   const fresh = new Command();
-  const wanted = decodeOperation(bytes, 0, bytes.length, fresh, false);
-  assert.equal(decodeOperation(bytes, 0, bytes.length, used), wanted);
-  if (wanted === Fault.None) assert.deepEqual(readBack(used), readBack(fresh));
+  const end = decodeOrdinary(bytes, 0, bytes.length, used);
+  const isOrdinary = end !== NOT_ORDINARY;
+  if (isOrdinary) assert.equal(end, skipAt(bytes, 0, bytes.length, 3));
+  const wanted = decodeOperation(bytes, 0, isOrdinary ? end : bytes.length, fresh);
+  assert.equal(isOrdinary ? Fault.None : decodeOperation(bytes, 0, bytes.length, used), wanted);
+  if (wanted !== Fault.None) return;
+  assert.deepEqual([readBack(used), used.hasOptions], [readBack(fresh), fresh.hasOptions]);
 }
 
 t.test('what clients write most is taken by the fast path', async (t) => {
@@ -48,7 +58,7 @@ t.test('what clients write most is taken by the fast path', async (t) => {
     t,
     fc.property(plainOperations, (bytes) => {
       compare(bytes, command);
-      assert.ok(command.isFast);
+      assert.ok(command.isOrdinary);
     }),
     { numRuns: 500 },
   );
@@ -85,7 +95,8 @@ t.test('unusual forms are left to the general path', async (t) => {
   const cases = [
     [CommandKind.Acquire, 7, session, 6, null, 'name', 1_000, 0, null, null, null, null, 'owner'],
     [CommandKind.Acquire, 7, session, 6, null, 'name', 1_000, 0, 0],
-    [CommandKind.Acquire, 7, session, 6, null, 'name', 2 ** 40, 0],
+    [CommandKind.Acquire, 'free', session, null, null, 'name', 1_000, 0],
+    [CommandKind.Release, 7, session, 6, null, session],
     [CommandKind.Acquire, 7, session, 6, null, 'n'.repeat(513)],
     [CommandKind.Acquire, 7, session, 6, null, ''],
     [CommandKind.Acquire, 7, session, 6, null],
@@ -95,7 +106,7 @@ t.test('unusual forms are left to the general path', async (t) => {
   for (const operation of cases) {
     const bytes = packOurs(operation);
     compare(bytes, command);
-    t.notOk(command.isFast, JSON.stringify(operation));
+    t.notOk(command.isOrdinary, JSON.stringify(operation));
   }
 });
 
@@ -110,8 +121,8 @@ t.test('a name of single bytes takes the fast path exactly when each is printabl
       for (let byte = 0; byte < 256; byte += 1) {
         const bytes = sound.with(at, byte);
         const isPrintable = byte >= 0x20 && byte < 0x7f;
-        decodeOperation(bytes, 0, bytes.length, command);
-        if (command.isFast !== isPrintable) wrong.push(`${byte} at ${at} of ${length}`);
+        const isOrdinary = decodeOrdinary(bytes, 0, bytes.length, command) !== NOT_ORDINARY;
+        if (isOrdinary !== isPrintable) wrong.push(`${byte} at ${at} of ${length}`);
       }
     }
   }

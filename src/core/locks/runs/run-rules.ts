@@ -1,0 +1,161 @@
+/**
+ * The fast path of the lock machine. It grants a free lock to a new request of a live session, and
+ * releases a lease for which nobody waits. It declines everything else, and never refuses a request.
+ *
+ * Invariants:
+ * - What it applies leaves the same state, outcome and event as the general path (commands/).
+ * - When it declines, the general path gives the same result as if it had not been tried. Nodes may
+ *   therefore differ in which path they take.
+ * - It grants only a lock that has no holder (I1), no delay and no waiter (I7).
+ *
+ * The second rule is the hardest, because acknowledgements decide whether a sequence may enter its
+ * session's window. For example, a session with a window of 2 has the results 1 and 2, and sends
+ * sequence 4 with the acknowledgement 2. The fast path drops both results, and only then finds that
+ * 4 is not the next sequence. It declines, and the general path applies the acknowledgement again.
+ * That is harmless, because acknowledging is idempotent and is the general path's first step too.
+ * Nothing else may change before the last check has passed.
+ */
+import { assert } from '../../../collections/assert.js';
+import { CommandKind } from '../../../schema/commands.js';
+import { LeaseEnd } from '../../../schema/events.js';
+import type { Command } from '../command.js';
+import { isUnlimitedWait } from '../commands/acquire-request.js';
+import { digestParameters } from '../dedup/parameters.js';
+import { ACK_RISE_AT_ONCE_MAX, applyAcknowledgements } from '../dedup/requests.js';
+import { leaseDeadline } from '../grants/deadlines.js';
+import { createLease, rememberEnd, removeFromSession, removeLease } from '../grants/lease-rules.js';
+import type { MachineState } from '../machine-state.js';
+import { SessionState } from '../tables/session-table.js';
+import { NAME_ROW_BYTES } from '../tables/state-size.js';
+import { NONE } from '../tables/table.js';
+import type { Run } from './run.js';
+
+/** Applies an ordinary acquire and fills the next row of `run`, or declines and returns false. */
+export function tryGrant(state: MachineState, command: Command, run: Run): boolean {
+  // While the sweep is behind, a session that looks live may be overdue.
+  if (!state.isDrained || state.grantsFrom !== 0) return false;
+  const { locks, settings } = state;
+  const known = locks.find(command.bytes, command.nameOffset, command.nameBytes);
+  if (known !== NONE && !locks.isIdleAt(known)) return false;
+  const ttlMs = command.ttlMs === -1 ? settings.leaseTtlMsDefault : command.ttlMs;
+  if (ttlMs < settings.leaseTtlMsLeast || ttlMs > settings.leaseTtlMsGreatest) return false;
+  if (command.waitMs > settings.waitMsGreatest && !isUnlimitedWait(state, command)) return false;
+  const counts = state.usage.of(command.principal);
+  if (counts.leases + counts.waits >= settings.leasesPerPrincipalMax) return false;
+  if (isRestricted(state, command)) return false;
+  const session = enterNextSequence(state, command);
+  if (session === NONE) return false;
+
+  const lock = takeLock(state, command, known);
+  const lease = createLease(state, lock, session, command.principal, ttlMs, 0);
+  const bytes = NAME_ROW_BYTES + command.nameBytes;
+  state.leases.charged[lease] = bytes;
+  counts.claimBytes += bytes;
+  counts.leases += 1;
+  grant(state, lock, lease, run);
+  storeGrant(state, command, session, run);
+  return true;
+}
+
+/** True if another shard owns the name, or a policy or a Disable rule covers it. */
+function isRestricted({ shards, access, disabled }: MachineState, command: Command): boolean {
+  const { bytes, nameOffset, nameBytes } = command;
+  if (shards.isSharded && !shards.owns(bytes, nameOffset, nameBytes)) return true;
+  if (disabled.count > 0 && disabled.covering(bytes, nameOffset, nameBytes)) return true;
+  if (access.policyPrefixes.length === 0) return false;
+  return access.policyOf(bytes, nameOffset, nameBytes) !== undefined;
+}
+
+/**
+ * Applies the command's acknowledgements. Returns its session if that is live and the caller's own,
+ * and the sequence is the next one and fits the window (I6). Otherwise it returns NONE.
+ */
+function enterNextSequence(state: MachineState, command: Command): number {
+  const { sessions } = state;
+  const { session0, session1, session2, session3, sequence } = command;
+  const session = sessions.find(session0, session1, session2, session3);
+  if (session === NONE || sessions.state[session] !== SessionState.Live) return NONE;
+  if (sessions.principal[session] !== command.principal) return NONE;
+  const rise = command.cumulativeAck - (sessions.cumulativeAck[session] as number);
+  if (rise > 0 || command.acknowledgedCount > 0) {
+    // A greater rise needs a job, which may pause.
+    if (rise > ACK_RISE_AT_ONCE_MAX || !applyAcknowledgements(state, session, command)) return NONE;
+  }
+  const floor = sessions.floor[session] as number;
+  if (sequence !== floor + 1 || (sessions.highest[session] as number) > floor) return NONE;
+  return (sessions.finals[session] as number) < state.settings.sessionWindow ? session : NONE;
+}
+
+function takeLock({ locks }: MachineState, command: Command, known: number): number {
+  if (known === NONE) return locks.create(command.bytes, command.nameOffset, command.nameBytes);
+  locks.leaveIdle(known);
+  return known;
+}
+
+function grant(state: MachineState, lock: number, lease: number, run: Run): void {
+  const { locks, leases } = state;
+  assert(locks.holder[lock] === NONE, 'I1: the fast path grants a lock without a holder');
+  assert(locks.firstDelay[lock] === 0, 'I1: the fast path grants a lock without a delay');
+  assert(locks.firstWait(lock) === NONE, 'I7: the fast path grants a lock without a waiter');
+  locks.holder[lock] = lease;
+  const row = run.count;
+  const deadline = leaseDeadline(state, lease);
+  assert(deadline > state.now, 'I8: the fast path grants to a session that is not overdue');
+  leases.deadlines.push(lease, deadline);
+  run.deadlines[row] = deadline;
+  run.ttlsMs[row] = leases.ttlMs[lease] as number;
+  const { leaseIds } = run;
+  leaseIds[4 * row] = leases.id0[lease] as number;
+  leaseIds[4 * row + 1] = leases.id1[lease] as number;
+  leaseIds[4 * row + 2] = leases.id2[lease] as number;
+  leaseIds[4 * row + 3] = leases.id3[lease] as number;
+  addEvent(state, CommandKind.Acquire, lock, lease, run);
+}
+
+/** Stores the grant as the final result of the session's next sequence. */
+function storeGrant(state: MachineState, command: Command, session: number, run: Run): void {
+  const { sessions, results } = state;
+  digestParameters(state, command);
+  const result = results.createSequence(session, command.sequence, command.principal);
+  results.digest0[result] = state.parameters0;
+  results.digest1[result] = state.parameters1;
+  results.writeGrant(result, run, state.now);
+  sessions.digest.touch(session);
+  sessions.floor[session] = command.sequence;
+  sessions.finals[session] = (sessions.finals[session] as number) + 1;
+}
+
+/** Applies an ordinary release and fills the next row of `run`, or declines and returns false. */
+export function tryRelease(state: MachineState, command: Command, run: Run): boolean {
+  const { locks, leases } = state;
+  const lease = leases.find(command.lease0, command.lease1, command.lease2, command.lease3);
+  if (lease === NONE || leases.flags[lease] !== 0) return false;
+  const lock = leases.lock[lease] as number;
+  if (locks.firstWait(lock) !== NONE) return false;
+  if (leases.principal[lease] !== command.principal) return false;
+  if (leaseDeadline(state, lease) <= state.now) return false;
+
+  assert(locks.holder[lock] === lease, 'I4: the fast path ends the current lease of a lock');
+  locks.holder[lock] = NONE;
+  addEvent(state, CommandKind.Release, lock, lease, run);
+  rememberEnd(state, lease, LeaseEnd.Released, state.revision);
+  removeFromSession(state, lease);
+  removeLease(state, lease, 1);
+  locks.becomeIdle(lock);
+  return true;
+}
+
+/** Takes the next revision, which becomes the lock's last one. */
+function addEvent(state: MachineState, kind: number, lock: number, lease: number, run: Run): void {
+  const { locks, leases } = state;
+  const row = run.count;
+  state.revision += 1;
+  assert(state.revision === run.firstRevision + row, 'I2: the revisions of a run have no gap');
+  assert(state.revision > (locks.lastRevision[lock] as number), 'I2: revisions of a lock rise');
+  locks.lastRevision[lock] = state.revision;
+  locks.digest.touch(lock);
+  run.kinds[row] = kind;
+  run.principals[row] = leases.principal[lease] as number;
+  run.names[row] = locks.name[lock] as number;
+  run.tokens[row] = leases.token[lease] as number;
+}
