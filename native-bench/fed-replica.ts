@@ -7,6 +7,7 @@ import { Prng } from '../src/collections/prng.js';
 import { LockMachine } from '../src/core/locks/lock-machine.js';
 import { Outcome } from '../src/core/locks/outcome.js';
 import { Entry, EntryKind, Message, MessageKind } from '../src/core/raft/message.js';
+import type { ReplicaOptions } from '../src/replica/base/options.js';
 import { Connection } from '../src/replica/connections/connection.js';
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX } from '../src/replica/limits.js';
 import type { Transport } from '../src/replica/ports.js';
@@ -40,6 +41,36 @@ export function idOf(words: readonly number[]): Uint8Array {
   return id;
 }
 
+/** The options of a node that has an empty log, and whose messages reach nobody. */
+export function newNodeOptions(
+  nodeId: number,
+  memberIds: readonly number[],
+): Omit<ReplicaOptions, 'log' | 'clock' | 'entropy' | 'turn'> {
+  const diskOf = (id: number): Uint8Array => new Uint8Array(16).fill(id);
+  const member = { peer: 'p', client: 'c', zone: null, isLearner: false };
+  return {
+    shard: 0,
+    nodeId,
+    clusterId: CLUSTER_ID,
+    diskId: diskOf(nodeId),
+    members: memberIds.map((id) => ({ nodeId: id, diskId: diskOf(id), ...member })),
+    membersIndex: 0,
+    settings: defaultSettings(),
+    featureLevel: FEATURE_LEVEL_MAX,
+    seed: 1,
+    logState: {
+      hardState: { term: 1, votedFor: 0 },
+      firstIndex: 1,
+      lastIndex: 0,
+      termStarts: [],
+      memberships: [],
+      tail: [],
+      commitIndex: 0,
+    },
+    peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
+  };
+}
+
 export class FedReplica {
   readonly machine = new LockMachine(defaultSettings(), wordsOf(CLUSTER_ID));
   readonly replica: Replica;
@@ -56,39 +87,17 @@ export class FedReplica {
   private index = 0;
 
   constructor(nowUs = (): number => performance.now() * 1_000) {
-    const members = [LEADER, OWN, 3].map((nodeId) => {
-      const diskId = new Uint8Array(16).fill(nodeId);
-      return { nodeId, diskId, peer: 'p', client: 'c', zone: null, isLearner: false };
-    });
     const soon = (): void => {
       this.isTurnDue = true;
     };
     this.replica = new Replica({
-      shard: 0,
-      nodeId: OWN,
-      clusterId: CLUSTER_ID,
-      diskId: new Uint8Array(16).fill(OWN),
-      members,
-      membersIndex: 0,
-      settings: defaultSettings(),
-      featureLevel: FEATURE_LEVEL_MAX,
-      seed: 1,
+      ...newNodeOptions(OWN, [LEADER, OWN, 3]),
       start: { index: 0, term: 0, bytes: 0, machine: this.machine },
       log: {
         append: ({ appendId }) => this.appendIds.push(appendId),
         read: () => undefined,
         close: () => Promise.resolve(),
       },
-      logState: {
-        hardState: { term: 1, votedFor: 0 },
-        firstIndex: 1,
-        lastIndex: 0,
-        termStarts: [],
-        memberships: [],
-        tail: [],
-        commitIndex: 0,
-      },
-      peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
       clock: { nowUs },
       entropy: { fill16: (target, at) => target.fill(1, at, at + 16) },
       turn: { soon, after: () => undefined },

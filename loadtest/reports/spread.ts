@@ -17,7 +17,7 @@ export function spreadOf(values: readonly number[]): Spread {
 
 /** The ratio of the medians, with the range of the ratios within each round. */
 export function ratioOf(values: readonly number[], over: readonly number[]): Spread {
-  const { min, max } = spreadOf(values.map((value, round) => value / (over[round] as number)));
+  const { min, max } = pairedRatioOf(values, over);
   return { median: spreadOf(values).median / spreadOf(over).median, min, max };
 }
 
@@ -31,4 +31,9 @@ export function format(value: number | null | undefined): string {
 /** Empty if all rounds agree, as a single one does. */
 export function formatRange({ min, max }: Pick<Spread, 'min' | 'max'>): string {
   return min === max ? '' : `${format(min)} to ${format(max)}`;
+}
+
+/** The median and range of the ratios within each round. A drift between rounds cancels out. */
+export function pairedRatioOf(values: readonly number[], over: readonly number[]): Spread {
+  return spreadOf(values.map((value, round) => value / (over[round] as number)));
 }
