@@ -12,6 +12,8 @@ import { LoneNode, loadProduct, type Role } from './lone-node.js';
 import { ROUND_STEPS, ROUNDS } from './plan.js';
 import type { Recording, Step } from './recording.js';
 
+const SAMPLE_US = 100;
+
 const [root, role, file, profileFile] = process.argv.slice(2) as [string, Role, string, string?];
 const { steps, featureLevel, digest } = deserialize(readFileSync(file)) as Recording;
 const node = new LoneNode(await loadProduct(root), role, featureLevel);
@@ -33,6 +35,7 @@ await play(steps.slice(0, first));
 const profiler = profileFile === undefined ? null : new Session();
 profiler?.connect();
 await profiler?.post('Profiler.enable');
+await profiler?.post('Profiler.setSamplingInterval', { interval: SAMPLE_US });
 await profiler?.post('Profiler.start');
 for (let at = first; at < steps.length; at += ROUND_STEPS) {
   await play(steps.slice(at, at + ROUND_STEPS));

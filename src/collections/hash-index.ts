@@ -82,6 +82,17 @@ export class HashIndex {
     return this.probe();
   }
 
+  /** Loads the home positions of the first `count` hashes into the CPU cache. It ends a search. */
+  prefetch(hashes: Int32Array, count: number): void {
+    const { entries, shift } = this;
+    let bits = 0;
+    for (let at = 0; at < count; at += 1) {
+      bits |= entries[2 * (Math.imul(hashes[at]!, GOLDEN) >>> shift)]!;
+    }
+    // Without a use of the loads, the compiler would remove them.
+    this.findHash = bits;
+  }
+
   /** The next candidate of the last find, or -1. Invalid after an insert or a remove. */
   findNext(): number {
     this.findPosition = (this.findPosition + 1) & this.mask;

@@ -22,6 +22,7 @@ import { OUT_OF_STEPS } from './jobs.js';
 import { MachineReader } from './machine-reader.js';
 import { MachineState } from './machine-state.js';
 import type { Outcome } from './outcome.js';
+import type { NamesAhead } from './runs/names-ahead.js';
 import type { Run } from './runs/run.js';
 import { tryGrant, tryRelease } from './runs/run-rules.js';
 import { type RestoreInputs, restoredState } from './snapshot/restored-state.js';
@@ -168,6 +169,11 @@ export class LockMachine extends MachineReader {
     events.position += 1;
     jobs.stepsLeft -= 1;
     return true;
+  }
+
+  /** Prepares the lookups of names that lie in `bytes`. It changes no state. */
+  prefetch(bytes: Uint8Array, names: NamesAhead): void {
+    this.state.locks.prefetch(bytes, names);
   }
 
   /** Closes the entry. Events and completions not dropped stay readable until the next one. */

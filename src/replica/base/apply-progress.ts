@@ -7,6 +7,7 @@ export class ApplyProgress {
   /** The entry after `appliedIndex` while it is partly applied, else null. */
   entry: Entry | null = null;
   readonly reader = new EntryReader();
+  readonly readerAhead = new EntryReader();
   /** Empty, except while `applyRun` fills it. */
   readonly run = new Run();
   /** Operations of `entry` that have their outcome. */

@@ -6,6 +6,8 @@
  * and replies therefore keep the order of the log.
  */
 import { assert } from '../../collections/assert.js';
+import { NAMES_AHEAD } from '../../core/locks/runs/names-ahead.js';
+import { guessName } from '../../wire/client/ordinary-operation.js';
 import { encodeRunReply } from '../../wire/client/run-reply.js';
 import type { PendingBatch } from '../batches/pending.js';
 import type { Connection } from '../connections/connection.js';
@@ -26,13 +28,25 @@ export function applyRun(
   const { machine, applying, command, runs, work } = state;
   const { reader, run } = applying;
   let isDeclined = false;
-  while (!isDeclined && machine.isReady && !run.isFull && reader.next()) {
+  while (!isDeclined && machine.isReady && !run.isFull && reader.hasNext) {
+    if ((applying.position + run.count) % NAMES_AHEAD === 0) lookAhead(state, data);
+    reader.next();
     decodeLogged(reader, data, command, runs.isOn);
     if (work.isOn) work.begin(state, command);
     isDeclined = !command.isOrdinary || !machine.tryInRun(command, run);
   }
   if (run.count > 0) endRun(state, callers);
   return isDeclined;
+}
+
+function lookAhead({ machine, applying }: ApplyContext, data: Uint8Array): void {
+  const { readerAhead: reader, run } = applying;
+  const names = run.ahead;
+  reader.follow(applying.reader);
+  names.count = 0;
+  while (names.count < NAMES_AHEAD && reader.next())
+    guessName(data, reader.start, reader.end, names);
+  machine.prefetch(data, names);
 }
 
 /** Moves the events of the general path to the ring and the metrics. */

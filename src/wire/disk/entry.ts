@@ -160,6 +160,13 @@ export class EntryReader {
     return true;
   }
 
+  /** Goes to where `other` is, so that this reader can look ahead of it. */
+  follow(other: EntryReader): void {
+    this.data = other.data;
+    this.remaining = other.remaining;
+    this.end = other.end;
+  }
+
   get hasNext(): boolean {
     return this.remaining > 0;
   }

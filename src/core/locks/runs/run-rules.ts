@@ -35,7 +35,8 @@ export function tryGrant(state: MachineState, command: Command, run: Run): boole
   // While the sweep is behind, a session that looks live may be overdue.
   if (!state.isDrained || state.grantsFrom !== 0) return false;
   const { locks, settings } = state;
-  const known = locks.find(command.bytes, command.nameOffset, command.nameBytes);
+  const hint = run.ahead.hashAt(run.firstPosition + run.count);
+  const known = locks.findWithHint(hint, command.bytes, command.nameOffset, command.nameBytes);
   if (known !== NONE && !locks.isIdleAt(known)) return false;
   const ttlMs = command.ttlMs === -1 ? settings.leaseTtlMsDefault : command.ttlMs;
   if (ttlMs < settings.leaseTtlMsLeast || ttlMs > settings.leaseTtlMsGreatest) return false;

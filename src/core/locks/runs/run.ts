@@ -3,6 +3,7 @@
  * exactly one event, so one row stands for its outcome and its event.
  */
 import { CommandKind } from '../../../schema/commands.js';
+import { NamesAhead } from './names-ahead.js';
 
 /** The rows of a run are few enough to stay in the CPU cache. */
 export const RUN_OPERATIONS_MAX = 64;
@@ -23,6 +24,7 @@ export class Run {
   readonly leaseIds = new Int32Array(4 * RUN_OPERATIONS_MAX);
   readonly deadlines = new Float64Array(RUN_OPERATIONS_MAX);
   readonly ttlsMs = new Uint32Array(RUN_OPERATIONS_MAX);
+  readonly ahead = new NamesAhead();
 
   get isFull(): boolean {
     return this.count === RUN_OPERATIONS_MAX;

@@ -6,6 +6,7 @@ import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes } from '../../../collections/hash-index.js';
 import { NameOrder } from '../../../collections/name-order.js';
+import type { NamesAhead } from '../runs/names-ahead.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_LOCK = 1;
@@ -68,6 +69,26 @@ export class LockTable extends Table {
   /** Slot of the lock with this name, or NONE. */
   find(bytes: Uint8Array, offset: number, length: number): number {
     const hash = hashBytes(bytes, offset, length, this.seed0, this.seed1);
+    return this.findHashed(hash, bytes, offset, length);
+  }
+
+  /** Computes the hashes of the names, and loads their places in the index into the CPU cache. */
+  prefetch(bytes: Uint8Array, { offsets, lengths, hashes, count }: NamesAhead): void {
+    for (let at = 0; at < count; at += 1) {
+      const length = lengths[at] as number;
+      if (length > 0)
+        hashes[at] = hashBytes(bytes, offsets[at] as number, length, this.seed0, this.seed1);
+    }
+    this.byName.prefetch(hashes, count);
+  }
+
+  /** The same result as `find`, but faster if `hint` is the hash that `prefetch` gave the name. */
+  findWithHint(hint: number, bytes: Uint8Array, offset: number, length: number): number {
+    const slot = this.findHashed(hint, bytes, offset, length);
+    return slot === NONE ? this.find(bytes, offset, length) : slot;
+  }
+
+  private findHashed(hash: number, bytes: Uint8Array, offset: number, length: number): number {
     let slot = this.byName.find(hash);
     while (slot !== NONE) {
       if (this.store.equals(this.name[slot] as number, bytes, offset, length)) return slot;
