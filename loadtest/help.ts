@@ -7,6 +7,9 @@ import {
   CURVE_RATES,
   FLUSH_DELAY_MS_MAX,
   LEASES_DEFAULT,
+  SLICE_S,
+  SLICE_S_MAX,
+  SLICED,
   TRANSPORTS,
 } from './options.js';
 import { SYSTEM_KEYS } from './peers/systems.js';
@@ -27,7 +30,8 @@ ${lines.join('\n')}
 
 Options:
   --duration S      seconds that are measured, after a warm-up
-  --warm-up S       seconds for which new nodes are warmed up; no other warm-up is longer
+  --warm-up S       seconds for which new nodes are warmed up; no other warm-up is longer;
+                    with 0, open-loop offers its full rate at once and records from the start
   --rate R          operations a second, in an open loop; for open-loop also "half", which is
                     half of what headline reaches in the same round
   --rates LIST      for load-curve: the offered rates (${CURVE_RATES})
@@ -42,6 +46,10 @@ Options:
   --setting NAME=N  a replicated setting, such as freeResultsMax=4000000; may be repeated
   --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
   --against COMMIT  builds that commit, alternates with it (${AGAINST_ROUNDS} rounds), prints ratios
+  --slices          with --against: both clusters stay up, and a round is one slice on each, of
+                    --duration seconds (${SLICE_S}, at most ${SLICE_S_MAX}); only for
+                    ${SLICED.join(', ')}
+  --build COMMIT    for open-loop: measures that commit's nodes instead of this checkout's
   --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is each near its best;
                     ${SYSTEM_KEYS.join(', ')}
   --http-engine E   node, uws, or both in turns with their ratio; for http, http-fleet, and

@@ -43,6 +43,10 @@ export interface BenchOptions {
   readonly rounds: number;
   /** The commit to compare with, as given. */
   readonly against: string | null;
+  /** With `against`: both clusters stay up, and a round is one slice of `durationS` on each. */
+  readonly isSliced: boolean;
+  /** The commit whose nodes are measured in place of this checkout's, as given. */
+  readonly build: string | null;
   /** What `peers` compares; null for everything. */
   readonly systems: SystemChoice | null;
   /** A file, or `-` for standard output. */
@@ -79,9 +83,13 @@ const OWN_NODES = [
 ];
 /**
  * With --against, these profiles use this benchmark with the other build's nodes and client,
- * because older builds lack them or their measures. All others run that build's own benchmark.
+ * because older builds lack them, their measures or their method. All others run that build's own
+ * benchmark.
  */
 export const DRIVEN_FROM_HERE = [
+  'open-loop',
+  'interview',
+  'burst',
   'client',
   'idle',
   'connections',
@@ -91,6 +99,11 @@ export const DRIVEN_FROM_HERE = [
   'http',
   'http-fleet',
 ];
+/** Profiles that take --slices. */
+export const SLICED = ['headline', 'security', 'shards', 'client', 'latency', 'http', 'hot'];
+export const SLICE_S = 2;
+/** A load's leases must outlast two slices of the other cluster. */
+export const SLICE_S_MAX = 5;
 /** Profiles that take --nodes. */
 export const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
 /** Profiles with processes whose flushes --flush-delay would not reach, such as etcd. */
@@ -123,6 +136,8 @@ const WORDS = {
   rounds: { type: 'string' },
   repeats: { type: 'string' },
   against: { type: 'string' },
+  slices: { type: 'boolean' },
+  build: { type: 'string' },
   systems: { type: 'string' },
   html: { type: 'string' },
   json: { type: 'string' },
@@ -157,7 +172,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
     kind: 'run',
     options: {
       profile,
-      durationS: number('duration', defaults.durationS),
+      durationS: number('duration', values.slices ? SLICE_S : defaults.durationS),
       connections: number('connections', defaults.connections),
       inflight: number('inflight', defaults.inflight),
       rate: isHalfRate ? null : number('rate', defaults.rate),
@@ -169,11 +184,13 @@ export function parseBench(words: readonly string[]): BenchRequest {
       ioThreads: parseThreads(values['io-threads'] ?? 'auto'),
       flushDelayMs: number('flush-delay', null),
       settings: Object.fromEntries((values.setting ?? []).map(parseSetting)),
-      warmUpS: number('warm-up', defaults.warmUpS ?? null),
+      warmUpS: values['warm-up'] === '0' ? 0 : number('warm-up', defaults.warmUpS ?? null),
       nodes: ascending('nodes', values.nodes ?? usualNodes(profile)),
       rates: ascending('rates', values.rates ?? CURVE_RATES),
       rounds: number('rounds', number('repeats', rounds)),
       against,
+      isSliced: values.slices === true,
+      build: values.build ?? null,
       systems: values.systems === undefined ? null : parseSystems(values.systems),
       json: values.json ?? null,
       hgrm: values.hgrm ?? null,
@@ -184,7 +201,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
   };
 }
 
-type NumberFlag = keyof Omit<Values, 'help' | 'report' | 'setting'>;
+type NumberFlag = keyof Omit<Values, 'help' | 'report' | 'setting' | 'slices'>;
 
 /** Rejects flags that do not apply to the profile, or to each other. */
 function checkCombination(values: Values, defaults: ProfileDefaults): void {
@@ -196,7 +213,22 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   const isHalfRate = values.rate === 'half';
   const isPeers = profile === 'peers';
   const isCurve = profile === 'load-curve';
-  const isDelegated = values.against !== undefined && !DRIVEN_FROM_HERE.includes(profile);
+  const isSliced = values.slices === true;
+  refuse('slices', values.against === undefined, 'only with --against');
+  refuse('slices', !SLICED.includes(profile), `only for ${SLICED.join(', ')}`);
+  refuse(
+    'duration',
+    isSliced && Number(values.duration) > SLICE_S_MAX,
+    `with --slices, the most is ${SLICE_S_MAX}`,
+  );
+  refuse('build', profile !== 'open-loop', 'only for the profile open-loop');
+  refuse(
+    'build',
+    hasEndpoints || values.against !== undefined,
+    'not with --endpoints or --against',
+  );
+  const isDelegated =
+    values.against !== undefined && !isSliced && !DRIVEN_FROM_HERE.includes(profile);
   const delegated = `with --against, only for ${DRIVEN_FROM_HERE.join(', ')}`;
   refuse('warm-up', isDelegated, delegated);
   refuse('warm-up', Number(values['warm-up']) > WARM_UP_S_MAX, `the most is ${WARM_UP_S_MAX}`);
@@ -233,7 +265,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse(
     'against',
-    ['security', 'shards', 'tenants', 'languages'].includes(profile),
+    !isSliced && ['security', 'shards', 'tenants', 'languages'].includes(profile),
     `not with the profile ${profile}`,
   );
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
@@ -260,6 +292,8 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('flush-delay', options.flushDelayMs),
     ...flag('http-engine', options.httpEngine),
     ...flag('transport', options.transport, 'tcp'),
+    ...flag('build', options.build),
+    ...(options.isSliced ? ['--slices'] : []),
     ...flag('systems', options.systems?.text ?? null),
   ];
 }

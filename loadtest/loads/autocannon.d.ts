@@ -12,7 +12,10 @@ declare module 'autocannon' {
 
   export interface Client {
     setRequests(requests: readonly Request[]): void;
-    /* The next two are undocumented; recheck them when upgrading autocannon. */
+    /* The rest is undocumented; recheck it when upgrading autocannon. */
+    /** Once it has sent this many requests, it closes instead of sending another. */
+    responseMax: number | undefined;
+    once(event: 'done', handler: () => void): void;
     /** Asked once for each request that is sent. */
     getRequestBuffer(): string;
     /** Called with each complete response, before the next request is built. */
@@ -27,6 +30,8 @@ declare module 'autocannon' {
     /** Seconds. */
     readonly duration: number;
     readonly timeout: number;
+    /** Milliseconds between two samples. A run ends only at a sample. */
+    readonly sampleInt?: number;
     readonly setupClient: (client: Client) => void;
   }
 

@@ -21,6 +21,8 @@ export interface ClosedLoopOptions {
   readonly sessionTtlMs: number;
   /** Prefix of every lock name, so that two loads on one cluster do not collide. */
   readonly stem?: string;
+  /** Names with a lower hash slot are left out, because another shard has them. */
+  readonly firstSlot?: number;
   /** Codes that are no errors. */
   readonly refusalCodes?: readonly number[];
 }
@@ -45,7 +47,7 @@ export class ClosedLoop implements Load, FleetHandler {
       this.meter,
       this,
     );
-    this.names = new RoundRobin(makeNames(options.names, options.stem));
+    this.names = new RoundRobin(makeNames(options.names, options.stem, options.firstSlot));
   }
 
   get bytes(): number {

@@ -46,6 +46,7 @@ export class Hot implements Load, FleetHandler {
   }
 
   start(): void {
+    this.isStopping = false;
     for (const virtualClient of this.fleet.virtualClients) this.enter(virtualClient);
   }
 

@@ -2,7 +2,7 @@
  * Acquires and releases over HTTP/JSON with autocannon, and checks every response. A keep-alive
  * connection has one request in flight, because autocannon pipelines only identical requests.
  */
-import autocannon, { type Client, type Result, type Run } from 'autocannon';
+import autocannon, { type Client, type Run } from 'autocannon';
 import { CommandKind } from '../../src/schema/commands.js';
 import { ERROR_ROWS, ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { Meter } from '../meters/meter.js';
@@ -11,7 +11,7 @@ import { type Load, NAMES_DEFAULT } from './load.js';
 
 const SECONDS_MAX = 100_000;
 const TIMEOUT_S = 10;
-const DRAIN_MS = 50;
+const SAMPLE_MS = 50;
 const OK = 200;
 const CODES = new Map(ERROR_ROWS.map(({ code, number }) => [code, number]));
 
@@ -58,10 +58,12 @@ export class HttpLoad implements Load {
   readonly meter = new Meter();
   /** Response body bytes; autocannon does not report what it sent. */
   bytes = 0;
+  /** Errors that autocannon itself counted; known after close(). */
+  faults = 0;
   private names = 0;
   private readonly virtualClients: HttpVirtualClient[] = [];
-  private run: Run | null = null;
-  private result: Result | null = null;
+  private readonly runs: Run[] = [];
+  private readonly clients: Client[] = [];
 
   /** @param hosts `host:port` of each server; the connections go to them in turn */
   constructor(
@@ -86,19 +88,22 @@ export class HttpLoad implements Load {
   start(): void {
     const { hosts, connections } = this;
     const free = [...this.virtualClients];
-    this.run = autocannon({
+    const run = autocannon({
       url: hosts.map((host) => `http://${host}`),
       connections,
       pipelining: 1,
       duration: SECONDS_MAX,
       timeout: TIMEOUT_S,
+      sampleInt: SAMPLE_MS,
       setupClient: (client) => {
         const virtualClient = free.shift();
         if (virtualClient === undefined)
           throw new Error('http: more connections than virtual clients');
         this.virtualClientOn(client, virtualClient);
+        this.clients.push(client);
       },
     });
+    this.runs.push(run);
   }
 
   /**
@@ -113,13 +118,14 @@ export class HttpLoad implements Load {
     };
   }
 
-  /** Requests in flight at the stop get no reply, but may be in the log. */
+  /** Each connection closes after its next response. A request that fails may be in the log. */
   async stop(): Promise<void> {
-    const { run } = this;
-    if (run === null) return;
-    await new Promise((resolve) => setTimeout(resolve, DRAIN_MS));
-    run.stop();
-    this.result = await run;
+    const closing = this.clients.splice(0).map((client) => {
+      client.responseMax = 1;
+      return new Promise<void>((resolve) => client.once('done', resolve));
+    });
+    await Promise.all(closing);
+    this.runs.at(-1)?.stop();
     for (const { kind } of this.virtualClients) {
       if (kind !== 0) this.meter.doubtful[kind] = (this.meter.doubtful[kind] ?? 0) + 1;
     }
@@ -127,11 +133,8 @@ export class HttpLoad implements Load {
 
   async close(): Promise<void> {
     for (const { caller } of this.virtualClients) await caller.close?.();
-  }
-
-  /** Errors that autocannon itself counted. */
-  get faults(): number {
-    const { errors = 0, timeouts = 0, non2xx = 0, resets = 0 } = this.result ?? {};
-    return errors + timeouts + non2xx + resets;
+    for (const { errors, timeouts, non2xx, resets } of await Promise.all(this.runs.splice(0))) {
+      this.faults += errors + timeouts + non2xx + resets;
+    }
   }
 }

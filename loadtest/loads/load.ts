@@ -1,6 +1,7 @@
 /** The interface that every load implements, and the table of lock names that loads use. */
 import { Prng } from '../../src/collections/prng.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../src/limits.js';
+import { hashSlotOf } from '../../src/schema/shards/hash-slot.js';
 import type { CpuTime } from '../meters/gauges.js';
 import type { Meter } from '../meters/meter.js';
 
@@ -20,6 +21,8 @@ export interface Load {
   /** Connects, opens sessions, and whatever has to be there before the load begins. */
   open(): Promise<void>;
   start(): void;
+  /** Of an open loop: empties its queue, and resolves with the operations dropped so far. */
+  dropBacklog?(): Promise<number>;
   /** Sends nothing new; resolves when everything sent was answered or is missing. */
   stop(): Promise<void>;
   /** Ends its sessions and closes its connections. */
@@ -30,10 +33,13 @@ export function sessionTtlMs(durationS: number): number {
   return durationS * MS_PER_S + SESSION_MARGIN_MS;
 }
 
-/** `load/0`, `load/1`, …: made once. */
-export function makeNames(count: number, stem = 'load'): Uint8Array[] {
+/** `load/0`, `load/1`, …, without the names whose hash slot is below `firstSlot`. */
+export function makeNames(count: number, stem = 'load', firstSlot = 0): Uint8Array[] {
   const names: Uint8Array[] = [];
-  for (let i = 0; i < count; i += 1) names.push(Buffer.from(`${stem}/${i}`));
+  for (let i = 0; names.length < count; i += 1) {
+    const name = Buffer.from(`${stem}/${i}`);
+    if (hashSlotOf(name) >= firstSlot) names.push(name);
+  }
   return names;
 }
 

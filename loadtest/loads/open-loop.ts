@@ -3,6 +3,7 @@
  * from when each was due. If no virtual client is free, the operation stays due and the delay
  * counts as latency. Refusals are not retried.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { Meter, OVERLOAD_CODES } from '../meters/meter.js';
@@ -21,6 +22,7 @@ const SETUP_INFLIGHT = 512;
 const CHURN_HELD_SHARE = 0.5;
 /** How many held leases to try when looking for one with no renewal in flight. */
 const RENEW_LOOKS_MAX = 64;
+const RAMP_STEPS = 10;
 
 export interface OpenLoopOptions {
   readonly leader: Leader;
@@ -56,6 +58,7 @@ export class OpenLoop implements Load, FleetHandler {
   private readonly queue: VirtualClient[] = [];
   private onPhaseDone: (() => void) | null = null;
   private isRunning = false;
+  private dropped = 0;
   private omittedMs = 0;
   private omissions = 0;
 
@@ -115,6 +118,26 @@ export class OpenLoop implements Load, FleetHandler {
     this.renewals.setRate(nowMs, renewalsPerSecond * factor);
   }
 
+  /** Raises the rate of a running load from a tenth to all of it. No step inherits a backlog. */
+  async ramp(ms: number): Promise<void> {
+    for (let step = 1; step <= RAMP_STEPS; step += 1) {
+      this.dropUnsendable();
+      this.setLoad(step / RAMP_STEPS);
+      await sleep(ms / RAMP_STEPS);
+    }
+  }
+
+  /** Drops what is overdue, waits for what is in flight, and starts the schedule anew. */
+  async dropBacklog(): Promise<number> {
+    if (!this.isRunning) return this.dropped;
+    if (this.timer !== null) clearTimeout(this.timer);
+    this.dropUnsendable();
+    await this.fleet.drain(2 * REQUEST_DEADLINE_MS);
+    await this.restoreHolders();
+    this.start();
+    return this.dropped;
+  }
+
   /** Waits for requests in flight, then renews every held lease to check that it still exists. */
   async stop(): Promise<void> {
     this.isRunning = false;
@@ -146,12 +169,38 @@ export class OpenLoop implements Load, FleetHandler {
 
   private readonly pump = (): void => {
     if (!this.isRunning) return;
-    const nowMs = performance.now();
+    this.sendDue(performance.now());
+    this.timer = setTimeout(this.pump, PUMP_MS);
+  };
+
+  private sendDue(nowMs: number): void {
     this.pumpAcquires(nowMs);
     this.pumpReleases(nowMs);
     this.pumpRenewals(nowMs);
-    this.timer = setTimeout(this.pump, PUMP_MS);
-  };
+  }
+
+  private dropUnsendable(): void {
+    const nowMs = performance.now();
+    this.sendDue(nowMs);
+    for (const schedule of [this.acquires, this.releases, this.renewals]) {
+      this.dropped += schedule.dropDue(nowMs);
+    }
+  }
+
+  /**
+   * Returns to the initial number of holders. After more acquires than releases were dropped, every
+   * later release would otherwise have to wait for a grant.
+   */
+  private async restoreHolders(): Promise<void> {
+    const lacking = Math.floor(this.options.churning * CHURN_HELD_SHARE) - this.holding.count;
+    for (let left = Math.abs(lacking) - 1; left >= 0 && this.meter.missing === 0; left -= 1) {
+      const virtualClient = (lacking > 0 ? this.idle : this.holding).take() as VirtualClient;
+      const { lane } = virtualClient;
+      if (lacking > 0) lane.acquire(virtualClient, this.churnNames.take(), performance.now());
+      else lane.release(virtualClient, performance.now());
+      if (left % SETUP_INFLIGHT === 0) await this.fleet.drain(2 * REQUEST_DEADLINE_MS);
+    }
+  }
 
   private beganMs(dueMs: number, nowMs: number): number {
     if (this.options.omitsTimerWait !== true) return dueMs;

@@ -49,6 +49,13 @@ export class Schedule {
     this.issued -= 1;
   }
 
+  /** Skips every operation that is due at `nowMs`, and returns their number. */
+  dropDue(nowMs: number): number {
+    let count = 0;
+    while (this.next(nowMs) >= 0) count += 1;
+    return count;
+  }
+
   private change(): void {
     this.fromMs = this.laterFromMs;
     this.perMs = this.laterPerMs;

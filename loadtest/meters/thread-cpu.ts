@@ -46,6 +46,17 @@ export function readThreads(pids: readonly number[]): ThreadReading {
   return { pids, threadsUs, processesUs };
 }
 
+/** The µs for each operation of one process's main thread; null as for threadCpuBetween. */
+export function mainCpuBetween(
+  before: ThreadReading,
+  after: ThreadReading,
+  operations: number,
+  pid: number | undefined,
+): number | null {
+  if (pid === undefined) return null;
+  return threadCpuBetween({ ...before, pids: [pid] }, after, operations)?.main ?? null;
+}
+
 /** Null without operations, if a process has ended, or if the kernel has no `schedstat`. */
 export function threadCpuBetween(
   before: ThreadReading,

@@ -15,7 +15,7 @@ import {
   ownCpu,
 } from './gauges.js';
 import type { Meter } from './meter.js';
-import { readThreads, type ThreadCpu, threadCpuBetween } from './thread-cpu.js';
+import { mainCpuBetween, readThreads, type ThreadCpu, threadCpuBetween } from './thread-cpu.js';
 
 export const WARM_UP_MS = 3_000;
 /** Five new nodes on two cores take about this long to compile their code and grow their tables. */
@@ -61,6 +61,10 @@ export interface Window {
   readonly followerCount: number;
   /** Of the nodes, over exactly the recorded time. */
   readonly threads: ThreadCpu | null;
+  /** The same for the main thread of the node that led at the start. */
+  readonly leaderMainUsPerOp?: number | null;
+  /** Operations of an open loop that were due in its warm-up, and were never sent. */
+  readonly dropped?: number | undefined;
   readonly client: CpuTime;
   readonly clientBytes: number;
   readonly peerBytes: number | null;
@@ -200,9 +204,11 @@ export async function record(
   during: () => Promise<void> = () => sleep(seconds * MS_PER_S),
 ): Promise<Window> {
   const before = await read(target, load);
+  const dropped = await load.dropBacklog?.();
   await sleep(AFTER_READING_MS);
   const { cluster } = target;
   const pids = cluster?.runningIds.map((id) => cluster.pid(id)) ?? [];
+  const leaderPid = cluster?.pid(before.leaderId);
   const threadsBefore = readThreads(pids);
   const beganMs = performance.now();
   load.meter.isRecording = true;
@@ -214,16 +220,32 @@ export async function record(
     load.meter.isRecording = false;
   }
   const endedMs = performance.now();
-  const threads = threadCpuBetween(threadsBefore, readThreads(pids), load.meter.operations);
+  const used = [threadsBefore, readThreads(pids), load.meter.operations] as const;
+  const threads = threadCpuBetween(...used);
+  const leaderMainUsPerOp = mainCpuBetween(...used, leaderPid);
   const after = await read(target, load);
   const window = difference(load.meter, before, after);
-  return { ...window, threads, seconds: (endedMs - beganMs) / MS_PER_S };
+  return {
+    ...window,
+    threads,
+    leaderMainUsPerOp,
+    dropped,
+    seconds: (endedMs - beganMs) / MS_PER_S,
+  };
 }
 
-/** Runs a load unrecorded. A node's first status request deoptimizes code, so it is made here. */
-export async function warmUp(target: Target, usualMs: number, label: string): Promise<void> {
+/**
+ * Runs a load unrecorded. A node's first status request deoptimizes code, so it is made here.
+ * `begin` takes the first quarter of the time.
+ */
+export async function warmUp(
+  target: Target,
+  usualMs: number,
+  label: string,
+  begin: (ms: number) => Promise<void> = sleep,
+): Promise<void> {
   const ms = target.beginWarmUp(label, usualMs);
-  await sleep(ms / 4);
+  await begin(ms / 4);
   await target.statuses();
   await sleep((3 * ms) / 4);
 }

@@ -13,7 +13,12 @@ type Shape = Pick<BenchOptions, 'connections' | 'inflight' | 'durationS'>;
 const WARMING: Shape = { connections: 8, inflight: 1_024, durationS: 11 };
 const MS_PER_S = 1_000;
 
-export async function closedLoop(target: Target, shape: Shape, stem = 'load'): Promise<ClosedLoop> {
+export async function closedLoop(
+  target: Target,
+  shape: Shape,
+  stem = 'load',
+  firstSlot = 0,
+): Promise<ClosedLoop> {
   return new ClosedLoop({
     leader: await target.leader(),
     connections: shape.connections,
@@ -21,6 +26,7 @@ export async function closedLoop(target: Target, shape: Shape, stem = 'load'): P
     names: NAMES_DEFAULT,
     sessionTtlMs: sessionTtlMs(shape.durationS),
     stem,
+    firstSlot,
   });
 }
 

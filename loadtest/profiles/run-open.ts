@@ -1,10 +1,19 @@
 /** The `open-loop` profile: a fixed rate, or half of what `headline` reaches on the same nodes. */
 
+import { MS_PER_S } from '../../src/collections/units.js';
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
 import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
 import { OpenLoop } from '../loads/open-loop.js';
-import { runLoad, WARM_UP_MS, type Window } from '../meters/window.js';
+import {
+  record,
+  runLoad,
+  sleep,
+  WARM_UP_MS,
+  type Window,
+  warmUp,
+  warmUpMsFor,
+} from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { PROFILES, type ProfileDefaults } from './presets.js';
 import { plain, type Run } from './run.js';
@@ -33,8 +42,20 @@ export async function runOpen(target: Target, options: BenchOptions): Promise<Ru
     held: 0,
     churning: VIRTUAL_CLIENTS,
   });
-  const warmUpMs = headline === null ? undefined : WARM_UP_MS;
-  const window = await runLoad(target, load, options.durationS, options.profile, warmUpMs);
+  const { durationS, profile } = options;
+  const isCold = options.warmUpS === 0;
+  await load.open();
+  if (!isCold) {
+    const warmUpMs = headline === null ? warmUpMsFor(durationS) : WARM_UP_MS;
+    load.start();
+    await warmUp(target, warmUpMs, profile, (ms) => load.ramp(ms));
+  }
+  const window = await record(target, load, durationS, profile, () => {
+    if (isCold) load.start();
+    return sleep(durationS * MS_PER_S);
+  });
+  await load.stop();
+  await load.close();
   return {
     ...plain(window, headline === null ? {} : { headline_ops_per_second: headlineRate }),
     meters: headline === null ? [load.meter] : [headline.meter, load.meter],

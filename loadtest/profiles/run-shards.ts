@@ -20,7 +20,7 @@ import type { Judged, OnNodes, Round } from './run.js';
 const TITLES = ['shard main', 'shard s1', 'cluster a', 'cluster b'];
 const SPREAD_NAMES = 4_000;
 
-function join(clusters: readonly Cluster[]): Promise<void> {
+export function join(clusters: readonly Cluster[]): Promise<void> {
   return joinLocalShards(
     clusters.map(({ endpoints }) => ({ at: endpoints, http: [] })),
     'bench',

@@ -2,8 +2,8 @@
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { CONNECTION_COUNTS } from '../profiles/run-connections.js';
 import { curveMeasure } from '../reports/measures.js';
-import { format } from '../reports/spread.js';
-import { cell, median, seconds } from './cells.js';
+import { format, spreadOf } from '../reports/spread.js';
+import { cell, median, seconds, withRange } from './cells.js';
 import { FLUSH_DELAYS_MS, SLOW_DISK_RATES } from './plan.js';
 import type { Results } from './results.js';
 import {
@@ -15,12 +15,28 @@ import {
   sustainedRate,
 } from './sustained.js';
 
-export function designRateSection({ sustained, runs }: Results): string[] {
+/** The part of a thread's time to plan with. The rest drains the queue after a pause. */
+const PLANNED_PERCENT = 70;
+const US_PER_S = 1_000_000;
+
+function searchOrigin(on: Results['sustained_on']): string[] {
+  if (on === undefined) return [];
+  const { cpu, cores, memory_gib: gib, kernel, node } = on.machine;
+  return [
+    `These rounds ran on ${on.date} with commit \`${on.commit}\` and Node ${node}, apart from the
+other figures, so do not compare them with those. The nodes and the load shared ${cores} cores of
+${cpu}, with ${gib} GiB and Linux ${kernel}. The command was
+\`npm run bench:publish -- --search RATE\`.`,
+  ];
+}
+
+export function designRateSection({ sustained, sustained_on, runs }: Results): string[] {
   const reached = sustainedRate(sustained);
   const design = `Holdfast is designed for ${format(DESIGN_RATE)} operations a second`;
   const verdict =
     reached >= DESIGN_RATE ? `${design}.` : `${design}, and did not sustain that here.`;
   const rates = [...new Set(sustained.map(({ rate }) => rate))].sort((a, b) => a - b);
+  const [lowest = 0, next = lowest + RATE_STEP] = rates;
   const rows = rates.map((rate) => {
     const rounds = sustained.filter((each) => each.rate === rate);
     const list = (field: 'p99_ms' | 'refusals' | 'snapshots'): string =>
@@ -38,8 +54,9 @@ export function designRateSection({ sustained, runs }: Results): string[] {
     `${verdict} The highest rate that five durable nodes sustained with a p99 under ${P99_MS_MAX} ms
 was **${format(reached)} operations a second**. A rate counts if ${SUSTAINED_ROUNDS} rounds of
 ${SUSTAINED_S} s all keep up, stay under that p99 and refuse nothing. Latency runs from the moment
-at which an operation was due. The search moves in steps of ${format(RATE_STEP)}.`,
+at which an operation was due. The search moves in steps of ${format(next - lowest)}.`,
     table(['offered a second', 'p99 of each round, ms', 'refused', 'snapshots', 'sustained'], rows),
+    ...searchOrigin(sustained_on),
     `That rate takes callers that keep many requests in flight on a few connections. Here they were
 the load generator’s eight connections. The TypeScript client sends requests in the same way when
 its callers share it. HTTP, Python and Go send one request at a time on each connection, and the
@@ -48,6 +65,39 @@ leader then pays for a read and a write for every operation. So do many separate
     `A node with four cores or more starts [I/O threads](operations/network.md#io-threads) to take
 that work from its main thread. None ran here. **That default has not been measured on four
 cores.**`,
+  ];
+}
+
+/** Empty unless the rounds at the sustained rate measured the leader's threads. */
+export function leaderCpuSection({ sustained }: Results): string[] {
+  const reached = sustainedRate(sustained);
+  const rounds = sustained.filter(
+    (each) => each.rate === reached && each.leader_main_cpu_us_per_op,
+  );
+  if (rounds.length === 0) return [];
+  const main = spreadOf(rounds.map((each) => Number(each.leader_main_cpu_us_per_op)));
+  const whole = spreadOf(rounds.map((each) => Number(each.leader_cpu_us_per_op)));
+  const batch = spreadOf(rounds.map((each) => Number(each.ops_per_commit)));
+  const rateAt = (percent: number): string =>
+    format(Number(((US_PER_S * percent) / 100 / main.median).toPrecision(2)));
+  return [
+    '## The leader’s CPU time',
+    `When each node has its own machine, the leader’s main thread limits the rate. These times are
+from the rounds at ${format(reached)} operations a second, in which a log entry held about
+${format(batch.median)} operations. They include the time in the kernel.`,
+    table(
+      ['part of the leader', 'CPU time for an operation, µs'],
+      [
+        ['main thread', withRange(main)],
+        ['whole process', withRange(whole)],
+      ],
+    ),
+    `To size a machine, multiply your rate by these times. The main thread must fit on one core, and
+the whole process on all of them. On this processor, the main thread would be full at about
+${rateAt(100)} operations a second. Plan with ${PLANNED_PERCENT} % of that, or
+${rateAt(PLANNED_PERCENT)}, so that the queue drains after a pause. **These two rates are
+projections, and were not measured.** They assume many requests in flight on a few connections.
+TLS, a real network and smaller entries all add to the time for an operation.`,
   ];
 }
 

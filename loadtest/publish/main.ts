@@ -5,34 +5,43 @@
  */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { compiledFile, projectFile } from '../../test/repo/paths.js';
+import { parseArgs } from 'node:util';
+import { compiledFile, projectFile, projectRoot } from '../../test/repo/paths.js';
 import { hasShim } from '../../test/shim/fsync-shim.js';
 import { requirePrograms } from '../languages/programs.js';
 import { readCommit } from '../meters/machine.js';
 import { say } from '../meters/window.js';
 import { Redlock } from '../peers/redlock.js';
 import { isSound } from '../reports/report.js';
+import { buildCommit } from '../rounds/other-build.js';
 import type { Summary } from '../rounds/rounds.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
-import { measureAll } from './measure.js';
+import { measureAll, measureSustained } from './measure.js';
 import { RUNS } from './plan.js';
 import { writePages } from './published-files.js';
-import { writeResults } from './results.js';
+import { readResults, type Search, writeResults } from './results.js';
+import { RATE_STEP, sustainedRate } from './sustained.js';
 
 const NODE_MAJOR = '24';
-const USAGE = `usage: npm run bench:publish
+const CLEAN_COMMIT = /^[0-9a-f]+$/;
+const USAGE = `usage: npm run bench:publish [-- --search RATE [--build COMMIT] | --import FILE]
 
 Measures every figure of docs/BENCHMARKS.md, and rewrites that page, its plots and the README's
-table. It takes most of an hour on a quiet machine, and continues after an interruption.`;
+table. It takes most of an hour on a quiet machine, and continues after an interruption.
+
+  --search RATE   only searches for the sustained rate, from RATE in steps of ${RATE_STEP}; prints
+                  each round, and saves the result in a file without publishing it
+  --build COMMIT  searches with that commit's nodes and this checkout's load generator
+  --import FILE   publishes such a file, and keeps all other figures`;
 
 /** Names all that is missing now, instead of half an hour into the measurement. */
 function checkMachine(commit: string): void {
   const problems = [
     !process.versions.node.startsWith(`${NODE_MAJOR}.`) &&
       `The figures are measured on Node ${NODE_MAJOR}, but this is Node ${process.versions.node}.`,
-    !/^[0-9a-f]+$/.test(commit) && 'The figures must name a commit. Commit your changes first.',
+    !CLEAN_COMMIT.test(commit) && 'The figures must name a commit. Commit your changes first.',
     new Redlock().version() === null && 'Redis is missing. Debian has it as redis-server.',
     !hasShim() && 'The runs with a slow disk need Linux and a C compiler named cc.',
   ].filter(Boolean);
@@ -51,7 +60,7 @@ function runBench(directory: string, flags: string, round: number): Summary | nu
   if (existsSync(kept)) return read(kept);
   rmSync(latest, { force: true });
   const words = [compiledFile('loadtest/main.ts'), ...flags.split(' '), '--json', latest];
-  const { status, signal } = spawnSync(process.execPath, words, { stdio: 'inherit' });
+  const { status, signal } = spawnSync(process.execPath, words, { stdio: ['inherit', 2, 2] });
   if (status === EXIT_UNAVAILABLE) return null;
   if (!existsSync(latest)) throw new UsageError(`The run ended with ${signal ?? status}.`, 1);
   const report = read(latest);
@@ -75,11 +84,67 @@ async function publish(): Promise<void> {
   rmSync(directory, { recursive: true });
 }
 
+async function search(firstRate: string, given: string | undefined): Promise<void> {
+  if (!/^[1-9]\d*$/.test(firstRate)) {
+    throw new UsageError(`--search ${firstRate}: wanted a whole number above 0`);
+  }
+  const build = given === undefined ? null : buildCommit(given, projectRoot, '--build');
+  const commit = build?.commit ?? readCommit();
+  const directory = projectFile(`dist-test/bench/sustained/${commit}`);
+  // The kept rounds of uncommitted code may be those of other changes.
+  if (!CLEAN_COMMIT.test(commit)) rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
+  const more = build === null ? '' : ` --build ${commit}`;
+  const found = await measureSustained(
+    async (flags, round) => runBench(directory, `${flags}${more}`, round),
+    commit,
+    Number(firstRate),
+    (attempt) => process.stdout.write(`${JSON.stringify(attempt)}\n`),
+  );
+  writeFileSync(`${directory}.json`, `${JSON.stringify(found, null, 2)}\n`);
+  rmSync(directory, { recursive: true });
+  const rate = sustainedRate(found.sustained);
+  process.stdout.write(`${commit} sustained ${rate} a second; saved in ${directory}.json\n`);
+}
+
+function importSearch(file: string): void {
+  let found: Search;
+  try {
+    found = JSON.parse(readFileSync(file, 'utf8')) as Search;
+  } catch (error) {
+    throw new UsageError(`--import ${file}: ${(error as Error).message}`);
+  }
+  if (!CLEAN_COMMIT.test(found?.sustained_on?.commit ?? '')) {
+    throw new UsageError(`--import ${file}: wanted the result of --search on committed code`);
+  }
+  const results = {
+    ...readResults(),
+    sustained: found.sustained,
+    sustained_on: found.sustained_on,
+  };
+  say(`wrote ${writePages(results).join(', ')}`);
+  writeResults(results);
+}
+
+function parseFlags(): { help?: boolean; search?: string; build?: string; import?: string } {
+  const text = { type: 'string' } as const;
+  try {
+    return parseArgs({
+      options: { help: { type: 'boolean' }, search: text, build: text, import: text },
+    }).values;
+  } catch {
+    throw new UsageError(USAGE);
+  }
+}
+
 try {
-  const words = process.argv.slice(2);
-  if (words.join() === '--help') process.stdout.write(`${USAGE}\n`);
-  else if (words.length > 0) throw new UsageError(USAGE);
-  else await publish();
+  const flags = parseFlags();
+  const count = Object.keys(flags).length;
+  if (flags.help) process.stdout.write(`${USAGE}\n`);
+  else if (count === 0) await publish();
+  else if (flags.import !== undefined && count === 1) importSearch(flags.import);
+  else if (flags.search === undefined || flags.import !== undefined) throw new UsageError(USAGE);
+  else await search(flags.search, flags.build);
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;
   process.stderr.write(`${error.message}\n`);

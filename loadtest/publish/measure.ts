@@ -1,11 +1,12 @@
 /** Runs the plan, and reduces its reports to the published results. */
 import type { Baseline } from '../meters/baseline.js';
+import { readMachine } from '../meters/machine.js';
 import { isSound } from '../reports/report.js';
 import type { Summary } from '../rounds/rounds.js';
 import { UsageError } from '../usage-error.js';
 import { RUNS } from './plan.js';
-import type { Results, RunResult } from './results.js';
-import { type RunRound, searchSustained } from './sustained.js';
+import type { Results, RunResult, Search } from './results.js';
+import { type Attempt, type RunRound, searchSustained } from './sustained.js';
 
 const EXIT_INVALID = 1;
 const DIGITS = 6;
@@ -23,16 +24,35 @@ function resultOf(report: Summary): RunResult {
   };
 }
 
+function demandCommit(report: Summary | null, commit: string): void {
+  if (report === null || report.commit === commit) return;
+  const problem = `The code changed from ${commit} to ${report.commit} during the measurement.`;
+  throw new UsageError(problem, EXIT_INVALID);
+}
+
+/** Only the search for the sustained rate. Throws UsageError if a round is not of `commit`. */
+export async function measureSustained(
+  runBench: RunRound,
+  commit: string,
+  firstRate: number,
+  onAttempt: (attempt: Attempt) => void,
+): Promise<Search> {
+  const run: RunRound = async (flags, round) => {
+    const report = await runBench(flags, round);
+    demandCommit(report, commit);
+    return report;
+  };
+  const sustained = await searchSustained(run, firstRate, onAttempt);
+  const date = new Date().toISOString().slice(0, 10);
+  return { sustained, sustained_on: { commit, date, machine: readMachine() } };
+}
+
 /** Throws UsageError if a run is invalid, or if the code changed between two runs. */
 export async function measureAll(runBench: RunRound, version: string): Promise<Results> {
   const reports: Summary[] = [];
   const run: RunRound = async (flags, round) => {
     const report = await runBench(flags, round);
-    const { commit } = reports[0] ?? report ?? {};
-    if (report !== null && report.commit !== commit) {
-      const problem = `The code changed from ${commit} to ${report.commit} during the measurement.`;
-      throw new UsageError(problem, EXIT_INVALID);
-    }
+    if (reports[0] !== undefined) demandCommit(report, reports[0].commit);
     if (report !== null) reports.push(report);
     return report;
   };

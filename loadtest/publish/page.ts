@@ -7,6 +7,7 @@ import { latencySection, throughputSection } from './client-sections.js';
 import {
   designRateSection,
   failoverSection,
+  leaderCpuSection,
   memorySection,
   securitySection,
   shardsSection,
@@ -15,12 +16,13 @@ import {
 import type { Results } from './results.js';
 import { sustainedFlags } from './sustained.js';
 
-function introduction({ version, commit, date, machine }: Results): string[] {
+function introduction({ version, commit, date, machine, sustained_on }: Results): string[] {
+  const except = sustained_on ? ', except the sustained rate and the leader’s CPU time' : '';
   return [
     '# Benchmarks',
     `This page tells you how long a lock takes, how many you can have, and what changes that. Every
 figure was measured on ${date} with Holdfast ${version} (commit \`${commit}\`) and Node
-${machine.node}.`,
+${machine.node}${except}.`,
     `**All five nodes and the load shared one machine with ${machine.cores} cores and one disk.** So
 did the five servers of each other service. Nothing was measured across a network. The machine’s
 speed drifts by up to a factor of two, so trust comparisons for one client more than absolute
@@ -87,6 +89,7 @@ export function benchmarksPage(results: Results): string {
     latencySection,
     throughputSection,
     designRateSection,
+    leaderCpuSection,
     securitySection,
     slowDiskSection,
     shardsSection,

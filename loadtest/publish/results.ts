@@ -1,4 +1,4 @@
-/** The published measurements, as results.json stores them. All are from one commit. */
+/** The published measurements, as results.json stores them. All runs are from one commit. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { projectFile } from '../../test/repo/paths.js';
 import type { Machine } from '../meters/machine.js';
@@ -28,7 +28,12 @@ export interface Results {
   readonly node_flags: string;
   readonly runs: Readonly<Record<RunName, RunResult>>;
   readonly sustained: readonly Attempt[];
+  /** Present if the sustained rate was measured apart from the runs. */
+  readonly sustained_on?: Pick<Results, 'commit' | 'date' | 'machine'>;
 }
+
+/** The result of a search for the sustained rate alone. */
+export type Search = Required<Pick<Results, 'sustained' | 'sustained_on'>>;
 
 export function readResults(): Results {
   return JSON.parse(readFileSync(projectFile(RESULTS_FILE), 'utf8')) as Results;

@@ -4,9 +4,9 @@
  */
 import type { Summary } from '../rounds/rounds.js';
 
-/** The rate that the product is designed for. The search starts there. */
+/** The rate that the product is designed for. The search starts there by default. */
 export const DESIGN_RATE = 100_000;
-export const RATE_STEP = 20_000;
+export const RATE_STEP = 10_000;
 export const P99_MS_MAX = 200;
 /** Long enough to contain snapshots at their default distance. */
 export const SUSTAINED_S = 60;
@@ -19,6 +19,11 @@ export interface Attempt {
   readonly refusals: number | null;
   readonly snapshots: number | null;
   readonly is_sustained: boolean;
+  /** The rest is absent if the leader was lost. */
+  readonly warm_up_dropped?: number | null;
+  readonly ops_per_commit?: number;
+  readonly leader_main_cpu_us_per_op?: number | null;
+  readonly leader_cpu_us_per_op?: number | null;
 }
 
 /** Runs one round on new nodes. Resolves with null if the leader was lost. */
@@ -44,23 +49,32 @@ function attemptOf(rate: number, report: Summary | null): Attempt {
     refusals,
     snapshots: cluster.snapshots.made,
     is_sustained: failed.length === 0 && refusals === 0 && latency.p99 < P99_MS_MAX,
+    warm_up_dropped: report.warm_up_dropped ?? null,
+    ops_per_commit: report.ops_per_commit,
+    leader_main_cpu_us_per_op: report.leader_main_cpu_us_per_op ?? null,
+    leader_cpu_us_per_op: report.cpu_us_per_op.leader,
   };
 }
 
 /** Returns every round that ran. A rate ends at its first failure, and no round is repeated. */
-export async function searchSustained(runRound: RunRound): Promise<Attempt[]> {
+export async function searchSustained(
+  runRound: RunRound,
+  firstRate: number = DESIGN_RATE,
+  onAttempt?: (attempt: Attempt) => void,
+): Promise<Attempt[]> {
   const attempts: Attempt[] = [];
   const holds = async (rate: number): Promise<boolean> => {
     for (let round = 0; round < SUSTAINED_ROUNDS; round += 1) {
       const attempt = attemptOf(rate, await runRound(sustainedFlags(rate), round));
       attempts.push(attempt);
+      onAttempt?.(attempt);
       if (!attempt.is_sustained) return false;
     }
     return true;
   };
-  const goesUp = await holds(DESIGN_RATE);
+  const goesUp = await holds(firstRate);
   const step = goesUp ? RATE_STEP : -RATE_STEP;
-  let rate = DESIGN_RATE + step;
+  let rate = firstRate + step;
   while (rate > 0 && (await holds(rate)) === goesUp) rate += step;
   return attempts;
 }

@@ -96,6 +96,7 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     noisy_rounds: ['its passes through all commands', 'noisy.rounds'],
   },
   'open-loop': {
+    leader_main_cpu_us_per_op: ['leader’s main thread, µs/op', 'leader_main_cpu_us_per_op'],
     headline_ops_per_second: ['headline, ops/s', 'headline_ops_per_second'],
     snapshots: ['snapshots made', 'cluster.snapshots.made'],
   },

@@ -62,7 +62,10 @@ export interface Report {
   readonly cpu_us_per_op: PerProcess & { readonly user: PerProcess; readonly system: PerProcess };
   /** Of the nodes' threads, without the client. */
   readonly thread_cpu_us_per_op: ThreadCpu | null;
-  /** Absent from the reports of older builds. */
+  /** This and the next two are absent from the reports of older builds. */
+  readonly leader_main_cpu_us_per_op?: number | null;
+  /** Operations that were due in the warm-up and never sent; null in a closed loop. */
+  readonly warm_up_dropped?: number | null;
   readonly warm_up?: readonly WarmUpStep[];
   readonly bytes_per_op: { readonly client: number; readonly peer: number | null };
   readonly commits_per_second: number;
@@ -178,6 +181,8 @@ export function reportOf(
     latency_ms_by_operation: byOperation(meter),
     cpu_us_per_op: cpuPerOp(window),
     thread_cpu_us_per_op: window.threads,
+    leader_main_cpu_us_per_op: window.leaderMainUsPerOp ?? null,
+    warm_up_dropped: window.dropped ?? null,
     bytes_per_op: {
       client: perOp(window.clientBytes),
       peer: window.peerBytes === null ? null : perOp(window.peerBytes),

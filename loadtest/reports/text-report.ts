@@ -67,6 +67,9 @@ export function summary(report: Report): string[] {
     ...(report.warm_up ?? []).map((step, at) => {
       return `${(at === 0 ? 'warm-up' : '').padEnd(12)}${step.seconds} s: ${step.load}`;
     }),
+    ...(typeof report.warm_up_dropped === 'number'
+      ? [`dropped     ${report.warm_up_dropped} overdue operations of the warm-up`]
+      : []),
     ...(report.ops === 0 ? [] : loadLines(report)),
     `snapshots   ${cluster.snapshots.begun} begun, ${cluster.snapshots.made} made, by all nodes`,
   ];

@@ -29,16 +29,16 @@ function git(root: string, ...words: string[]): string | null {
   return ran.status === 0 ? ran.stdout.trim() : null;
 }
 
-function resolveCommit(given: string, root: string): string {
+function resolveCommit(given: string, root: string, flag: string): string {
   if (git(root, 'rev-parse', '--show-toplevel') !== realpathSync(root)) {
-    const message = '--against needs git and a clone, but this directory has no git history';
+    const message = `${flag} needs git and a clone, but this directory has no git history`;
     throw new UsageError(message, EXIT_UNAVAILABLE);
   }
   const hash = git(root, 'rev-parse', '--verify', '--end-of-options', `${given}^{commit}`);
   if (hash !== null && /^[0-9a-f]+$/.test(hash)) return hash;
   const isShallow = git(root, 'rev-parse', '--is-shallow-repository') === 'true';
   const hint = isShallow ? '; it is shallow, so try git fetch --unshallow' : '';
-  throw new UsageError(`--against ${given}: this clone has no such commit${hint}`);
+  throw new UsageError(`${flag} ${given}: this clone has no such commit${hint}`);
 }
 
 /** The prefix overrides the one that the surrounding `npm run` passes in the environment. */
@@ -47,8 +47,12 @@ function npmWords(directory: string, ...words: string[]): string[] {
 }
 
 /** Builds a commit of the clone at `root`, unless it is cached. Throws UsageError. */
-export function buildCommit(given: string, root: string = projectRoot): OtherBuild {
-  const hash = resolveCommit(given, root);
+export function buildCommit(
+  given: string,
+  root: string = projectRoot,
+  flag = '--against',
+): OtherBuild {
+  const hash = resolveCommit(given, root, flag);
   const commit = hash.slice(0, SHORT_HASH_LENGTH);
   const directory = path.join(root, 'dist-test/bench/builds', hash);
   const inside = (name: string): string => path.join(directory, name);
@@ -64,7 +68,7 @@ export function buildCommit(given: string, root: string = projectRoot): OtherBui
     if (ran.status === 0) return;
     rmSync(directory, { recursive: true, force: true });
     const output = ran.error?.message ?? `${ran.stdout}${ran.stderr}`.slice(-OUTPUT_TAIL_LENGTH);
-    const message = `--against ${given}: cannot build ${commit}, because ${title} failed:`;
+    const message = `${flag} ${given}: cannot build ${commit}, because ${title} failed:`;
     throw new UsageError(`${message}\n${output.trim()}`, EXIT_UNAVAILABLE);
   };
   step('git archive', 'git', ['-C', root, 'archive', '-o', inside('sources.tar'), hash]);

@@ -19,6 +19,7 @@ import { tenantsRound } from '../profiles/run-tenants.js';
 import { RUNNERS } from '../profiles/runs.js';
 import { References } from '../references/references.js';
 import { type Report, reportOf, rounded } from '../reports/report.js';
+import { slicedRound } from './sliced-builds.js';
 import { WarmUps } from './warm-ups.js';
 
 export interface Finished {
@@ -59,23 +60,26 @@ export async function runRound(
   const baseline = measureBaseline();
   const machineLoad = readLoad();
   const measure: OnNodes = (runner, choices = {}) => onCluster(runner, options, round, choices);
-  const ownRound = {
-    peers: peersRound,
-    languages: languagesRound,
-    security: securityRound,
-    shards: shardsRound,
-    tenants: tenantsRound,
-    overload: overloadRound,
-    'load-curve': curveRound,
-  }[profile];
+  const ownRound = options.isSliced
+    ? slicedRound
+    : {
+        peers: peersRound,
+        languages: languagesRound,
+        security: securityRound,
+        shards: shardsRound,
+        tenants: tenantsRound,
+        overload: overloadRound,
+        'load-curve': curveRound,
+      }[profile];
   const references = new References(options, round.warmUps);
   // They run once a round, before or after this build's nodes in turn.
-  if (round.build === null && round.index % 2 === 1) await references.measure();
+  const hasReferences = round.build === null && !options.isSliced;
+  if (hasReferences && round.index % 2 === 1) await references.measure();
   const { run, verdict, nodes } =
     ownRound !== undefined
       ? await ownRound(options, round, measure)
       : await measure(RUNNERS[profile] as Runner);
-  if (round.build === null && round.index % 2 === 0) await references.measure();
+  if (hasReferences && round.index % 2 === 0) await references.measure();
   const { window } = run;
   const shape = {
     connections: options.connections,
@@ -87,6 +91,7 @@ export async function runRound(
   const extra = {
     ...run.extra,
     ...references.extra,
+    ...(round.build && { commit: round.build.commit }),
     warm_up: round.warmUps.steps,
     flush_delay_ms: options.flushDelayMs ?? 0,
     io_threads: endpoints === null ? (options.ioThreads ?? 'auto') : null,

@@ -3,6 +3,7 @@
  * round runs both, in alternating order.
  */
 
+import { projectRoot } from '../../test/repo/paths.js';
 import type { Check } from '../cluster/verdict.js';
 import { Latency } from '../meters/latency.js';
 import type { Meter } from '../meters/meter.js';
@@ -17,6 +18,7 @@ import { engineRatios } from './engines.js';
 import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
 import { repeatUntilValid } from './repeat.js';
 import { type Finished, runRound } from './round.js';
+import { compareSlices, type SlicesOfBuilds } from './sliced-builds.js';
 
 /** The report of the round with the median rate, and what was measured over all rounds. */
 export interface Summary extends Report, Partial<Omit<Comparison, 'measures'>> {
@@ -74,6 +76,13 @@ function invalidRounds(reports: readonly Report[], side: string): Check[] {
   });
 }
 
+function commandOf(options: BenchOptions, rounds: number, otherCommit: string | null): string {
+  const flags = [...loadFlags(options), '--rounds', String(rounds)];
+  if (options.ioThreads !== null) flags.push('--io-threads', String(options.ioThreads));
+  if (otherCommit !== null) flags.push('--against', otherCommit);
+  return `npm run bench -- ${flags.join(' ')}`;
+}
+
 /** `others`: the reports of the other build, or of uWebSockets.js; empty if there is neither. */
 export function summarize(
   options: BenchOptions,
@@ -84,9 +93,6 @@ export function summarize(
   const reports = rounds.map(({ report }) => report);
   const byRate = [...rounds].sort((a, b) => a.report.ops_per_second - b.report.ops_per_second);
   const middle = byRate[(byRate.length - 1) >> 1] as Finished;
-  const flags = [...loadFlags(options), '--rounds', String(rounds.length)];
-  if (options.ioThreads !== null) flags.push('--io-threads', String(options.ioThreads));
-  if (otherCommit !== null) flags.push('--against', otherCommit);
   const against = (commit: string): NonNullable<Summary['against']> => {
     const repeated = others.reduce((sum, other) => sum + Number(other['repeated'] ?? 0), 0);
     const ratios = ratiosBetween(reports, others);
@@ -99,7 +105,7 @@ export function summarize(
       ...(reports.length > 1 ? invalidRounds(reports, 'this build') : []),
       ...invalidRounds(others, otherCommit ?? 'uws'),
     ],
-    command: `npm run bench -- ${flags.join(' ')}`,
+    command: commandOf(options, rounds.length, otherCommit),
     repeats: repeatsOf(reports),
     ...(options.profile === 'peers' ? comparePeers(reports) : { measures: measuresOf(reports) }),
     ...(otherCommit === null ? {} : { against: against(otherCommit) }),
@@ -126,8 +132,22 @@ async function runOther(
   return { ...result, repeated: repeats };
 }
 
+/** The report covers all slices of this build, and its measures compare them round by round. */
+async function runSliced(options: BenchOptions, { commit }: OtherBuild): Promise<Result> {
+  const result = summarize(options, [await runRound(options, { index: 0, build: null })], [], null);
+  const { report } = result;
+  const count = options.rounds;
+  const command = commandOf(options, count, commit);
+  const repeats = { ...report.repeats, count, sound: isSound(report) ? count : 0 };
+  const compared = compareSlices(report['slices'] as SlicesOfBuilds, commit);
+  return { ...result, report: { ...report, command, repeats, ...compared } };
+}
+
 export async function runRounds(options: BenchOptions): Promise<Result> {
   const build = options.against === null ? null : buildCommit(options.against);
+  if (build !== null && options.isSliced) return runSliced(options, build);
+  const ownBuild =
+    options.build === null ? null : buildCommit(options.build, projectRoot, '--build');
   const isBoth = options.httpEngine === 'both';
   const own: BenchOptions = isBoth ? { ...options, httpEngine: 'node' } : options;
   const sides = isBoth || build !== null ? ['own', 'other'] : ['own'];
@@ -137,7 +157,7 @@ export async function runRounds(options: BenchOptions): Promise<Result> {
     for (const side of inTurn(sides, index)) {
       const who = side === 'own' ? '' : `: ${build?.commit ?? 'uws'}`;
       say(`round ${index + 1} of ${options.rounds}${who}`);
-      if (side === 'own') rounds.push(await runRound(own, { index, build: null }));
+      if (side === 'own') rounds.push(await runRound(own, { index, build: ownBuild }));
       else others.push(await runOther(options, index, build));
     }
   }

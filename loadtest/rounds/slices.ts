@@ -13,7 +13,7 @@ import { inTurn, type Judged, type OnNodes, plain } from '../profiles/run.js';
 
 const MS_PER_S = 1_000;
 /** After a slice, followers get this long to catch up, so that they do not slow the next side. */
-const REST_MS = 100;
+export const REST_MS = 100;
 
 /** The load must be able to start again after it has stopped. */
 export interface Part {
@@ -48,12 +48,12 @@ export function checksOf(title: string, { verdict }: Judged): Check[] {
   return verdict.checks.map((check) => ({ ...check, name: `${title}: ${check.name}` }));
 }
 
-interface Slice {
+export interface Slice {
   readonly ms: number;
   readonly cpu: CpuTime;
 }
 
-async function runSlice({ load }: Part, during: () => Promise<void>): Promise<Slice> {
+export async function runSlice({ load }: Part, during: () => Promise<void>): Promise<Slice> {
   const cpu = (): CpuTime => load.cpu?.() ?? ownCpu();
   const [before, beganMs] = [cpu(), performance.now()];
   load.start();
@@ -87,6 +87,16 @@ export async function runInSlices(
       }
     }
   };
+  return recordSlices(slices, seconds, alternate);
+}
+
+/** Records every part while `alternate` runs and adds their slices. Then it closes the loads. */
+export async function recordSlices(
+  slices: ReadonlyMap<Part, readonly Slice[]>,
+  seconds: number,
+  alternate: () => Promise<void>,
+): Promise<Window[]> {
+  const parts = [...slices.keys()];
   const windows: Window[] = [];
   const recordFrom = async (at: number): Promise<void> => {
     const part = parts[at];

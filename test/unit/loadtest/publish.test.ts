@@ -3,8 +3,9 @@ import t from 'tap';
 import { parseBench } from '../../../loadtest/options.js';
 import { slicesOf } from '../../../loadtest/peers/systems.js';
 import { CONNECTION_COUNTS } from '../../../loadtest/profiles/run-connections.js';
-import { measureAll } from '../../../loadtest/publish/measure.js';
+import { measureAll, measureSustained } from '../../../loadtest/publish/measure.js';
 import { publishedFiles } from '../../../loadtest/publish/published-files.js';
+import { readResults } from '../../../loadtest/publish/results.js';
 import { searchSustained, sustainedRate } from '../../../loadtest/publish/sustained.js';
 import type { Summary } from '../../../loadtest/rounds/rounds.js';
 import { type Fields, LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
@@ -84,6 +85,17 @@ t.test('a rate is sustained only if every round keeps up and refuses nothing', a
   for (const failure of [p99(200), { refusals: 1 }, behind, null]) {
     const limits = [0, 50_000, 100_000, 150_000];
     const found = await Promise.all(limits.map((limit) => search(limit, failure)));
-    t.strictSame(found, [0, 40_000, 100_000, 140_000]);
+    t.strictSame(found, limits);
   }
+});
+
+t.test('a search alone starts where it is told, and is published with its origin', async (t) => {
+  const rates: number[] = [];
+  const fields = { commit: 'abc1234', leader_main_cpu_us_per_op: 4 };
+  const run = async (flags: string): Promise<Summary> => reportOf(flags, fields);
+  const found = await measureSustained(run, 'abc1234', 60_000, ({ rate }) => rates.push(rate));
+  t.strictSame(rates, [60_000, 60_000, 60_000, 70_000]);
+  const files = publishedFiles({ ...readResults(), ...found });
+  for (const name of ['README.md', 'docs/BENCHMARKS.md']) t.match(files.get(name), '`abc1234`');
+  t.match(files.get('docs/BENCHMARKS.md'), /\| main thread \| 4 \|.*250,000.*180,000/s);
 });

@@ -5,6 +5,7 @@ import { binCounts, decadesOf } from '../../../loadtest/reports/histogram.js';
 import { htmlReport } from '../../../loadtest/reports/html-report.js';
 import { isSound } from '../../../loadtest/reports/report.js';
 import { textReport } from '../../../loadtest/reports/text-report.js';
+import { compareSlices } from '../../../loadtest/rounds/sliced-builds.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { rates, resultOf } from './made-up-rounds.js';
 
@@ -67,4 +68,12 @@ t.test('the page escapes all text', async (t) => {
   t.notMatch(page, '<img');
   t.match(page, '&#60;img src=x&#62;');
   t.match(page, '<rect');
+});
+
+t.test('slices are compared by the median of their ratios', async (t) => {
+  const rest = { leader_main_cpu_us_per_op: null, all_threads_us_per_op: 1, catch_up_ms: 1 };
+  const slices = (...values: number[]) => values.map((rate) => ({ ...rest, ops_per_second: rate }));
+  const { ratios } = compareSlices({ own: slices(2, 3, 8), other: slices(1, 6, 4) }, 'a').against;
+  t.equal(ratios['ops_per_second']?.median, 2);
+  t.equal(ratios['leader_main_cpu_us_per_op'], undefined);
 });
