@@ -36,8 +36,9 @@ export function readmeFigures(results: Results): string {
     : '';
   const summary = `With many requests in flight on a few connections, the five nodes sustained
 **${format(reached)} operations a second** for a minute with a p99 under ${P99_MS_MAX} ms.
-${reached < DESIGN_RATE ? design : ''}${apart}With one request at a time on each of 1,000 connections,
-${on ? 'the nodes' : 'they'} did ${median(results.runs.connections, 'ops_per_second_at_1000')}. When the leader was killed,
+${reached < DESIGN_RATE ? design : ''}${apart}With one request at a time on each of 1,000
+connections, ${on ? 'the nodes' : 'they'} did
+${median(results.runs.connections, 'ops_per_second_at_1000')}. When the leader was killed,
 the cluster served again after a median of ${format(outageMs)} ms, to which a client adds its
 backoff.`;
   return `${table(head, rows)}\n\n${reflow(summary)}`;
