@@ -25,7 +25,7 @@ import { FEATURE_LEVEL_TAIL } from '../storage/tail/write-ahead-tail.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { ChangeLog } from './change-log.js';
 import { MonotonicClock } from './clock.js';
-import { collectSoon } from './collect-garbage.js';
+import { collectSoon, youngCollector } from './collect-garbage.js';
 import { levelToAnnounce } from './disk/directory-level.js';
 import { type DiskDependencies, NodeDisk } from './disk/node-disk.js';
 import { drawSeed, SystemEntropy } from './entropy.js';
@@ -138,6 +138,7 @@ export class Node {
       timers: options.timers,
       stateBytesMax: stateBytesMaxFor(this.memoryBytesMax),
       onGarbage: collectSoon,
+      onApplied: youngCollector(),
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
       log: traced === null ? opened.log : tracedLog(opened.log, traced),
       logState: opened.state,

@@ -61,6 +61,8 @@ export interface ReplicaOptions {
   readonly shrinking?: ShrinkPolicy | undefined;
   /** Called when much memory waits only for the garbage collector. */
   onGarbage?(): void;
+  /** Called with the size of each entry that was applied. */
+  onApplied?(entryBytes: number): void;
   /** The snapshot that this node starts from, null for index 0. */
   readonly start?: FetchedSnapshot | null;
   readonly peers: PeerPort;

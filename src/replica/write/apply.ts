@@ -161,6 +161,7 @@ function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   applying.endedAtUs = state.nowUs;
   state.appliedIndex = entry.index;
   state.compaction.onApplied(entry.data.length);
+  state.options.onApplied?.(entry.data.length);
   counters.applied_entries += 1;
   counters.applied_operations += applying.position;
 }
