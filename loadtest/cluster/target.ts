@@ -2,8 +2,11 @@
  * The cluster under load: nodes started in a scratch directory, or an existing cluster. The
  * nodes have the same durability as under `npm start`.
  */
+import { NodeCall } from '../../src/ops/cluster/node-call.js';
 import { findLeader, type NodeStatus, readStatus } from '../../src/ops/cluster/node-status.js';
 import { parseEndpoint } from '../../src/ops/terminal/flag-values.js';
+import type { NodeReport } from '../../src/replica/read/node-report.js';
+import { CommandKind } from '../../src/schema/commands.js';
 import type { Settings } from '../../src/schema/settings.js';
 import type { Endpoint } from '../../src/wire/client/transport.js';
 import { Cluster } from '../../test/cluster/harness/cluster.js';
@@ -132,6 +135,17 @@ export class Target {
       if (answer.status === 'fulfilled') found.push(answer.value);
     }
     return found;
+  }
+
+  /** Asks every node for its report, which unlike a status costs it no digest. */
+  reports(): Promise<NodeReport[]> {
+    const credentials = this.cluster?.credentials;
+    const asked = this.endpoints.map(async (endpoint) => {
+      const call = await NodeCall.open(endpoint, STATUS_MS_MAX, { credentials });
+      const reply = await call.request([CommandKind.NodeReport]).finally(() => call.close());
+      return reply.fields[0] as NodeReport;
+    });
+    return Promise.all(asked);
   }
 
   /** The result of `work`; rejects with LeaderLost as soon as the leader is lost. */
