@@ -123,10 +123,30 @@ class CommandRecord {
     this.kind = 0;
     this.principal = 0;
     this.bytes = NO_BYTES;
-    this.requestKind = RequestKind.None;
-    this.sequence = -1;
     this.requestOffset = -1;
     this.requestBytes = 0;
+    this.isPrefix = false;
+    this.resetOrdinaryFields();
+  }
+
+  /** Like `reset`, for an ordinary operation in `bytes`. It does less after another such one. */
+  beginOrdinary(bytes: Uint8Array, kind: number, fieldCount: number): void {
+    if (!this.isOrdinary || this.bytes !== bytes) {
+      this.reset();
+      this.bytes = bytes;
+      this.hasOptions = false;
+      this.isOrdinary = true;
+    } else if (kind !== this.kind || fieldCount !== this.fieldCount) this.resetOrdinaryFields();
+    // Operations of one kind and length overwrite each other's fields, except for these two.
+    this.acknowledgedCount = 0;
+    this.traceOffset = -1;
+    this.kind = kind;
+    this.fieldCount = fieldCount;
+  }
+
+  private resetOrdinaryFields(): void {
+    this.requestKind = RequestKind.None;
+    this.sequence = -1;
     this.hasSession = false;
     this.session0 = this.session1 = this.session2 = this.session3 = 0;
     this.cumulativeAck = -1;
@@ -138,7 +158,6 @@ class CommandRecord {
     this.waitMs = -1;
     this.hasLease = false;
     this.lease0 = this.lease1 = this.lease2 = this.lease3 = 0;
-    this.isPrefix = false;
   }
 }
 

@@ -84,7 +84,7 @@ export class EventRing {
     for (let i = 0; i < events.count; i += 1) {
       const event = events.at(i);
       if (event.revision !== this.next) this.jumpTo(event);
-      if (this.capacity < this.eventsMax && this.isFull()) this.grow();
+      if (this.capacity < this.eventsMax && this.lacksRoom(1)) this.grow();
       const slot = this.slotOf(event.revision);
       this.kinds[slot] = event.kind;
       this.causes[slot] = event.cause;
@@ -105,22 +105,27 @@ export class EventRing {
   recordRun(machine: LockMachine, run: Run): void {
     const { now, appliedIndex } = machine;
     if (run.firstRevision !== this.next) this.begin(run.firstRevision);
-    const firstOrdinal = this.jumps.ordinalOf(this.next) | 0;
-    for (let row = 0; row < run.count; row += 1) {
-      if (this.capacity < this.eventsMax && this.isFull()) this.grow();
-      const slot = (firstOrdinal + row) & (this.capacity - 1);
+    const { count, firstPosition } = run;
+    while (this.capacity < this.eventsMax && this.lacksRoom(count)) this.grow();
+    const { kinds, causes, principals, tokens, places, stamps, indexes, positions } = this;
+    const first = this.slotOf(this.next);
+    const mask = this.capacity - 1;
+    for (let row = 0; row < count; row += 1) {
+      const slot = (first + row) & mask;
       const isGrant = run.isGrant(row);
-      this.kinds[slot] = isGrant ? EventKind.Granted : EventKind.Ended;
-      this.causes[slot] = isGrant ? 0 : LeaseEnd.Released;
-      this.principals[slot] = run.principals[row] as number;
-      this.tokens[slot] = run.tokens[row] as number;
-      this.places[slot] = 0;
-      this.stamps[slot] = now;
-      this.indexes[slot] = appliedIndex;
-      this.positions[slot] = run.firstPosition + row;
-      this.keepName(slot, machine, run.names[row] as number);
-      this.next += 1;
+      kinds[slot] = isGrant ? EventKind.Granted : EventKind.Ended;
+      causes[slot] = isGrant ? 0 : LeaseEnd.Released;
+      principals[slot] = run.principals[row] as number;
+      tokens[slot] = run.tokens[row] as number;
+      places[slot] = 0;
+      stamps[slot] = now;
+      indexes[slot] = appliedIndex;
+      positions[slot] = firstPosition + row;
     }
+    for (let row = 0; row < count; row += 1) {
+      this.keepName((first + row) & mask, machine, run.names[row] as number);
+    }
+    this.next += count;
     this.forget();
   }
 
@@ -210,12 +215,14 @@ export class EventRing {
     return this.jumps.ordinalOf(revision) & (this.capacity - 1);
   }
 
-  /** True if one more event could evict the oldest, by count or by name storage. */
-  private isFull(): boolean {
+  /** True if `more` events could evict the oldest, by count or by name storage. */
+  private lacksRoom(more: number): boolean {
     const count = this.distance(this.oldest, this.next);
     if (count === 0) return false;
     const nameBytes = this.namesEnd - (this.nameStarts[this.slotOf(this.oldest)] as number);
-    return count === this.capacity || nameBytes + 2 * NAME_BYTES_MAX > this.names.length;
+    return (
+      count + more > this.capacity || nameBytes + (more + 1) * NAME_BYTES_MAX > this.names.length
+    );
   }
 
   /** Names are never split: where the longest would not fit, they begin at the start again. */

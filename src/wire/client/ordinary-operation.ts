@@ -48,12 +48,7 @@ export function decodeOrdinary(
   const fieldCount = bytes[start]! - HEAD_ARRAY;
   const kind = bytes[start + 1]!;
   if (fieldCount < 1 || fieldCount > basicFieldsOf(kind)) return NOT_ORDINARY;
-  command.reset();
-  command.bytes = bytes;
-  command.kind = kind;
-  command.fieldCount = fieldCount;
-  command.hasOptions = false;
-  command.isOrdinary = true;
+  command.beginOrdinary(bytes, kind, fieldCount);
   const view = command.viewer.of(bytes);
   if (kind === CommandKind.Release) return readRelease(view, start + 2, end, command);
   const at = readSequenceHead(view, start + 2, end, command);

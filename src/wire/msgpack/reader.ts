@@ -49,6 +49,8 @@ export function unsignedAt(bytes: Uint8Array, at: number, end: number): number {
   const lead = bytes[at]!;
   if (lead < 0x80) return lead;
   if (lead === 0xc0) return NIL;
+  if (lead === 0xcd && at + 3 <= end) return (bytes[at + 1]! << 8) | bytes[at + 2]!;
+  if (lead === 0xce && at + 5 <= end) return wordAt(bytes, at + 1) >>> 0;
   return wideUnsignedAt(bytes, at, end, lead);
 }
 

@@ -359,7 +359,8 @@ function tryRaiseAck(state: MachineState, session: number, ack: number): boolean
     return isRaised;
   }
   if (isAnyPending(state, session, old + 1, ack)) return false;
-  for (let sequence = old + 1; sequence <= ack; sequence += 1) {
+  const dropped = state.results.dropOldest(session, old + 1, ack);
+  for (let sequence = old + dropped + 1; sequence <= ack; sequence += 1) {
     const slot = state.results.findSequence(session, sequence);
     if (slot !== NONE) dropRecord(state, session, slot);
   }

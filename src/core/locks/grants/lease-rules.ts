@@ -138,7 +138,7 @@ export function removeFromSession(state: MachineState, lease: number): void {
   else leases.previousInSession[next] = previous;
 }
 
-export function rememberEnd(
+function rememberEnd(
   { leases, ended }: MachineState,
   lease: number,
   cause: number,

@@ -22,8 +22,7 @@ import type { Command } from '../command.js';
 import { isUnlimitedWait } from '../commands/acquire-request.js';
 import { digestParameters } from '../dedup/parameters.js';
 import { ACK_RISE_AT_ONCE_MAX, applyAcknowledgements } from '../dedup/requests.js';
-import { leaseDeadline } from '../grants/deadlines.js';
-import { createLease, rememberEnd, removeFromSession, removeLease } from '../grants/lease-rules.js';
+import { createLease, removeFromSession, removeLease } from '../grants/lease-rules.js';
 import type { MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NAME_ROW_BYTES } from '../tables/state-size.js';
@@ -53,6 +52,11 @@ export function tryGrant(state: MachineState, command: Command, run: Run): boole
   state.leases.charged[lease] = bytes;
   counts.claimBytes += bytes;
   counts.leases += 1;
+  run.ttlsMs[run.count] = ttlMs;
+  run.deadlines[run.count] = Math.min(
+    state.sessions.deadline[session] as number,
+    state.now + ttlMs,
+  );
   grant(state, lock, lease, run);
   storeGrant(state, command, session, run);
   return true;
@@ -100,11 +104,9 @@ function grant(state: MachineState, lock: number, lease: number, run: Run): void
   assert(locks.firstWait(lock) === NONE, 'I7: the fast path grants a lock without a waiter');
   locks.holder[lock] = lease;
   const row = run.count;
-  const deadline = leaseDeadline(state, lease);
+  const deadline = run.deadlines[row] as number;
   assert(deadline > state.now, 'I8: the fast path grants to a session that is not overdue');
   leases.deadlines.push(lease, deadline);
-  run.deadlines[row] = deadline;
-  run.ttlsMs[row] = leases.ttlMs[lease] as number;
   const { leaseIds } = run;
   leaseIds[4 * row] = leases.id0[lease] as number;
   leaseIds[4 * row + 1] = leases.id1[lease] as number;
@@ -129,17 +131,19 @@ function storeGrant(state: MachineState, command: Command, session: number, run:
 /** Applies an ordinary release and fills the next row of `run`, or declines and returns false. */
 export function tryRelease(state: MachineState, command: Command, run: Run): boolean {
   const { locks, leases } = state;
-  const lease = leases.find(command.lease0, command.lease1, command.lease2, command.lease3);
+  const { lease0, lease1, lease2, lease3, principal } = command;
+  const lease = leases.find(lease0, lease1, lease2, lease3);
   if (lease === NONE || leases.flags[lease] !== 0) return false;
   const lock = leases.lock[lease] as number;
   if (locks.firstWait(lock) !== NONE) return false;
-  if (leases.principal[lease] !== command.principal) return false;
-  if (leaseDeadline(state, lease) <= state.now) return false;
+  if (leases.principal[lease] !== principal) return false;
+  // The wheel has a lower bound of the deadline.
+  if (leases.deadlines.deadlineOf(lease) <= state.now) return false;
 
   assert(locks.holder[lock] === lease, 'I4: the fast path ends the current lease of a lock');
   locks.holder[lock] = NONE;
   addEvent(state, CommandKind.Release, lock, lease, run);
-  rememberEnd(state, lease, LeaseEnd.Released, state.revision);
+  state.ended.add(lease0, lease1, lease2, lease3, principal, LeaseEnd.Released, state.revision);
   removeFromSession(state, lease);
   removeLease(state, lease, 1);
   locks.becomeIdle(lock);

@@ -243,6 +243,30 @@ export class ResultTable extends Table {
     this.give(slot);
   }
 
+  /**
+   * Removes the session's results of the sequences `from`, `from` + 1 and so on up to `to`, for as
+   * long as each is its oldest record, final and without a blob. Returns how many it removed.
+   */
+  dropOldest(session: number, from: number, to: number): number {
+    const { sessions, sequence, state, blob, principal, previousInSession } = this;
+    if (sessions.isIndexed[session] === 1) return 0;
+    const owner = sessions.principal[session] as number;
+    let slot = sessions.lastResult[session] as number;
+    let count = 0;
+    for (; slot !== NONE && from + count <= to && sequence[slot] === from + count; count += 1) {
+      if (state[slot] !== ResultState.Final || blob[slot] !== 0 || principal[slot] !== owner) break;
+      this.give(slot);
+      slot = previousInSession[slot] as number;
+    }
+    sessions.lastResult[session] = slot;
+    if (slot === NONE) sessions.firstResult[session] = NONE;
+    else this.nextInSession[slot] = NONE;
+    sessions.results[session] = (sessions.results[session] as number) - count;
+    sessions.finals[session] = (sessions.finals[session] as number) - count;
+    if (count > 0) this.usage.addResults(owner, false, -count);
+    return count;
+  }
+
   private freeHashAt(slot: number): number {
     const { store } = this;
     const free = this.free[slot] as number;
