@@ -15,6 +15,8 @@ export interface ByteSocket extends EventEmitter {
    * where that saves an allocation. The first `length` bytes are valid until the call returns.
    */
   onBorrowedData?: ((bytes: Uint8Array, length: number) => void) | null;
+  /** Puts input back. A socket of an I/O thread cannot; the thread's ring bounds its input. */
+  unshift?(chunk: Uint8Array): void;
   write(data: Uint8Array | string): boolean;
   end(): unknown;
   pause(): unknown;

@@ -13,6 +13,7 @@ import { FrameAssembler } from '../wire/client/frame-assembler.js';
 import { encodeRefusal, fieldAndReason } from '../wire/client/reply.js';
 import { INVALID, u32At } from '../wire/msgpack/reader.js';
 import type { ByteSocket } from './byte-socket.js';
+import type { InputBudget } from './input-budget.js';
 import { originOf } from './socket-origin.js';
 import { writeOut } from './socket-writer.js';
 
@@ -49,17 +50,21 @@ export class ClientSocket implements Transport {
   private readonly assembler: FrameAssembler;
   private isLengthZero = false;
   private pausedByReplica = false;
+  private pausedByBudget = false;
+  /** The budget's round in which input was last handled. */
+  private lastRound = -1;
 
   constructor(
     id: number,
     principal: number,
     private readonly socket: ByteSocket,
     private readonly handlers: ConnectionHandlers,
+    private readonly budget: InputBudget,
   ) {
     this.connection = new Connection(id, principal, this, socket.remoteAddress ?? '');
     this.connection.origin = originOf(socket);
     this.assembler = new FrameAssembler((bytes, start, end) => this.measure(bytes, start, end));
-    socket.on('data', (chunk: Buffer) => this.onChunk(chunk, chunk.length));
+    socket.on('data', (chunk: Buffer) => this.onData(chunk));
     socket.on('drain', () => this.onDrain());
     // 'close' follows every error.
     socket.on('error', () => undefined);
@@ -70,9 +75,9 @@ export class ClientSocket implements Transport {
     return this.socket.writableLength;
   }
 
-  /** True while reading is paused, for either reason. */
+  /** True while reading is paused, for any reason. */
   get isPaused(): boolean {
-    return this.pausedByReplica || this.unreadSinceMs !== 0;
+    return this.pausedByReplica || this.pausedByBudget || this.unreadSinceMs !== 0;
   }
 
   /** The size so far of the incomplete frame. */
@@ -144,6 +149,30 @@ export class ClientSocket implements Transport {
     // The pause does not count against the sender's frame timeout.
     if (this.frameSinceMs !== 0) this.frameSinceMs = performance.now();
     this.socket.resume();
+  }
+
+  private onData(chunk: Uint8Array): void {
+    const { budget, socket } = this;
+    if (socket.unshift !== undefined && this.mustWait(chunk)) {
+      this.pausedByBudget = true;
+      socket.pause();
+      socket.unshift(chunk);
+      budget.wait(() => {
+        this.pausedByBudget = false;
+        this.resumeIfAllowed();
+      });
+      return;
+    }
+    this.lastRound = budget.round;
+    const startMs = performance.now();
+    this.onChunk(chunk, chunk.length);
+    budget.charge(performance.now() - startMs);
+  }
+
+  /** A hello never waits, because its connection can be evicted until the hello is accepted. */
+  private mustWait(chunk: Uint8Array): boolean {
+    if (!this.connection.isProven || this.closedSinceMs !== 0) return false;
+    return this.budget.mustWait(chunk.length, this.lastRound);
   }
 
   /** If a handler pauses reading, the remaining frames of this chunk are still handled. */

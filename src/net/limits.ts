@@ -21,6 +21,10 @@ export const TLS_HANDSHAKE_MS_MAX = 10_000;
 export const TLS_HANDSHAKES_MAX = 512;
 /** TLS handshakes that one port starts between two turns, since each takes about 1 ms of CPU. */
 export const TLS_HANDSHAKES_PER_TURN = 4;
+/** Time for a port's pipelined requests in one round of the event loop. Past it: reading waits. */
+export const INPUT_MS_PER_ROUND = 20;
+/** A connection's first read of a round does not wait if it is this short, as a renewal is. */
+export const INPUT_EXEMPT_BYTES = 256;
 /** A connection closed by the node is read to its end this long, so that a last reply arrives. */
 export const CLOSE_LINGER_MS = 2_000;
 /** An idle connection is probed by TCP after this long: half-open ones go away. */

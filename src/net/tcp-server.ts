@@ -14,6 +14,7 @@ import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { Acceptor, type ToldDropReason } from './acceptor.js';
 import type { ByteSocket } from './byte-socket.js';
 import { ClientSocket, type ConnectionHandlers } from './client-socket.js';
+import { InputBudget } from './input-budget.js';
 import {
   CLOSE_LINGER_MS,
   EARLY_FRAME_BYTES,
@@ -55,6 +56,7 @@ export interface TcpServerOptions {
 export class TcpServer {
   private readonly server: net.Server;
   private readonly acceptor: Acceptor;
+  private readonly budget = new InputBudget(() => this.acceptor.onWork());
   private readonly sockets = new Map<ByteSocket, ClientSocket>();
   /** Those that hold a large incomplete frame before their handshake, oldest first. */
   private readonly earlyFrames = new Set<ByteSocket>();
@@ -125,7 +127,7 @@ export class TcpServer {
   private open(socket: ByteSocket): void {
     this.lastId += 1;
     const { handlers, principal } = this.options;
-    const client = new ClientSocket(this.lastId, principal, socket, handlers);
+    const client = new ClientSocket(this.lastId, principal, socket, handlers, this.budget);
     const { connection } = client;
     const watchHandshake = (): void => {
       if (connection.isProven) {

@@ -5,6 +5,7 @@ import t, { type Test } from 'tap';
 import { ReplyReader } from '../../../loadtest/wire/reply-reader.js';
 import { FRAME_BYTES_MAX } from '../../../src/limits.js';
 import { ClientSocket, type ConnectionHandlers } from '../../../src/net/client-socket.js';
+import { InputBudget } from '../../../src/net/input-budget.js';
 import { CLOSE_LINGER_MS, FRAME_TIMEOUT_MS, UNREAD_MS_MAX } from '../../../src/net/limits.js';
 import { TcpServer, type TcpServerOptions } from '../../../src/net/tcp-server.js';
 import type { Connection } from '../../../src/replica/connections/connection.js';
@@ -62,13 +63,14 @@ function noticeIn(bytes: Buffer): number {
 }
 
 t.test('frames come out whole wherever the stream is split', (t) => {
+  useVirtualTime(t);
   const bodies = [Buffer.from('one'), Buffer.from('2'), Buffer.alloc(40, 3)];
   const stream = Buffer.concat(bodies.map(frameOf));
   for (let first = 0; first <= stream.length; first++) {
     for (const second of [first, Math.min(first + 1, stream.length), stream.length]) {
       const echo = new Echo();
       const socket = new net.Socket();
-      new ClientSocket(1, 1, socket, echo);
+      new ClientSocket(1, 1, socket, echo, new InputBudget(() => undefined));
       for (const part of [stream.subarray(0, first), stream.subarray(first, second)]) {
         if (part.length > 0) socket.emit('data', Buffer.from(part));
       }
