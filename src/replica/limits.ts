@@ -144,6 +144,15 @@ export const DIGEST_RECORDS_STEP = 1_024;
 export const DIGEST_TURNS_MAX = 128;
 /** A turn stops hashing records for the digest after this time. */
 export const DIGEST_US_MAX = 15_000;
+/** Changed records are hashed during this last part of the log before a snapshot is due. */
+export const HASH_AHEAD_SHARE = 1 / 64;
+/** There, an entry pays for this many records of each table, and one more for so many bytes. */
+export const HASH_AHEAD_ENTRY_RECORDS = 128;
+export const HASH_AHEAD_RECORD_BYTES = 16;
+/** The most records of each table that one turn hashes ahead. */
+export const HASH_AHEAD_RECORDS_MAX = 4_096;
+/** The memory and the worker for a copy of the state are prepared during this last part. */
+export const PREPARE_COPY_SHARE = 1 / 16;
 
 /** A learner that lacks more entries is not made a voter: a majority would wait for it. */
 export const PROMOTE_BEHIND_ENTRIES_MAX = 1_000;

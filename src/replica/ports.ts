@@ -98,6 +98,8 @@ export interface SnapshotEvents {
 export interface SnapshotPort {
   /** Another node has read chunks of the newest snapshot in the last seconds. */
   readonly isPinned: boolean;
+  /** `live` will soon be copied. Each call does a small part of what can be done beforehand. */
+  prepareCopy?(live: LockMachine): void;
   /**
    * Writes a draft of the state at `index` by replaying the log, then calls onDraft. If `live` is
    * given, it may be copied during the call instead.

@@ -26,6 +26,10 @@ export interface SnapshotName {
   readonly index: number;
 }
 
+export function load(): void {
+  // The thread has imported the code of every job to get here.
+}
+
 /** Makes a draft of the state at an index. */
 export function compact(task: CompactionTask): Promise<Written<CompactionResult>> {
   return threadGuard.terminable(() => written(() => compactLog(task)));

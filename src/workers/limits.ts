@@ -9,3 +9,5 @@ export const HISTORY_CURSORS_MAX = 2;
 
 /** Memory of a state that is copied for a snapshot in one turn. More: the log is replayed. */
 export const STATE_IMAGE_BYTES_MAX = 40 << 20;
+/** Memory for that copy that one turn makes resident beforehand. */
+export const STATE_IMAGE_PREPARE_BYTES = 512 * 1_024;

@@ -19,6 +19,8 @@ const QUEUE_MAX = 4;
 const IDLE_MS = 1_000;
 /** Longer after an image job: those come every half minute, and a restart is half their cost. */
 const IDLE_BETWEEN_COPIES_MS = 120_000;
+/** A thread that was started ahead of a snapshot waits this long for it. */
+const IDLE_AHEAD_MS = 30_000;
 /** The scheduler prefers the threads that serve. */
 const NICE = 10;
 /**
@@ -49,9 +51,20 @@ export class WorkerPool {
   private isClosed = false;
   /** Resolves when the last destroyed thread has exited. */
   private ended: Promise<void> | undefined;
+  private loading: Promise<unknown> | undefined;
+
+  /** Starts the thread ahead of a snapshot. If that fails, the snapshot's job will report why. */
+  startAhead(): void {
+    if (this.pool !== null) return;
+    this.wantedNice = NICE;
+    this.idleMs = IDLE_AHEAD_MS;
+    this.loading = this.carryOut('load', null).catch(() => undefined);
+  }
 
   /** Writes a draft. Rejects with FailedWrite if a write failed. */
   async compact(task: CompactionTask): Promise<CompactionResult> {
+    // Only a thread without a job can be replaced by one of another priority.
+    if (this.jobs > 0) await this.loading;
     this.wantedNice = task.isUrgent ? 0 : NICE;
     this.idleMs = task.image ? IDLE_BETWEEN_COPIES_MS : IDLE_MS;
     return receivedFrom((await this.carryOut('compact', task)) as Written<CompactionResult>);

@@ -13,7 +13,7 @@ import { LockMachine } from '../core/locks/lock-machine.js';
 import { DigestColumn } from '../core/locks/tables/digest-column.js';
 import { Table } from '../core/locks/tables/table.js';
 import { defaultSettings } from '../schema/settings.js';
-import { STATE_IMAGE_BYTES_MAX } from './limits.js';
+import { STATE_IMAGE_BYTES_MAX, STATE_IMAGE_PREPARE_BYTES } from './limits.js';
 
 /** A machine's fields without their classes: what postMessage can carry. */
 export type StateImage = Record<string, unknown>;
@@ -45,7 +45,7 @@ class Layout {
   bytes = 0;
   private readonly images = new Map<object, StateImage>();
 
-  constructor(private readonly memory: SharedArrayBuffer) {}
+  constructor(readonly memory: SharedArrayBuffer) {}
 
   get isFitting(): boolean {
     return this.bytes <= this.memory.byteLength;
@@ -97,22 +97,50 @@ function isSameRange(left: Uint8Array, right: Uint8Array): boolean {
  */
 export class ImageMemory {
   private memory: SharedArrayBuffer | null = null;
+  /** The memory before this offset has been written. No image reaches beyond it. */
+  private residentBytes = 0;
+  private plannedBytes = 0;
 
   constructor(private readonly bytesMax = STATE_IMAGE_BYTES_MAX) {}
+
+  /** Notes how much memory an image of the machine needs. False if there would be no image. */
+  plan(machine: LockMachine): boolean {
+    this.plannedBytes = this.layOut(machine)?.layout.bytes ?? 0;
+    return this.plannedBytes > 0;
+  }
+
+  /**
+   * Writes to a little more of the planned memory, because the first write to a page takes several
+   * times as long as the copy. Returns the number of bytes.
+   */
+  prepare(): number {
+    const bytes = Math.min(this.plannedBytes - this.residentBytes, STATE_IMAGE_PREPARE_BYTES);
+    if (bytes <= 0 || this.memory === null) return 0;
+    new Uint8Array(this.memory, this.residentBytes, bytes).fill(0);
+    this.residentBytes += bytes;
+    return bytes;
+  }
 
   /**
    * The machine as it is now, valid until the next call. Null when it is too large, and in a grace
    * period, whose heap of reserved locks the snapshot needs.
    */
   tryTake(machine: LockMachine): StateImage | null {
+    const laidOut = this.layOut(machine);
+    if (laidOut === null) return null;
+    const { layout, image } = laidOut;
+    const target = new Uint8Array(layout.memory);
+    for (const { source, offset } of layout.copies) target.set(source, offset);
+    this.residentBytes = Math.max(this.residentBytes, layout.bytes);
+    return image;
+  }
+
+  private layOut(machine: LockMachine): { layout: Layout; image: StateImage } | null {
     if (machine.grantsFrom > 0) return null;
     this.memory ??= new SharedArrayBuffer(this.bytesMax);
     const layout = new Layout(this.memory);
     const image = layout.imageOf(machine, Number.POSITIVE_INFINITY) as StateImage;
-    if (!layout.isFitting) return null;
-    const target = new Uint8Array(this.memory);
-    for (const { source, offset } of layout.copies) target.set(source, offset);
-    return image;
+    return layout.isFitting ? { layout, image } : null;
   }
 }
 

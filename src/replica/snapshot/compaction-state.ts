@@ -9,7 +9,14 @@ import {
   SNAPSHOT_LOG_BYTES,
 } from '../../limits.js';
 import type { CompactionPolicy } from '../base/options.js';
-import { COMPACTION_LAG_MAX } from '../limits.js';
+import {
+  COMPACTION_LAG_MAX,
+  HASH_AHEAD_ENTRY_RECORDS,
+  HASH_AHEAD_RECORD_BYTES,
+  HASH_AHEAD_RECORDS_MAX,
+  HASH_AHEAD_SHARE,
+  PREPARE_COPY_SHARE,
+} from '../limits.js';
 
 /** Flushing updates the digest, Making writes the draft, Ending publishes or discards it. */
 export const Phase = { Idle: 0, Flushing: 1, Making: 2, Ending: 3, Fetching: 4 } as const;
@@ -55,6 +62,8 @@ export class Compaction {
   hasLagged = false;
   private entriesSince = 0;
   private bytesSince = 0;
+  /** Records of each table that applied entries have paid for, and that no turn has hashed yet. */
+  private hashCredit = 0;
   /** Counting began at a start or an install, perhaps at the same entry as on another node. */
   private isFirstCount = true;
 
@@ -63,6 +72,42 @@ export class Compaction {
   onApplied(bytes: number): void {
     this.entriesSince += 1;
     this.bytesSince += bytes;
+    if (Math.min(1 - this.shareOfEntries, this.shareOfBytesLeft) > HASH_AHEAD_SHARE) return;
+    this.hashCredit += HASH_AHEAD_ENTRY_RECORDS + Math.floor(bytes / HASH_AHEAD_RECORD_BYTES);
+  }
+
+  /**
+   * The records of each table to hash in this turn. An acquire of 48 bytes changes one record of a
+   * table and pays for three, so the backlog shrinks at the same pace as the snapshot approaches.
+   */
+  takeHashCredit(): number {
+    const records = Math.min(this.hashCredit, HASH_AHEAD_RECORDS_MAX);
+    this.hashCredit -= records;
+    return records;
+  }
+
+  /** True shortly before heavy load makes a snapshot due. */
+  get isCopyNear(): boolean {
+    return this.areBytesAhead && this.shareOfBytesLeft <= PREPARE_COPY_SHARE;
+  }
+
+  private get shareOfEntries(): number {
+    return this.entriesSince / this.policy.entries;
+  }
+
+  private get areBytesAhead(): boolean {
+    return this.bytesSince / this.policy.logBytes >= this.shareOfEntries;
+  }
+
+  /** The bytes of log from which the load counts as heavy. */
+  private get heavyBytes(): number {
+    const { logBytes, firstShare = 1 } = this.policy;
+    return this.isFirstCount && this.areBytesAhead ? firstShare * logBytes : logBytes;
+  }
+
+  /** The bytes until a snapshot is due, as a part of the policy's. */
+  private get shareOfBytesLeft(): number {
+    return (Math.max(this.heavyBytes, this.snapshotBytes) - this.bytesSince) / this.policy.logBytes;
   }
 
   onSnapshot(index: number, bytes: number): void {
@@ -74,6 +119,7 @@ export class Compaction {
   restartCount(): void {
     this.entriesSince = 0;
     this.bytesSince = 0;
+    this.hashCredit = 0;
     this.isFirstCount = false;
   }
 
@@ -84,10 +130,7 @@ export class Compaction {
 
   /** True if the byte threshold came before the entry threshold, which indicates heavy load. */
   get isHeavyLoad(): boolean {
-    const { entries, logBytes, firstShare = 1 } = this.policy;
-    if (this.bytesSince >= logBytes) return true;
-    const shareOfBytes = this.bytesSince / logBytes;
-    return this.isFirstCount && shareOfBytes >= Math.max(firstShare, this.entriesSince / entries);
+    return this.bytesSince >= this.heavyBytes;
   }
 
   /**

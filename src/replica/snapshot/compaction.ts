@@ -16,7 +16,10 @@ export function compactWhenDue(state: SnapshotContext): void {
     const { appliedIndex } = state;
     const isDue =
       compaction.isDue(appliedIndex, state.freeSpace.isLow) || compaction.isWanted(appliedIndex);
-    if (!isDue || snapshots.isPinned) return;
+    if (!isDue || snapshots.isPinned) {
+      prepare(state);
+      return;
+    }
     compaction.phase = Phase.Flushing;
   }
   if (!state.digestWork.tryFlush(state.machine)) {
@@ -27,10 +30,7 @@ export function compactWhenDue(state: SnapshotContext): void {
   state.counters.snapshots_begun += 1;
   compaction.draftIndex = state.appliedIndex;
   compaction.liveDigest = state.machine.digest();
-  // After any sign of memory corruption, snapshots are only made by replaying the log.
-  const { snapshots_discarded, snapshots_failed, records_flipped } = state.counters;
-  const isDoubted = snapshots_discarded + snapshots_failed + records_flipped > 0;
-  const mayCopy = compaction.isHeavyLoad && !isDoubted;
+  const mayCopy = compaction.isHeavyLoad && !isDoubted(state);
   compaction.hasLagged &&= compaction.isHeavyLoad;
   const isUrgent = compaction.hasLagged || compaction.isWanted(state.appliedIndex);
   compaction.restartCount();
@@ -38,6 +38,19 @@ export function compactWhenDue(state: SnapshotContext): void {
   compaction.wantedIndex = 0;
   // What is applied was handed to the log before: once sealed, it is on this node's disk.
   snapshots.make(state.appliedIndex, mayCopy ? state.machine : null, isUrgent);
+}
+
+/** Spreads the work of starting a snapshot over the turns before it is due. */
+function prepare(state: SnapshotContext): void {
+  const { compaction, machine, options } = state;
+  const records = compaction.takeHashCredit();
+  if (records > 0) machine.flushDigest(records);
+  if (compaction.isCopyNear && !isDoubted(state)) options.snapshots?.prepareCopy?.(machine);
+}
+
+/** After any sign of memory corruption, snapshots are only made by replaying the log. */
+function isDoubted({ counters }: SnapshotContext): boolean {
+  return counters.snapshots_discarded + counters.snapshots_failed + counters.records_flipped > 0;
 }
 
 export function onDraft(state: SnapshotContext, draft: SnapshotDraft | null): void {

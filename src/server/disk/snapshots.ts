@@ -46,6 +46,7 @@ export class NodeSnapshots implements SnapshotPort {
   private jobsUnderWay = 0;
   private readonly jobs: JobOptions;
   private readonly images = new ImageMemory();
+  private isCopyPlanned = false;
 
   constructor(
     private readonly options: NodeSnapshotsOptions,
@@ -63,7 +64,14 @@ export class NodeSnapshots implements SnapshotPort {
     return this.jobsUnderWay > 0;
   }
 
+  prepareCopy(live: LockMachine): void {
+    if (this.isCopyPlanned) this.images.prepare();
+    else if (this.images.plan(live)) this.options.pool.startAhead();
+    this.isCopyPlanned = true;
+  }
+
   make(index: number, live: LockMachine | null, isUrgent = false): void {
+    this.isCopyPlanned = false;
     this.begin(makeDraft(this.jobs, index, live && this.images.tryTake(live), isUrgent));
   }
 
@@ -76,6 +84,7 @@ export class NodeSnapshots implements SnapshotPort {
   }
 
   fetch(nodeId: number, index: number): void {
+    this.isCopyPlanned = false;
     this.begin(fetchNewest(this.jobs, nodeId, index));
   }
 

@@ -38,3 +38,28 @@ t.test('an urgent compaction replaces the thread of low priority', { skip }, asy
   await t.rejects(pool.compact(task), /snapshot/);
   t.equal(lowThreads(), 1, 'routine work yields again');
 });
+
+t.test(
+  'a thread that is started ahead has low priority, and ends if unused',
+  { skip },
+  async (t) => {
+    const time = useVirtualTime(t);
+    const pool = new WorkerPool();
+    t.teardown(() => pool.close());
+    pool.startAhead();
+    await pool['loading'];
+    t.equal(lowThreads(), 1);
+    time.advance(30_000);
+    await waitFor('the thread to end', () => lowThreads() === 0);
+  },
+);
+
+t.test('an urgent compaction also replaces a thread that is still loading', { skip }, async (t) => {
+  useVirtualTime(t);
+  const pool = new WorkerPool();
+  t.teardown(() => pool.close());
+  pool.startAhead();
+  const task = { dataDirectory: t.testdir({}), index: 2, baseIndex: 1, isUrgent: true };
+  await t.rejects(pool.compact(task as CompactionTask), /snapshot/);
+  await waitFor('the thread of low priority to end', () => lowThreads() === 0);
+});

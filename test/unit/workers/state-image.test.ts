@@ -2,6 +2,7 @@
 import t from 'tap';
 import type { MachineState } from '../../../src/core/locks/machine-state.js';
 import { Replayer } from '../../../src/replica/snapshot/replay.js';
+import { STATE_IMAGE_PREPARE_BYTES } from '../../../src/workers/limits.js';
 import { ImageMemory, openImage, type StillMachine } from '../../../src/workers/state-image.js';
 import { lockEntry, machineWith } from '../storage/snapshots/snapshot-maker.js';
 
@@ -32,4 +33,25 @@ t.test('only the used rows of preallocated columns are copied', async (t) => {
 
 t.test('a state that is too large gets no image', async (t) => {
   t.equal(new ImageMemory(1 << 20).tryTake(machineWith(10)), null);
+});
+
+t.test('memory is prepared once, in steps, and only as much as an image needs', async (t) => {
+  const [memory, machine] = [new ImageMemory(), machineWith(1_500)];
+  t.equal(memory.prepare(), 0, 'nothing without a plan');
+  t.ok(memory.plan(machine));
+  const steps = Array.from({ length: 100 }, () => memory.prepare());
+  t.equal(Math.max(...steps), STATE_IMAGE_PREPARE_BYTES);
+  const bytes = steps.reduce((sum, step) => sum + step);
+  t.not(new ImageMemory(bytes).tryTake(machine), null);
+  const tooSmall = new ImageMemory(bytes - 8);
+  t.strictSame([tooSmall.plan(machine), tooSmall.prepare()], [false, 0]);
+  t.strictSame([memory.plan(machine), memory.prepare()], [true, 0]);
+});
+
+t.test('preparing memory does not change the last image', async (t) => {
+  const [memory, machine] = [new ImageMemory(), machineWith(10)];
+  const image = memory.tryTake(machine)!;
+  memory.plan(machineWith(1_500));
+  while (memory.prepare() > 0);
+  t.ok(rowsOf(openImage(image)).equals(rowsOf(machine)));
 });
