@@ -11,6 +11,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { Acceptor } from '../../../net/acceptor.js';
 import type { ByteSocket } from '../../../net/byte-socket.js';
+import { InputBudget } from '../../../net/input-budget.js';
 import { HTTP_HEADER_BYTES_MAX, KEEPALIVE_MS, UNREAD_MS_MAX } from '../../../net/limits.js';
 import { OPEN_POLICY } from '../../../net/port-policy.js';
 import { originOf } from '../../../net/socket-origin.js';
@@ -150,7 +151,7 @@ export class NodeServer implements HttpServer {
     // Load balancers' health checks often send no Host header.
     requireHostHeader: false,
   });
-  private readonly webSockets = new NodeWebSockets();
+  private readonly webSockets = new NodeWebSockets(new InputBudget(() => this.acceptor.onWork()));
   private readonly pipelines = new WeakMap<Duplex, Pipeline>();
   private readonly acceptor: Acceptor;
   private readonly host: SimpleHost;

@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { FRAME_BYTES_MAX } from '../../../limits.js';
+import type { InputBudget } from '../../../net/input-budget.js';
 import { CLOSE_LINGER_MS } from '../../../net/limits.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../../../replica/limits.js';
 import {
@@ -26,23 +27,28 @@ const PONG_BACKLOG_BYTES = 4_096;
 
 class NodeSocketHandle implements SocketHandle {
   private isOpen = true;
+  private isGone = false;
   private wasHeard = true;
+  /** Messages that wait for the budget. The socket is paused meanwhile, which bounds them. */
+  private readonly held: [bytes: Buffer, isBinary: boolean][] = [];
+  private lastRound = -1;
 
   constructor(
     private readonly webSocket: WebSocket,
     private readonly socket: Duplex,
     private readonly listener: SocketListener,
+    private readonly budget: InputBudget,
   ) {
     socket.on('data', () => {
       this.wasHeard = true;
     });
     webSocket.on('message', (bytes, isBinary) => {
-      if (this.isOpen) listener.onMessage(bytes as Buffer, isBinary);
+      if (this.isOpen && this.held.push([bytes as Buffer, isBinary]) === 1) this.deliverHeld();
     });
     webSocket.on('ping', (bytes) => {
       if (this.backlogBytes < PONG_BACKLOG_BYTES) webSocket.pong(bytes);
     });
-    webSocket.on('error', () => this.closed()).on('close', () => this.closed());
+    webSocket.on('error', () => this.onGone()).on('close', () => this.onGone());
   }
 
   get backlogBytes(): number {
@@ -85,6 +91,30 @@ class NodeSocketHandle implements SocketHandle {
     this.webSocket.terminate();
   }
 
+  private readonly deliverHeld = (): void => {
+    const { budget, held, webSocket } = this;
+    for (let next = held[0]; next !== undefined && this.isOpen; next = held[0]) {
+      if (budget.mustWait(next[0].length, this.lastRound)) {
+        webSocket.pause();
+        budget.wait(this.deliverHeld);
+        return;
+      }
+      held.shift();
+      this.lastRound = budget.round;
+      const startMs = performance.now();
+      this.listener.onMessage(...next);
+      budget.charge(performance.now() - startMs);
+    }
+    if (this.isGone) this.closed();
+    if (webSocket.isPaused) webSocket.resume();
+  };
+
+  /** The listener gets the held messages before the close. */
+  private onGone(): void {
+    this.isGone = true;
+    if (this.held.length === 0) this.closed();
+  }
+
   private closed(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
@@ -106,6 +136,8 @@ export class NodeWebSockets {
     for (const handle of this.handles) handle.checkAlive();
   }, CHECK_MS).unref();
 
+  constructor(private readonly budget: InputBudget) {}
+
   /** WebSockets whose TCP connection is open. */
   get count(): number {
     return this.handles.size;
@@ -114,7 +146,7 @@ export class NodeWebSockets {
   /** Completes the handshake, or refuses a malformed one with 400. */
   accept(request: IncomingMessage, socket: Duplex, rest: Buffer, listener: SocketListener): void {
     this.server.handleUpgrade(request, socket, rest, (webSocket) => {
-      const handle = new NodeSocketHandle(webSocket, socket, listener);
+      const handle = new NodeSocketHandle(webSocket, socket, listener, this.budget);
       this.handles.add(handle);
       webSocket.on('close', () => this.handles.delete(handle));
       listener.onOpen(handle);
