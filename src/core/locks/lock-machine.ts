@@ -156,9 +156,9 @@ export class LockMachine extends MachineReader {
   tryInRun(command: Command, run: Run): boolean {
     const { state } = this;
     const { jobs, events } = state;
-    assert(jobs.isIdle && !this.isInterrupted, 'apply: the work before a run is finished');
     assert(command.isOrdinary && !run.isFull, 'apply: a run with room takes ordinary commands');
     if (run.count === 0) {
+      assert(jobs.isIdle && !this.isInterrupted, 'apply: the work before a run is finished');
       run.firstRevision = state.revision + 1;
       run.firstPosition = events.position + 1;
     }

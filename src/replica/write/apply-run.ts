@@ -60,6 +60,7 @@ function endRun(state: ApplyContext, callers: PendingBatch | null): void {
   const { machine, applying, events } = state;
   const { run } = applying;
   assert(run.firstPosition === applying.position, 'I5: the rows of a run match their callers');
+  assert(run.firstRevision + run.count - 1 === machine.revision, 'I2: a run skips no revision');
   if (machine.events.count > 0) takeEvents(state);
   events.recordRun(machine, run);
   state.meters.onRun(run, machine.now, events);

@@ -16,14 +16,13 @@
  * Nothing else may change before the last check has passed.
  */
 import { assert } from '../../../collections/assert.js';
-import { CommandKind } from '../../../schema/commands.js';
 import { LeaseEnd } from '../../../schema/events.js';
 import type { Command } from '../command.js';
 import { isUnlimitedWait } from '../commands/acquire-request.js';
 import { digestParameters } from '../dedup/parameters.js';
 import { ACK_RISE_AT_ONCE_MAX, applyAcknowledgements } from '../dedup/requests.js';
-import { createLease, removeFromSession, removeLease } from '../grants/lease-rules.js';
-import type { MachineState } from '../machine-state.js';
+import { appendToSession, removeFromSession, removeLease } from '../grants/lease-rules.js';
+import { DrawPurpose, type MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NAME_ROW_BYTES } from '../tables/state-size.js';
 import { NONE } from '../tables/table.js';
@@ -47,17 +46,14 @@ export function tryGrant(state: MachineState, command: Command, run: Run): boole
   if (session === NONE) return false;
 
   const lock = takeLock(state, command, known);
-  const lease = createLease(state, lock, session, command.principal, ttlMs, 0);
+  const lease = addLease(state, command, session, ttlMs, run);
   const bytes = NAME_ROW_BYTES + command.nameBytes;
   state.leases.charged[lease] = bytes;
   counts.claimBytes += bytes;
   counts.leases += 1;
-  run.ttlsMs[run.count] = ttlMs;
-  run.deadlines[run.count] = Math.min(
-    state.sessions.deadline[session] as number,
-    state.now + ttlMs,
-  );
-  grant(state, lock, lease, run);
+  state.leases.lock[lease] = lock;
+  locks.holder[lock] = lease;
+  addEvent(state, command, lock, run);
   storeGrant(state, command, session, run);
   return true;
 }
@@ -91,28 +87,47 @@ function enterNextSequence(state: MachineState, command: Command): number {
   return (sessions.finals[session] as number) < state.settings.sessionWindow ? session : NONE;
 }
 
-function takeLock({ locks }: MachineState, command: Command, known: number): number {
-  if (known === NONE) return locks.create(command.bytes, command.nameOffset, command.nameBytes);
-  locks.leaveIdle(known);
-  return known;
-}
-
-function grant(state: MachineState, lock: number, lease: number, run: Run): void {
-  const { locks, leases } = state;
+function takeLock({ locks }: MachineState, command: Command, lock: number): number {
+  if (lock === NONE) return locks.create(command.bytes, command.nameOffset, command.nameBytes);
   assert(locks.holder[lock] === NONE, 'I1: the fast path grants a lock without a holder');
   assert(locks.firstDelay[lock] === 0, 'I1: the fast path grants a lock without a delay');
   assert(locks.firstWait(lock) === NONE, 'I7: the fast path grants a lock without a waiter');
-  locks.holder[lock] = lease;
-  const row = run.count;
-  const deadline = run.deadlines[row] as number;
-  assert(deadline > state.now, 'I8: the fast path grants to a session that is not overdue');
+  locks.leaveIdle(lock);
+  return lock;
+}
+
+/** Creates a lease whose token is the next revision, in its table and in the next row of `run`. */
+function addLease(
+  state: MachineState,
+  command: Command,
+  session: number,
+  ttlMs: number,
+  run: Run,
+): number {
+  const { leases, now } = state;
+  const { leaseIds, count: row } = run;
+  const deadline = Math.min(state.sessions.deadline[session] as number, now + ttlMs);
+  assert(deadline > now, 'I8: the fast path grants to a session that is not overdue');
+  state.nextDraw();
+  const id = state.draw(DrawPurpose.Lease);
+  const id0 = id[0] as number;
+  const id1 = id[1] as number;
+  const id2 = id[2] as number;
+  const id3 = id[3] as number;
+  leaseIds[4 * row] = id0;
+  leaseIds[4 * row + 1] = id1;
+  leaseIds[4 * row + 2] = id2;
+  leaseIds[4 * row + 3] = id3;
+  const lease = leases.create(id0, id1, id2, id3);
+  leases.session[lease] = session;
+  leases.principal[lease] = command.principal;
+  leases.grantedAt[lease] = now;
+  leases.token[lease] = run.tokens[row] = state.revision + 1;
+  leases.ttlMs[lease] = run.ttlsMs[row] = ttlMs;
+  run.deadlines[row] = deadline;
   leases.deadlines.push(lease, deadline);
-  const { leaseIds } = run;
-  leaseIds[4 * row] = leases.id0[lease] as number;
-  leaseIds[4 * row + 1] = leases.id1[lease] as number;
-  leaseIds[4 * row + 2] = leases.id2[lease] as number;
-  leaseIds[4 * row + 3] = leases.id3[lease] as number;
-  addEvent(state, CommandKind.Acquire, lock, lease, run);
+  appendToSession(state, lease, session);
+  return lease;
 }
 
 /** Stores the grant as the final result of the session's next sequence. */
@@ -142,7 +157,8 @@ export function tryRelease(state: MachineState, command: Command, run: Run): boo
 
   assert(locks.holder[lock] === lease, 'I4: the fast path ends the current lease of a lock');
   locks.holder[lock] = NONE;
-  addEvent(state, CommandKind.Release, lock, lease, run);
+  run.tokens[run.count] = leases.token[lease] as number;
+  addEvent(state, command, lock, run);
   state.ended.add(lease0, lease1, lease2, lease3, principal, LeaseEnd.Released, state.revision);
   removeFromSession(state, lease);
   removeLease(state, lease, 1);
@@ -151,16 +167,14 @@ export function tryRelease(state: MachineState, command: Command, run: Run): boo
 }
 
 /** Takes the next revision, which becomes the lock's last one. */
-function addEvent(state: MachineState, kind: number, lock: number, lease: number, run: Run): void {
-  const { locks, leases } = state;
+function addEvent(state: MachineState, command: Command, lock: number, run: Run): void {
+  const { locks } = state;
   const row = run.count;
-  state.revision += 1;
-  assert(state.revision === run.firstRevision + row, 'I2: the revisions of a run have no gap');
-  assert(state.revision > (locks.lastRevision[lock] as number), 'I2: revisions of a lock rise');
-  locks.lastRevision[lock] = state.revision;
+  const revision = state.revision + 1;
+  assert(revision > (locks.lastRevision[lock] as number), 'I2: revisions of a lock rise');
+  locks.lastRevision[lock] = state.revision = revision;
   locks.digest.touch(lock);
-  run.kinds[row] = kind;
-  run.principals[row] = leases.principal[lease] as number;
+  run.kinds[row] = command.kind;
+  run.principals[row] = command.principal;
   run.names[row] = locks.name[lock] as number;
-  run.tokens[row] = leases.token[lease] as number;
 }
