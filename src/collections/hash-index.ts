@@ -126,6 +126,13 @@ export class HashIndex {
     return true;
   }
 
+  /** Takes out the entry of `slot`, which the last find or findNext has returned. */
+  removeFound(slot: number): void {
+    assert(this.entries[2 * this.findPosition + 1] === slot + 1, 'remove the entry that was found');
+    this.closeGap(this.findPosition);
+    this.entryCount -= 1;
+  }
+
   /** Points the entry of (hash, from) at the slot `to`, if there is such an entry. */
   move(hash: number, from: number, to: number): void {
     if (this.remove(hash, from)) this.insert(hash, to);

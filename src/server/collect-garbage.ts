@@ -1,4 +1,6 @@
-/** Starts the garbage collections that V8 would start too late, because a node makes few objects. */
+/**
+ * Starts the garbage collections that V8 would start too late, because a node makes few objects.
+ */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MIB } from '../collections/units.js';
@@ -6,7 +8,9 @@ import { LOG_WINDOW_BYTES } from '../limits.js';
 
 /** V8 begins to mark the heap whenever array buffers have grown by 64 MiB. */
 const TRIGGER_BYTES = 65 * MIB;
-/** An entry leaves memory before its second collection, which would move it to the old generation. */
+/**
+ * An entry leaves memory before its second collection, which would move it to the old generation.
+ */
 const YOUNG_ENTRY_BYTES_MAX = 2 * LOG_WINDOW_BYTES;
 
 /**
@@ -29,8 +33,8 @@ function findCollect(): Collect | undefined {
 
 /**
  * Returns a function that counts the bytes of applied entries, and collects the young generation
- * after every few MiB. Entries and socket reads are large buffers behind tiny objects, so they would
- * reach V8's 64 MiB, and cause a full collection, long before the young generation is full.
+ * after every few MiB. Entries and socket reads are large buffers behind tiny objects, so they
+ * would reach V8's 64 MiB, and cause a full collection, long before the young generation is full.
  */
 export function youngCollector(): (entryBytes: number) => void {
   let bytes = 0;

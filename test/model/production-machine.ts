@@ -3,12 +3,12 @@
  * lease and session from the results, and checks that the mapping is one-to-one.
  */
 
-import { Command } from '../../src/core/locks/command.js';
 import { LockMachine } from '../../src/core/locks/lock-machine.js';
 import type { MachineCounts } from '../../src/core/locks/machine-reader.js';
 import { Outcome } from '../../src/core/locks/outcome.js';
 import type { LockPage } from '../../src/core/locks/queries/lock-state.js';
 import type { OwnLeasePage } from '../../src/core/locks/queries/lookups.js';
+import { CommandQueue } from '../../src/core/locks/runs/command-queue.js';
 import { Run } from '../../src/core/locks/runs/run.js';
 import type { RestoreInputs } from '../../src/core/locks/snapshot/restored-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
@@ -26,7 +26,7 @@ import type {
   ModelStep,
 } from './model-types.js';
 import { checkUsage, comparableOptions } from './production-views.js';
-import { newestRow } from './run-row.js';
+import { rowOf } from './run-row.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
 const encoder = new TextEncoder();
@@ -67,7 +67,8 @@ export class ProductionMachine {
   machine: LockMachine;
   private readonly symbols = new Symbols();
   private readonly secrets = new Map<string, Id>();
-  private readonly command = new Command();
+  private readonly queue = new CommandQueue();
+  private readonly command = this.queue.add();
   private readonly outcome = new Outcome();
   private sessionsOpened = 0;
   private index = 0;
@@ -188,15 +189,16 @@ export class ProductionMachine {
     const isNamed = lease !== undefined || targetSession !== undefined;
     this.resume();
     this.learnLeases();
+    this.queue.clear();
     fillCommand(
-      this.command,
+      this.queue.add(),
       command,
       session === undefined ? null : this.symbols.idOf(`session ${session}`),
       isNamed ? this.symbols.idOf(named) : null,
       secret === undefined ? null : (this.secrets.get(`session ${secret}`) ?? UNKNOWN),
     );
-    const isTried = this.usesRuns && this.command.isOrdinary;
-    if (isTried && this.machine.tryInRun(this.command, this.run)) return this.takeRow();
+    if (this.usesRuns) this.machine.applyRun(this.queue, this.run);
+    if (this.queue.isEmpty) return this.takeRow();
     while (!this.machine.apply(this.command, this.outcome)) {
       this.repeats += 1;
       this.resume();
@@ -206,9 +208,8 @@ export class ProductionMachine {
   }
 
   private takeRow(): ModelOutcome {
-    const { outcome, event } = newestRow(this.run, this.machine.now);
+    const { outcome, event } = rowOf(this.run, 0, this.machine.now);
     this.inRuns[this.run.isGrant(0) ? 'grants' : 'releases'] += 1;
-    this.run.count = 0;
     Object.assign(this.machine.events.add(), event);
     return this.plainOutcome(outcome);
   }

@@ -1,11 +1,14 @@
-/** Shows the newest row of a run as the outcome and the event that the general path would give. */
+/** Shows a row of a run as the outcome and the event that the general path would give. */
 import { LockEvent } from '../../src/core/locks/event.js';
 import { Outcome } from '../../src/core/locks/outcome.js';
 import type { Run } from '../../src/core/locks/runs/run.js';
 import { EventKind, LeaseEnd } from '../../src/schema/events.js';
 
-export function newestRow(run: Run, entryTime: number): { outcome: Outcome; event: LockEvent } {
-  const row = run.count - 1;
+export function rowOf(
+  run: Run,
+  row: number,
+  entryTime: number,
+): { outcome: Outcome; event: LockEvent } {
   const [revision, token] = [run.firstRevision + row, run.tokens[row]!];
   const outcome = Object.assign(new Outcome(), { kind: run.kinds[row]!, entryTime, revision });
   const event = Object.assign(new LockEvent(), {

@@ -11,7 +11,7 @@ import type { Outcome } from '../../src/core/locks/outcome.js';
 import { type Entry, EntryKind } from '../../src/core/raft/message.js';
 import type { EventOptions } from '../../src/schema/rows/lease-options.js';
 import { decodeMembers, type MemberRecord } from '../../src/wire/disk/membership-record.js';
-import { newestRow } from '../model/run-row.js';
+import { rowOf } from '../model/run-row.js';
 import { operationsOf } from './checkers/logged-operation.js';
 
 /** One committed event, as a watcher would be told of it. */
@@ -243,7 +243,7 @@ export class Ledger {
 
   /** Listens to one life of a node's machine. */
   attach(nodeId: number, machine: LockMachine, entryAt: (index: number) => Entry | undefined) {
-    const { beginEntry, apply, tryInRun, endEntry } = machine;
+    const { beginEntry, apply, applyRun, endEntry } = machine;
     const draft = new Draft();
     this.drafts.set(nodeId, draft);
     const takeOutcome = (outcome: Outcome): void => {
@@ -270,14 +270,16 @@ export class Ledger {
       takeOutcome(outcome);
       return true;
     };
-    machine.tryInRun = (command, run): boolean => {
-      if (!tryInRun.call(machine, command, run)) return false;
-      const { outcome, event } = newestRow(run, machine.now);
+    machine.applyRun = (queue, run): boolean => {
+      const isDeclined = applyRun.call(machine, queue, run);
       takeEvents();
-      draft.events.push(copyEvent(machine, event, draft.stampMs));
-      takeOutcome(outcome);
-      if (machine.appliedIndex > this.entries.length) this.inRuns += 1;
-      return true;
+      for (let row = 0; row < run.count; row += 1) {
+        const { outcome, event } = rowOf(run, row, machine.now);
+        draft.events.push(copyEvent(machine, event, draft.stampMs));
+        takeOutcome(outcome);
+      }
+      if (machine.appliedIndex > this.entries.length) this.inRuns += run.count;
+      return isDeclined;
     };
     const { completions } = machine;
     const dropCompletions = completions.drop.bind(completions);

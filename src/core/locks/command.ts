@@ -38,14 +38,17 @@ export function basicFieldsOf(kind: number): number {
 class CommandRecord {
   /** True if the fast path may take it. wire/client/ordinary-operation.ts has the conditions. */
   isOrdinary = false;
-  /** False for an acquire or a release that has only its basic fields, so no option needs a look. */
+  /**
+   * False for an acquire or a release that has only its basic fields, so no option needs a look.
+   */
   hasOptions = true;
-  /** Keeps the decoder's DataView from one operation to the next. */
-  readonly viewer = new Viewer();
   kind = 0;
   principal = 0;
   /** Ranges point into these bytes, which are valid until `apply` returns. */
   bytes: Uint8Array = NO_BYTES;
+  /** The range of a logged operation in its entry. */
+  start = 0;
+  end = 0;
 
   requestKind: RequestKind = RequestKind.None;
   /** From 1 to 2^53 - 1 when requestKind is Sequence. */
@@ -93,7 +96,8 @@ class CommandRecord {
   fields = NO_FIELDS;
   filled = 0;
 
-  constructor() {
+  /** @param viewer keeps the decoder's DataView from one operation to the next */
+  constructor(readonly viewer = new Viewer()) {
     defineProperties(this, ALL_FIELDS);
   }
 
@@ -162,4 +166,4 @@ class CommandRecord {
 }
 
 export type Command = CommandRecord & FlatFields<FieldOf<LoggedCommands>>;
-export const Command = CommandRecord as new () => Command;
+export const Command = CommandRecord as new (viewer?: Viewer) => Command;

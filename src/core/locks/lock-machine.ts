@@ -10,7 +10,6 @@
 
 import { assert } from '../../collections/assert.js';
 import type { ShrinkPass } from '../../collections/sparse-slots.js';
-import { CommandKind } from '../../schema/commands.js';
 import type { Settings } from '../../schema/settings.js';
 import type { Command } from './command.js';
 import { dispatch } from './commands/dispatch.js';
@@ -22,9 +21,9 @@ import { OUT_OF_STEPS } from './jobs.js';
 import { MachineReader } from './machine-reader.js';
 import { MachineState } from './machine-state.js';
 import type { Outcome } from './outcome.js';
-import type { NamesAhead } from './runs/names-ahead.js';
+import type { CommandQueue } from './runs/command-queue.js';
 import type { Run } from './runs/run.js';
-import { tryGrant, tryRelease } from './runs/run-rules.js';
+import { fillRun } from './runs/run-rules.js';
 import { type RestoreInputs, restoredState } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
@@ -150,30 +149,14 @@ export class LockMachine extends MachineReader {
   }
 
   /**
-   * The fast path: applies an ordinary command and adds its row to `run`, in place of an outcome and
-   * an event. If it returns false, the caller empties the run and gives the command to `apply`.
+   * The fast path: applies commands of the queue until it declines one, or the steps run out. Each
+   * leaves a row in `run`, in place of an outcome and an event. Returns true if it has declined the
+   * first of the queue, which must then go to `apply`.
    */
-  tryInRun(command: Command, run: Run): boolean {
+  applyRun(queue: CommandQueue, run: Run): boolean {
     const { state } = this;
-    const { jobs, events } = state;
-    assert(command.isOrdinary && !run.isFull, 'apply: a run with room takes ordinary commands');
-    if (run.count === 0) {
-      assert(jobs.isIdle && !this.isInterrupted, 'apply: the work before a run is finished');
-      run.firstRevision = state.revision + 1;
-      run.firstPosition = events.position + 1;
-    }
-    const isAcquire = command.kind === CommandKind.Acquire;
-    if (!(isAcquire ? tryGrant(state, command, run) : tryRelease(state, command, run)))
-      return false;
-    run.count += 1;
-    events.position += 1;
-    jobs.stepsLeft -= 1;
-    return true;
-  }
-
-  /** Prepares the lookups of names that lie in `bytes`. It changes no state. */
-  prefetch(bytes: Uint8Array, names: NamesAhead): void {
-    this.state.locks.prefetch(bytes, names);
+    assert(state.jobs.isIdle && !this.isInterrupted, 'apply: the work before a run is finished');
+    return fillRun(state, queue, run);
   }
 
   /** Closes the entry. Events and completions not dropped stay readable until the next one. */

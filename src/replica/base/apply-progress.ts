@@ -1,4 +1,5 @@
 /** The position in an entry that takes several turns to apply, and the entries read from disk. */
+import { CommandQueue } from '../../core/locks/runs/command-queue.js';
 import { Run } from '../../core/locks/runs/run.js';
 import type { Entry } from '../../core/raft/message.js';
 import { EntryReader } from '../../wire/disk/entry.js';
@@ -7,13 +8,13 @@ export class ApplyProgress {
   /** The entry after `appliedIndex` while it is partly applied, else null. */
   entry: Entry | null = null;
   readonly reader = new EntryReader();
-  readonly readerAhead = new EntryReader();
-  /** Empty, except while `applyRun` fills it. */
+  /** The operations that the reader has passed, and that have no outcome yet. */
+  readonly queue = new CommandQueue();
   readonly run = new Run();
   /** Operations of `entry` that have their outcome. */
   position = 0;
-  /** True if the reader is at an operation that has no outcome yet. */
-  hasOperation = false;
+  /** True if the general path has begun the first of the queue, and paused before its outcome. */
+  isInterrupted = false;
   /** When this node finished its last entry, on its own clock. */
   endedAtUs: number | null = null;
   /** Consecutive committed entries that were read from disk because memory no longer had them. */

@@ -17,15 +17,14 @@ export class PendingBatch {
   readonly deadlinesUs: number[] = [];
   /** No caller's deadline is earlier. */
   earliestUs = Number.POSITIVE_INFINITY;
-
-  get count(): number {
-    return this.connections.length;
-  }
+  /** The arrays keep their length for the next batch. From `count` on, all connections are null. */
+  count = 0;
 
   add(connection: Connection | null, correlation: number, deadlineUs: number): void {
-    this.connections.push(connection);
-    this.correlations.push(correlation);
-    this.deadlinesUs.push(deadlineUs);
+    this.connections[this.count] = connection;
+    this.correlations[this.count] = correlation;
+    this.deadlinesUs[this.count] = deadlineUs;
+    this.count += 1;
     if (deadlineUs < this.earliestUs) this.earliestUs = deadlineUs;
   }
 
@@ -42,18 +41,19 @@ export class PendingBatch {
       this.earliestUs = Math.min(this.earliestUs, deadlineUs);
       kept += 1;
     }
-    this.connections.length = kept;
-    this.correlations.length = kept;
-    this.deadlinesUs.length = kept;
+    this.truncate(kept);
+  }
+
+  private truncate(count: number): void {
+    this.connections.fill(null, count, this.count);
+    this.count = count;
   }
 
   clear(): void {
     this.index = 0;
     this.term = 0;
     this.openedUs = 0;
-    this.connections.length = 0;
-    this.correlations.length = 0;
-    this.deadlinesUs.length = 0;
+    this.truncate(0);
     this.earliestUs = Number.POSITIVE_INFINITY;
   }
 }

@@ -54,17 +54,16 @@ export function replyFault(
   replyRefusal(state, connection, correlation, code, message, -1, field, reason);
 }
 
-/** Sends a BAD_REQUEST of the lock machine, new or stored. `reader` is at the command. */
+/** Sends a BAD_REQUEST of the lock machine, new or stored. */
 export function replyBadRequest(
-  state: ReplyContext & { readonly command: Command; readonly outcome: Outcome },
+  state: ReplyContext & { readonly outcome: Outcome },
   connection: Connection,
   correlation: number,
-  bytes: Uint8Array,
-  reader: { readonly start: number; readonly end: number },
+  command: Command,
 ): void {
-  const { machine, command, outcome } = state;
+  const { machine, outcome } = state;
   const field = decodeText(outcome.blob);
-  const range = badRequestMessage(state, field, bytes, reader.start, reader.end);
+  const range = badRequestMessage(state, field, command.bytes, command.start, command.end);
   const reason =
     outcome.reason ??
     badRequestReason(machine, command, field) ??

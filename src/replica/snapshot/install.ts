@@ -107,24 +107,19 @@ function answerSkipped(state: SnapshotContext, batch: PendingBatch, entry: Entry
     }
     const connection = batch.connections[position] as Connection | null;
     if (connection === null || connection.closed) continue;
-    answerCaller(
-      state,
-      connection,
-      batch.correlations[position] as number,
-      isKnown ? entry.data : null,
-    );
+    answerCaller(state, connection, batch.correlations[position] as number, isKnown);
   }
 }
 
-/** @param bytes the entry at whose command `entryReader` is; null if that command is not known */
+/** @param isKnown true if `state.command` is the caller's command */
 function answerCaller(
   state: SnapshotContext,
   connection: Connection,
   correlation: number,
-  bytes: Uint8Array | null,
+  isKnown: boolean,
 ): void {
   const { machine, command, outcome, attachments } = state;
-  if (bytes === null || !machine.recall(command, outcome)) {
+  if (!isKnown || !machine.recall(command, outcome)) {
     state.counters.unknown_outcomes += 1;
     replyRefusal(state, connection, correlation, ErrorCode.UnknownOutcome);
     return;
@@ -135,6 +130,6 @@ function answerCaller(
   }
   if (outcome.code === ErrorCode.WrongShard) replyWrongShard(state, connection, correlation);
   else if (outcome.code === OutcomeCode.BadRequest) {
-    replyBadRequest(state, connection, correlation, bytes, state.entryReader);
+    replyBadRequest(state, connection, correlation, command);
   } else replyOutcome(state, connection, correlation, outcome);
 }

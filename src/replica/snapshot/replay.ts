@@ -46,6 +46,8 @@ export function decodeLogged(
   assert(fault === 0, 'apply: what was admitted decodes alike on every node');
   assert(reader.version <= OPERATION_VERSION, 'I11: this build knows the operation');
   command.principal = reader.principal;
+  command.start = start;
+  command.end = end;
 }
 
 /** It takes the general path, so a replay's digest also checks what a node has applied in runs. */

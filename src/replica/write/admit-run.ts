@@ -1,6 +1,6 @@
 /**
- * The fast path of admission. It copies consecutive ordinary acquires and releases of one frame into
- * the open batch, and checks the bounds once for all of them (quotas/run-room.ts).
+ * The fast path of admission. It copies consecutive ordinary acquires and releases of one frame
+ * into the open batch, and checks the bounds once for all of them (quotas/run-room.ts).
  *
  * Invariants:
  * - It admits only what the general path (admission.ts) would admit, and counts the same as in

@@ -6,8 +6,7 @@
  * and replies therefore keep the order of the log.
  */
 import { assert } from '../../collections/assert.js';
-import { NAMES_AHEAD } from '../../core/locks/runs/names-ahead.js';
-import { guessName } from '../../wire/client/ordinary-operation.js';
+import { RUN_OPERATIONS_MAX } from '../../core/locks/runs/run.js';
 import { encodeRunReply } from '../../wire/client/run-reply.js';
 import type { PendingBatch } from '../batches/pending.js';
 import type { Connection } from '../connections/connection.js';
@@ -15,38 +14,14 @@ import { finishReply } from '../connections/replies.js';
 import { decodeLogged } from '../snapshot/replay.js';
 import type { ApplyContext } from './context.js';
 
-/**
- * Applies the next operations of the open entry for as long as the fast path takes them, and the
- * machine has steps left. Returns true if it stopped at one that needs the general path, which is
- * then in `state.command`.
- */
-export function applyRun(
-  state: ApplyContext,
-  data: Uint8Array,
-  callers: PendingBatch | null,
-): boolean {
-  const { machine, applying, command, runs, work } = state;
-  const { reader, run } = applying;
-  let isDeclined = false;
-  while (!isDeclined && machine.isReady && !run.isFull && reader.hasNext) {
-    if ((applying.position + run.count) % NAMES_AHEAD === 0) lookAhead(state, data);
-    reader.next();
-    decodeLogged(reader, data, command, runs.isOn);
-    if (work.isOn) work.begin(state, command);
-    isDeclined = !command.isOrdinary || !machine.tryInRun(command, run);
+/** Refills the empty queue from the open entry. Returns false if that has no operation left. */
+export function decodeAhead({ applying, runs }: ApplyContext, data: Uint8Array): boolean {
+  const { reader, queue } = applying;
+  queue.clear();
+  while (queue.count < RUN_OPERATIONS_MAX && reader.next()) {
+    decodeLogged(reader, data, queue.add(), runs.isOn);
   }
-  if (run.count > 0) endRun(state, callers);
-  return isDeclined;
-}
-
-function lookAhead({ machine, applying }: ApplyContext, data: Uint8Array): void {
-  const { readerAhead: reader, run } = applying;
-  const names = run.ahead;
-  reader.follow(applying.reader);
-  names.count = 0;
-  while (names.count < NAMES_AHEAD && reader.next())
-    guessName(data, reader.start, reader.end, names);
-  machine.prefetch(data, names);
+  return queue.count > 0;
 }
 
 /** Moves the events of the general path to the ring and the metrics. */
@@ -56,18 +31,26 @@ export function takeEvents({ machine, events, meters }: ApplyContext): void {
   machine.events.drop();
 }
 
-function endRun(state: ApplyContext, callers: PendingBatch | null): void {
+/** Applies a run of the queue's commands. True if the next one needs the general path. */
+export function applyRun(state: ApplyContext, callers: PendingBatch | null): boolean {
+  const { queue, run } = state.applying;
+  // This charges the previous operation. Those of a run cost no more than admission has charged.
+  state.work.finish(state);
+  const isDeclined = state.machine.applyRun(queue, run);
+  if (run.count > 0) takeRun(state, callers);
+  return isDeclined;
+}
+
+function takeRun(state: ApplyContext, callers: PendingBatch | null): void {
   const { machine, applying, events } = state;
   const { run } = applying;
   assert(run.firstPosition === applying.position, 'I5: the rows of a run match their callers');
-  assert(run.firstRevision + run.count - 1 === machine.revision, 'I2: a run skips no revision');
   if (machine.events.count > 0) takeEvents(state);
   events.recordRun(machine, run);
   state.meters.onRun(run, machine.now, events);
   if (callers !== null) answerRun(state, callers);
   applying.position += run.count;
   state.runs.applied += run.count;
-  run.count = 0;
 }
 
 function answerRun(state: ApplyContext, { connections, correlations }: PendingBatch): void {

@@ -6,6 +6,7 @@
 
 import { textBytes } from '../../collections/byte-text.js';
 import { US_PER_MS } from '../../collections/units.js';
+import type { Command } from '../../core/locks/command.js';
 import type { Outcome } from '../../core/locks/outcome.js';
 import type { Entry } from '../../core/raft/message.js';
 import { APPEND_BYTES_MAX } from '../../limits.js';
@@ -34,8 +35,8 @@ import {
   WATCH_ENTRY_EVENTS_MAX,
 } from '../limits.js';
 import { RETRY_LIMIT_MS } from '../quotas/node-quotas.js';
-import { beginEntry, decodeLogged } from '../snapshot/replay.js';
-import { applyRun, takeEvents } from './apply-run.js';
+import { beginEntry } from '../snapshot/replay.js';
+import { applyRun, decodeAhead, takeEvents } from './apply-run.js';
 import type { ApplyContext } from './context.js';
 
 /** Far more steps than fit into APPLY_US_MAX. */
@@ -103,7 +104,6 @@ function openEntry({ machine, applying }: ApplyContext, entry: Entry): void {
   beginEntry(machine, applying.reader, entry.index, entry.data);
   applying.entry = entry;
   applying.position = 0;
-  applying.hasOperation = false;
 }
 
 /** Applies slices of the open entry until it ends or the clock reaches `untilUs`. */
@@ -129,15 +129,18 @@ function continueEntry(state: ApplyContext, entry: Entry, untilUs: number): void
 /** Uses the steps that the machine was allowed. Returns true if the entry has no work left. */
 function applySlice(state: ApplyContext, entry: Entry, callers: PendingBatch | null): boolean {
   const { machine, applying } = state;
+  const { queue } = applying;
   const isResumed = machine.resume();
   passOn(state);
   if (!isResumed) return false;
   while (machine.isReady) {
-    if (applying.hasOperation) decodeLogged(applying.reader, entry.data, state.command, false);
-    else if (!applying.reader.hasNext) return machine.resume();
-    else if (!applyRun(state, entry.data, callers)) continue;
-    applying.hasOperation = !applyOperation(state, entry, callers, applying.position);
-    if (!applying.hasOperation) applying.position += 1;
+    if (queue.isEmpty && !decodeAhead(state, entry.data)) return machine.resume();
+    if (queue.first.isOrdinary && !applying.isInterrupted && !applyRun(state, callers)) continue;
+    applying.isInterrupted = !applyOperation(state, queue.first, callers, applying.position);
+    if (!applying.isInterrupted) {
+      applying.position += 1;
+      queue.next += 1;
+    }
     passOn(state);
   }
   return false;
@@ -158,6 +161,7 @@ function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   state.meters.onEntry(tookUs / US_PER_MS);
   if (callers !== null) state.pending.give(callers);
   applying.entry = null;
+  applying.queue.release(applying.position);
   applying.endedAtUs = state.nowUs;
   state.appliedIndex = entry.index;
   state.compaction.onApplied(entry.data.length);
@@ -166,27 +170,33 @@ function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   counters.applied_operations += applying.position;
 }
 
-/** Applies `state.command` on the general path. False if the machine paused before it had its outcome. */
+/** Applies a command on the general path. False if the machine paused before it had its outcome. */
 function applyOperation(
   state: ApplyContext,
-  entry: Entry,
+  command: Command,
   callers: PendingBatch | null,
   position: number,
 ): boolean {
-  const { machine, command, outcome } = state;
+  const { machine, applying, outcome } = state;
+  if (state.work.isOn && !applying.isInterrupted) state.work.begin(state, command);
   if (!machine.apply(command, outcome)) return false;
   state.meters.onApplied(command.kind, outcome.code);
   if (outcome.replay) state.counters.duplicates += 1;
-  else if (command.kind === CommandKind.ReportRefusal) countRefusals(state);
+  else if (command.kind === CommandKind.ReportRefusal) countRefusals(state, command);
   else if (command.kind === CommandKind.SessionTakeOver) {
-    closeTakenOver(state, callers?.connections[position] ?? null);
+    closeTakenOver(state, command, callers?.connections[position] ?? null);
   }
-  if (callers !== null) answer(state, entry, callers, position);
+  if (callers !== null) answer(state, command, callers, position);
   return true;
 }
 
-function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, position: number): void {
-  const { command, outcome } = state;
+function answer(
+  state: ApplyContext,
+  command: Command,
+  callers: PendingBatch,
+  position: number,
+): void {
+  const { outcome } = state;
   const connection = callers.connections[position] as Connection | null;
   if (connection === null || connection.closed) return;
   const correlation = callers.correlations[position] as number;
@@ -214,18 +224,18 @@ function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, positi
     replyWrongShard(state, connection, correlation);
     return;
   } else if (outcome.code === OutcomeCode.BadRequest) {
-    replyBadRequest(state, connection, correlation, entry.data, state.applying.reader);
+    replyBadRequest(state, connection, correlation, command);
     return;
   } else if (outcome.code === OutcomeCode.Limit && decodeText(outcome.blob) !== 'sequence') {
     // A full session window opens with the next acknowledgement, so that needs no pause.
     replyOutcome(state, connection, correlation, outcome, limitMessage(state), RETRY_LIMIT_MS);
     return;
   }
-  replyOutcome(state, connection, correlation, outcome, explanationOf(state, connection));
+  replyOutcome(state, connection, correlation, outcome, explanationOf(state, command, connection));
 }
 
-function explanationOf(state: ApplyContext, caller: Connection): string | null {
-  const { command, outcome } = state;
+function explanationOf(state: ApplyContext, command: Command, caller: Connection): string | null {
+  const { outcome } = state;
   if (outcome.code === ErrorCode.CrossShard) return SPANS_SHARDS;
   if (outcome.code !== OutcomeCode.LockBusy) return messageOf(outcome);
   // A client describes a holder that has metadata by itself.
@@ -247,7 +257,7 @@ function messageOf({ message }: Outcome): string | null {
 }
 
 /** Counts a guard's refusal report; retries of it do not get here. */
-function countRefusals({ meters, command, outcome }: ApplyContext): void {
+function countRefusals({ meters, outcome }: ApplyContext, command: Command): void {
   if (outcome.code === OutcomeCode.Ok) meters.fencingRefusals += command.refusals;
 }
 
@@ -255,8 +265,8 @@ function countRefusals({ meters, command, outcome }: ApplyContext): void {
  * Closes the connection that had the session, so that its client reconnects and learns of the end
  * at once. The gateway's connections serve many callers, and stay.
  */
-function closeTakenOver(state: ApplyContext, caller: Connection | null): void {
-  const { machine, command, outcome, attachments } = state;
+function closeTakenOver(state: ApplyContext, command: Command, caller: Connection | null): void {
+  const { machine, outcome, attachments } = state;
   if (outcome.code !== OutcomeCode.Ok) return;
   const { session0, session1, session2, session3 } = command;
   const slot = machine.sessionSlot(session0, session1, session2, session3);

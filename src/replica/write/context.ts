@@ -1,6 +1,5 @@
 /** The fields of a replica's state that apply and the disk checks use. */
 
-import type { Command } from '../../core/locks/command.js';
 import type { Outcome } from '../../core/locks/outcome.js';
 import type { ApplyProgress } from '../base/apply-progress.js';
 import type { BaseContext } from '../base/context.js';
@@ -17,7 +16,6 @@ import type { Compaction } from '../snapshot/compaction-state.js';
 export interface ApplyContext extends ChargeContext {
   readonly work: WorkMeter;
   readonly applying: ApplyProgress;
-  readonly command: Command;
   readonly outcome: Outcome;
   readonly pending: PendingBatches;
   readonly attachments: Attachments;

@@ -7,7 +7,6 @@
  * results it must match.
  */
 import { basicFieldsOf, type Command } from '../../core/locks/command.js';
-import type { NamesAhead } from '../../core/locks/runs/names-ahead.js';
 import { ID_BYTES, NAME_BYTES_MAX, NAME_BYTES_MIN } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
@@ -53,21 +52,6 @@ export function decodeOrdinary(
   if (kind === CommandKind.Release) return readRelease(view, start + 2, end, command);
   const at = readSequenceHead(view, start + 2, end, command);
   return at < 0 ? NOT_ORDINARY : readAcquireFields(view, at, end, command);
-}
-
-/** Adds the likely name of an admitted operation to `names`. It assumes an ordinary head. */
-export function guessName(bytes: Uint8Array, start: number, end: number, names: NamesAhead): void {
-  const { count } = names;
-  names.count += 1;
-  names.lengths[count] = 0;
-  if (bytes[start + 1] !== CommandKind.Acquire || end - start < ORDINARY_BYTES_MIN) return;
-  let at = start + 2 + integerBytes(bytes[start + 2]!) + PACKED_ID_BYTES;
-  if (at < end) at += integerBytes(bytes[at]!);
-  if (at < end) at += bytes[at] === NIL_BYTE ? 1 : PACKED_ID_BYTES;
-  const length = rangeAt(bytes, at, end);
-  if (length < NAME_BYTES_MIN || length > NAME_BYTES_MAX) return;
-  names.offsets[count] = at + rangeHeaderBytes(bytes[at]!);
-  names.lengths[count] = length;
 }
 
 /* The functions below return the position after what they read, or NOT_ORDINARY. */

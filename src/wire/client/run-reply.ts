@@ -1,6 +1,6 @@
 /**
- * The reply encoder of the fast path, for the grants and releases of a run. It writes the same bytes
- * as reply.ts, a word at a time.
+ * The reply encoder of the fast path, for the grants and releases of a run. It writes the same
+ * bytes as reply.ts, a word at a time.
  */
 
 import type { Run } from '../../core/locks/runs/run.js';

@@ -160,17 +160,6 @@ export class EntryReader {
     return true;
   }
 
-  /** Goes to where `other` is, so that this reader can look ahead of it. */
-  follow(other: EntryReader): void {
-    this.data = other.data;
-    this.remaining = other.remaining;
-    this.end = other.end;
-  }
-
-  get hasNext(): boolean {
-    return this.remaining > 0;
-  }
-
   /** Moves to the next operation. False at the end. */
   next(): boolean {
     if (this.remaining === 0) return false;

@@ -1,6 +1,6 @@
 /**
- * One leader of the differential test, with its callers and an operator who keeps changing the rules
- * under them. The seed decides everything, including authentication, shards and the bounds.
+ * One leader of the differential test, with its callers and an operator who keeps changing the
+ * rules under them. The seed decides everything, including authentication, shards and the bounds.
  */
 import { Prng } from '../../../src/collections/prng.js';
 import { hashToken } from '../../../src/net/bearer-token.js';

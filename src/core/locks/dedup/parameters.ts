@@ -68,6 +68,19 @@ export function digestParameters(state: MachineState, command: Command): void {
   state.parameters1 = hash.h1 | 0;
 }
 
+/**
+ * The same digest for an ordinary acquire whose TTL and wait are below 2^32. It stays in `hash`.
+ */
+export function digestOrdinary(hash: RecordHash, command: Command): void {
+  const { ttlMs, waitMs } = command;
+  const times = (ttlMs >= 0 ? HAS_TTL : 0) | (waitMs >= 0 ? HAS_WAIT : 0);
+  hash.beginWith(TAG_PARAMETERS, CommandKind.Acquire | HAS_NAME | times);
+  hash.bytes(command.bytes, command.nameOffset, command.nameBytes);
+  if (ttlMs >= 0) hash.words(ttlMs | 0, 0);
+  if (waitMs >= 0) hash.words(waitMs | 0, 0);
+  hash.finish();
+}
+
 function digestOptions(hash: RecordHash, command: Command, fields: number): void {
   const { bytes } = command;
   digestRange(hash, bytes, command.ownerOffset, command.ownerBytes);

@@ -155,7 +155,7 @@ function rememberEnd(
   );
 }
 
-export function removeLease(state: MachineState, lease: number, names: number): void {
+function removeLease(state: MachineState, lease: number, names: number): void {
   const counts = refundClaim(state, state.leases, lease);
   assert(counts.leases >= names, 'a lease is counted for its principal');
   counts.leases -= names;

@@ -1,6 +1,7 @@
 /**
  * The fast path of the lock machine. It grants a free lock to a new request of a live session, and
- * releases a lease for which nobody waits. It declines everything else, and never refuses a request.
+ * releases a lease for which nobody waits. It declines everything else, and never refuses a
+ * request.
  *
  * Invariants:
  * - What it applies leaves the same state, outcome and event as the general path (commands/).
@@ -16,32 +17,58 @@
  * Nothing else may change before the last check has passed.
  */
 import { assert } from '../../../collections/assert.js';
+import { CommandKind } from '../../../schema/commands.js';
 import { LeaseEnd } from '../../../schema/events.js';
 import type { Command } from '../command.js';
 import { isUnlimitedWait } from '../commands/acquire-request.js';
-import { digestParameters } from '../dedup/parameters.js';
+import { digestOrdinary } from '../dedup/parameters.js';
 import { ACK_RISE_AT_ONCE_MAX, applyAcknowledgements } from '../dedup/requests.js';
-import { appendToSession, removeFromSession, removeLease } from '../grants/lease-rules.js';
+import { appendToSession, removeFromSession } from '../grants/lease-rules.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NAME_ROW_BYTES } from '../tables/state-size.js';
 import { NONE } from '../tables/table.js';
+import type { CommandQueue } from './command-queue.js';
 import type { Run } from './run.js';
 
-/** Applies an ordinary acquire and fills the next row of `run`, or declines and returns false. */
-export function tryGrant(state: MachineState, command: Command, run: Run): boolean {
+/** Applies commands of the queue while there are steps left. True if it has declined one. */
+export function fillRun(state: MachineState, queue: CommandQueue, run: Run): boolean {
+  const { jobs, events, shards, disabled, access } = state;
+  if (!queue.isHashed) state.locks.prefetch(queue);
+  queue.isHashed = true;
+  run.count = 0;
+  run.firstRevision = state.revision + 1;
+  run.firstPosition = events.position + 1;
   // While the sweep is behind, a session that looks live may be overdue.
-  if (!state.isDrained || state.grantsFrom !== 0) return false;
+  const isBlocked = !state.isDrained || state.grantsFrom !== 0;
+  const hasRules = shards.isSharded || disabled.count > 0 || access.policyPrefixes.length > 0;
+  let isDeclined = false;
+  while (queue.next < queue.count && run.count < jobs.stepsLeft) {
+    const command = queue.first;
+    if (!command.isOrdinary) isDeclined = true;
+    else if (command.kind === CommandKind.Release) isDeclined = !tryRelease(state, command, run);
+    else if (isBlocked || (hasRules && isRestricted(state, command))) isDeclined = true;
+    else isDeclined = !tryGrant(state, command, queue.nameHashes[queue.next] as number, run);
+    if (isDeclined) break;
+    queue.next += 1;
+    run.count += 1;
+  }
+  assert(state.revision === run.firstRevision + run.count - 1, 'I2: a run skips no revision');
+  events.position += run.count;
+  jobs.stepsLeft -= run.count;
+  return isDeclined;
+}
+
+/** Applies an ordinary acquire and fills the next row of `run`, or declines and returns false. */
+function tryGrant(state: MachineState, command: Command, nameHash: number, run: Run): boolean {
   const { locks, settings } = state;
-  const hint = run.ahead.hashAt(run.firstPosition + run.count);
-  const known = locks.findWithHint(hint, command.bytes, command.nameOffset, command.nameBytes);
+  const known = locks.findHashed(nameHash, command.bytes, command.nameOffset, command.nameBytes);
   if (known !== NONE && !locks.isIdleAt(known)) return false;
   const ttlMs = command.ttlMs === -1 ? settings.leaseTtlMsDefault : command.ttlMs;
   if (ttlMs < settings.leaseTtlMsLeast || ttlMs > settings.leaseTtlMsGreatest) return false;
   if (command.waitMs > settings.waitMsGreatest && !isUnlimitedWait(state, command)) return false;
   const counts = state.usage.of(command.principal);
   if (counts.leases + counts.waits >= settings.leasesPerPrincipalMax) return false;
-  if (isRestricted(state, command)) return false;
   const session = enterNextSequence(state, command);
   if (session === NONE) return false;
 
@@ -62,8 +89,7 @@ export function tryGrant(state: MachineState, command: Command, run: Run): boole
 function isRestricted({ shards, access, disabled }: MachineState, command: Command): boolean {
   const { bytes, nameOffset, nameBytes } = command;
   if (shards.isSharded && !shards.owns(bytes, nameOffset, nameBytes)) return true;
-  if (disabled.count > 0 && disabled.covering(bytes, nameOffset, nameBytes)) return true;
-  if (access.policyPrefixes.length === 0) return false;
+  if (disabled.covering(bytes, nameOffset, nameBytes) !== undefined) return true;
   return access.policyOf(bytes, nameOffset, nameBytes) !== undefined;
 }
 
@@ -133,18 +159,15 @@ function addLease(
 /** Stores the grant as the final result of the session's next sequence. */
 function storeGrant(state: MachineState, command: Command, session: number, run: Run): void {
   const { sessions, results } = state;
-  digestParameters(state, command);
-  const result = results.createSequence(session, command.sequence, command.principal);
-  results.digest0[result] = state.parameters0;
-  results.digest1[result] = state.parameters1;
-  results.writeGrant(result, run, state.now);
+  digestOrdinary(state.hash, command);
+  results.createGrant(session, command, state.hash, run, state.now);
   sessions.digest.touch(session);
   sessions.floor[session] = command.sequence;
   sessions.finals[session] = (sessions.finals[session] as number) + 1;
 }
 
 /** Applies an ordinary release and fills the next row of `run`, or declines and returns false. */
-export function tryRelease(state: MachineState, command: Command, run: Run): boolean {
+function tryRelease(state: MachineState, command: Command, run: Run): boolean {
   const { locks, leases } = state;
   const { lease0, lease1, lease2, lease3, principal } = command;
   const lease = leases.find(lease0, lease1, lease2, lease3);
@@ -161,7 +184,10 @@ export function tryRelease(state: MachineState, command: Command, run: Run): boo
   addEvent(state, command, lock, run);
   state.ended.add(lease0, lease1, lease2, lease3, principal, LeaseEnd.Released, state.revision);
   removeFromSession(state, lease);
-  removeLease(state, lease, 1);
+  const counts = state.usage.of(principal);
+  counts.claimBytes -= leases.charged[lease] as number;
+  counts.leases -= 1;
+  leases.removeFound(lease);
   locks.becomeIdle(lock);
   return true;
 }

@@ -3,14 +3,15 @@
  * exactly one event, so one row stands for its outcome and its event.
  */
 import { CommandKind } from '../../../schema/commands.js';
-import { NamesAhead } from './names-ahead.js';
 
 /** The rows of a run are few enough to stay in the CPU cache. */
 export const RUN_OPERATIONS_MAX = 64;
 
-/** Row i has the revision `firstRevision` + i, and the position `firstPosition` + i. It is reused. */
+/**
+ * Row i has the revision `firstRevision` + i, and the position `firstPosition` + i. It is reused.
+ */
 export class Run {
-  /** 0 <= count <= RUN_OPERATIONS_MAX. The reader of the rows sets it back to 0. */
+  /** 0 <= count <= RUN_OPERATIONS_MAX. */
   count = 0;
   firstRevision = 0;
   firstPosition = 0;
@@ -24,11 +25,6 @@ export class Run {
   readonly leaseIds = new Int32Array(4 * RUN_OPERATIONS_MAX);
   readonly deadlines = new Float64Array(RUN_OPERATIONS_MAX);
   readonly ttlsMs = new Uint32Array(RUN_OPERATIONS_MAX);
-  readonly ahead = new NamesAhead();
-
-  get isFull(): boolean {
-    return this.count === RUN_OPERATIONS_MAX;
-  }
 
   isGrant(row: number): boolean {
     return this.kinds[row] === CommandKind.Acquire;

@@ -55,12 +55,9 @@ export class DigestColumn {
 
   /** Call before a record changes, or after it is created. */
   touch(slot: number): void {
-    if (this.states[slot] !== LISTED) this.list(slot);
-  }
-
-  private list(slot: number): void {
-    if (this.mode === DigestMode.OnDemand) return;
-    if (this.states[slot] === COUNTED) this.uncount(slot);
+    const state = this.states[slot];
+    if (state === LISTED || this.mode === DigestMode.OnDemand) return;
+    if (state === COUNTED) this.uncount(slot);
     this.states[slot] = LISTED;
     const isListed = this.listed.push(slot);
     assert(isListed, 'list a changed record once');

@@ -124,6 +124,16 @@ export class LeaseTable extends ClaimTable {
       this.endedRevision[slot] = 0;
       this.delayCount -= 1;
     } else this.byId.remove(this.id0[slot] as number, slot);
+    this.clearRow(slot);
+  }
+
+  /** Like `remove`, for the lease that `find` has returned last, if no lease came or went since. */
+  removeFound(slot: number): void {
+    this.byId.removeFound(slot);
+    this.clearRow(slot);
+  }
+
+  private clearRow(slot: number): void {
     this.deadlines.remove(slot);
     const metadata = this.metadata[slot] as number;
     if (metadata !== 0) {

@@ -6,7 +6,8 @@ import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes } from '../../../collections/hash-index.js';
 import { NameOrder } from '../../../collections/name-order.js';
-import type { NamesAhead } from '../runs/names-ahead.js';
+import type { Command } from '../command.js';
+import type { CommandQueue } from '../runs/command-queue.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_LOCK = 1;
@@ -72,23 +73,20 @@ export class LockTable extends Table {
     return this.findHashed(hash, bytes, offset, length);
   }
 
-  /** Computes the hashes of the names, and loads their places in the index into the CPU cache. */
-  prefetch(bytes: Uint8Array, { offsets, lengths, hashes, count }: NamesAhead): void {
+  /**
+   * Hashes the names of the ordinary acquires, and loads their index entries into the CPU cache.
+   */
+  prefetch({ commands, count, nameHashes }: CommandQueue): void {
     for (let at = 0; at < count; at += 1) {
-      const length = lengths[at] as number;
-      if (length > 0)
-        hashes[at] = hashBytes(bytes, offsets[at] as number, length, this.seed0, this.seed1);
+      const { isOrdinary, bytes, nameOffset, nameBytes } = commands[at] as Command;
+      if (!isOrdinary || nameOffset < 0) continue;
+      nameHashes[at] = hashBytes(bytes, nameOffset, nameBytes, this.seed0, this.seed1);
     }
-    this.byName.prefetch(hashes, count);
+    this.byName.prefetch(nameHashes, count);
   }
 
-  /** The same result as `find`, but faster if `hint` is the hash that `prefetch` gave the name. */
-  findWithHint(hint: number, bytes: Uint8Array, offset: number, length: number): number {
-    const slot = this.findHashed(hint, bytes, offset, length);
-    return slot === NONE ? this.find(bytes, offset, length) : slot;
-  }
-
-  private findHashed(hash: number, bytes: Uint8Array, offset: number, length: number): number {
+  /** Like `find`, with the hash that `prefetch` has given the name. */
+  findHashed(hash: number, bytes: Uint8Array, offset: number, length: number): number {
     let slot = this.byName.find(hash);
     while (slot !== NONE) {
       if (this.store.equals(this.name[slot] as number, bytes, offset, length)) return slot;

@@ -11,6 +11,7 @@ import { HashIndex, hashBytes, hashPair } from '../../../collections/hash-index.
 import { relinkSlot } from '../../../collections/slot-list.js';
 import { CommandKind } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
+import type { Command } from '../command.js';
 import type { Jobs } from '../jobs.js';
 import type { Outcome } from '../outcome.js';
 import type { Run } from '../runs/run.js';
@@ -135,6 +136,11 @@ export class ResultTable extends Table {
 
   createSequence(session: number, sequence: number, principal: number): number {
     const slot = this.createRow(principal);
+    this.addToSession(slot, session, sequence, principal);
+    return slot;
+  }
+
+  private addToSession(slot: number, session: number, sequence: number, principal: number): void {
     this.session[slot] = session;
     this.sequence[slot] = sequence;
     this.free[slot] = 0;
@@ -150,7 +156,6 @@ export class ResultTable extends Table {
     if (sequence > (sessions.highest[session] as number)) sessions.highest[session] = sequence;
     if (sessions.isIndexed[session] === 1) this.index(slot);
     else if (count > UNINDEXED_MAX) this.indexAll(session);
-    return slot;
   }
 
   private index(slot: number): void {
@@ -357,24 +362,45 @@ export class ResultTable extends Table {
     if (blob.length > 0) this.setBlob(slot, this.store.store(blob, 0, blob.length));
   }
 
-  /** Stores the grant that is being added to `run` as the final result of a new record. */
-  writeGrant(slot: number, run: Run, entryTime: number): void {
+  /**
+   * Creates the final result of the grant that is being added to `run`, as `createSequence` and
+   * `write` would. `hash` has the digest of the command's parameters.
+   */
+  createGrant(
+    session: number,
+    command: Command,
+    hash: RecordHash,
+    run: Run,
+    entryTime: number,
+  ): void {
+    const slot = this.take();
     const { words } = this;
     const { leaseIds, count: row } = run;
+    this.lastOrdinal += 1;
+    this.ordinal[slot] = this.lastOrdinal;
+    this.principal[slot] = command.principal;
+    this.digest0[slot] = hash.h0;
+    this.digest1[slot] = hash.h1;
+    this.anyParameters[slot] = this.blob[slot] = 0;
+    this.notAfter[slot] = this.hashSlot[slot] = -1;
+    this.wait[slot] = this.previousInSession[slot] = NONE;
     this.state[slot] = ResultState.Final;
     this.code[slot] = OutcomeCode.Ok;
     this.kind[slot] = CommandKind.Acquire;
     this.cause[slot] = 0;
     this.entryTime[slot] = entryTime;
-    for (let word = 0; word < 4; word += 1) {
-      words[slot * 8 + word] = leaseIds[4 * row + word] as number;
-      words[slot * 8 + 4 + word] = 0;
-    }
+    const at = slot * 8;
+    words[at] = leaseIds[4 * row] as number;
+    words[at + 1] = leaseIds[4 * row + 1] as number;
+    words[at + 2] = leaseIds[4 * row + 2] as number;
+    words[at + 3] = leaseIds[4 * row + 3] as number;
+    words[at + 4] = words[at + 5] = words[at + 6] = words[at + 7] = 0;
     this.token[slot] = this.revision[slot] = run.tokens[row] as number;
     this.deadline[slot] = run.deadlines[row] as number;
     this.ttlMs[slot] = run.ttlsMs[row] as number;
     this.holderSince[slot] = 0;
     this.holderPrincipal[slot] = 0;
+    this.addToSession(slot, session, command.sequence, command.principal);
   }
 
   /** Fills `outcome` with the stored result; `replay` stays the caller's. */

@@ -7,7 +7,7 @@ import { CommandKind } from '../../../../src/schema/commands.js';
 import { encodeOutcome } from '../../../../src/wire/client/reply.js';
 import { encodeRunReply } from '../../../../src/wire/client/run-reply.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
-import { newestRow } from '../../../model/run-row.js';
+import { rowOf } from '../../../model/run-row.js';
 import { fc } from '../../../repo/fast-check.js';
 import { holds, ids, integers, packOurs } from '../oracle.js';
 
@@ -41,7 +41,7 @@ t.test('a grant and a release are encoded alike with numbers of every width', as
       );
       const [fast, general] = [new OutBuffer(1), new OutBuffer(1)];
       encodeRunReply(fast, correlation, entryTime, run, 1);
-      encodeOutcome(general, correlation, newestRow(run, entryTime).outcome);
+      encodeOutcome(general, correlation, rowOf(run, 1, entryTime).outcome);
       const rest = run.isGrant(1) ? [id, revision, revision, deadline, ttlMs] : [revision];
       const wanted = packOurs([correlation, 0, entryTime, false, ...rest]);
       assert.deepEqual([fast.take(), general.take()], [wanted, wanted]);

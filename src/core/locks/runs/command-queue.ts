@@ -1,0 +1,47 @@
+/**
+ * The next commands of an entry, decoded ahead of their turn. The index of names is larger than the
+ * CPU cache, so a single lookup mostly waits for memory. With many names known at once, the
+ * processor can wait for all of them together.
+ */
+import { Viewer } from '../../../collections/viewer.js';
+import { Command } from '../command.js';
+import { RUN_OPERATIONS_MAX } from './run.js';
+
+export class CommandQueue {
+  /** The records are reused. Those from `next` to `count` - 1 are not applied yet. */
+  readonly commands: Command[] = [];
+  next = 0;
+  /** next <= count <= RUN_OPERATIONS_MAX. */
+  count = 0;
+  /** The lock table's hash of each ordinary acquire's name, once `isHashed`. */
+  readonly nameHashes = new Int32Array(RUN_OPERATIONS_MAX);
+  isHashed = false;
+  private readonly viewer = new Viewer();
+
+  get isEmpty(): boolean {
+    return this.next === this.count;
+  }
+
+  /** The command whose turn it is. */
+  get first(): Command {
+    return this.commands[this.next] as Command;
+  }
+
+  clear(): void {
+    this.next = this.count = 0;
+    this.isHashed = false;
+  }
+
+  /** The next record to decode into. Add all commands before the first is applied. */
+  add(): Command {
+    if (this.count === this.commands.length) this.commands.push(new Command(this.viewer));
+    this.count += 1;
+    return this.commands[this.count - 1] as Command;
+  }
+
+  /** Lets go of the bytes of an entry that had `operations`. */
+  release(operations: number): void {
+    const used = Math.min(operations, this.commands.length);
+    for (let at = 0; at < used; at += 1) (this.commands[at] as Command).reset();
+  }
+}
