@@ -17,6 +17,8 @@ export interface ByteSocket extends EventEmitter {
   onBorrowedData?: ((bytes: Uint8Array, length: number) => void) | null;
   /** Puts input back. A socket of an I/O thread cannot; the thread's ring bounds its input. */
   unshift?(chunk: Uint8Array): void;
+  /** Takes the input that was put back, even from a destroyed socket. */
+  read?(): Uint8Array | null;
   write(data: Uint8Array | string): boolean;
   end(): unknown;
   pause(): unknown;

@@ -51,6 +51,7 @@ export class ClientSocket implements Transport {
   private isLengthZero = false;
   private pausedByReplica = false;
   private pausedByBudget = false;
+  private isGone = false;
   /** The budget's round in which input was last handled. */
   private lastRound = -1;
 
@@ -157,16 +158,28 @@ export class ClientSocket implements Transport {
       this.pausedByBudget = true;
       socket.pause();
       socket.unshift(chunk);
-      budget.wait(() => {
-        this.pausedByBudget = false;
-        this.resumeIfAllowed();
-      });
-      return;
-    }
-    this.lastRound = budget.round;
+      const sinceMs = performance.now();
+      budget.wait(() => this.endWait(performance.now() - sinceMs));
+    } else this.spendOn(chunk);
+  }
+
+  private spendOn(chunk: Uint8Array): void {
+    this.lastRound = this.budget.round;
     const startMs = performance.now();
     this.onChunk(chunk, chunk.length);
-    budget.charge(performance.now() - startMs);
+    this.budget.charge(performance.now() - startMs);
+  }
+
+  private endWait(waitedMs: number): void {
+    const { socket } = this;
+    this.pausedByBudget = false;
+    if (this.frameSinceMs !== 0) this.frameSinceMs += waitedMs;
+    if (socket.destroyed) {
+      // A client may have sent its releases and exited.
+      const rest = socket.removeAllListeners('data').read?.();
+      if (rest) this.spendOn(rest);
+      if (this.isGone) this.onGone();
+    } else if (!this.isPaused) socket.resume();
   }
 
   /** A hello never waits, because its connection can be evicted until the hello is accepted. */
@@ -209,7 +222,10 @@ export class ClientSocket implements Transport {
     this.close();
   }
 
+  /** Input that waits for the budget is handled before the close. */
   private onGone(): void {
+    this.isGone = true;
+    if (this.pausedByBudget) return;
     this.connection.closed = true;
     this.handlers.onClose(this.connection);
   }

@@ -42,8 +42,6 @@ export class Accounts {
   readonly searchVisits = new Map<number, number>();
   /** True if any quota has a rate. */
   hasRates = false;
-  /** True if the quota of any principal or tenant bounds waits. */
-  hasWaitQuotas = false;
   private table: AccessTable | null = null;
   private readonly payers = new Map<number, readonly Payer[]>();
   readonly buckets = new RateBuckets();
@@ -70,9 +68,6 @@ export class Accounts {
     this.quotas = table.all('quota');
     this.table = table;
     this.hasRates = [...this.quotas.values()].some(({ rate }) => rate !== undefined);
-    this.hasWaitQuotas = [...this.quotas].some(
-      ([key, { waits }]) => waits !== undefined && !key.startsWith('lock:'),
-    );
     this.payers.clear();
     this.searchVisits.clear();
     this.isAuthEnabled = table.cluster.isAuthEnabled;

@@ -127,19 +127,8 @@ function nameOf(command: Command, at: number): string {
   return byteText(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
 }
 
-function hasLockQuota({ accounts, command }: QuotaContext): boolean {
-  for (let at = 0; at < command.nameCount; at += 1) {
-    const offset = command.nameOffsetAt(at);
-    if (accounts.lockQuotaOf(command.bytes, offset, command.nameBytesAt(at)) !== NO_QUOTA)
-      return true;
-  }
-  return false;
-}
-
-/** True if the acquire must be counted under its names, so that a quota can tell who will wait. */
-export function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
-  const { hasLockQuotas, hasWaitQuotas } = state.accounts;
-  if (hasLockQuotas && (hasWaitQuotas || hasLockQuota(state))) return true;
+function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
+  if (state.accounts.hasLockQuotas) return true;
   for (let at = 0; at < accounts.length; at += 1) {
     if ((accounts[at] as Account).quota.waits !== undefined) return true;
   }
@@ -193,8 +182,8 @@ function findExcess(
     if (excess !== null) return excess;
   }
   const excess = overClusterBound(state, tallies);
-  const isCounted = waiters.length > 0 && state.accounts.hasLockQuotas;
-  return excess ?? (isCounted ? overLockQuota(state, tallies, waiters) : null);
+  const hasLockQuota = (tallies & ACQUIRES) !== 0 && state.accounts.hasLockQuotas;
+  return excess ?? (hasLockQuota ? overLockQuota(state, tallies, waiters) : null);
 }
 
 function overQuota(state: QuotaContext, account: Account, tallies: number): Excess | null {
@@ -219,11 +208,11 @@ function freeResults({ machine, accounts }: QuotaContext): number {
   return machine.usage.freeResults + accounts.inFlight.count(Tally.FreeResults);
 }
 
-export function sessionResults({ machine, accounts }: QuotaContext): number {
+function sessionResults({ machine, accounts }: QuotaContext): number {
   return machine.usage.sessionResults + accounts.inFlight.count(Tally.SessionResults);
 }
 
-export function sessionResultsMax({ machine }: QuotaContext): number {
+function sessionResultsMax({ machine }: QuotaContext): number {
   return machine.access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
 }
 

@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { HEARTBEAT_TICKS, TICK_MS } from '../../../src/limits.js';
-import type { ConnectionHandlers } from '../../../src/net/client-socket.js';
+import type { ClientSocket, ConnectionHandlers } from '../../../src/net/client-socket.js';
 import { OPEN_POLICY } from '../../../src/net/port-policy.js';
 import { TcpServer } from '../../../src/net/tcp-server.js';
 import type { Connection } from '../../../src/replica/connections/connection.js';
@@ -55,7 +55,7 @@ async function serve(t: Test, count: number) {
     }
     return longestMs;
   };
-  return { sockets, connections, received, work, send, pass };
+  return { time, sockets, connections, received, work, send, pass };
 }
 
 for (const [count, frames, bytes] of [
@@ -113,10 +113,24 @@ t.test('a waiting connection that is paused or lost holds up no other', async (t
   const { sockets, connections, received, send, pass } = await serve(t, 4);
   for (const at of upTo(4)) send(at, 20, LARGE);
   connections[1]!.transport.pauseReading();
-  sockets[2]!.destroy();
+  sockets[2]!.destroy(new Error('EPIPE'));
   await pass(20);
-  t.strictSame(received, [upTo(20), [], [], upTo(20)]);
+  t.strictSame(received, [upTo(20), [], upTo(20), upTo(20)], 'what a lost one had sent counts');
+  t.ok(connections[2]!.closed);
   connections[1]!.transport.resumeReading();
   await pass(20);
   t.strictSame(received[1], upTo(20));
+});
+
+t.test('a wait extends the timeout of an incomplete frame only by its own length', async (t) => {
+  const { time, sockets, connections, send, pass } = await serve(t, 2);
+  const frame = frameOf(Buffer.alloc(LARGE));
+  sockets[1]!.push(frame.subarray(0, 500));
+  time.stall(10_000);
+  send(0, 4, LARGE);
+  sockets[1]!.push(frame.subarray(500, 1_000));
+  time.stall(700);
+  await pass(3);
+  const { frameSinceMs } = connections[1]!.transport as ClientSocket;
+  t.equal(Math.round(performance.now() - frameSinceMs), 10_000 + 4 * FRAME_MS);
 });
