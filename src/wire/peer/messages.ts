@@ -14,6 +14,7 @@ import { copyOf } from '../msgpack/copy.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import { INVALID, u32At, u64At } from '../msgpack/reader.js';
 import { putU32, putU64 } from '../msgpack/writer.js';
+import { CHECKSUM_KEPT_BYTES_MIN, checksumEndingIn } from './joined-checksum.js';
 
 export const PEER_VERSION = 1;
 /** Bytes before a body: length and checksum. */
@@ -290,7 +291,10 @@ export function encodeMessage(out: OutBuffer, message: Message, checksum: Checks
   at = putU64(bytes, at, message.context);
   at = putU64(bytes, at, message.freeMiB);
   out.length = putEntries(bytes, at, message.entries);
-  endPeerFrame(out, position, checksum);
+  const last = message.entries.at(-1)?.data;
+  if (last === undefined || last.length < CHECKSUM_KEPT_BYTES_MIN)
+    endPeerFrame(out, position, checksum);
+  else endPeerFrame(out, position, (body) => checksumEndingIn(last, body, checksum));
 }
 
 function messageBytes(message: Message): number {

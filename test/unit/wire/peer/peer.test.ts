@@ -255,3 +255,36 @@ t.test('the reply to a hello has a verdict and a message', async (t) => {
   const wild = bytesOf('02 0001 41 00 0a 80');
   t.equal(decodePeerHelloReply(wild, 0, wild.length)?.text, 'A???', 'no control reaches a log');
 });
+
+t.test('large entries have the right checksum in the frame of each follower', async (t) => {
+  const sizes = fc.array(fc.oneof(fc.nat(40), fc.integer({ min: 8_000, max: 300_000 })), {
+    maxLength: 3,
+  });
+  holds(
+    t,
+    fc.property(messages, messages, sizes, (first, second, lengths) => {
+      first.entries = lengths.map(
+        (length) => new Entry(1, 1, EntryKind.Batch, Buffer.alloc(length, `${length}`)),
+      );
+      second.entries = first.entries;
+      for (const message of [first, second]) {
+        const frame = frameOf((out) => encodeMessage(out, message, checksum));
+        assert.ok(isPeerFrameIntact(frame, 0, frame.length, checksum));
+      }
+    }),
+    { numRuns: 100 },
+  );
+});
+
+t.test('a large entry is read for its checksum only once', async (t) => {
+  const [message] = fc.sample(messages, 1) as [Message];
+  message.entries = [new Entry(1, 1, EntryKind.Batch, new Uint8Array(100_000))];
+  let bytes = 0;
+  const counting = (range: Uint8Array): number => {
+    bytes += range.length;
+    return crc32(range);
+  };
+  for (let follower = 0; follower < 4; follower += 1)
+    encodeMessage(new OutBuffer(), message, counting);
+  t.ok(bytes < 101_000, `${bytes} bytes`);
+});
