@@ -94,13 +94,19 @@ export function tryCharge(
     (accounts[at] as Account).inFlight.add(index, tallies, command.nameCount, bytes);
   }
   if (isCostly) tallyWork(state, accounts);
-  for (let at = 0; at < waiters.length; at += 1) {
+  if (countsWaits) countByName(state);
+  return true;
+}
+
+/** Counts the acquire as in flight under each of its names. */
+export function countByName(state: QuotaContext): void {
+  const { command, raft } = state;
+  for (let at = 0; at < command.nameCount; at += 1) {
     const name = nameOf(command, at);
     const acquires = state.accounts.acquires.get(name) ?? new InFlight();
     state.accounts.acquires.set(name, acquires);
-    acquires.add(index, ACQUIRES);
+    acquires.add(raft.lastIndex + 1, ACQUIRES);
   }
-  return true;
 }
 
 function isRedirected({ machine, command, outcome }: QuotaContext): boolean {
@@ -127,7 +133,8 @@ function nameOf(command: Command, at: number): string {
   return byteText(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
 }
 
-function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
+/** True if acquires must be counted under their names, so that a quota can tell who will wait. */
+export function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
   if (state.accounts.hasLockQuotas) return true;
   for (let at = 0; at < accounts.length; at += 1) {
     if ((accounts[at] as Account).quota.waits !== undefined) return true;
@@ -149,7 +156,7 @@ function roomIn(lock: LockReading | null, { mode, permits, capacity }: Command):
 }
 
 /** Returns the waiters ahead of an acquire for each name. A negative number means a free place. */
-function waitersAhead(state: QuotaContext, command: Command): number[] {
+export function waitersAhead(state: QuotaContext, command: Command): number[] {
   return Array.from({ length: command.nameCount }, (_, at) => {
     const { bytes } = command;
     const lock = state.machine.get(bytes, command.nameOffsetAt(at), command.nameBytesAt(at), 0);
@@ -208,11 +215,11 @@ function freeResults({ machine, accounts }: QuotaContext): number {
   return machine.usage.freeResults + accounts.inFlight.count(Tally.FreeResults);
 }
 
-function sessionResults({ machine, accounts }: QuotaContext): number {
+export function sessionResults({ machine, accounts }: QuotaContext): number {
   return machine.usage.sessionResults + accounts.inFlight.count(Tally.SessionResults);
 }
 
-function sessionResultsMax({ machine }: QuotaContext): number {
+export function sessionResultsMax({ machine }: QuotaContext): number {
   return machine.access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
 }
 

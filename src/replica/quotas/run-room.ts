@@ -10,12 +10,12 @@
  */
 import { assert } from '../../collections/assert.js';
 import { NAME_BYTES_MAX, PENDING_REQUESTS_MAX } from '../../limits.js';
-import type { Account } from '../connections/account.js';
+import { type Account, NO_QUOTA } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { Tally } from '../connections/in-flight.js';
 import { type QuotaContext, settledIndex } from './context.js';
 import { ACQUIRE_ROW_BYTES, bytesOf, countedBytes } from './memory-bound.js';
-import { sessionResults, sessionResultsMax } from './operation-quotas.js';
+import { sessionResults, sessionResultsMax, waitersAhead } from './operation-quotas.js';
 import { roomInShare } from './share.js';
 
 const ACQUIRE_BYTES_MAX = ACQUIRE_ROW_BYTES + NAME_BYTES_MAX;
@@ -63,6 +63,14 @@ function roomInShares(
     roomInShare(used.sessionResults + inFlight.count(Tally.SessionResults), freeResults),
     roomInShare(bytesOf(state, account), freeBytes) / ACQUIRE_BYTES_MAX,
   );
+}
+
+/** Where waits are bounded: true if the acquire's lock has a quota, or it would have to wait. */
+export function needsWaitCheck(state: QuotaContext): boolean {
+  const { accounts, command } = state;
+  const quota = accounts.lockQuotaOf(command.bytes, command.nameOffset, command.nameBytes);
+  if (quota !== NO_QUOTA) return true;
+  return command.waitMs > 0 && (waitersAhead(state, command)[0] as number) >= 0;
 }
 
 /** Counts a run as in flight. `nameBytes` is the sum over the names of its acquires. */

@@ -19,8 +19,8 @@ import { closeIfFull } from '../batches/batching.js';
 import type { Connection } from '../connections/connection.js';
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../limits.js';
 import { chargeRates } from '../quotas/node-quotas.js';
-import { boundsWaits } from '../quotas/operation-quotas.js';
-import { chargeRun, roomInQuotas } from '../quotas/run-room.js';
+import { boundsWaits, countByName } from '../quotas/operation-quotas.js';
+import { chargeRun, needsWaitCheck, roomInQuotas } from '../quotas/run-room.js';
 import type { ReadContext } from '../read/context.js';
 import { isPaused } from './shard-admission.js';
 
@@ -32,17 +32,21 @@ export function admitRun(state: ReadContext, connection: Connection, nowUs: numb
   const { frame, command, writer, open } = state;
   const { principal } = connection;
   const room = roomFor(state, connection);
+  const countsWaits = boundsWaits(state, connection);
   let hasRequest = true;
   let count = 0;
   let acquires = 0;
   let nameBytes = 0;
   while (hasRequest && frame.isOrdinary && count < room && writer.length < BATCH_BYTES_MAX) {
+    const isAcquire = command.kind === CommandKind.Acquire;
+    if (isAcquire && countsWaits && needsWaitCheck(state)) break;
     if (!tryPass(state, connection, nowUs)) break;
+    if (isAcquire && countsWaits) countByName(state);
     const { operationStart: start, operationEnd: end } = frame;
     writer.addOperation(principal, OPERATION_VERSION, command.bytes, start, end);
     open.add(connection, frame.correlation, nowUs + frame.deadlineMs * US_PER_MS);
     count += 1;
-    if (command.kind === CommandKind.Acquire) acquires += 1;
+    if (isAcquire) acquires += 1;
     nameBytes += command.nameBytes;
     hasRequest = frame.next(command);
   }
@@ -82,7 +86,6 @@ function mayAcquire(state: ReadContext, connection: Connection): boolean {
   const { machine, command, attachments } = state;
   const { shards } = machine;
   if (shards.isSharded && (!shards.isAttached || isPaused(state))) return false;
-  if (boundsWaits(state, connection)) return false;
   const { session0, session1, session2, session3 } = command;
   const slot = machine.sessionSlot(session0, session1, session2, session3);
   if (slot < 0 || !machine.mayUseSession(slot, connection.principal)) return false;

@@ -9,7 +9,7 @@ import { sized } from '../../repo/size.js';
 import { Cluster } from '../harness/cluster.js';
 import { Flood } from '../harness/flood.js';
 
-const OPERATIONS_PER_S = 250_000;
+const OPERATIONS_PER_S = 600_000;
 const FLOOD_MS = 5_000;
 /** The flood was an overload if the nodes were this many operations behind at some time. */
 const BACKLOG_LEAST = 65_536;

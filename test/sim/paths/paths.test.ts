@@ -3,7 +3,7 @@ import t from 'tap';
 import { Commands } from '../../../src/schema/commands.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import { sized } from '../../repo/size.js';
-import { LoneLeader, tally, times } from '../../unit/replica/access/lone-leader.js';
+import { LoneLeader, outcomeOf, tally, times } from '../../unit/replica/access/lone-leader.js';
 import { runRange } from '../sweep.js';
 import { runPathsSeed } from './run.js';
 import { addShard } from './scene.js';
@@ -47,11 +47,16 @@ t.test('rules for other names and quotas with room leave a caller on the fast pa
     subject: 'shop',
     rateMax: 999,
     leasesMax: 999,
+    waitsMax: 1,
   });
   const { session } = caller.openSession();
   const grants = caller.burst(
     times(200, (at) =>
-      operationOf(Commands.Acquire, { name: `eu/${at}` }, { request: at + 1, session }),
+      operationOf(
+        Commands.Acquire,
+        { name: `eu/${at}`, waitMs: 900 },
+        { request: at + 1, session },
+      ),
     ),
   );
   const releases = caller.burst(
@@ -60,4 +65,16 @@ t.test('rules for other names and quotas with room leave a caller on the fast pa
   t.strictSame(tally([...grants, ...releases]), { OK: 400 });
   const { admitted, applied } = Reflect.get(node.replica, 'state').runs;
   t.strictSame([admitted, applied], [400, 400]);
+});
+
+t.test('an acquire of a run counts when a later set is checked against a quota', async (t) => {
+  const node = new LoneLeader();
+  node.change(Commands.QuotaSet, { scope: 'lock', subject: 'q/', waitsMax: 0 });
+  const { session } = node.root.openSession();
+  const replies = node.root.burst([
+    operationOf(Commands.Acquire, { name: 'other', waitMs: 900 }, { request: 1, session }),
+    node.acquire('q/a', { moreNames: ['other'], waitMs: 900 }),
+  ]);
+  t.strictSame(replies.map(outcomeOf), ['OK', 'LIMIT waiters']);
+  t.equal(Reflect.get(node.replica, 'state').runs.admitted, 1);
 });

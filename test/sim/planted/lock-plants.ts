@@ -146,8 +146,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
     name: 'results: an id on another lock gets the result of the first',
     every: AIM_EVERY['reused ids'],
     file: 'core/locks/dedup/parameters.ts',
-    find: 'hash.bytes(command.bytes, command.nameOffset, command.nameBytes);',
-    replace: 'hash.bytes(command.bytes, command.nameOffset, 0);',
+    find: ') hash.bytes(command.bytes, command.nameOffset, command.nameBytes);',
+    replace: ') hash.bytes(command.bytes, command.nameOffset, 0);',
   },
   {
     name: 'locks: a renewal with metadata leaves the old ones',

@@ -195,7 +195,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'wire: acknowledged singles are read as a mark',
-    file: 'wire/client/operation.ts',
+    file: 'wire/client/acknowledged.ts',
     find: 'command.acknowledged[single]',
     replace: 'command.cumulativeAck',
   },
