@@ -353,5 +353,6 @@ function positive(name: string, text: string): number {
   const isWhole = Number.isInteger(value) || isSeconds;
   if (value > 0 && Number.isFinite(value) && isWhole) return value;
   const wanted = isSeconds ? 'a number' : 'a whole number';
-  throw new UsageError(`--${name} ${text}: wanted ${wanted} above 0`);
+  const orZero = name === 'warm-up' ? ', or 0' : '';
+  throw new UsageError(`--${name} ${text}: wanted ${wanted} above 0${orZero}`);
 }

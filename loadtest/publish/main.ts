@@ -34,7 +34,8 @@ table. It takes most of an hour on a quiet machine, and continues after an inter
   --search RATE   only searches for the sustained rate, from RATE in steps of ${RATE_STEP}; prints
                   each round, and saves the result in a file without publishing it
   --build COMMIT  searches with that commit's nodes and this checkout's load generator
-  --import FILE   publishes such a file, and keeps all other figures`;
+  --import FILE   publishes such a file, and keeps all other figures; the search must have run
+                  without uncommitted changes`;
 
 /** Names all that is missing now, instead of half an hour into the measurement. */
 function checkMachine(commit: string): void {
@@ -112,7 +113,8 @@ function importSearch(file: string): void {
   try {
     found = JSON.parse(readFileSync(file, 'utf8')) as Search;
   } catch (error) {
-    throw new UsageError(`--import ${file}: ${(error as Error).message}`);
+    const why = error instanceof SyntaxError ? 'it is not JSON' : (error as Error).message;
+    throw new UsageError(`--import ${file}: ${why}`);
   }
   if (!CLEAN_COMMIT.test(found?.sustained_on?.commit ?? '')) {
     throw new UsageError(`--import ${file}: wanted the result of --search on committed code`);
@@ -132,8 +134,8 @@ function parseFlags(): { help?: boolean; search?: string; build?: string; import
     return parseArgs({
       options: { help: { type: 'boolean' }, search: text, build: text, import: text },
     }).values;
-  } catch {
-    throw new UsageError(USAGE);
+  } catch (error) {
+    throw new UsageError(`${(error as Error).message}\n${USAGE}`);
   }
 }
 
@@ -143,7 +145,8 @@ try {
   if (flags.help) process.stdout.write(`${USAGE}\n`);
   else if (count === 0) await publish();
   else if (flags.import !== undefined && count === 1) importSearch(flags.import);
-  else if (flags.search === undefined || flags.import !== undefined) throw new UsageError(USAGE);
+  else if (flags.import !== undefined) throw new UsageError('--import goes with no other flag');
+  else if (flags.search === undefined) throw new UsageError('--build goes with --search');
   else await search(flags.search, flags.build);
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;
