@@ -117,7 +117,9 @@ class CommandRecord {
   /** Sets everything that a decoder has filled to absent. */
   reset(): void {
     for (let at = 0, left = this.filled; left !== 0; at += 1, left >>>= 1) {
-      if ((left & 1) !== 0) setAbsent(this, this.fields[at] as FieldLayout);
+      const layout = this.fields[at] as FieldLayout;
+      // The lease is reset below, which is faster.
+      if ((left & 1) !== 0 && layout.field.key !== 'lease') setAbsent(this, layout);
     }
     this.fields = NO_FIELDS;
     this.filled = 0;

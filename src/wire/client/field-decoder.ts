@@ -118,10 +118,8 @@ function decodeField(
     case 'id': {
       const offset = idAt(bytes, at, end);
       if (offset < 0) return -1;
-      record[names[0] as string] = true;
-      for (let word = 0; word < 4; word += 1) {
-        record[names[word + 1] as string] = wordAt(bytes, offset + 4 * word);
-      }
+      if (field.key === 'lease') setLease(bytes, offset, record);
+      else setId(bytes, offset, names, record);
       return offset + ID_BYTES;
     }
     case 'request': {
@@ -138,6 +136,22 @@ function decodeField(
     default:
       return decodeRange(bytes, at, end, layout, 0, record);
   }
+}
+
+function setId(bytes: Uint8Array, at: number, names: readonly string[], record: FlatRecord): void {
+  record[names[0] as string] = true;
+  for (let word = 0; word < 4; word += 1) {
+    record[names[word + 1] as string] = wordAt(bytes, at + 4 * word);
+  }
+}
+
+/** Every renewal has this id, and V8 stores a property much faster under a constant name. */
+function setLease(bytes: Uint8Array, at: number, record: FlatRecord): void {
+  record['hasLease'] = true;
+  record['lease0'] = wordAt(bytes, at);
+  record['lease1'] = wordAt(bytes, at + 4);
+  record['lease2'] = wordAt(bytes, at + 8);
+  record['lease3'] = wordAt(bytes, at + 12);
 }
 
 function decodeRange(
