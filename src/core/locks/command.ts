@@ -3,7 +3,7 @@
  */
 import { Viewer } from '../../collections/viewer.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
-import { CommandKind, type LoggedCommands } from '../../schema/commands.js';
+import type { LoggedCommands } from '../../schema/commands.js';
 import {
   defineProperties,
   type FieldOf,
@@ -24,12 +24,6 @@ export const PRINCIPAL_BUILT_IN = 1;
 const NO_BYTES = new Uint8Array(0);
 const NO_FIELDS: readonly FieldLayout[] = [];
 const ALL_FIELDS = allFields(true);
-
-/** The name, TTL and wait of an acquire, or the lease of a release. It is -1 for other commands. */
-export function basicFieldsOf(kind: number): number {
-  if (kind === CommandKind.Acquire) return 3;
-  return kind === CommandKind.Release ? 1 : -1;
-}
 
 /**
  * The head of an operation. The properties of its fields come from the schema

@@ -4,7 +4,7 @@
  * The same code runs at admission and at apply, and it consults no state, so an operation that was
  * admitted decodes alike on every node.
  */
-import { basicFieldsOf, type Command } from '../../core/locks/command.js';
+import type { Command } from '../../core/locks/command.js';
 import { OPERATION_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
@@ -25,6 +25,7 @@ import {
 } from '../msgpack/reader.js';
 import { decodeAcknowledged, FAULT_ACKNOWLEDGED } from './acknowledged.js';
 import { checkFields, decodeFields } from './field-decoder.js';
+import { basicFieldsOf } from './ordinary-operation.js';
 
 const HEAD_FIELDS = HEAD_ROWS.length;
 const ACQUIRE_FIELDS_KNOWN_TO_ALL = 12;

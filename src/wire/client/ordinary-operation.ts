@@ -6,7 +6,7 @@
  * Both may have a trace id. Anything else, including invalid input, is left to operation.ts, whose
  * results it must match.
  */
-import { basicFieldsOf, type Command } from '../../core/locks/command.js';
+import type { Command } from '../../core/locks/command.js';
 import { ID_BYTES, NAME_BYTES_MAX, NAME_BYTES_MIN } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
@@ -32,6 +32,12 @@ const ORDINARY_BYTES_MIN = 1 + HEAD_ROWS.length + PACKED_ID_BYTES;
 const SPACES = 0x2020_2020;
 const ONES = 0x0101_0101;
 const UPPER_BITS = 0x8080_8080 | 0;
+
+/** The name, TTL and wait of an acquire, or the lease of a release. It is -1 for other commands. */
+export function basicFieldsOf(kind: number): number {
+  if (kind === CommandKind.Acquire) return 3;
+  return kind === CommandKind.Release ? 1 : -1;
+}
 
 /**
  * Decodes the operation at `start` into `command`, and reads nothing from `end` on. Returns the
