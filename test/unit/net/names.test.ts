@@ -54,7 +54,9 @@ function useResolver(t: Test, resolvConf = '') {
       due.clear();
     },
   };
-  t.capture(dns, 'lookup', (host: string, _options: object, then: (typeof running)[0]) => {
+  t.capture(dns, 'lookup', (host: string, options: object, then: (typeof running)[0]) => {
+    // A server of Node 20 looks its address up without options.
+    if (typeof options === 'function') return process.nextTick(options, null, host, 4);
     if (net.isIP(host) !== 0) return process.nextTick(then, null, [{ address: host, family: 4 }]);
     const { result } = resolver;
     running.push(then);

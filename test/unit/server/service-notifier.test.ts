@@ -1,5 +1,4 @@
 /** When a node tells systemd that it has started, on a virtual clock. */
-import { mock } from 'node:test';
 import t, { type Test } from 'tap';
 import {
   LEADERLESS_MS,
@@ -12,15 +11,23 @@ const BEHIND = { reason: 'catching up', isCatchingUp: true };
 const ALONE = { reason: 'no leader', isCatchingUp: false };
 
 function scene(t: Test) {
-  mock.timers.enable({ apis: ['setInterval'] });
-  t.teardown(() => mock.timers.reset());
+  // The mock timers of Node 20 keep an interval that its own callback has cleared.
+  const intervals = new Map<() => void, number>();
+  t.capture(
+    globalThis,
+    'setInterval',
+    (run: () => void, ms: number) => intervals.set(run, ms) && run,
+  );
+  t.capture(globalThis, 'clearInterval', (run: () => void) => intervals.delete(run));
   const sent: string[] = [];
   const notifier = new ServiceNotifier(async (words) => void sent.push(words.join(' ')));
   let now: Readiness = ALONE;
   /** Resolves with what is sent while the node is in this state. */
   const spend = async (state: Readiness, ms: number): Promise<string[]> => {
     now = state;
-    mock.timers.tick(ms);
+    for (const [run, everyMs] of intervals) {
+      for (let left = ms; left >= everyMs && intervals.has(run); left -= everyMs) run();
+    }
     await new Promise(setImmediate);
     return sent.splice(0);
   };
