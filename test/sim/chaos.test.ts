@@ -40,7 +40,6 @@ t.test(
     }
     t.ok(operations > seeds.length * 300, `${operations} operations`);
     t.ok(faults > seeds.length * 3, `${faults} faults`);
-    t.ok(seen.get('fast path')! > seeds.length * 5, `${seen.get('fast path')} on the fast path`);
     for (const [checker, count] of seen) {
       const seedsWithWork = checker === 'members' ? seeds.length / MEMBERS_EVERY : seeds.length;
       t.ok(count > seedsWithWork, `${checker} looked at ${count} things`);

@@ -149,8 +149,9 @@ export class Ledger {
   readonly problems: string[] = [];
   /** Snapshots that a node went on from. */
   snapshots = 0;
-  /** Operations that took the fast path at the node that was the first to apply them. */
+  /** Operations that took the fast path at any node, and the revision of the newest. */
   inRuns = 0;
+  private newestInRun = 0;
   /** A leader made a change of members. */
   onConfig: (nodeId: number, config: Config) => void = () => undefined;
   /** A node was the first to apply an entry. */
@@ -277,8 +278,9 @@ export class Ledger {
         const { outcome, event } = rowOf(run, row, machine.now);
         draft.events.push(copyEvent(machine, event, draft.stampMs));
         takeOutcome(outcome);
+        if (event.revision > this.newestInRun) this.inRuns += 1;
+        this.newestInRun = Math.max(this.newestInRun, event.revision);
       }
-      if (machine.appliedIndex > this.entries.length) this.inRuns += run.count;
       return isDeclined;
     };
     const { completions } = machine;

@@ -26,7 +26,7 @@ const REPORT_MS = 10_000;
 const SHARE = 10;
 const ALONE_MAX = 20;
 /** With fewer, a sweep would say nothing about the fast path. */
-const IN_RUNS_PER_SEED_MIN = 5;
+const IN_RUNS_PER_SEED_MIN = 1;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -38,7 +38,8 @@ t.test('the shipped client breaks no rule, and every checker has work', async (t
     t.ok(count > SEEDS.length, `${checker} looked at ${count} things`);
   }
   const inRuns = runs.reduce((sum, { seen }) => sum + (seen['fast path'] ?? 0), 0);
-  t.ok(inRuns > 2_000, `${inRuns} of its operations took the fast path`);
+  // The callers tag their acquires with metadata, so only their releases are ordinary.
+  t.ok(inRuns > 1_100, `${inRuns} of its operations took the fast path`);
 });
 
 t.test('a seed gives the same trace in another process and after other seeds', async (t) => {
