@@ -118,13 +118,19 @@ export class OpenLoop implements Load, FleetHandler {
     this.renewals.setRate(nowMs, renewalsPerSecond * factor);
   }
 
-  /** Raises the rate of a running load from a tenth to all of it. No step inherits a backlog. */
+  /**
+   * Raises the rate of a running load from a tenth to all of it. No step inherits a backlog.
+   *
+   * It ends with the pause that will also precede the recording. After the first such pause, a
+   * slow machine lags for seconds, and that must not fall into the recorded time.
+   */
   async ramp(ms: number): Promise<void> {
     for (let step = 1; step <= RAMP_STEPS; step += 1) {
       this.dropUnsendable();
       this.setLoad(step / RAMP_STEPS);
       await sleep(ms / RAMP_STEPS);
     }
+    await this.dropBacklog();
   }
 
   /** Drops what is overdue, waits for what is in flight, and starts the schedule anew. */

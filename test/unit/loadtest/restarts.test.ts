@@ -23,7 +23,8 @@ async function recordAndStop(load: Load): Promise<void> {
   await load.stop();
 }
 
-t.test('an open loop drops and counts its backlog, and keeps its holders', async (t) => {
+/** Starts an open loop, and stalls it for longer than its virtual clients can make up. */
+async function stalledOpenLoop(): Promise<OpenLoop> {
   const rates = { acquiresPerSecond: 50_000, renewalsPerSecond: 0 };
   const load = new OpenLoop({
     ...common,
@@ -37,14 +38,32 @@ t.test('an open loop drops and counts its backlog, and keeps its holders', async
   load.start();
   // At least 10,000 fall due. The session admits 1,024 acquires, and 2,048 leases are held.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 101);
+  return load;
+}
+
+function holdersOf({ meter: { answered } }: Load): number {
+  return Number(answered[CommandKind.Acquire]) - Number(answered[CommandKind.Release]);
+}
+
+t.test('an open loop drops and counts its backlog, and keeps its holders', async (t) => {
+  const load = await stalledOpenLoop();
   const beganMs = performance.now();
   t.ok((await load.dropBacklog()) >= 10_000 - 1_024 - 2_048);
-  const { answered } = load.meter;
-  t.equal(Number(answered[CommandKind.Acquire]) - Number(answered[CommandKind.Release]), 2_048);
+  t.equal(holdersOf(load), 2_048);
   await recordAndStop(load);
   t.ok(load.meter.total().maxMs <= 1.01 * (performance.now() - beganMs), 'none was due earlier');
   await load.close();
   t.equal(load.meter.errors, 0);
+});
+
+t.test('a ramp ends as the warm-up will, so that the nodes meet that pause early', async (t) => {
+  const load = await stalledOpenLoop();
+  const drops = t.capture(load, 'dropBacklog', load.dropBacklog);
+  await load.ramp(10);
+  t.equal(drops().length, 1);
+  t.equal(holdersOf(load), 2_048);
+  await load.stop();
+  await load.close();
 });
 
 t.test('the hot lock and HTTP stop with every request answered, and start again', async (t) => {
