@@ -11,6 +11,7 @@ import { parseArgs } from 'node:util';
 import { compiledFile } from '../repo/paths.js';
 import { runClientPlants } from './client/planted.js';
 import { CLIENT_PLANTS } from './client/plants.js';
+import { AIM_EVERY } from './plan.js';
 import { SEEDS_MAX } from './planted/hunt.js';
 import { withTightImage } from './planted/image.js';
 import { runPlanted } from './planted/planted.js';
@@ -27,6 +28,7 @@ const SHARE = 10;
 const ALONE_MAX = 20;
 /** With fewer, a sweep would say nothing about the fast path. */
 const IN_RUNS_PER_SEED_MIN = 1;
+const IN_RUNS_PER_ORDINARY_SEED_MIN = 100;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -114,6 +116,11 @@ function spread(
   return Promise.all(Array.from({ length: jobs }, work)).then(() => undefined);
 }
 
+function inRunsMin({ count }: Range): number {
+  const ordinary = scenario === 'cluster' ? Math.floor(count / AIM_EVERY['ordinary callers']) : 0;
+  return IN_RUNS_PER_SEED_MIN * count + IN_RUNS_PER_ORDINARY_SEED_MIN * ordinary;
+}
+
 async function main(range: Range, jobs: number): Promise<void> {
   const totals = noTotals();
   const startedMs = performance.now();
@@ -127,7 +134,7 @@ async function main(range: Range, jobs: number): Promise<void> {
   };
   await (scenario === 'client' ? sweep() : withTightImage(sweep));
   const inRuns = totals.seen['fast path'] ?? 0;
-  const isThin = !isAlone && inRuns < IN_RUNS_PER_SEED_MIN * range.count;
+  const isThin = !isAlone && inRuns < inRunsMin(range);
   if (isThin) say(`FAILED: only ${inRuns} operations took the fast path`);
   report(totals, startedMs, isAlone ? 1 : jobs);
   process.exitCode = !isThin && totals.failed === 0 && totals.seeds === range.count ? 0 : 1;

@@ -20,6 +20,8 @@ export const AIM_EVERY = {
   'stale reads': 23,
   /** Users repeat ids with other parameters, skip sequences, and cancel acknowledged requests. */
   'reused ids': 29,
+  /** Users send bursts as the shipped client does, mostly for free locks: the fast path's load. */
+  'ordinary callers': 37,
 } as const;
 export type Aim = keyof typeof AIM_EVERY;
 
@@ -209,6 +211,13 @@ function needsOf(aim: Aim, { settings }: Plan): Partial<Plan> {
         settings: { ...settings, sessionWindow: 1_024 },
         sessionTenths: 8,
         notAfter: CLOSE_NOT_AFTER,
+      };
+    case 'ordinary callers':
+      return {
+        settings: { ...settings, sessionWindow: 1_024, leasesPerPrincipalMax: 2_000_000 },
+        sessionTenths: 10,
+        hasManyLocks: true,
+        notAfter: NEAR_NOT_AFTER,
       };
   }
 }

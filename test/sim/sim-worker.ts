@@ -28,6 +28,9 @@ const LATE_OPERATIONS = 60;
 const HELD_MAX = 3;
 const HELD_OF_MANY_MAX = 10;
 export const FEW_LOCKS = 6;
+/** An ordinary caller's operations at one step, and the locks that no other caller asks for. */
+const BURST = 4;
+const OWN_LOCKS = 32;
 /** Refusals by which a node says that nothing has happened and nothing will. */
 const PROMISES: ReadonlySet<number> = new Set([
   ErrorCode.NotLeader,
@@ -123,6 +126,11 @@ export class SimWorker {
     return this.options.aim === 'overdue leases';
   }
 
+  /** It releases without a request id, as the shipped client does, and rarely contends. */
+  private get isOrdinary(): boolean {
+    return this.options.aim === 'ordinary callers';
+  }
+
   private step(): void {
     const { world } = this.cluster;
     world.after(world.between(...this.options.paceUs), () => {
@@ -142,6 +150,7 @@ export class SimWorker {
     }
     if (options.aim === 'reused ids' && session.isOpen) this.reuseIds();
     if (this.calls.filter(({ restsUntilUs }) => restsUntilUs === 0).length >= 4) return;
+    if (this.isOrdinary) this.burst();
     const roll = world.prng.below(100);
     if (roll < 40 && held.length > 0) this.release(held.shift() as Held);
     else if (roll < 52 && held.length > 0) this.renew(held[world.prng.below(held.length)] as Held);
@@ -157,10 +166,19 @@ export class SimWorker {
       this.acquire();
   }
 
-  private acquire(): void {
+  /** These reach the leader together, so that they make a run in one entry. */
+  private burst(): void {
+    const { world } = this.cluster;
+    for (let count = 0; count < BURST; count += 1) {
+      if (this.held.length > 0 && world.chance(0.6)) this.release(this.held.shift() as Held);
+      else this.acquire(`d/${this.id}/${world.prng.below(OWN_LOCKS)}`);
+    }
+  }
+
+  private acquire(ownLock?: string): void {
     const { world } = this.cluster;
     const { options } = this;
-    const lock = LOCK_NAMES[world.prng.below(options.locks)] as string;
+    const lock = ownLock ?? (LOCK_NAMES[world.prng.below(options.locks)] as string);
     const waitMs = world.chance(0.5) ? 1 + world.prng.below(options.waitMsMax) : 0;
     const fields: unknown[] = [lock, options.ttlMs, waitMs];
     const { share, aheadMs, lateShare } = options.notAfter;
@@ -397,7 +415,8 @@ export class SimWorker {
   ): Call {
     const { session, options } = this;
     const isRead = command < CommandKind.SessionOpen;
-    const isNamed = !isRead && command !== CommandKind.Renew;
+    const isPlainRelease = this.isOrdinary && command === CommandKind.Release;
+    const isNamed = !isRead && command !== CommandKind.Renew && !isPlainRelease;
     const isOpen = command === CommandKind.SessionOpen;
     const usesSequence = isNamed && options.usesSessions && session.isOpen && !isOpen;
     this.lastRequest += 1;

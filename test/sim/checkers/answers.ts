@@ -1,7 +1,7 @@
 /**
  * I5: every reply equals, field by field, the outcome in the log for its request id, and a request
- * refused as having no effect is in no entry. Renewals have no id and are compared with the
- * outcomes for their lease.
+ * refused as having no effect is in no entry. A renewal or release without an id is compared with
+ * the outcomes for its lease.
  */
 import type { Answer, History, Operation } from '../history.js';
 import type { LedgerEntry, SeenOutcome } from '../ledger.js';
@@ -14,6 +14,7 @@ const SESSION_EXPIRED = 16;
 const LOCK_BUSY = 10;
 const READS = new Set(['get', 'list', 'lookup', 'check', 'session-renew']);
 const RENEW = 37;
+const RELEASE = 38;
 const ADMIN = new Set(['force-release', 'disable', 'enable', 'expire-session', 'report']);
 /** The first number of those. */
 const FORCE = 42;
@@ -23,6 +24,7 @@ const CONFLICT = 20;
 function idOf({ principal, fields }: LoggedOperation): string {
   const [kind, request, session, , , lease] = fields;
   if (kind === RENEW) return `renew ${hexOf(lease)}`;
+  if (kind === RELEASE && request === null) return `release ${hexOf(lease)}`;
   if (typeof request === 'number') return `${hexOf(session)}/${request}`;
   const id = textOf(request);
   return id === undefined ? '' : idWith(principal, id);
@@ -36,7 +38,7 @@ function outcomeLine(outcome: SeenOutcome): string {
   if (code === CONFLICT && kind === FORCE) return `${code} at ${entryTime}: ${token}`;
   if (code !== OK) return `${code} at ${entryTime}`;
   if (kind >= FORCE) return `${code} at ${entryTime}: ${revision}, ${token} until ${deadline}`;
-  if (kind === 38) return `released at ${revision}`;
+  if (kind === RELEASE) return `released at ${revision}`;
   if (kind === 39) return `cause ${outcome.cause} of ${token}`;
   return `${code} at ${entryTime}: ${token} ${id} until ${deadline}, ${ttlMs}`;
 }
@@ -96,7 +98,7 @@ export function checkAnswers(entries: readonly LedgerEntry[], history: History):
   for (const operation of history.operations) {
     if (READS.has(operation.kind)) continue;
     const lease = leases.get(operation.aboutToken) ?? '';
-    const id = operation.kind === 'renew' ? `renew ${lease}` : operation.id;
+    const id = operation.id === '' ? `${operation.kind} ${lease}` : operation.id;
     const lines = outcomes.get(id);
     if (operation.isRefused === true) {
       verdict.demand(
