@@ -2,6 +2,7 @@
  * The Client class, the public API. One client can serve a whole process; requests made in one
  * event loop turn share a frame.
  */
+import { brand } from './brand.js';
 import type { Member } from '../wire/client/handshake.js';
 import { Auth } from './access/auth.js';
 import { Policies } from './access/policies.js';
@@ -448,3 +449,4 @@ export class Client implements AsyncDisposable {
     context.close();
   }
 }
+brand(Client, 'Client');

@@ -1,4 +1,5 @@
 /** HoldfastError, the only error class that the client throws. Programs branch on its `code`. */
+import { brand } from './brand.js';
 import { FEATURE_LEVEL_ACCESS } from '../schema/access-commands.js';
 import {
   ERROR_ROWS,
@@ -163,6 +164,7 @@ export class HoldfastError extends Error {
     this.details = init.details ?? {};
   }
 }
+brand(HoldfastError, 'HoldfastError');
 
 /** True when `error` is a HoldfastError, and has `code` when one is given. */
 export function isHoldfastError(error: unknown, code?: string): error is HoldfastError {

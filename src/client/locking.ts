@@ -115,11 +115,12 @@ export class Locking {
     const options = checkOptions(call, given, names);
     const { session } = options;
     if (session === undefined || session === null) return options;
-    if (!Session.isSession(session)) {
+    if (!(session instanceof Session)) {
       const wanted = 'wanted what openSession() resolved with, or null';
       throw badRequest('session', `session is ${shown(session)}, ${wanted}`);
     }
-    if (Session.partsOf(session).mapCache === this.#mapCache) return options;
+    const isOwn = Session.isSession(session) && Session.partsOf(session).mapCache === this.#mapCache;
+    if (isOwn) return options;
     throw badRequest('session', 'session was opened by another client');
   }
 

@@ -2,6 +2,7 @@
  * Reports refused writes to the cluster, where they appear in watches, the audit stream and
  * metrics. It adds no retries to the client's own; RefusalBatches counts failed reports.
  */
+import { brand } from '../client/brand.js';
 import type { Admin } from '../client/admin.js';
 import { checkMethods } from './arguments.js';
 import type { Refusal, RefusalReporter } from './refusals.js';
@@ -26,3 +27,4 @@ export class ClusterReporter implements RefusalReporter {
     await this.#admin.reportRefusal(lock, report);
   }
 }
+brand(ClusterReporter, 'ClusterReporter');

@@ -2,6 +2,7 @@
  * Batches refusals into at most one report per lock and second, in bounded memory. Reports are sent
  * from a timer, outside the guarded write, and failures are counted.
  */
+import { brand } from '../client/brand.js';
 import { type Clock, SystemClock } from '../client/time/clock.js';
 import { checkMethods } from './arguments.js';
 import { REFUSAL_REPORT_MS, REFUSED_LOCKS_MAX } from './limits.js';
@@ -117,3 +118,4 @@ export class RefusalBatches implements GuardObserver {
     }
   }
 }
+brand(RefusalBatches, 'RefusalBatches');

@@ -1,4 +1,5 @@
 /** The errors of a guarded write, including STALE_TOKEN and an unknown outcome. */
+import { brand } from '../client/brand.js';
 import { ErrorCode, HoldfastError } from '../client/errors.js';
 import type { ErrorOutcome } from '../schema/errors.js';
 import type { Fence } from './fence.js';
@@ -31,6 +32,7 @@ export class StaleTokenError extends HoldfastError {
     this.resource = resource;
   }
 }
+brand(StaleTokenError, 'StaleTokenError');
 
 /** True when `error` is a guard's refusal of a stale token. */
 export function isStaleToken(error: unknown): error is StaleTokenError {

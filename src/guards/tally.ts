@@ -2,6 +2,7 @@
  * Counts a guard's accepted and refused writes. An optional observer is called after each decision
  * and cannot change it.
  */
+import { brand } from '../client/brand.js';
 import { checkFunction, checkObject } from './arguments.js';
 import type { Fence } from './fence.js';
 
@@ -83,3 +84,4 @@ export class Tally {
     }
   }
 }
+brand(Tally, 'Tally');

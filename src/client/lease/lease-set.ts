@@ -1,5 +1,6 @@
 /** The leases of one acquireInOrder, each with its own token, and the order of their names. */
 
+import { brand } from '../brand.js';
 import { shown } from '../arguments.js';
 import { checkRelease, type ReleaseOptions } from '../call-options.js';
 import { badRequest } from '../errors.js';
@@ -83,6 +84,7 @@ export class LeaseSet implements AsyncDisposable {
     throw first;
   }
 }
+brand(LeaseSet, 'LeaseSet');
 showInLogs(LeaseSet, ['state', 'leases']);
 
 const ENCODER = new TextEncoder();

@@ -1,5 +1,6 @@
 /** The public Lease: a handle to an owned lease. Reentrant acquires give several handles to one. */
 
+import { brand } from '../brand.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { placedId } from '../../schema/shards/placed-id.js';
 import { checkOptions } from '../arguments.js';
@@ -329,6 +330,7 @@ export class Lease implements AsyncDisposable {
     return error ?? new HoldfastError(ErrorCode.StaleLease, { details: { leaseEnd: 'released' } });
   }
 }
+brand(Lease, 'Lease');
 showInLogs(Lease, ['name', 'token', 'mode', 'state', 'ttlMs']);
 
 /** Permits of a semaphore. Its token only identifies the holder, so guards do not take it. */
@@ -346,6 +348,7 @@ export class SemaphoreLease extends Lease {
     return this.#capacity;
   }
 }
+brand(SemaphoreLease, 'SemaphoreLease');
 
 /** The lease had ended before its release: nothing is left to do. */
 function isOver(error: HoldfastError): boolean {

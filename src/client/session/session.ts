@@ -1,5 +1,6 @@
 /** The public Session, a handle to a SessionCore in each shard that it uses. */
 
+import { brand } from '../brand.js';
 import { hexOf } from '../../collections/bytes.js';
 import { placedId } from '../../schema/shards/placed-id.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
@@ -67,7 +68,7 @@ export class Session implements AsyncDisposable {
     return session.#parts;
   }
 
-  /** True for a session that some client has opened; for the client only. */
+  /** True for a session that this copy of the package has opened; for the client only. */
   static isSession(value: unknown): value is Session {
     return typeof value === 'object' && value !== null && #sessionCore in value;
   }
@@ -162,4 +163,5 @@ export class Session implements AsyncDisposable {
     }
   }
 }
+brand(Session, 'Session');
 showInLogs(Session, ['state', 'ttlMs', 'leaseCount']);

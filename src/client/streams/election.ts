@@ -3,6 +3,7 @@
  * and resigning a release.
  */
 
+import { brand } from '../brand.js';
 import { REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { ReleaseOptions } from '../call-options.js';
@@ -66,6 +67,7 @@ export class Leadership implements AsyncDisposable {
     await this.lease[Symbol.asyncDispose]();
   }
 }
+brand(Leadership, 'Leadership');
 showInLogs(Leadership, ['state', 'lease']);
 
 /** The current leader, as observers see it. */

@@ -5,6 +5,7 @@
  * still the one whose token was checked. The store therefore also refuses a write that was delayed
  * in the network.
  */
+import { brand } from '../../client/brand.js';
 import { randomBytes } from 'node:crypto';
 import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
@@ -373,6 +374,7 @@ export class ObjectGuard implements Guard {
     }
   }
 }
+brand(ObjectGuard, 'ObjectGuard');
 
 /**
  * True when `head` is the one that was sent, or a later claim or barrier that kept its data. The

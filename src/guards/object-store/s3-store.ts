@@ -5,6 +5,7 @@
  * its condition, which would read as "nothing was written". The guard rereads the head before it
  * retries.
  */
+import { brand } from '../../client/brand.js';
 import { badRequest } from '../../client/errors.js';
 import { LONE_SURROGATE } from '../../wire/msgpack/utf8.js';
 import {
@@ -165,6 +166,7 @@ export class S3Store implements ObjectStore {
     }
   }
 }
+brand(S3Store, 'S3Store');
 
 function providerOf(options: S3StoreOptions | S3ProviderOptions): S3CredentialsProvider {
   const { credentials, accessKeyId } = options as Partial<S3StoreOptions & S3ProviderOptions>;

@@ -3,6 +3,7 @@
  * taken effect, and whether repeating it can help.
  * A PUT that got a 5xx other than 501 may have been applied, so its outcome is unknown.
  */
+import { brand } from '../../client/brand.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import type { ErrorOutcome } from '../../schema/errors.js';
 import type { Fence } from '../fence.js';
@@ -69,6 +70,7 @@ export class ObjectStoreError extends Error {
     this.retryable = this.code === 'OVERLOADED' || this.code === 'UNKNOWN_OUTCOME';
   }
 }
+brand(ObjectStoreError, 'ObjectStoreError');
 
 /** True when the store refused the request and would refuse it again. */
 export function isPermanent(error: unknown): error is ObjectStoreError {

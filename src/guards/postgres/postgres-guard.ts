@@ -3,6 +3,7 @@
  * row until the transaction ends, which serializes writers. Takes a `pg` pool or a compatible
  * object.
  */
+import { brand } from '../../client/brand.js';
 import { randomUUID } from 'node:crypto';
 import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
@@ -315,6 +316,7 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     throw badRequest('work', `postgres answered ${tag} to COMMIT: a query of the work had failed`);
   }
 }
+brand(PostgresGuard, 'PostgresGuard');
 
 async function readMark(client: PostgresClient, lock: string): Promise<Mark> {
   const { rows } = await client.query((await findStatements(client)).mark, [lock]);

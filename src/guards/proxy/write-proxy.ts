@@ -5,6 +5,7 @@
  * It is weaker than a guard at the resource: it sees only the writes sent through it, and an
  * unanswered write may still arrive later, so it quarantines the lock.
  */
+import { brand } from '../../client/brand.js';
 import { setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -263,6 +264,7 @@ export class WriteProxy {
     answer(response, { ...UNANSWERED, message: `${message}; lock ${fence.lock} is in quarantine` });
   }
 }
+brand(WriteProxy, 'WriteProxy');
 
 const TOO_LARGE: ProxyErrorReply = {
   status: 413,

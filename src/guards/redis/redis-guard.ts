@@ -4,6 +4,7 @@
  * The guard imports no driver; it takes a function that sends one command. A lock's mark is a hash
  * without a TTL, whose key is the prefix followed by the lock's name.
  */
+import { brand } from '../../client/brand.js';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { badRequest } from '../../client/errors.js';
@@ -176,6 +177,7 @@ export class RedisGuard implements Guard {
     }
   }
 }
+brand(RedisGuard, 'RedisGuard');
 
 /** Keys or one command's arguments. Numbers and Buffers are accepted, as by the drivers. */
 function checkArgs(name: string, args: readonly string[]): string[] {

@@ -2,6 +2,7 @@
  * Checks fencing tokens in SQLite, in the immediate transaction of the write, so several processes
  * may share the file. Takes a `node:sqlite` database or a compatible object.
  */
+import { brand } from '../../client/brand.js';
 import { badRequest, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import {
@@ -240,6 +241,7 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     }
   }
 }
+brand(SqliteGuard, 'SqliteGuard');
 
 function refusalOfPromise(promise: unknown): Error {
   const message = 'work must be synchronous, gave a promise: its later writes are not fenced';
