@@ -3,7 +3,9 @@
  * Next.js's makes several copies in one process, and a program shares one client among them.
  */
 
-type Class = abstract new (...parameters: never[]) => object;
+interface Class {
+  readonly prototype: object;
+}
 
 /**
  * `name` must stay the same in every release. It is not read from the class, because a minifier

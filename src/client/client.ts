@@ -2,16 +2,18 @@
  * The Client class, the public API. One client can serve a whole process; requests made in one
  * event loop turn share a frame.
  */
-import { brand } from './brand.js';
+
 import type { Member } from '../wire/client/handshake.js';
 import { Auth } from './access/auth.js';
 import { Policies } from './access/policies.js';
 import { Quotas } from './access/quotas.js';
 import { AccessRequests } from './access/requests.js';
 import { ClusterSettings } from './access/settings.js';
+import { Locking, type TakenOver, type Work } from './acquire/locking.js';
 import { Admin } from './admin.js';
 import { checkOptions, checkSignal } from './arguments.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from './bounds.js';
+import { brand } from './brand.js';
 import { type CallOptions, checkEndDeadline } from './call-options.js';
 import type { Counters } from './counters.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
@@ -19,7 +21,6 @@ import type { InOrderOptions } from './lease/in-order.js';
 import type { Lease, SemaphoreLease } from './lease/lease.js';
 import type { LeaseSet } from './lease/lease-set.js';
 import type { LockView, LookupView } from './lock-view.js';
-import { Locking, type TakenOver, type Work } from './locking.js';
 import { checked, markHandled } from './mark-handled.js';
 import { type AcquireOptions, checkName, checkPrefix, type SemaphoreOptions } from './options.js';
 import {

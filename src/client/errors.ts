@@ -1,5 +1,5 @@
 /** HoldfastError, the only error class that the client throws. Programs branch on its `code`. */
-import { brand } from './brand.js';
+
 import { FEATURE_LEVEL_ACCESS } from '../schema/access-commands.js';
 import {
   ERROR_ROWS,
@@ -9,6 +9,7 @@ import {
   errorRow,
 } from '../schema/errors.js';
 import { ErrorReason } from '../schema/reasons.js';
+import { brand } from './brand.js';
 import type { SilentNode } from './connection/unreachable.js';
 
 export { ErrorCode };

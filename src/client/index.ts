@@ -32,6 +32,7 @@ export type {
   ListedBinding,
   ListedIssuer,
 } from './access/workloads.js';
+export type { TakenOver, Work } from './acquire/locking.js';
 export type {
   Admin,
   AdminCallOptions,
@@ -71,7 +72,6 @@ export type {
   LockView,
   LookupView,
 } from './lock-view.js';
-export type { TakenOver, Work } from './locking.js';
 export type { AcquireOptions, SemaphoreOptions } from './options.js';
 export type { GetOptions, ListOptions, LookupOptions, RequestName, TokenCheck } from './reads.js';
 export type {

@@ -2,8 +2,9 @@
  * Reports refused writes to the cluster, where they appear in watches, the audit stream and
  * metrics. It adds no retries to the client's own; RefusalBatches counts failed reports.
  */
-import { brand } from '../client/brand.js';
+
 import type { Admin } from '../client/admin.js';
+import { brand } from '../client/brand.js';
 import { checkMethods } from './arguments.js';
 import type { Refusal, RefusalReporter } from './refusals.js';
 

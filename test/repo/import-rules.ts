@@ -104,6 +104,9 @@ export const importRules: IForbiddenRuleType[] = [
     path: '^src/',
     pathNot: '^src/(wire/|net/name-)',
   }),
+  rule('leases-stand-alone', '^src/client/lease/', {
+    path: '^src/client/(acquire|session|shards)/',
+  }),
   rule('raft-knows-no-locks', '^src/core/raft/', { path: '^src/core/locks/' }),
   rule('locks-know-no-raft', '^src/core/locks/', { path: '^src/core/raft/' }),
   rule('no-node-modules', `^src/(${withoutNode.join('|')})[./]`, { dependencyTypes: ['core'] }),

@@ -72,6 +72,8 @@ const planted = {
     client: {
       'client.ts': "import '../core/raft/log.js'; import 'msgpackr';",
       'socket.ts': "import '../net/tcp.js';",
+      lease: { 'hold.ts': "import '../session/session.js';" },
+      session: { 'session.ts': 'export const session = 1;' },
     },
     server: { 'main.ts': "import './missing.js';" },
   },
@@ -93,6 +95,7 @@ t.test('a planted violation of each rule is found', async (t) => {
     ['net-imports-downhill', 'src/net/tcp.ts'],
     ['client-imports-downhill', 'src/client/client.ts'],
     ['client-imports-downhill', 'src/client/socket.ts'],
+    ['leases-stand-alone', 'src/client/lease/hold.ts'],
     ['dial-fits-the-client', 'src/net/dial.ts'],
     ['no-packages', 'src/core/locks/apply.ts'],
     ['no-development-packages', 'src/net/tcp.ts'],

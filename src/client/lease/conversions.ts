@@ -12,7 +12,6 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { numberAt, withBusyName } from '../connection/reply.js';
 import { OwnRequest } from '../connection/time-sample.js';
-import type { ClientDependencies } from '../dependencies.js';
 import {
   ErrorCode,
   explainUnknown,
@@ -22,6 +21,7 @@ import {
 } from '../errors.js';
 import { ignore } from '../mark-handled.js';
 import type { LockMode } from '../row-views.js';
+import type { ShardServices } from '../shard-services.js';
 import { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import type { Hold } from './hold.js';
@@ -52,15 +52,15 @@ interface Conversion {
 }
 
 export class Conversions {
-  readonly #dependencies: ClientDependencies;
+  readonly #shard: ShardServices;
   readonly #lease: Convertible;
   /** Resolves when every conversion so far has settled. */
   #last: Promise<unknown> = Promise.resolve();
   #downgradesAsked = 0;
   #undecided: Conversion | undefined;
 
-  constructor(dependencies: ClientDependencies, lease: Convertible) {
-    this.#dependencies = dependencies;
+  constructor(shard: ShardServices, lease: Convertible) {
+    this.#shard = shard;
     this.#lease = lease;
   }
 
@@ -72,9 +72,7 @@ export class Conversions {
         upgrader.check();
       } catch (error) {
         // A caller that tries again at once must not keep the writer's timers from running.
-        await new Promise<void>((resolve) =>
-          this.#dependencies.context.clock.startTimer(1, resolve),
-        );
+        await new Promise<void>((resolve) => this.#shard.context.clock.startTimer(1, resolve));
         throw error;
       }
       await this.#convert(Commands.Upgrade, timeLeft);
@@ -96,7 +94,7 @@ export class Conversions {
     deadlineMs: number,
     convert: (timeLeft: TimeLeft) => Promise<Value>,
   ): Promise<Value> {
-    const { context } = this.#dependencies;
+    const { context } = this.#shard;
     const timeLeft = new TimeLeft(context.clock, deadlineMs);
     const before = this.#last;
     const converted = withinDeadline(context, before, {
@@ -128,7 +126,7 @@ export class Conversions {
   async #sendNew(command: Command, timeLeft: TimeLeft): Promise<void> {
     const lease = this.#lease;
     for (let token: number | null = lease.token; ; ) {
-      const request = new OwnRequest(this.#dependencies.context.clock.randomId());
+      const request = new OwnRequest(this.#shard.context.clock.randomId());
       const operation = operationOf(
         command,
         { lease: lease.leaseId, token },
@@ -147,7 +145,7 @@ export class Conversions {
 
   async #send(conversion: Conversion, timeLeft: TimeLeft): Promise<void> {
     this.#checkLive();
-    const call = this.#dependencies.leader.call({
+    const call = this.#shard.leader.call({
       ...conversion,
       deadlineMs: timeLeft.ms,
       isLogged: true,

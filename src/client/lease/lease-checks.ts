@@ -9,17 +9,17 @@ import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { LEASES_CHECKED_MAX } from '../bounds.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { ignore } from '../mark-handled.js';
+import type { ShardServices } from '../shard-services.js';
 import type { OwnedLease } from './owned-lease.js';
 import type { SessionLeases } from './session-leases.js';
 
 export class LeaseChecks {
-  readonly #dependencies: ClientDependencies;
+  readonly #shard: ShardServices;
   readonly #leases: SessionLeases;
 
-  constructor(dependencies: ClientDependencies, leases: SessionLeases) {
-    this.#dependencies = dependencies;
+  constructor(shard: ShardServices, leases: SessionLeases) {
+    this.#shard = shard;
     this.#leases = leases;
   }
 
@@ -34,7 +34,7 @@ export class LeaseChecks {
 
   #check(ownedLease: OwnedLease): void {
     const { name, token, hold } = ownedLease;
-    const call = this.#dependencies.leader.call({
+    const call = this.#shard.leader.call({
       operation: operationOf(Commands.Check, { name, token }),
       deadlineMs: Math.min(ownedLease.ttlMs, REQUEST_DEADLINE_DEFAULT_MS),
       isLogged: false,

@@ -1,7 +1,7 @@
 /** The leases of one acquireInOrder, each with its own token, and the order of their names. */
 
-import { brand } from '../brand.js';
 import { shown } from '../arguments.js';
+import { brand } from '../brand.js';
 import { checkRelease, type ReleaseOptions } from '../call-options.js';
 import { badRequest } from '../errors.js';
 import { showInLogs } from '../inspect.js';

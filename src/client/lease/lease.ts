@@ -1,9 +1,9 @@
 /** The public Lease: a handle to an owned lease. Reentrant acquires give several handles to one. */
 
-import { brand } from '../brand.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { placedId } from '../../schema/shards/placed-id.js';
 import { checkOptions } from '../arguments.js';
+import { brand } from '../brand.js';
 import {
   CALL_OPTIONS,
   type CallOptions,

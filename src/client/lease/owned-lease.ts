@@ -17,9 +17,9 @@ import { SUSPECT_MS_MIN } from '../bounds.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
 import type { LockMode } from '../row-views.js';
+import type { ShardServices } from '../shard-services.js';
 import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import { Conversions } from './conversions.js';
@@ -96,7 +96,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   sessionLink: Link<OwnedLease> | undefined = undefined;
   countedTtlMs = 0;
 
-  readonly #dependencies: ClientDependencies;
+  readonly #shard: ShardServices;
   readonly #leaseSession: LeaseSession | null;
   #names: readonly string[] | undefined;
   #conversions: Conversions | undefined;
@@ -110,9 +110,9 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   #release: Release | undefined;
   #onEnd: (() => void) | undefined;
 
-  constructor(dependencies: ClientDependencies, init: OwnedLeaseInit) {
+  constructor(shard: ShardServices, init: OwnedLeaseInit) {
     const { grant, leaseSession } = init;
-    this.#dependencies = dependencies;
+    this.#shard = shard;
     this.#leaseSession = leaseSession;
     this.name = init.name;
     this.#names = init.names;
@@ -129,13 +129,13 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     this.token = grant.token;
     this.revision = grant.revision;
     this.ttlMs = grant.ttlMs;
-    this.hold = new Hold(dependencies.context, this, init.sample, grant.deadlineMs, init.now);
+    this.hold = new Hold(shard.context, this, init.sample, grant.deadlineMs, init.now);
     if (leaseSession === null) this.#startLoop(ttlStartMs(init));
-    dependencies.releases.addUser(this, this);
+    shard.releases.addUser(this, this);
   }
 
-  get shard(): ClientDependencies {
-    return this.#dependencies;
+  get shard(): ShardServices {
+    return this.#shard;
   }
 
   get key(): string {
@@ -148,14 +148,14 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   }
 
   get conversions(): Conversions {
-    this.#conversions ??= new Conversions(this.#dependencies, this);
+    this.#conversions ??= new Conversions(this.#shard, this);
     return this.#conversions;
   }
 
   /** The first read starts to listen. */
   get yieldSignal(): AbortSignal {
     if (this.#yieldSignal === undefined) {
-      this.#yieldSignal = new YieldSignal(this.#dependencies.yields, this.names, this.revision);
+      this.#yieldSignal = new YieldSignal(this.#shard.yields, this.names, this.revision);
       if (this.hold.isLive) this.#yieldSignal.start();
     }
     return this.#yieldSignal.signal;
@@ -216,7 +216,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   async renewAsked(ttlMs: number, metadata: Uint8Array | null, deadlineMs: number): Promise<void> {
     const raised = this.#leaseSession?.ensureTtl(ttlMs, deadlineMs);
     if (raised === undefined) return this.renew(ttlMs, metadata, deadlineMs);
-    const timeLeft = new TimeLeft(this.#dependencies.context.clock, deadlineMs);
+    const timeLeft = new TimeLeft(this.#shard.context.clock, deadlineMs);
     await raised;
     if (!this.hold.isLive) throw this.hold.error ?? new HoldfastError(ErrorCode.StaleLease);
     return this.renew(ttlMs, metadata, timeLeft.ms);
@@ -234,7 +234,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     deadlineMs: number,
     isOwnWork = false,
   ): Promise<void> {
-    const call = this.#dependencies.leader.call({
+    const call = this.#shard.leader.call({
       operation: renewOperation(this.leaseId, ttlMs < 0 ? null : ttlMs, metadata),
       deadlineMs,
       isLogged: true,
@@ -251,7 +251,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     } finally {
       if (ttlMs >= 0) this.#onTtlSettled(ttlMs, call.hasLostAttempt);
     }
-    this.#dependencies.context.counters.renewals += 1;
+    this.#shard.context.counters.renewals += 1;
     const renewed = resultOf(Commands.Renew, reply);
     this.ttlMs = renewed.ttlMs;
     this.hold.extend(call.provenSample, renewed.deadline);
@@ -280,7 +280,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   }
 
   onLost(error: HoldfastError): void {
-    const { context, releases } = this.#dependencies;
+    const { context, releases } = this.#shard;
     context.counters.leasesLost += 1;
     this.#end();
     const isAtHoldMax = error.details.leaseEnd === 'max_hold';
@@ -302,13 +302,13 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     this.#end();
     // The lease belongs to the successor now.
     if (this.#leaseSession?.isLeft === true) return new Release().settle({ revision: 0 });
-    return this.#dependencies.releases.release(this, deadlineMs);
+    return this.#shard.releases.release(this, deadlineMs);
   }
 
   #startLoop(startedAtMs: number): void {
-    const { context, leader } = this.#dependencies;
+    const { context, leader } = this.#shard;
     assert(this.#loop === undefined, 'a lease has at most one renewal loop');
-    this.#loop = new RenewalLoop(context, new OwnRenewals(this.#dependencies, this), startedAtMs);
+    this.#loop = new RenewalLoop(context, new OwnRenewals(this.#shard, this), startedAtMs);
     this.#loop.schedule();
     leader.watch(this);
   }
@@ -323,12 +323,12 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     this.#unconfirmedTtlsMs = ttls.toSpliced(ttls.indexOf(ttlMs), 1);
     if (hasLostAttempt) this.#lostTtlMs = Math.min(this.#lostTtlMs, ttlMs);
     if (hasLostAttempt && this.#loop === undefined && this.hold.isLive) {
-      this.#startLoop(this.#dependencies.context.clock.nowMs());
+      this.#startLoop(this.#shard.context.clock.nowMs());
     }
   }
 
   #onRenewalFailed(error: unknown, isOwnWork: boolean): void {
-    this.#dependencies.context.counters.renewalFailures += 1;
+    this.#shard.context.counters.renewalFailures += 1;
     if (isOver(error)) this.hold.lose(error);
     else if (!isOwnWork && !isBadRequest(error)) this.hold.jeopardize();
   }
@@ -345,8 +345,8 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     this.#isStopped = true;
     this.#yieldSignal?.stop();
     this.#loop?.stop();
-    if (this.#loop !== undefined) this.#dependencies.leader.unwatch(this);
-    this.#dependencies.releases.removeUser(this, this);
+    if (this.#loop !== undefined) this.#shard.leader.unwatch(this);
+    this.#shard.releases.removeUser(this, this);
     this.#leaseSession?.onLeaseChanged(this);
     this.#onEnd?.();
     this.#onEnd = undefined;
@@ -375,11 +375,11 @@ export function renewOperation(
 
 /** The renewals of a lease without a session. */
 class OwnRenewals implements Renewable {
-  readonly #dependencies: ClientDependencies;
+  readonly #shard: ShardServices;
   readonly #ownedLease: OwnedLease;
 
-  constructor(dependencies: ClientDependencies, ownedLease: OwnedLease) {
-    this.#dependencies = dependencies;
+  constructor(shard: ShardServices, ownedLease: OwnedLease) {
+    this.#shard = shard;
     this.#ownedLease = ownedLease;
   }
 
@@ -397,6 +397,6 @@ class OwnRenewals implements Renewable {
 
   onUnanswered(timeoutMs: number): void {
     this.#ownedLease.hold.jeopardize();
-    this.#dependencies.leader.suspect(Math.max(timeoutMs, SUSPECT_MS_MIN));
+    this.#shard.leader.suspect(Math.max(timeoutMs, SUSPECT_MS_MIN));
   }
 }

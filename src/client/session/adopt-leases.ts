@@ -5,12 +5,12 @@ import { type PartEntry, unpackParts } from '../../schema/shards/session-parts.j
 import { operationOf } from '../../wire/client/encode.js';
 import { bytesAt, listAt, numberAt, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { OwnedLease, type OwnedLeaseInit } from '../lease/owned-lease.js';
 import { nameAt } from '../lock-view.js';
 import { readRow } from '../row-reader.js';
 import type { HolderView } from '../row-views.js';
+import type { ShardServices } from '../shard-services.js';
 import type { TimeLeft } from '../time/time-left.js';
 import type { SessionCore } from './session-core.js';
 
@@ -19,11 +19,11 @@ import type { SessionCore } from './session-core.js';
  * is lost meanwhile is among them, and says so.
  */
 export async function adoptLeases(
-  dependencies: ClientDependencies,
+  shard: ShardServices,
   leaseSession: SessionCore,
   timeLeft: TimeLeft,
 ): Promise<{ leases: OwnedLease[]; parts: PartEntry[] }> {
-  const { context, leader } = dependencies;
+  const { context, leader } = shard;
   const leases: OwnedLease[] = [];
   let parts: PartEntry[] = [];
   let afterToken: number | null = null;
@@ -40,7 +40,7 @@ export async function adoptLeases(
     // The take-over itself is a sample, so there is one.
     const own = { leaseSession, sample: context.sample as Sample, now: context.clock.read() };
     for (let at = 0; at < page.leases.length; at += 1) {
-      const lease = new OwnedLease(dependencies, { ...leaseOf(listAt(page.leases, at)), ...own });
+      const lease = new OwnedLease(shard, { ...leaseOf(listAt(page.leases, at)), ...own });
       leaseSession.add(lease);
       leases.push(lease);
     }

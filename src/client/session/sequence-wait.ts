@@ -2,10 +2,10 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import type { Link } from '../../collections/linked-list.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
 import type { Resolver } from '../results.js';
+import type { ShardServices } from '../shard-services.js';
 import { Alarm } from '../time/alarm.js';
 import type { TimeLeft } from '../time/time-left.js';
 import type { SessionCore, WindowWaiter } from './session-core.js';
@@ -16,7 +16,7 @@ import type { SessionCore, WindowWaiter } from './session-core.js';
  * fires, LIMIT if the window stays full for `timeLeft`, and SESSION_EXPIRED; all without effect.
  */
 export function takeSequence(
-  dependencies: ClientDependencies,
+  shard: ShardServices,
   plan: AcquirePlan,
   sessionCore: SessionCore,
   timeLeft: TimeLeft,
@@ -24,7 +24,7 @@ export function takeSequence(
 ): void {
   if (!sessionCore.isLive) result.reject(sessionOver());
   else if (sessionCore.sequences.hasCapacity) result.resolve(sessionCore.sequences.take());
-  else new SequenceWait(dependencies, plan, sessionCore, timeLeft, result);
+  else new SequenceWait(shard, plan, sessionCore, timeLeft, result);
 }
 
 function sessionOver(): HoldfastError {
@@ -42,7 +42,7 @@ class SequenceWait implements WindowWaiter {
   #isDone = false;
 
   constructor(
-    dependencies: ClientDependencies,
+    shard: ShardServices,
     plan: AcquirePlan,
     sessionCore: SessionCore,
     timeLeft: TimeLeft,
@@ -50,7 +50,7 @@ class SequenceWait implements WindowWaiter {
   ) {
     this.#result = result;
     this.#sessionCore = sessionCore;
-    const { clock, alarms, aborts } = dependencies.context;
+    const { clock, alarms, aborts } = shard.context;
     const onAbort = (): void => this.#fail(ErrorCode.Cancelled, 'cancelled by its signal');
     this.#stopWatching = aborts.watch(plan.signal, onAbort);
     const waitMs = timeLeft.ms;

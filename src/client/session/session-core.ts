@@ -17,7 +17,6 @@ import type { Binding } from '../connection/call.js';
 import { isOpen } from '../connection/cleanup-queue.js';
 import { resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isAboveLevel, isHoldfastError } from '../errors.js';
 import { Hold, type HoldOwner } from '../lease/hold.js';
 import { LeaseChecks } from '../lease/lease-checks.js';
@@ -25,6 +24,7 @@ import type { LeaseSession, OwnedLease } from '../lease/owned-lease.js';
 import { type Renewable, RenewalLoop } from '../lease/renewal-loop.js';
 import { SessionLeases } from '../lease/session-leases.js';
 import { markHandled } from '../mark-handled.js';
+import type { ShardServices } from '../shard-services.js';
 import { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import { Sequences } from './sequences.js';
@@ -78,7 +78,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   beforeGone: (() => void) | undefined;
   afterLoss: ((error: HoldfastError) => void) | undefined;
 
-  readonly #dependencies: ClientDependencies;
+  readonly #shard: ShardServices;
   readonly #idBytes: Uint8Array;
   readonly #loop: RenewalLoop;
   readonly #leases = new SessionLeases();
@@ -92,21 +92,21 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   #close: Promise<void> | undefined;
   #onEnd: (() => void) | undefined;
 
-  constructor(dependencies: ClientDependencies, init: SessionInit) {
-    this.#dependencies = dependencies;
+  constructor(shard: ShardServices, init: SessionInit) {
+    this.#shard = shard;
     this.#idBytes = init.id;
     this.secret = init.secret;
     this.#ttlMs = init.ttlMs;
     this.key = hexOf(init.id);
-    this.hold = new Hold(dependencies.context, this, init.sample, init.deadlineMs);
-    this.#checks = new LeaseChecks(dependencies, this.#leases);
-    this.#loop = new RenewalLoop(dependencies.context, this, init.sample.sentAt.awakeMs);
+    this.hold = new Hold(shard.context, this, init.sample, init.deadlineMs);
+    this.#checks = new LeaseChecks(shard, this.#leases);
+    this.#loop = new RenewalLoop(shard.context, this, init.sample.sentAt.awakeMs);
     this.#loop.schedule();
-    dependencies.leader.watch(this);
+    shard.leader.watch(this);
   }
 
-  get shard(): ClientDependencies {
-    return this.#dependencies;
+  get shard(): ShardServices {
+    return this.#shard;
   }
 
   /** TTL that the cluster granted, ms. */
@@ -169,7 +169,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
 
   /** Renews, with a new TTL when one is given, and extends every lease. */
   async renewWith(ttlMs: number | null, deadlineMs: number, isOwnWork = false): Promise<void> {
-    const call = this.#dependencies.leader.call({
+    const call = this.#shard.leader.call({
       operation: operationOf(Commands.SessionRenew, { ttlMs }, { session: this.#idBytes }),
       deadlineMs,
       isLogged: true,
@@ -192,7 +192,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     const part = packPart({ shard: shard.number, session: idBytes, secret });
     const operation = operationOf(Commands.SessionRenew, { part }, { session: this.#idBytes });
     const spec = { operation, deadlineMs, isLogged: true, binding: this };
-    await this.#dependencies.leader.call(spec).result.catch((error: unknown) => {
+    await this.#shard.leader.call(spec).result.catch((error: unknown) => {
       if (isHoldfastError(error, 'SESSION_EXPIRED')) this.onGone(error);
       // Below that feature level, only what detach() returns has the parts.
       if (!isAboveLevel(error)) throw error;
@@ -209,7 +209,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
 
   onUnanswered(timeoutMs: number): void {
     this.#jeopardize();
-    this.#dependencies.leader.suspect(Math.max(timeoutMs, SUSPECT_MS_MIN));
+    this.#shard.leader.suspect(Math.max(timeoutMs, SUSPECT_MS_MIN));
   }
 
   onLeaderLost(): void {
@@ -243,18 +243,16 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   /** True if the cluster confirms that this session was expired, and so was not taken over. */
   wasExpelled(): Promise<boolean> {
     const spec = { deadlineMs: REQUEST_DEADLINE_DEFAULT_MS, isLogged: false, isOwnWork: true };
-    return this.#dependencies.leader
-      .call({ ...spec, operation: this.attachOperation() })
-      .result.then(
-        (reply) => resultOf(Commands.SessionAttach, reply).expired === true,
-        () => false,
-      );
+    return this.#shard.leader.call({ ...spec, operation: this.attachOperation() }).result.then(
+      (reply) => resultOf(Commands.SessionAttach, reply).expired === true,
+      () => false,
+    );
   }
 
   /** Closes a lost session in the background, or only forgets it. */
   finishLoss(needsClose: boolean): void {
     if (needsClose) this.#enqueueClose();
-    else this.#dependencies.leader.unbind(this);
+    else this.#shard.leader.unbind(this);
   }
 
   /** The session keeps this lease from now on. */
@@ -315,7 +313,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     this.hold.release();
     this.#endLeases(error);
     this.#tellLost(error);
-    this.#dependencies.leader.unbind(this);
+    this.#shard.leader.unbind(this);
   }
 
   #tellRoom(): void {
@@ -326,7 +324,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   }
 
   #onRenewed(sample: Sample, reply: Reply): void {
-    this.#dependencies.context.counters.renewals += 1;
+    this.#shard.context.counters.renewals += 1;
     const { deadline: deadlineMs, ttlMs } = resultOf(Commands.SessionRenew, reply);
     this.#ttlMs = ttlMs;
     this.hold.extend(sample, deadlineMs);
@@ -339,7 +337,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   }
 
   #onRenewalFailed(error: unknown): void {
-    this.#dependencies.context.counters.renewalFailures += 1;
+    this.#shard.context.counters.renewalFailures += 1;
     const isGone = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
     if (isGone) this.onGone(error);
   }
@@ -351,7 +349,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   }
 
   onLost(error: HoldfastError): void {
-    this.#dependencies.context.counters.sessionsLost += 1;
+    this.#shard.context.counters.sessionsLost += 1;
     this.#stop();
     for (const ownedLease of this.#leases.toArray()) ownedLease.hold.lose(error);
     this.#tellLost(error);
@@ -360,7 +358,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   }
 
   #enqueueClose(): void {
-    const { cleanup, leader } = this.#dependencies;
+    const { cleanup, leader } = this.#shard;
     const done = (): void => leader.unbind(this);
     cleanup.enqueue({
       operation: this.#beginClose(),
@@ -376,7 +374,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     this.hold.release();
     const [leases, requests] = [this.#leases.toArray(), this.#watchers.toArray()];
     this.#endLeases(sessionClosed());
-    const { leader, cleanup, releases, context } = this.#dependencies;
+    const { leader, cleanup, releases, context } = this.#shard;
     const timeLeft = new TimeLeft(context.clock, deadlineMs);
     cleanup.beginCall();
     try {
@@ -411,7 +409,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     requests: readonly SessionRequest[],
     timeLeft: TimeLeft,
   ): Promise<void> {
-    const { leader, releases, context } = this.#dependencies;
+    const { leader, releases, context } = this.#shard;
     const cancelled = Promise.all(requests.map((request) => request.cancel()));
     void cancelled.then(() => leader.unbind(this));
     const released = leases.map((lease) => releases.release(lease, timeLeft.ms).promise);
@@ -432,7 +430,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
 
   #stop(): void {
     this.#loop.stop();
-    this.#dependencies.leader.unwatch(this);
+    this.#shard.leader.unwatch(this);
     for (const waiter of this.#windowWaiters.toArray()) waiter.onLost(sessionClosed());
     this.#onEnd?.();
   }

@@ -1,9 +1,9 @@
 /** The public Session, a handle to a SessionCore in each shard that it uses. */
 
-import { brand } from '../brand.js';
 import { hexOf } from '../../collections/bytes.js';
 import { placedId } from '../../schema/shards/placed-id.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
+import { brand } from '../brand.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
 import { HoldfastError } from '../errors.js';
 import { showInLogs } from '../inspect.js';

@@ -11,10 +11,10 @@ import { SHARED_SESSION_TTL_MS } from '../bounds.js';
 import { checkDeadline } from '../call-options.js';
 import { isOpen } from '../connection/cleanup-queue.js';
 import { OwnRequest } from '../connection/time-sample.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { clientClosed, ErrorCode, explainUnknown, HoldfastError, isBadRequest } from '../errors.js';
 import { ignore } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
+import type { ShardServices } from '../shard-services.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import type { SessionOptions } from './session.js';
@@ -22,7 +22,7 @@ import { SessionCore, sessionInitOf } from './session-core.js';
 import { ShortSessions } from './short-sessions.js';
 
 export class Sessions {
-  readonly #dependencies: ClientDependencies;
+  readonly #shard: ShardServices;
   readonly #open = new Set<SessionCore>();
   readonly #label: string | undefined;
   readonly #short: ShortSessions;
@@ -31,10 +31,10 @@ export class Sessions {
   #isClosed = false;
 
   /** `label` is the metadata of the shared session, by which every node can name this process. */
-  constructor(dependencies: ClientDependencies, label?: string) {
+  constructor(shard: ShardServices, label?: string) {
     this.#label = label;
-    this.#dependencies = dependencies;
-    this.#short = new ShortSessions(dependencies.context, (ttlMs) =>
+    this.#shard = shard;
+    this.#short = new ShortSessions(shard.context, (ttlMs) =>
       this.#openOwn(ttlMs, REQUEST_DEADLINE_DEFAULT_MS),
     );
   }
@@ -48,7 +48,7 @@ export class Sessions {
   async open(options: SessionOptions): Promise<SessionCore> {
     const ttlMs = checkTtl(options.ttlMs);
     const metadata = checkMetadata(options.metadata);
-    const request = new OwnRequest(this.#dependencies.context.clock.randomId());
+    const request = new OwnRequest(this.#shard.context.clock.randomId());
     const operation = operationOf(
       Commands.SessionOpen,
       { ttlMs, metadata },
@@ -64,7 +64,7 @@ export class Sessions {
     deadlineMs: number,
   ): Promise<SessionCore> {
     const { SessionTakeOver } = Commands;
-    const request = new OwnRequest(this.#dependencies.context.clock.randomId());
+    const request = new OwnRequest(this.#shard.context.clock.randomId());
     const operation = operationOf(SessionTakeOver, { secret }, { request: request.id, session });
     // A node closes the old session's connection, unless the take-over came over that one.
     const old = [...this.#open].find(({ idBytes }) => Buffer.compare(idBytes, session) === 0);
@@ -88,11 +88,11 @@ export class Sessions {
     request: OwnRequest,
     deadlineMs: number,
   ): Promise<SessionCore> {
-    const { leader } = this.#dependencies;
+    const { leader } = this.#shard;
     const call = leader.call({ operation, deadlineMs, isLogged: true, request });
     const reply = await call.result;
     const init = sessionInitOf(reply, call.provenSample);
-    const sessionCore = new SessionCore(this.#dependencies, init);
+    const sessionCore = new SessionCore(this.#shard, init);
     // A replayed open was carried out through an earlier connection. A take-over is attached and
     // then renewed, which also renews its leases.
     const isAttached = !reply.isReplay && operation[0] === Commands.SessionOpen.number;
@@ -212,7 +212,7 @@ export class Sessions {
     timeLeft: TimeLeft,
     signal: AbortSignal | undefined,
   ): Promise<Value> {
-    const { context, leader } = this.#dependencies;
+    const { context, leader } = this.#shard;
     return withinDeadline(context, promise, {
       what: 'the opening of a session',
       deadlineMs: timeLeft.ms,

@@ -2,13 +2,13 @@
 import { assert } from '../../collections/assert.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { SessionCore } from '../session/session-core.js';
+import type { ShardServices } from '../shard-services.js';
 import { TimeLeft } from '../time/time-left.js';
 
 /** A session uses only this part of a shard. */
-interface Shard extends ClientDependencies {
+interface Shard extends ShardServices {
   readonly sessions: { open(options: { readonly ttlMs: number }): Promise<SessionCore> };
 }
 

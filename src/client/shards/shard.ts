@@ -10,10 +10,10 @@ import { CleanupQueue } from '../connection/cleanup-queue.js';
 import { type AddressPlan, ClusterAddresses } from '../connection/cluster-addresses.js';
 import { Leader, type LeaderPlan } from '../connection/leader.js';
 import { ClientContext } from '../context.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { type LeaseUsers, Releases } from '../lease/releases.js';
 import { Sessions } from '../session/sessions.js';
+import type { ShardServices } from '../shard-services.js';
 import { AuditStreams } from '../streams/audit.js';
 import { YieldRequests } from '../streams/yield-requests.js';
 
@@ -24,7 +24,7 @@ export interface ShardPlan extends Omit<LeaderPlan, 'addresses'> {
   readonly sessionLabel?: string | undefined;
 }
 
-export class Shard implements ClientDependencies {
+export class Shard implements ShardServices {
   number = 0;
   name = MAIN;
   readonly context: ClientContext;

@@ -3,9 +3,9 @@
  * and resigning a release.
  */
 
-import { brand } from '../brand.js';
 import { REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
+import { brand } from '../brand.js';
 import type { ReleaseOptions } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';

@@ -5,8 +5,9 @@
  * still the one whose token was checked. The store therefore also refuses a write that was delayed
  * in the network.
  */
-import { brand } from '../../client/brand.js';
+
 import { randomBytes } from 'node:crypto';
+import { brand } from '../../client/brand.js';
 import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import type { ErrorOutcome } from '../../schema/errors.js';

@@ -3,8 +3,9 @@
  * row until the transaction ends, which serializes writers. Takes a `pg` pool or a compatible
  * object.
  */
-import { brand } from '../../client/brand.js';
+
 import { randomUUID } from 'node:crypto';
+import { brand } from '../../client/brand.js';
 import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import {

@@ -5,11 +5,12 @@
  * It is weaker than a guard at the resource: it sees only the writes sent through it, and an
  * unanswered write may still arrive later, so it quarantines the lock.
  */
-import { brand } from '../../client/brand.js';
+
 import { setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { brand } from '../../client/brand.js';
 import { badRequest, HoldfastError } from '../../client/errors.js';
 import {
   checkBoolean,

@@ -4,9 +4,10 @@
  * The guard imports no driver; it takes a function that sends one command. A lock's mark is a hash
  * without a TTL, whose key is the prefix followed by the lock's name.
  */
-import { brand } from '../../client/brand.js';
+
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { brand } from '../../client/brand.js';
 import { badRequest } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import { checkFunction, checkObject, checkString, describe, wrongArgument } from '../arguments.js';

@@ -26,7 +26,8 @@ t.test('an object is an instance of the same exported classes in both copies', a
   t.not(second.HoldfastError, first.HoldfastError, 'the copy has classes of its own');
   for (const [name, { prototype }] of classes) {
     const value = Object.create(prototype);
-    const wanted = classes.filter(([, each]) => each.prototype.isPrototypeOf(value));
+    const { isPrototypeOf: isBaseOf } = Object.prototype;
+    const wanted = classes.filter(([, each]) => isBaseOf.call(each.prototype, value));
     const found = classesOf(second).filter(([, each]) => value instanceof each);
     t.strictSame(
       found.map(([each]) => each),
@@ -56,18 +57,21 @@ t.test('a program’s subclass has only its own instances', async (t) => {
   t.equal(new second.HoldfastError(ErrorCode.LockBusy) instanceof Busy, false);
 });
 
-t.test('another copy takes a lease’s fence, and refuses a session as another client’s', async (t) => {
-  const { clock, cluster, client } = await connected();
-  const lease = await advanced(clock, client.acquire('a'));
-  t.strictSame(second.fenceOf(lease), { lock: 'a', token: lease.token, kind: 'exclusive' });
-  const { connectWith } = await load('client/connect.js');
-  const options = { endpoints: cluster.endpoints };
-  const connecting = connectWith(options, { clock, dial: cluster.network.dial });
-  const other = await advanced<client.Client>(clock, connecting);
-  const session = await advanced(clock, client.openSession());
-  await t.rejects(other.acquire('b', { session }), {
-    code: 'BAD_REQUEST',
-    message: 'session was opened by another client',
-  });
-  await advanced(clock, Promise.all([client.close(), other.close()]));
-});
+t.test(
+  'another copy takes a lease’s fence, and refuses a session as another client’s',
+  async (t) => {
+    const { clock, cluster, client } = await connected();
+    const lease = await advanced(clock, client.acquire('a'));
+    t.strictSame(second.fenceOf(lease), { lock: 'a', token: lease.token, kind: 'exclusive' });
+    const { connectWith } = await load('client/connect.js');
+    const options = { endpoints: cluster.endpoints };
+    const connecting = connectWith(options, { clock, dial: cluster.network.dial });
+    const other = await advanced<client.Client>(clock, connecting);
+    const session = await advanced(clock, client.openSession());
+    await t.rejects(other.acquire('b', { session }), {
+      code: 'BAD_REQUEST',
+      message: 'session was opened by another client',
+    });
+    await advanced(clock, Promise.all([client.close(), other.close()]));
+  },
+);

@@ -5,11 +5,11 @@
 import type { ClientContext } from '../context.js';
 import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import { optionOfField } from '../field-options.js';
+import type { KeptOptions } from '../lease/kept-options.js';
+import type { OwnedLease } from '../lease/owned-lease.js';
 import type { AcquirePlan } from '../options.js';
 import { elapsedMs } from '../time/clock.js';
 import { cancelled } from './acquire-plan.js';
-import type { KeptOptions } from './kept-options.js';
-import type { OwnedLease } from './owned-lease.js';
 
 /** Throws the reason why `plan` cannot enter `lease`. Queueing instead would wait for itself. */
 export function checkReentry(context: ClientContext, lease: OwnedLease, plan: AcquirePlan): void {

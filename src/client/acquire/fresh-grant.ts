@@ -9,13 +9,13 @@ import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, numberAt } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { HoldfastError } from '../errors.js';
+import { boundOf, remainingMs } from '../lease/deadline.js';
+import { periodOf, renewOperation } from '../lease/owned-lease.js';
+import type { LeaseRef, LeaseUser } from '../lease/releases.js';
 import type { Resolver } from '../results.js';
 import type { Shard } from '../shards/shard.js';
 import type { Instant } from '../time/clock.js';
 import type { OwnedPlan } from './acquire-plan.js';
-import { boundOf, remainingMs } from './deadline.js';
-import { periodOf, renewOperation } from './owned-lease.js';
-import type { LeaseRef, LeaseUser } from './releases.js';
 import { enqueueRelease, leaseRefOf } from './unwanted-grant.js';
 
 /** A grant with less than this share of its TTL left is renewed before it is returned. */

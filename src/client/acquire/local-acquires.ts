@@ -1,7 +1,8 @@
 /** Counts, for each name, the leases and acquires with a short TTL in the client's own sessions. */
+
+import type { OwnedLease } from '../lease/owned-lease.js';
 import type { AcquirePlan } from '../options.js';
 import type { Resolver } from '../results.js';
-import type { OwnedLease } from './owned-lease.js';
 
 type Names = Pick<AcquirePlan, 'name' | 'names'>;
 

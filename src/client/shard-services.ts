@@ -1,5 +1,5 @@
 /**
- * What sessions and leases need from their client: the leader connection, the cleanup queue and the
+ * What sessions and leases need from their shard: the leader connection, the cleanup queue and the
  * client context.
  */
 
@@ -9,7 +9,7 @@ import type { ClientContext } from './context.js';
 import type { Releases } from './lease/releases.js';
 import type { YieldRequests } from './streams/yield-requests.js';
 
-export interface ClientDependencies {
+export interface ShardServices {
   /** Of the shard: 0 and `main` in a cluster without shards. */
   readonly number: number;
   readonly name: string;

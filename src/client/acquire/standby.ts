@@ -10,19 +10,12 @@ import { isOpen, isOver } from '../connection/cleanup-queue.js';
 import { withWait } from '../connection/reply.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import type { OwnedLease } from '../lease/owned-lease.js';
 import type { Resolver } from '../results.js';
-import type { Session } from '../session/session.js';
 import type { Router } from '../shards/router.js';
 import { withinDeadline } from '../time/within-deadline.js';
-import { cancelled, type OwnedPlan } from './acquire-plan.js';
-import type { OwnedLease } from './owned-lease.js';
-
-/** Makes one request. `session` undefined is the shared session, and null is none. */
-export type Attempt = (
-  session: Session | null | undefined,
-  plan: OwnedPlan,
-  result: Resolver<OwnedLease>,
-) => void;
+import { type AskedSession, cancelled, type OwnedPlan } from './acquire-plan.js';
+import type { Attempts } from './attempts.js';
 
 /** The limits that a busy node or tenant is under only for a moment. */
 const PASSING_LIMITS: readonly unknown[] = ['rate', 'operations', 'connections'];
@@ -38,8 +31,8 @@ export class Standby implements Resolver<OwnedLease> {
 
   constructor(
     private readonly router: Router,
-    private readonly attempt: Attempt,
-    private readonly session: Session | null | undefined,
+    private readonly attempts: Attempts,
+    private readonly session: AskedSession,
     private readonly plan: OwnedPlan,
     private readonly result: Resolver<OwnedLease>,
   ) {
@@ -47,7 +40,7 @@ export class Standby implements Resolver<OwnedLease> {
   }
 
   start(): void {
-    this.attempt(this.session, this.plan, this);
+    this.attempts.start(this.session, this.plan, this);
   }
 
   resolve(ownedLease: OwnedLease): void {
@@ -79,7 +72,7 @@ export class Standby implements Resolver<OwnedLease> {
     const { field } = error.details;
     switch (error.number) {
       case ErrorCode.SessionExpired:
-        return this.session == null;
+        return this.session === 'shared' || this.session === 'none';
       case ErrorCode.StaleLease:
       case ErrorCode.LeaseExpired:
         // The lock was granted while this process was paused or cut off.
@@ -112,7 +105,7 @@ export class Standby implements Resolver<OwnedLease> {
     mapCache.checkOpen();
     if (plan.signal?.aborted === true) throw cancelled(plan, 'none');
     if (this.#elapsedMs < plan.waitMs) {
-      this.attempt(this.session, this.#remainingPlan(), this);
+      this.attempts.start(this.session, this.#remainingPlan(), this);
       return;
     }
     const isLoss = error.number === ErrorCode.LeaseExpired || isOver(error);

@@ -15,6 +15,7 @@ import type { Call, CallListener } from '../connection/call.js';
 import { type Grant, grantAt, withBusyName, withWait } from '../connection/reply.js';
 import { OwnRequest, type Sample } from '../connection/time-sample.js';
 import { ErrorCode, HoldfastError, isBadRequest, isHoldfastError, isRedirect } from '../errors.js';
+import { OwnedLease } from '../lease/owned-lease.js';
 import type { AcquirePlan } from '../options.js';
 import { Callbacks } from '../results.js';
 import { takeSequence } from '../session/sequence-wait.js';
@@ -26,7 +27,6 @@ import type { TimeLeft } from '../time/time-left.js';
 import { AcquireCancel } from './acquire-cancel.js';
 import { type AcquireResult, cancelled, type OwnedPlan } from './acquire-plan.js';
 import { freshSample, GrantRenewal } from './fresh-grant.js';
-import { OwnedLease } from './owned-lease.js';
 import { giveBack } from './unwanted-grant.js';
 
 /**
@@ -36,22 +36,22 @@ import { giveBack } from './unwanted-grant.js';
  */
 export function acquire(
   router: Router,
-  dependencies: Shard,
+  shard: Shard,
   plan: OwnedPlan,
   sessionCore: SessionCore | null,
   timeLeft: TimeLeft,
   result: AcquireResult,
 ): void {
   const start = (request: number | string | Uint8Array): void => {
-    new Acquisition(router, dependencies, plan, sessionCore, request, timeLeft, result);
+    new Acquisition(router, shard, plan, sessionCore, request, timeLeft, result);
   };
   if (plan.signal?.aborted === true) {
     result.reject(cancelled(plan, 'none'));
   } else if (sessionCore === null) {
-    start(plan.requestId ?? plan.earlier?.ownRequest?.id ?? dependencies.context.clock.randomId());
+    start(plan.requestId ?? plan.earlier?.ownRequest?.id ?? shard.context.clock.randomId());
   } else {
     const reject = (error: unknown): void => result.reject(error);
-    takeSequence(dependencies, plan, sessionCore, timeLeft, new Callbacks(start, reject));
+    takeSequence(shard, plan, sessionCore, timeLeft, new Callbacks(start, reject));
   }
 }
 
@@ -62,7 +62,7 @@ function overdueWait(cause: unknown): HoldfastError {
 
 class Acquisition implements CallListener, SessionRequest {
   readonly #router: Router;
-  readonly #dependencies: Shard;
+  readonly #shard: Shard;
   readonly #plan: OwnedPlan;
   readonly #sessionCore: SessionCore | null;
   readonly #request: number | string | Uint8Array;
@@ -84,14 +84,14 @@ class Acquisition implements CallListener, SessionRequest {
 
   constructor(
     router: Router,
-    dependencies: Shard,
+    shard: Shard,
     plan: OwnedPlan,
     sessionCore: SessionCore | null,
     request: number | string | Uint8Array,
     timeLeft: TimeLeft,
     result: AcquireResult,
   ) {
-    this.#dependencies = dependencies;
+    this.#shard = shard;
     this.#router = router;
     this.#plan = plan;
     this.#sessionCore = sessionCore;
@@ -105,14 +105,14 @@ class Acquisition implements CallListener, SessionRequest {
     if (plan.earlier?.mayHaveEffect === true) this.#call.attemptUnknown();
     this.#sessionLink = sessionCore?.watch(this);
     if (plan.signal === undefined) return;
-    this.#stopWatching = dependencies.context.aborts.watch(plan.signal, () => this.#abort());
+    this.#stopWatching = shard.context.aborts.watch(plan.signal, () => this.#abort());
     if (plan.signal.aborted) this.#abort();
   }
 
   #send(fields: AcquirePlan['fields']): Call {
     const plan = this.#plan;
     const sessionCore = this.#sessionCore;
-    return this.#dependencies.leader.call({
+    return this.#shard.leader.call({
       operation: operationOf(Commands.Acquire, fields, {
         request: this.#request,
         session: sessionCore?.idBytes ?? null,
@@ -155,8 +155,8 @@ class Acquisition implements CallListener, SessionRequest {
     this.#settle();
     // A replay, too, has the time of the entry that made the grant.
     this.#grantedAtMs = reply.clusterTimeMs;
-    const now = this.#dependencies.context.clock.read();
-    const sample = freshSample(this.#dependencies, this.#plan, this.#call, reply, grant, now);
+    const now = this.#shard.context.clock.read();
+    const sample = freshSample(this.#shard, this.#plan, this.#call, reply, grant, now);
     if (sample !== undefined || this.#isAborted) this.#accept(grant, sample, now);
     else this.#renewAndAccept(grant);
   }
@@ -173,7 +173,7 @@ class Acquisition implements CallListener, SessionRequest {
       return;
     }
     this.#onRefused(error);
-    const waitedMs = this.#dependencies.context.clock.nowMs() - this.#timeLeft.startMs;
+    const waitedMs = this.#shard.context.clock.nowMs() - this.#timeLeft.startMs;
     const refusal = this.#isOverdue(error) ? overdueWait(error) : error;
     this.#reject(withWait(withBusyName(refusal, this.#plan.names), this.#plan, waitedMs));
   }
@@ -181,7 +181,7 @@ class Acquisition implements CallListener, SessionRequest {
   /** Cluster time stands still without a leader, so a wait can outlast the call after an outage. */
   #isOverdue(error: unknown): boolean {
     const isLate = isHoldfastError(error, 'UNKNOWN_OUTCOME') && this.#call.remainingMs() === 0;
-    return isLate && this.#timesQueued > 1 && this.#dependencies.leader.hasLeader;
+    return isLate && this.#timesQueued > 1 && this.#shard.leader.hasLeader;
   }
 
   /** WRONG_SHARD is stored for a sequence, so a lost attempt of one can have no effect. */
@@ -189,7 +189,7 @@ class Acquisition implements CallListener, SessionRequest {
     this.#settle();
     this.#stop();
     this.#result.reject(error, {
-      shard: this.#dependencies,
+      shard: this.#shard,
       error,
       ownRequest: this.#ownRequest,
       waitMs: this.#plan.fields.waitMs ?? 0,
@@ -290,7 +290,7 @@ class Acquisition implements CallListener, SessionRequest {
   #newCancel(): AcquireCancel {
     return new AcquireCancel(
       this.#router,
-      this.#dependencies,
+      this.#shard,
       this.#plan,
       this.#sessionCore,
       this.#request,
@@ -312,7 +312,7 @@ class Acquisition implements CallListener, SessionRequest {
       return;
     }
     const { name, names, keptOptions, requestId, ownerEntry } = this.#plan;
-    const ownedLease = new OwnedLease(this.#dependencies, {
+    const ownedLease = new OwnedLease(this.#shard, {
       name,
       names,
       keptOptions,
@@ -340,12 +340,12 @@ class Acquisition implements CallListener, SessionRequest {
 
   #giveBack(grant: Grant, reason: HoldfastError): void {
     const reject = (error: unknown): void => this.#reject(error);
-    void giveBack(this.#dependencies, this.#plan, grant, reason, this.#stepMs, reject);
+    void giveBack(this.#shard, this.#plan, grant, reason, this.#stepMs, reject);
   }
 
   #renewAndAccept(grant: Grant): void {
-    const { clock } = this.#dependencies.context;
-    this.#renewal = new GrantRenewal(this.#dependencies, this.#plan, grant);
+    const { clock } = this.#shard.context;
+    this.#renewal = new GrantRenewal(this.#shard, this.#plan, grant);
     void this.#renewal.run(this.#stepMs, {
       resolve: (fresh) => this.#accept(fresh.grant, fresh.sample, clock.read()),
       reject: (error) => this.#reject(error),

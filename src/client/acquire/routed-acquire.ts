@@ -10,24 +10,21 @@ import { Commands } from '../../schema/commands.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { ErrorCode, isHoldfastError, isRedirect } from '../errors.js';
+import type { OwnedLease } from '../lease/owned-lease.js';
+import type { SessionCore } from '../session/session-core.js';
+import { closestName } from '../shards/enclosing-lock.js';
+import { Route } from '../shards/route.js';
+import { needsOneShard, type Router } from '../shards/router.js';
+import type { Shard } from '../shards/shard.js';
+import type { TimeLeft } from '../time/time-left.js';
+import { withinDeadline } from '../time/within-deadline.js';
 import {
   type AcquireResult,
   cancelled,
   type OwnedPlan,
   type Refused,
-} from '../lease/acquire-plan.js';
-import type { OwnedLease } from '../lease/owned-lease.js';
-import type { SessionCore } from '../session/session-core.js';
-import type { TimeLeft } from '../time/time-left.js';
-import { withinDeadline } from '../time/within-deadline.js';
-import { closestName } from './enclosing-lock.js';
-import { Route } from './route.js';
-import { needsOneShard, type Router } from './router.js';
-import type { SessionParts } from './session-parts.js';
-import type { Shard } from './shard.js';
-
-/** Undefined selects the shared session, 'short' one of ShortSessions, and null no session. */
-export type SessionChoice = SessionParts | 'short' | null | undefined;
+  type SessionChoice,
+} from './acquire-plan.js';
 
 type Send = (
   shard: Shard,
@@ -150,8 +147,8 @@ export class RoutedAcquire {
     if (!leader.hasLeader)
       await within('the connection', leader.reach(timeLeft.ms, false), Infinity);
     // A step that was abandoned must not add a part to the session.
-    if (session === null || shard !== this.#route.shard) return null;
-    if (session === undefined) return shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal);
+    if (session === 'none' || shard !== this.#route.shard) return null;
+    if (session === 'shared') return shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal);
     if (session === 'short') return shard.sessions.short(plan.ttlMs, timeLeft, plan.signal);
     return (
       session.partAt(shard) ??
@@ -174,7 +171,7 @@ export class RoutedAcquire {
   #attempt(sessionCore: SessionCore | null): Promise<OwnedLease | Refused> {
     const { plan } = this;
     assert(
-      (sessionCore === null) === (this.session === null),
+      (sessionCore === null) === (this.session === 'none'),
       'an acquire has a session on every hop or on none',
     );
     const { shard, checkedEpoch, mayHaveEffect, pauses } = this.#route;

@@ -2,9 +2,9 @@
 
 import type { Grant } from '../connection/reply.js';
 import { HoldfastError } from '../errors.js';
+import type { LeaseRef } from '../lease/releases.js';
 import type { Shard } from '../shards/shard.js';
 import type { OwnedPlan } from './acquire-plan.js';
-import type { LeaseRef } from './releases.js';
 
 export function leaseRefOf(plan: OwnedPlan, { leaseId }: Grant): LeaseRef {
   const { requestId, ownerEntry, keptOptions } = plan;

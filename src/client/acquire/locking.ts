@@ -1,25 +1,35 @@
-/** The ways in which a client acquires locks, and the leases and sessions that it has open. */
-import { checkInteger, checkOptions, checkWork, shown } from './arguments.js';
-import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
-import { badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
-import { acquire } from './lease/acquire.js';
-import type { AcquireResult, OwnedPlan, Refused } from './lease/acquire-plan.js';
-import { Handle } from './lease/handle.js';
+/**
+ * The calls that acquire locks or open sessions. They check their arguments and handle reentrancy.
+ * An acquire then passes through three nested loops, each of which handles one kind of failure:
+ *
+ *   loop             repeats after                        request id
+ *   Standby          a request that ends before its       a new one, after the old one is cancelled;
+ *   (standby.ts)     wait: a lost session, an outage,     it never repeats the caller's own id
+ *                    the cluster's limit on waits
+ *   RoutedAcquire    WRONG_SHARD or SHARD_MOVING          a sequence is new on each hop; a free-form
+ *   (routed-…)                                            id stays the same
+ *   Call             a lost connection or leader, or      the same, so that the cluster replays
+ *   (connection/)    OVERLOADED                           its result
+ *
+ * Between the first two, Attempts chooses the session and the shard. It leaves RoutedAcquire out
+ * if both are at hand. Acquisition owns one Call, and turns its grant into a lease.
+ */
+import { checkInteger, checkOptions, checkWork, shown } from '../arguments.js';
+import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
+import { badRequest, clientClosed, ErrorCode, HoldfastError } from '../errors.js';
+import { Handle } from '../lease/handle.js';
 import {
   type Acquirer,
   acquireInOrder,
   IN_ORDER_OPTIONS,
   type InOrderOptions,
-} from './lease/in-order.js';
-import { type Asked, Lease, SemaphoreLease } from './lease/lease.js';
-import type { LeaseSet } from './lease/lease-set.js';
-import { LocalAcquire, LocalAcquires } from './lease/local-acquires.js';
-import { runLocked } from './lease/locked-work.js';
-import type { OwnedLease } from './lease/owned-lease.js';
-import { type OwnerScope, Owners } from './lease/owners.js';
-import { Reentrancy } from './lease/reentrancy.js';
-import { checkReentry } from './lease/reentry-checks.js';
-import { type Attempt, Standby } from './lease/standby.js';
+} from '../lease/in-order.js';
+import { type Asked, Lease, SemaphoreLease } from '../lease/lease.js';
+import type { LeaseSet } from '../lease/lease-set.js';
+import { runLocked } from '../lease/locked-work.js';
+import type { OwnedLease } from '../lease/owned-lease.js';
+import { type OwnerScope, Owners } from '../lease/owners.js';
+import { Reentrancy } from '../lease/reentrancy.js';
 import {
   ACQUIRE_OPTIONS,
   type AcquireOptions,
@@ -30,18 +40,19 @@ import {
   checkTtl,
   checkValue,
   planAcquire,
-} from './options.js';
-import { Callbacks, Deferred, type Resolver } from './results.js';
-import { Session, type SessionCredentials, type SessionOptions } from './session/session.js';
-import type { SessionCore } from './session/session-core.js';
-import { checkCredentials, TakeOvers } from './session/take-over.js';
-import type { ShardMapCache } from './shards/map-cache.js';
-import { checkNotAfter, RoutedAcquire, type SessionChoice } from './shards/routed-acquire.js';
-import type { Router } from './shards/router.js';
-import { SessionParts } from './shards/session-parts.js';
-import type { Shard } from './shards/shard.js';
-import { Leadership } from './streams/election.js';
-import type { TimeLeft } from './time/time-left.js';
+} from '../options.js';
+import { Callbacks, Deferred, type Resolver } from '../results.js';
+import { Session, type SessionCredentials, type SessionOptions } from '../session/session.js';
+import { checkCredentials, TakeOvers } from '../session/take-over.js';
+import type { ShardMapCache } from '../shards/map-cache.js';
+import type { Router } from '../shards/router.js';
+import { SessionParts } from '../shards/session-parts.js';
+import { Leadership } from '../streams/election.js';
+import type { AskedSession } from './acquire-plan.js';
+import { Attempts } from './attempts.js';
+import { checkReentry } from './reentry-checks.js';
+import { checkNotAfter } from './routed-acquire.js';
+import { Standby } from './standby.js';
 
 /** A function that runs under a lock. */
 export type Work<Result, Held extends Lease = Lease> = (lease: Held) => Result | Promise<Result>;
@@ -57,10 +68,8 @@ export class Locking {
   readonly #mapCache: ShardMapCache;
   readonly #reentrancy: Reentrancy;
   readonly #owners: Owners;
-  readonly #localAcquires: LocalAcquires;
+  readonly #attempts: Attempts;
   readonly #takeOvers: TakeOvers;
-  /** The leases that have no session. */
-  readonly #alone: Set<OwnedLease>;
 
   /** A client of one shard has the leases and owners of the `whole` client. */
   constructor(router: Router, whole?: Locking) {
@@ -68,9 +77,8 @@ export class Locking {
     this.#mapCache = router.mapCache;
     this.#reentrancy = whole ? whole.#reentrancy : new Reentrancy();
     this.#owners = whole ? whole.#owners : new Owners();
-    this.#localAcquires = whole ? whole.#localAcquires : new LocalAcquires();
+    this.#attempts = new Attempts(router, whole ? whole.#attempts : undefined);
     this.#takeOvers = whole ? whole.#takeOvers : new TakeOvers();
-    this.#alone = whole ? whole.#alone : new Set();
   }
 
   /** Stops tracking async contexts. */
@@ -82,7 +90,8 @@ export class Locking {
   /** Releases the leases without a session, and closes all sessions. */
   endAll(deadlineMs: number): Promise<unknown>[] {
     const error = clientClosed('applied');
-    const releases = [...this.#alone].map((lease) => lease.release(deadlineMs, error).promise);
+    const alone = [...this.#attempts.withoutSession];
+    const releases = alone.map((lease) => lease.release(deadlineMs, error).promise);
     const closes = this.#mapCache.opened.flatMap(({ sessions }) => sessions.closeAll(deadlineMs));
     return [...releases, ...closes];
   }
@@ -99,7 +108,7 @@ export class Locking {
         result.resolve(this.#lease(firstHandle(owned), plan));
       const entered = this.#entered(plan);
       if (entered !== undefined) result.resolve(this.#lease(entered, plan));
-      else this.#own(plan, options, undefined, new Callbacks(resolve, reject));
+      else this.#start(plan, options, undefined, new Callbacks(resolve, reject));
     } catch (error) {
       result.reject(error);
     }
@@ -119,7 +128,8 @@ export class Locking {
       const wanted = 'wanted what openSession() resolved with, or null';
       throw badRequest('session', `session is ${shown(session)}, ${wanted}`);
     }
-    const isOwn = Session.isSession(session) && Session.partsOf(session).mapCache === this.#mapCache;
+    const isOwn =
+      Session.isSession(session) && Session.partsOf(session).mapCache === this.#mapCache;
     if (isOwn) return options;
     throw badRequest('session', 'session was opened by another client');
   }
@@ -166,7 +176,7 @@ export class Locking {
       const entered = this.#entered(plan);
       if (entered !== undefined) run(entered);
       else {
-        this.#owned(plan, options, scope).then(
+        this.#ownedLease(plan, options, scope).then(
           (owned) => run(firstHandle(owned)),
           (error: unknown) => result.reject(error),
         );
@@ -182,7 +192,7 @@ export class Locking {
     const acquirer: Acquirer = {
       context: this.#mapCache.context,
       acquire: async (plan, each) => {
-        const ownedLease = await this.#owned(plan, each);
+        const ownedLease = await this.#ownedLease(plan, each);
         return [this.#lease(firstHandle(ownedLease), plan), ownedLease];
       },
       ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
@@ -221,25 +231,26 @@ export class Locking {
     return this.#owners.run(this.#owners.scopeFor(owner), work);
   }
 
-  #owned(plan: AcquirePlan, options: AcquireOptions, scope?: OwnerScope): Promise<OwnedLease> {
+  #ownedLease(plan: AcquirePlan, options: AcquireOptions, scope?: OwnerScope): Promise<OwnedLease> {
     const result = new Deferred<OwnedLease>();
-    this.#own(plan, options, scope, result);
+    this.#start(plan, options, scope, result);
     return result.promise;
   }
 
   /** `workScope` is that of the work of a withLock. Throws if the client is closed. */
-  #own(
+  #start(
     given: AcquirePlan,
-    { owner, session }: AcquireOptions,
+    options: AcquireOptions,
     workScope: OwnerScope | undefined,
     result: Resolver<OwnedLease>,
   ): void {
     this.#mapCache.checkOpen();
     const plan = this.#reentrancy.withEnclosing(given);
     checkNotAfter(this.#router, plan);
-    const ownerEntry = this.#owners.enter(plan, owner, workScope);
+    const session = askedSessionOf(options);
+    const ownerEntry = this.#owners.enter(plan, options.owner, workScope);
     if (ownerEntry === undefined) {
-      new Standby(this.#router, this.#attempt, session, plan, result).start();
+      new Standby(this.#router, this.#attempts, session, plan, result).start();
       return;
     }
     const ownedPlan = { ...plan, ownerEntry, fields: { ...plan.fields, owner: ownerEntry.owner } };
@@ -253,100 +264,7 @@ export class Locking {
         result.reject(error);
       },
     );
-    new Standby(this.#router, this.#attempt, session, ownedPlan, dropping).start();
-  }
-
-  readonly #attempt: Attempt = (session, plan, result) => this.#ownThrough(session, plan, result);
-
-  /** `session` undefined is the shared session, null is none. */
-  #ownThrough(
-    session: Session | null | undefined,
-    plan: OwnedPlan,
-    given: Resolver<OwnedLease>,
-  ): void {
-    const timeLeft = this.#router.timeLeft(plan.deadlineMs);
-    const shard = this.#router.ownerOf(plan.name);
-    const isCounted = session === undefined && shard.sessions.isShort(plan.ttlMs);
-    const result = isCounted ? new LocalAcquire(this.#localAcquires, plan, given) : given;
-    if (isCounted && this.#localAcquires.add(plan) && plan.waitMs > 0) {
-      this.#route('short', plan, timeLeft, result);
-      return;
-    }
-    const parts = session && Session.partsOf(session);
-    const sessionCore =
-      parts === undefined
-        ? shard.sessions.sharedNow(plan.ttlMs)
-        : parts === null
-          ? null
-          : parts.partAt(shard);
-    if (this.#mapCache.isSharded && (sessionCore === undefined || !shard.leader.hasLeader)) {
-      this.#route(parts, plan, timeLeft, result);
-    } else if (sessionCore !== undefined) {
-      this.#ownIn(parts, shard, sessionCore, plan, timeLeft, result);
-    } else {
-      shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal).then(
-        (shared) => this.#ownIn(parts, shard, shared, plan, timeLeft, result),
-        (error: unknown) => result.reject(error),
-      );
-    }
-  }
-
-  #route(
-    session: SessionChoice,
-    plan: OwnedPlan,
-    { startMs }: TimeLeft,
-    result: Resolver<OwnedLease>,
-    refused?: Refused,
-  ): void {
-    new RoutedAcquire(this.#router, plan, session, startMs, (...hop) =>
-      this.#ownIn('routed', ...hop),
-    )
-      .run(refused)
-      .then(
-        (ownedLease) => result.resolve(ownedLease),
-        (error: unknown) => result.reject(error),
-      );
-  }
-
-  /** One attempt at one shard. A redirect starts a route, unless the attempt is part of one. */
-  #ownIn(
-    session: SessionChoice | 'routed',
-    shard: Shard,
-    sessionCore: SessionCore | null,
-    plan: OwnedPlan,
-    timeLeft: TimeLeft,
-    result: AcquireResult,
-  ): void {
-    if (this.#mapCache.isClosed) {
-      result.reject(clientClosed('none'));
-      return;
-    }
-    const { cleanup, releases } = shard;
-    const reject = (error: unknown, refused?: Refused): void => {
-      const isSession = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
-      if (refused && session !== 'routed') this.#route(session, plan, timeLeft, result, refused);
-      else if (isSession && this.#mapCache.isClosed) result.reject(clientClosed(error.outcome));
-      else result.reject(error, refused);
-      cleanup.endCall();
-    };
-    const resolve = (ownedLease: OwnedLease): void => {
-      if (this.#mapCache.isClosed) {
-        ownedLease.abandon(clientClosed('unknown'));
-        releases.enqueue(ownedLease);
-        reject(clientClosed('unknown'));
-        return;
-      }
-      if (sessionCore === null) this.#keepAlone(ownedLease);
-      result.resolve(ownedLease);
-      cleanup.endCall();
-    };
-    cleanup.beginCall();
-    acquire(this.#router, shard, plan, sessionCore, timeLeft, new Callbacks(resolve, reject));
-  }
-
-  #keepAlone(ownedLease: OwnedLease): void {
-    this.#alone.add(ownedLease);
-    ownedLease.onEnd(() => this.#alone.delete(ownedLease));
+    new Standby(this.#router, this.#attempts, session, ownedPlan, dropping).start();
   }
 
   #lease(handle: Handle, plan: Asked & CallOptions): Lease {
@@ -364,6 +282,11 @@ export class Locking {
     checkReentry(enclosing.ownedLease.shard.context, enclosing.ownedLease, plan);
     return new Handle(enclosing.ownedLease, plan.keptOptions.mode === 'exclusive', enclosing);
   }
+}
+
+function askedSessionOf({ session }: AcquireOptions): AskedSession {
+  if (session === undefined) return 'shared';
+  return session === null ? 'none' : Session.partsOf(session);
 }
 
 function firstHandle(ownedLease: OwnedLease): Handle {

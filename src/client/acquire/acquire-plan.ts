@@ -2,11 +2,18 @@
 
 import type { OwnRequest } from '../connection/time-sample.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import type { OwnedLease } from '../lease/owned-lease.js';
+import type { OwnerEntry } from '../lease/owners.js';
 import type { AcquirePlan } from '../options.js';
 import type { Resolver } from '../results.js';
+import type { SessionParts } from '../shards/session-parts.js';
 import type { Shard } from '../shards/shard.js';
-import type { OwnedLease } from './owned-lease.js';
-import type { OwnerEntry } from './owners.js';
+
+/** The session that a caller asks for: one that it opened, the client's shared one, or none. */
+export type AskedSession = SessionParts | 'shared' | 'none';
+
+/** The client moves a wait from its shared session to one of its ShortSessions if it contends. */
+export type SessionChoice = AskedSession | 'short';
 
 /** A plan as it is sent. With an owner entry, its fields have that owner. */
 export interface OwnedPlan extends AcquirePlan {
