@@ -37,6 +37,8 @@ function servicesSection({ runs, node_flags: flags }: Results): string[] {
   const versionOf = (name: string): string =>
     runs.libraries.systems.find((each) => each.name === name)?.version ?? '';
   const [redlock, redis] = [versionOf('node-redlock'), versionOf('Redlock')];
+  const used = (name: string): string =>
+    runs.languages.versions.find((each) => each.startsWith(name)) ?? name;
   return [
     '## What was compared',
     table(
@@ -58,9 +60,10 @@ function servicesSection({ runs, node_flags: flags }: Results): string[] {
     ),
     `The servers are Debian’s packages, and newer releases may be faster. Consul and ZooKeeper were
 not measured. Each client ran beside these libraries:`,
-    `- **Go:** etcd’s \`concurrency.Mutex\`, with one session, connected to the leader.
-- **Python:** the \`Lock\` of python-etcd3, connected to the leader.
-  These two runs used ${runs.languages.versions.join(', ')}.
+    `- **Go:** etcd’s \`concurrency.Mutex\`, built with ${used('go1')}, with one session,
+  connected to the leader.
+- **Python:** the \`Lock\` of ${used('python-etcd3')} on ${used('Python')}, connected
+  to the leader.
 - **HTTP:** autocannon sends to each service’s leader. Through etcd’s JSON gateway, an acquire is
   one transaction under a shared lease, and a release is a delete.
 - **TypeScript:** ${versionOf('etcd3')}, and ${redlock}.

@@ -104,12 +104,12 @@ t.test('what the README shows works against a cluster', async (t) => {
 
   await t.test('the shell lines do what the README says of them', async (t) => {
     const [[holding = ''] = [], meanwhile = []] = shellBlocks();
-    t.match(holding, /^npx holdfast lock nightly -- sleep 10$/);
+    t.match(holding, /^npx holdfast lock nightly -- sleep 60$/);
     t.equal(meanwhile.length, 3);
     // The command waits to be told to end, so that a slow machine does not outlast it.
     const pipe = path.join(DIRECTORY, 'pipe');
     t.equal(spawnSync('mkfifo', [pipe]).status, 0);
-    const holder = runLine(holding.replace('sleep 10', `cat '${pipe}'`), endpoints);
+    const holder = runLine(holding.replace('sleep 60', `cat '${pipe}'`), endpoints);
     await waitFor('the lock to be held', async () => {
       const { out } = await runLine('npx holdfast get nightly', endpoints);
       return /held/.test(out) ? true : null;

@@ -31,7 +31,7 @@ const DEADLINE_MS = 60_000;
 const LEASES = 50;
 const blocks = codeBlocks(readPage('docs/operations/security.md')).map(({ text }) => text);
 const [CREATE = '', FLAGS = '', PRINCIPALS = '', REQUIRE = ''] = blocks;
-const RENEW = [1, 2, 3].map((id) => `npx holdfast certs node ${id} --dir certs --force`);
+const RENEW = [1, 2, 3].map((id) => `holdfast certs node ${id} --dir certs --force`);
 const ROTATE = [...RENEW, ...shellLines('Rotate the master key'), ''].join('\n');
 
 class Site {
@@ -48,8 +48,9 @@ class Site {
 
   /** Runs a block of the page in a shell that has the variables of the blocks before. */
   async run(block: string): Promise<void> {
-    const npx = `npx() { shift; "${process.execPath}" "${HOLDFAST}" "$@"; }`;
-    const script = ['set -e', npx, this.exports, block.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')];
+    const command = `holdfast() { "${process.execPath}" "${HOLDFAST}" "$@"; }`;
+    const onLoopback = block.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1');
+    const script = ['set -e', command, this.exports, onLoopback];
     const env = { ...process.env, HOLDFAST_ENDPOINTS: this.cluster.endpointList };
     await promisify(execFile)('sh', ['-c', script.join('\n')], { cwd: this.directory, env });
     this.exports += `${block.match(/^export .*$/gm)?.join('\n') ?? ''}\n`;
