@@ -3,6 +3,7 @@
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { placedId } from '../../schema/shards/placed-id.js';
 import { checkOptions } from '../arguments.js';
+import { brand } from '../brand.js';
 import {
   CALL_OPTIONS,
   type CallOptions,
@@ -329,6 +330,7 @@ export class Lease implements AsyncDisposable {
     return error ?? new HoldfastError(ErrorCode.StaleLease, { details: { leaseEnd: 'released' } });
   }
 }
+brand(Lease, 'Lease');
 showInLogs(Lease, ['name', 'token', 'mode', 'state', 'ttlMs']);
 
 /** Permits of a semaphore. Its token only identifies the holder, so guards do not take it. */
@@ -346,6 +348,7 @@ export class SemaphoreLease extends Lease {
     return this.#capacity;
   }
 }
+brand(SemaphoreLease, 'SemaphoreLease');
 
 /** The lease had ended before its release: nothing is left to do. */
 function isOver(error: HoldfastError): boolean {

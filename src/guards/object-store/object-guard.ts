@@ -5,7 +5,9 @@
  * still the one whose token was checked. The store therefore also refuses a write that was delayed
  * in the network.
  */
+
 import { randomBytes } from 'node:crypto';
+import { brand } from '../../client/brand.js';
 import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import type { ErrorOutcome } from '../../schema/errors.js';
@@ -373,6 +375,7 @@ export class ObjectGuard implements Guard {
     }
   }
 }
+brand(ObjectGuard, 'ObjectGuard');
 
 /**
  * True when `head` is the one that was sent, or a later claim or barrier that kept its data. The
