@@ -105,6 +105,7 @@ export const PROGRAMS = {
   proxies: debian('nginx-light haproxy', 'nginx', 'haproxy'),
   psycopg: debianPython('python3-psycopg python3-psycopg2', 'psycopg, psycopg2'),
   python: debian('python3', 'python3'),
+  'python-newest': conda('python=3.14.8', 'python3.14'),
   redis: debian('redis-server', 'redis-server'),
   ruff: conda('ruff=0.16.9', 'ruff'),
   shellcheck: debian('shellcheck', 'shellcheck'),
