@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,6 +28,10 @@ type session struct {
 	chores            chores
 	firstTTLMs        int64
 
+	// askedTTLMs is the TTL that the session has, or to which an acquire or a grant is raising it.
+	// Writers hold mu.
+	askedTTLMs atomic.Int64
+
 	comparing  sync.Mutex
 	afterToken int64
 
@@ -38,7 +43,6 @@ type session struct {
 	waitMax          time.Duration       // This is the longest wait that the cluster is not known to refuse.
 	limitsWaits      bool                // The cluster has refused a wait without a limit.
 	isAwaited        bool                // A background renewal has begun, and none has been answered or has failed since.
-	askedTTLMs       int64               // An acquire may raise the TTL up to this.
 	failures         int
 	fault            string
 	waits
@@ -124,6 +128,7 @@ func (s *session) adopt(l *Lease) error {
 // lengthen raises the TTL if the cluster allows it, because no lease outlives its session.
 func (s *session) lengthen(ctx context.Context, ttlMs int64) (isRaised bool, err error) {
 	s.mu.Lock()
+	s.askedTTLMs.Store(greater(s.askedTTLMs.Load(), ttlMs))
 	s.longestMs = greater(s.longestMs, ttlMs)
 	isShorter, longestMs := s.ttlMs < ttlMs, s.longestMs
 	s.mu.Unlock()

@@ -20,8 +20,9 @@ const (
 )
 
 type sessionKey struct {
-	shard string
-	ttlMs int64 // This is 0 for the shared session.
+	shard  string
+	ttlMs  int64 // The session was opened with this TTL. It is 0 for the shared session.
+	serial int   // This tells a session from earlier ones whose TTL a grant has raised.
 }
 
 // opening is a session, or the attempt to open one. The client's mutex protects its fields.
@@ -36,7 +37,7 @@ type opening struct {
 func isRefusal(err error) bool { return errors.Is(err, ErrBadRequest) || errors.Is(err, ErrLimit) }
 
 func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, isBehind bool) (*session, error) {
-	shared, err := c.sessionOf(ctx, sessionKey{shard, 0})
+	shared, err := c.sessionOf(ctx, sessionKey{shard: shard})
 	if err != nil {
 		return nil, err
 	} else if ttlMs == 0 {
@@ -48,7 +49,7 @@ func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, i
 	s, err := c.sessionOf(ctx, c.furtherKey(shard, ttlMs))
 	if isRefusal(err) {
 		c.config.debug("a wait uses the shared session, since another was refused", "error", err)
-		return c.sessionOf(ctx, sessionKey{shard, 0})
+		return c.sessionOf(ctx, sessionKey{shard: shard})
 	}
 	return s, err
 }
@@ -57,16 +58,17 @@ func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, i
 func (s *session) takes(ttlMs int64, isBehind bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	askedMs := s.askedTTLMs.Load()
 	// A longer TTL would raise that of the shared session, and prolong the waits in it.
-	if s.askedTTLMs = greater(s.askedTTLMs, s.firstTTLMs); ttlMs > s.askedTTLMs {
+	if ttlMs > askedMs {
 		for _, p := range s.pending {
 			isBehind = isBehind || p.isBehind
 		}
 	}
-	if isBehind && ttlMs != s.askedTTLMs {
+	if isBehind && ttlMs != askedMs {
 		return false
 	}
-	s.askedTTLMs = greater(s.askedTTLMs, ttlMs)
+	s.askedTTLMs.Store(greater(askedMs, ttlMs))
 	return true
 }
 
@@ -75,7 +77,8 @@ func (s *session) takes(ttlMs int64, isBehind bool) bool {
 func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	wanted, nearest, count := sessionKey{shard, ttlMs}, sessionKey{shard, 0}, 0
+	nearest, nearestMs := sessionKey{shard: shard}, int64(0)
+	count, isThere := 0, false
 	for key, o := range c.sessions {
 		isRefused := isRefusal(o.err) && now()-o.endedAt < refusedTime
 		if key.shard != shard || key.ttlMs == 0 || c.closed.Err() != nil {
@@ -84,13 +87,23 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 			delete(c.sessions, key)
 			continue
 		}
-		isNearer := key.ttlMs >= ttlMs && key.ttlMs < nearest.ttlMs
-		if count++; !isRefused && (isNearer || (nearest.ttlMs < ttlMs && key.ttlMs > nearest.ttlMs)) {
-			nearest = key
+		ownMs := key.ttlMs
+		if o.session != nil {
+			ownMs = greater(ownMs, o.session.askedTTLMs.Load())
+		}
+		count++
+		isThere = isThere || ownMs == ttlMs
+		isNearer := (ownMs >= ttlMs && ownMs < nearestMs) || (nearestMs < ttlMs && ownMs > nearestMs)
+		if isNearer && !isRefused {
+			nearest, nearestMs = key, ownMs
 		}
 	}
-	if count >= furtherMax || c.sessions[wanted] != nil {
+	if count >= furtherMax || isThere {
 		return nearest
+	}
+	wanted := sessionKey{shard: shard, ttlMs: ttlMs}
+	for c.sessions[wanted] != nil {
+		wanted.serial++
 	}
 	c.openLocked(wanted, c.config.Timeout)
 	return wanted
@@ -169,6 +182,7 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 		return nil, err
 	}
 	s.id, s.secret, s.ttlMs, s.firstTTLMs, s.usedAt = opened.ID, opened.Secret, opened.TTLMs, opened.TTLMs, now()
+	s.askedTTLMs.Store(opened.TTLMs)
 	s.ctx, s.cancel = context.WithCancel(c.closed)
 	return s, nil
 }

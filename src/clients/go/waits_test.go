@@ -151,6 +151,56 @@ func TestAWaitAvoidsASharedSessionThatALongerWaitMayRaise(t *testing.T) {
 	}
 }
 
+// withLongDefault is a grant under a policy whose default TTL exceeds that of a new session.
+func withLongDefault(r *http.Request) object {
+	key := bodyOf(r)["request_id"]
+	return object{
+		"request_id": key, "lease_id": key, "held": true, "names": []string{"reports"},
+		"ttl_ms": 7.2e6, "expires_at": 7.2e6,
+	}
+}
+
+// sessionOfWait returns the session of an acquire that stands behind another one.
+func sessionOfWait(t *testing.T, client *Client, name string) *session {
+	t.Helper()
+	_, err := client.Acquire(background, name)
+	wantError(t, err, nil)
+	lease, err := client.Acquire(background, name)
+	wantError(t, err, nil)
+	return lease.session
+}
+
+func TestAWaitAvoidsASharedSessionThatAGrantHasRaised(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/reports/acquire", withLongDefault)
+	report, err := client.Acquire(background, "reports")
+	wantError(t, err, nil)
+	wantError(t, report.Release(background), nil)
+	if s := sessionOfWait(t, client, "a"); s == report.session || s.firstTTLMs != 3.6e6 {
+		t.Fatal("the wait would outlive the lease ahead of it")
+	}
+	if sessionOfWait(t, client, "reports") != report.session {
+		t.Fatal("a wait with the raised TTL took a further session")
+	}
+}
+
+func TestAWaitAvoidsAFurtherSessionThatAGrantHasRaised(t *testing.T) {
+	node, client := start(t)
+	// This raises the shared session, and does not show the lock's default TTL.
+	_, err := client.Acquire(background, "reports", WithTTL(3*time.Hour))
+	wantError(t, err, nil)
+	node.scripts.Store("/reports/acquire", withLongDefault)
+	report, err := client.Acquire(background, "reports")
+	wantError(t, err, nil)
+	s := sessionOfWait(t, client, "a")
+	if s == report.session || s.firstTTLMs != 3.6e6 {
+		t.Fatal("the wait would outlive the lease ahead of it")
+	}
+	if sessionOfWait(t, client, "b") != s || node.saw("POST /v1/sessions?") != 3 {
+		t.Fatal("the next wait did not share that session")
+	}
+}
+
 func TestARefusedFurtherSessionLeavesTheSharedOne(t *testing.T) {
 	node, client := start(t)
 	first, _ := client.Acquire(background, "a")
