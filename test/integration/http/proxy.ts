@@ -14,7 +14,7 @@ import { Daemon } from '../../guards/servers/daemon.js';
 import { findProgram } from '../cluster/programs.js';
 
 /** The page's example in `language`, with the addresses of this cluster and the proxy's port. */
-function example(language: string, cluster: Cluster, port: number): string {
+export function example(language: string, cluster: Cluster, port: number): string {
   const block = codeBlocks(readPage('docs/guide/http.md')).find(
     (each) => each.language === language,
   );
@@ -32,7 +32,7 @@ function isListening(port: number): Promise<boolean> {
 }
 
 /** Resolves with the proxy's URL. `flagsFor` writes the configuration and gives the arguments. */
-async function start(
+export async function startProxy(
   t: Test,
   program: string,
   flagsFor: (directory: string) => string[],
@@ -67,7 +67,7 @@ export function startNginx(
     writeFileSync(path.join(directory, 'nginx.conf'), `${top}\nhttp {\n${http}}\n`);
     return ['-p', directory, '-e', 'stderr', '-c', path.join(directory, 'nginx.conf')];
   };
-  return start(t, findProgram('nginx', 'nginx-light'), flagsFor, port);
+  return startProxy(t, findProgram('nginx', 'nginx-light'), flagsFor, port);
 }
 
 /** Also serves HAProxy's statistics, at /stats. */
@@ -82,7 +82,7 @@ export async function startHaproxy(
     writeFileSync(path.join(directory, 'haproxy.cfg'), text);
     return ['-db', '-f', path.join(directory, 'haproxy.cfg')];
   };
-  return start(t, findProgram('haproxy', 'haproxy'), flagsFor, port);
+  return startProxy(t, findProgram('haproxy', 'haproxy'), flagsFor, port);
 }
 
 /** The example without its optional lines: every setting of nginx at its default. */
