@@ -237,8 +237,8 @@ t.test('each Grafana panel has lines for each shard, and also without shards', a
     input_series: shards.flatMap(inputOf),
     promql_expr_test: ofNodes
       .filter(({ expr = '' }) => shards.length > 1 || !expr.startsWith('holdfast_shard_'))
-      .map(({ expr }) => ({
-        expr: `group by (shard) (${expr})`,
+      .map(({ expr = '' }) => ({
+        expr: `group by (shard) (${expr.replaceAll('$__rate_interval', '1m')})`,
         eval_time: '5m',
         exp_samples: shards.map((shard) => ({
           labels: shard ? `{shard="${shard}"}` : '{}',
