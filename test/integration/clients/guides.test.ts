@@ -47,9 +47,10 @@ function go(text: string): Promise<string> {
   return run('go', ['run', file], { ...process.env, ...GO_ENVIRONMENT, ...debian });
 }
 
-/** guard-libraries.test.ts and guide-options.test.ts run the others. */
+/** frameworks.test.ts, guard-libraries.test.ts and guide-options.test.ts run the others. */
 function plainExamples(language: string): string[] {
-  return examples(language).filter((text) => !/sqlalchemy|asyncpg|pgx|APP_TOKEN|slog/.test(text));
+  const others = /django|celery|sqlalchemy|asyncpg|pgx|APP_TOKEN|slog/;
+  return examples(language).filter((text) => !others.test(text));
 }
 
 /** Returns a function that runs a program against a new node, and a database without marks. */

@@ -1,0 +1,141 @@
+/**
+ * The Python guide's examples lose no update in the real Django, FastAPI and Celery, and the
+ * mistakes that it warns of do. A trigger stops each commit until the test lets it through.
+ */
+import pg from 'pg';
+import t, { type Test } from 'tap';
+import { Teardown } from '../../clients/teardown.js';
+import { Cluster } from '../../cluster/harness/cluster.js';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
+import { RedisServer } from '../../guards/servers/redis-server.js';
+import {
+  type Framework,
+  installFrameworks,
+  PATIENCE_MS,
+  type Server,
+  startServer,
+} from './framework-servers.js';
+import { examples } from './guide-examples.js';
+
+/** More than the 40 threads of FastAPI. */
+const DEPOSITS = 60;
+const SCHEMA = `
+CREATE TABLE accounts AS SELECT 7 AS id, 0 AS balance;
+CREATE TABLE commits (balance int);
+CREATE FUNCTION before_commit() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM pg_advisory_xact_lock_shared(1);
+  INSERT INTO commits VALUES (NEW.balance);
+  RETURN NULL;
+END $$;
+CREATE CONSTRAINT TRIGGER before_commit AFTER UPDATE ON accounts
+  INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION before_commit()`;
+
+/** A text of an example, and its replacement. */
+type Edit = readonly [string | RegExp, string];
+
+const ATOMIC_REQUESTS: Edit = ['@transaction.non_atomic_requests\n', ''];
+const COMMITTING_DEPENDENCY = `from fastapi import Depends
+
+async def begin():
+    async with Session.begin() as session:
+        yield session
+
+app = `;
+const MISTAKES: Readonly<Record<string, readonly [Framework, ...Edit[]]>> = {
+  'locked below atomic': ['django', [/(@client.*\n)(@transaction.*\n)/, '$2$1']],
+  ATOMIC_REQUESTS: ['django', ATOMIC_REQUESTS, ['durable=True', '']],
+  'a session from a dependency': [
+    'fastapi',
+    ['app = ', COMMITTING_DEPENDENCY],
+    ['account_id: int', 'account_id: int, session=Depends(begin)'],
+    [', Session.begin() as session', ''],
+  ],
+};
+
+t.setTimeout(0);
+const teardown = new Teardown();
+t.teardown(() => teardown[Symbol.asyncDispose]());
+const python = await installFrameworks(teardown.directory());
+const postgres = await PostgresServer.start(teardown.directory());
+teardown.teardown(() => postgres.close());
+const redis = await RedisServer.start(teardown.directory());
+teardown.teardown(() => redis.close());
+const db = new pg.Client(addressOf(postgres.port));
+await db.connect();
+teardown.teardown(() => db.end());
+await db.query(SCHEMA);
+const url = (await Cluster.start({ test: t, nodes: 1 })).httpUrl(1);
+
+async function start(t: Test, framework: Framework, ...edits: Edit[]): Promise<Server> {
+  let text = examples('python').find((each) => each.includes(`from ${framework}`)) ?? '';
+  const addresses: Edit = ['http://127.0.0.1:7501', url];
+  const patience: Edit = ['wait=30', 'wait=None, ttl=600'];
+  for (const [from, to] of [addresses, patience, ...edits]) {
+    if (text.replace(from, to) === text) throw new Error(`the example lacks ${from}`);
+    text = text.replace(from, to);
+  }
+  text = text
+    .replace('localhost/app', `postgres@127.0.0.1:${postgres.port}/postgres`)
+    .replace('redis://localhost', `redis://127.0.0.1:${redis.port}`);
+  await db.query('UPDATE accounts SET balance = 0');
+  await db.query('DELETE FROM commits');
+  return startServer(t, { teardown, python, postgresPort: postgres.port }, framework, text);
+}
+
+async function numberOf(query: string): Promise<number> {
+  return Number((await db.query({ text: query, rowMode: 'array' })).rows[0]?.[0]);
+}
+
+async function balanceAfter(commits: number): Promise<number> {
+  const isDone = async () => (await numberOf('SELECT count(*) FROM commits')) === commits;
+  await waitFor(`${commits} commits`, isDone, PATIENCE_MS);
+  return numberOf('SELECT balance FROM accounts');
+}
+
+/** Counts the deposits that wait: in their commit, for the row, or in the lock's queue. */
+async function waitingCount(): Promise<number> {
+  const inDatabase = await numberOf('SELECT count(*) FROM pg_locks WHERE NOT granted');
+  const response = await fetch(`${url}/v1/locks/accounts%2F7`);
+  const { waiters } = (await response.json()) as { waiters: number };
+  return inDatabase + waiters;
+}
+
+/** Sends a second deposit during the commit of the first, and resolves with the balance. */
+async function depositDuringCommit(server: Server): Promise<number> {
+  const sent: Promise<unknown>[] = [];
+  await db.query('SELECT pg_advisory_lock(1)');
+  try {
+    for (const count of [1, 2]) {
+      sent.push(server.deposit(1));
+      await waitFor(`deposit ${count}`, async () => (await waitingCount()) === count, PATIENCE_MS);
+    }
+  } finally {
+    await db.query('SELECT pg_advisory_unlock(1)');
+  }
+  await Promise.all(sent);
+  return balanceAfter(2);
+}
+
+for (const framework of ['django', 'fastapi', 'celery'] as const) {
+  t.test(`the example for ${framework} loses no update`, { timeout: 0 }, async (t) => {
+    const server = await start(t, framework);
+    t.equal(await depositDuringCommit(server), 2, 'a deposit waits for the commit of another');
+    await server.deposit(DEPOSITS);
+    t.equal(await balanceAfter(2 + DEPOSITS), 2 + DEPOSITS, 'concurrent deposits all count');
+  });
+}
+
+for (const [mistake, [framework, ...edits]] of Object.entries(MISTAKES)) {
+  t.test(`${framework} with ${mistake} loses an update`, { timeout: 0 }, async (t) => {
+    t.equal(await depositDuringCommit(await start(t, framework, ...edits)), 1);
+  });
+}
+
+t.test('durable=True refuses the transaction of ATOMIC_REQUESTS', { timeout: 0 }, async (t) => {
+  const server = await start(t, 'django', ATOMIC_REQUESTS);
+  await t.rejects(server.deposit(1), /the server answered 500/);
+  t.match(server.output(), /A durable atomic block cannot be nested/);
+  t.equal(await balanceAfter(0), 0);
+});
