@@ -1,4 +1,4 @@
-/** The packages of the Python and Go clients work outside the checkout, without a registry. */
+/** The packages of the Python and Go clients work outside the checkout. They need no registry. */
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
@@ -15,6 +15,7 @@ const LICENCE = read(projectRoot, 'LICENSE');
 const PACK = [process.execPath, 'src/tools/pack-languages.mjs'];
 const WHEEL = `holdfast-${version}-py3-none-any.whl`;
 const SOURCE = `holdfast-${version}.tar.gz`;
+const UV = 'uv==0.13.8';
 
 const PYTHON_PROGRAM = `
 import importlib.metadata, importlib.resources, json, sys
@@ -66,6 +67,19 @@ for (const [name, words] of Object.entries({
     t.strictSame(seen, { hasToken: true, isTyped: true, version, licence: LICENCE });
   });
 }
+
+t.test('the wheel takes a lock when uv has installed it', async (t) => {
+  const directory = scratchDirectory(t);
+  await run(directory, ['python3', '-m', 'venv', 'tools']);
+  const tool = (name: string): string => path.join(directory, 'tools/bin', name);
+  await run(directory, [tool('python'), '-m', 'pip', 'install', UV]);
+  const uv = [tool('uv'), '--no-config', '--no-cache', '--offline'];
+  await run(directory, [...uv, 'venv', '--python', tool('python'), 'venv']);
+  const python = path.join(directory, 'venv/bin/python');
+  await run(directory, [...uv, 'pip', 'install', '--python', python, path.join(release, WHEEL)]);
+  const seen = JSON.parse(await run(directory, [python, '-I', '-B', '-c', PYTHON_PROGRAM, url]));
+  t.strictSame(seen, { hasToken: true, isTyped: true, version, licence: LICENCE });
+});
 
 t.test('the source package builds the same packages as the clone', async (t) => {
   const directory = scratchDirectory(t);
