@@ -29,7 +29,9 @@ run_tests() {
   fi
   export PATH=$node24:$PATH HOLDFAST_NODE20_BIN=$node20
   export HOLDFAST_TEST_TOOLS_BIN=${HOLDFAST_TEST_TOOLS_BIN:-$scratch/tools/bin}
-  # Go downloads nothing, and ignores the home directory and the settings of the machine's own Go.
+  # Go ignores the home directory and the settings of the machine's own Go. It downloads nothing,
+  # except in a test that asks for the caller's GOPROXY. If that is empty, Go takes its default.
+  export HOLDFAST_TEST_GOPROXY=${HOLDFAST_TEST_GOPROXY-${GOPROXY:-}}
   unset GOROOT GOFLAGS
   export GOENV=off GOPROXY=off GOTOOLCHAIN=local GOCACHE=$scratch/go-cache GOPATH=$scratch/go
   npm test --silent -- --install --strict-skips "$@"

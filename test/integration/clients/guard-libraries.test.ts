@@ -11,6 +11,7 @@ import { Cluster } from '../../cluster/harness/cluster.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
 import { projectFile } from '../../repo/paths.js';
+import { toolPath } from '../cluster/programs.js';
 import { run } from '../package/project.js';
 import { GO_ENVIRONMENT } from './go-environment.js';
 
@@ -27,6 +28,8 @@ await db.query('CREATE TABLE accounts AS SELECT 7 AS id, 0 AS balance');
 const database = `postgres@127.0.0.1:${postgres.port}/postgres`;
 const url = (await Cluster.start({ test: t, nodes: 1 })).httpUrl(1);
 fs.cpSync(projectFile('src/clients/go'), `${scratch}/src/holdfast`, { recursive: true });
+const module = `${scratch}/src/user`;
+fs.cpSync(projectFile('test/integration/clients/pgx-v5'), module, { recursive: true });
 
 const addressed = (text: string): string =>
   text.replaceAll('http://127.0.0.1:7501', url).replaceAll('localhost/app', database);
@@ -36,9 +39,31 @@ function python(...args: string[]): Promise<string> {
   return run(scratch, [program, '-B', ...args], { PYTHONPATH: projectFile('src/clients/python') });
 }
 
+/** Version 4 of pgx is Debian's. Version 5 is from the module proxy, and needs a newer Go. */
+const PGX = {
+  v4: {
+    go: 'go',
+    environment: { GO111MODULE: 'off', GOPATH: `${scratch}:/usr/share/gocode` },
+    newPool: 'Connect',
+    whenFinished: 'is refused',
+  },
+  v5: {
+    go: toolPath('go'),
+    environment: {
+      GOPROXY: process.env['HOLDFAST_TEST_GOPROXY'] ?? process.env['GOPROXY'] ?? '',
+      GOMODCACHE: `${scratch}/modules`,
+      GOFLAGS: `${GO_ENVIRONMENT.GOFLAGS} -modcacherw`,
+    },
+    newPool: 'New',
+    whenFinished: 'holdfast: the guard cannot use the transaction: tx is closed',
+  },
+} as const;
+const VERSIONS = ['v4', 'v5'] as const;
+type Version = (typeof VERSIONS)[number];
+
 /** Runs statements that have `ctx` and `client`, and that return an error. */
-function go(statements: string, ...imports: string[]): Promise<string> {
-  const names = ['context', 'log', 'holdfast', 'github.com/jackc/pgx/v4', ...imports];
+function go(version: Version, statements: string, ...imports: string[]): Promise<string> {
+  const names = ['context', 'log', 'holdfast', `github.com/jackc/pgx/${version}`, ...imports];
   const program = `package main
 ${names.map((name) => `import "${name}"`).join('\n')}
 func run(ctx context.Context, client *holdfast.Client) error {
@@ -50,20 +75,22 @@ func main() {
   if err == nil { err = run(ctx, client); client.Close() }
   if err != nil { log.Fatal(err) }
 }`;
-  fs.writeFileSync(path.join(scratch, 'main.go'), program);
-  const debian = { GO111MODULE: 'off', GOPATH: `${scratch}:/usr/share/gocode` };
-  return run(scratch, ['go', 'run', 'main.go'], { ...GO_ENVIRONMENT, ...debian });
+  fs.writeFileSync(path.join(module, 'main.go'), program);
+  const { go, environment } = PGX[version];
+  return run(module, [go, 'run', 'main.go'], { ...GO_ENVIRONMENT, ...environment });
 }
 
-for (const [language, library] of [
+for (const [language, library, version] of [
   ['python', 'sqlalchemy'],
   ['python', 'asyncpg'],
-  ['go', 'pgx'],
+  ['go', 'pgx', 'v4'],
+  ['go', 'pgx', 'v5'],
 ] as const) {
-  t.test(`the example for ${library} writes once, and not with a stale token`, async (t) => {
+  const name = version ? `${library} ${version}` : library;
+  t.test(`the example for ${name} writes once, and not with a stale token`, async (t) => {
     const blocks = codeBlocks(readPage(`docs/guide/${language}.md`));
     const { text } = blocks.find((block) => block.text.includes(library))!;
-    const start = () => (language === 'go' ? go(text) : python('-c', addressed(text)));
+    const start = () => (version ? go(version, text) : python('-c', addressed(text)));
     await db.query('DELETE FROM holdfast.marks; UPDATE accounts SET balance = 100');
     await start();
     await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
@@ -77,11 +104,10 @@ t.test('the Python guard works with each session and connection, or says why not
   t.match(await python(checks, url, database), /^Ran 13 tests.*^OK$/ms);
 });
 
-t.test('the Go guard takes a transaction of pgx, and nothing else', async (t) => {
-  const checks = `
+const pgxChecks = (version: Version): string => `
 conn, err := pgx.Connect(ctx, "postgresql://localhost/app")
 if err != nil { return err }
-pool, err := pgxpool.Connect(ctx, "postgresql://localhost/app")
+pool, err := pgxpool.${PGX[version].newPool}(ctx, "postgresql://localhost/app")
 if err != nil { return err }
 stale, _ := client.Acquire(ctx, "it's $1")
 stale.Release(ctx)
@@ -108,17 +134,22 @@ show("a nested one", holdfast.GuardPgx(ctx, nested.Exec, lease))
 show("an old lease", holdfast.GuardPgx(ctx, tx.Exec, stale))
 show("its commit", tx.Commit(ctx))
 return nil`;
-  const output = await go(checks, 'errors', 'fmt', 'github.com/jackc/pgx/v4/pgxpool');
-  t.strictSame(output.trim().split('\n'), [
-    'a pool is refused',
-    'a connection is refused',
-    'a semaphore is refused',
-    'another name is refused',
-    'a transaction <nil>',
-    'its commit <nil>',
-    'a finished one is refused',
-    'a nested one <nil>',
-    'an old lease is stale',
-    'its commit commit unexpectedly resulted in rollback',
-  ]);
-});
+
+for (const version of VERSIONS) {
+  t.test(`the Go guard takes a transaction of pgx ${version}, and nothing else`, async (t) => {
+    const pool = `github.com/jackc/pgx/${version}/pgxpool`;
+    const output = await go(version, pgxChecks(version), 'errors', 'fmt', pool);
+    t.strictSame(output.trim().split('\n'), [
+      'a pool is refused',
+      'a connection is refused',
+      'a semaphore is refused',
+      'another name is refused',
+      'a transaction <nil>',
+      'its commit <nil>',
+      `a finished one ${PGX[version].whenFinished}`,
+      'a nested one <nil>',
+      'an old lease is stale',
+      'its commit commit unexpectedly resulted in rollback',
+    ]);
+  });
+}
