@@ -83,7 +83,8 @@ func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, er
 			s.lowerWaitLimit(p.WaitMs)
 			continue
 		case answer.Code == "WAIT_TIMEOUT" && isOfContext && now() >= waitUntil-time.Millisecond:
-			if await(ctx, c.closed, nil, forever); ctx.Err() == nil {
+			await(ctx, c.closed, nil, forever)
+			if ctx.Err() == nil {
 				return nil, ErrClosed
 			}
 			return nil, ctx.Err()

@@ -114,7 +114,8 @@ func (s *session) withdraw(ctx context.Context, t terms) error {
 }
 
 func (s *session) releaseUnused(ctx context.Context, id string, t terms) (err error) {
-	if err = s.release(ctx, id, t, unused); isFinal(err) {
+	err = s.release(ctx, id, t, unused)
+	if isFinal(err) {
 		s.settle(t)
 	}
 	return err

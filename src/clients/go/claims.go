@@ -65,7 +65,8 @@ func (all *claims) remove(c *claim) {
 func (all *claims) removeLocked(c *claim) {
 	for at, entry := range c.entries {
 		queue := all.byName[c.names[at]]
-		if queue.Remove(entry); queue.Len() == 0 {
+		queue.Remove(entry)
+		if queue.Len() == 0 {
 			delete(all.byName, c.names[at])
 		}
 	}

@@ -66,7 +66,8 @@ func TestABadConfigIsNamedWithoutItsSecret(t *testing.T) {
 		if err == nil {
 			_, err = config.loadToken()
 		}
-		if wantError(t, err, ErrBadRequest); !strings.Contains(err.Error(), words) || strings.Contains(fmt.Sprint(err, config), "secret") {
+		wantError(t, err, ErrBadRequest)
+		if !strings.Contains(err.Error(), words) || strings.Contains(fmt.Sprint(err, config), "secret") {
 			t.Error(words, err)
 		}
 	}

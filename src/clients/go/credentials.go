@@ -52,7 +52,10 @@ func (r *reloaded[T]) get() (T, error) {
 	value, err := r.load()
 	if err == nil {
 		r.value, r.failures = value, 0
-	} else if r.failures++; r.failures > 1 {
+		return value, nil
+	}
+	r.failures++
+	if r.failures > 1 {
 		r.retryAt = now() + reloadTime
 	}
 	return r.value, err

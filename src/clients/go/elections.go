@@ -51,7 +51,8 @@ func (c *Client) Lead(ctx context.Context, name, value string, work func(context
 			return err
 		}
 		c.config.debug("standing again", "election", name, "error", err)
-		if sleep(ctx, backoffMax); ctx.Err() != nil {
+		sleep(ctx, backoffMax)
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}

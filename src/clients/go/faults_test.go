@@ -105,7 +105,8 @@ func TestAPausedAcquireNamesTheClosestEnclosingLock(t *testing.T) {
 	node, client := start(t)
 	var sent []any
 	node.scripts.Store("inner/acquire", func(r *http.Request) object {
-		if sent = append(sent, bodyOf(r)["within"]); len(sent) > 1 {
+		sent = append(sent, bodyOf(r)["within"])
+		if len(sent) > 1 {
 			return nil
 		}
 		return object{"error": object{"code": "SHARD_MOVING", "reason": "paused", "outcome": "none"}}

@@ -58,7 +58,8 @@ func TestALeaderStandsAgainAfterALossOnly(t *testing.T) {
 	_, client := start(t)
 	terms, failure := 0, errors.New("the work failed")
 	err := client.Lead(background, "a", "me", func(ctx context.Context, leadership *Leadership) error {
-		if terms++; terms > 1 {
+		terms++
+		if terms > 1 {
 			return failure
 		}
 		overdue(leadership.Lease)
@@ -75,7 +76,8 @@ func TestALeaderStandsAgainIfOnlyItsReleaseFindsTheLoss(t *testing.T) {
 	node.scripts.Store("DELETE /v1/leases", refuse("STALE_LEASE", "forced"))
 	terms := 0
 	err := client.Lead(background, "a", "me", func(context.Context, *Leadership) error {
-		if terms++; terms > 1 {
+		terms++
+		if terms > 1 {
 			node.scripts.Delete("DELETE /v1/leases")
 		}
 		return ErrStaleToken
@@ -117,7 +119,8 @@ func TestARefusedTokenHasTheTimeoutToBeReplaced(t *testing.T) {
 func TestAFileIsReadAgainAfterAFailedRead(t *testing.T) {
 	file, reads := t.TempDir()+"/token", 0
 	value := reloaded[int]{files: []string{file}, load: func() (int, error) {
-		if reads++; reads == 2 {
+		reads++
+		if reads == 2 {
 			return 0, errors.New("too many open files")
 		}
 		return reads, nil

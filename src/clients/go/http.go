@@ -137,7 +137,8 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 		pool.dropIdle()
 	}
 	// The error may be the context's cause, which can be any error, even another call's refusal.
-	if fault = explain(err); ctx.Err() != nil {
+	fault = explain(err)
+	if ctx.Err() != nil {
 		fault = newError("NO_QUORUM", "it did not answer in time")
 	}
 	if isInQuestion {

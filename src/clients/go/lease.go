@@ -91,7 +91,8 @@ func (l *Lease) Done() <-chan struct{} {
 // OnLost calls f with the reason, in a goroutine of its own, if the lease is or gets lost.
 func (l *Lease) OnLost(f func(error)) {
 	go func() {
-		if <-l.Done(); f != nil && l.Err() != ErrReleased {
+		<-l.Done()
+		if f != nil && l.Err() != ErrReleased {
 			f(l.Err())
 		}
 	}()

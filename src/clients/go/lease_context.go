@@ -76,9 +76,11 @@ func (l *Lease) run(ctx context.Context, work func(context.Context, *Lease) erro
 	defer func() {
 		cancel()
 		var lost *Error
-		if errors.As(l.Release(context.Background()), &lost) && lost.Is(ErrLeaseLost) && !errors.Is(err, ErrLeaseLost) {
+		failure := l.Release(context.Background())
+		if errors.As(failure, &lost) && lost.Is(ErrLeaseLost) && !errors.Is(err, ErrLeaseLost) {
 			both := *lost
-			if both.wrapped = err; err != nil {
+			both.wrapped = err
+			if err != nil {
 				both.Message += "; the work failed: " + err.Error()
 			}
 			err = &both

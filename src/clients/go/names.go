@@ -84,7 +84,8 @@ func (n *hostName) dial(ctx context.Context, hostPort string) (net.Conn, string,
 				return got.conn, got.address, nil
 			}
 			n.note(got.address, true)
-			if failed++; err == nil {
+			failed++
+			if err == nil {
 				err = got.err
 			}
 		}
@@ -167,7 +168,8 @@ func (n *hostName) note(address string, isSilent bool) {
 			silent = append(silent, each)
 		}
 	}
-	if n.silent = silent; isSilent && indexOf(n.addresses, address) >= 0 {
+	n.silent = silent
+	if isSilent && indexOf(n.addresses, address) >= 0 {
 		n.silent = append(silent, address)
 	}
 }

@@ -116,7 +116,8 @@ func TestACallLeavesAConnectionThatANATHasDropped(t *testing.T) {
 	node, client := start(t)
 	var dropped atomic.Value
 	node.scripts.Store("/v1/shards", func(r *http.Request) object {
-		if dropped.CompareAndSwap(nil, r.RemoteAddr); dropped.Load() == r.RemoteAddr {
+		dropped.CompareAndSwap(nil, r.RemoteAddr)
+		if dropped.Load() == r.RemoteAddr {
 			return silence(r)
 		}
 		return nil

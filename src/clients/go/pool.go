@@ -63,7 +63,8 @@ func (p *pool) take(endpoint string, name *hostName, config *tls.Config) connect
 func (p *pool) give(c connection, isReusable bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.busy--; isReusable {
+	p.busy--
+	if isReusable {
 		p.idle = append(p.idle, c)
 		p.trimLocked(p.size() - p.busy)
 	} else {

@@ -53,7 +53,8 @@ func guardNames(lease *Lease, names, probes []string, exec func(query string, ar
 			return badRequest("the lease is not on %q", name)
 		}
 	}
-	if names = append([]string{}, names...); len(names) == 0 {
+	names = append([]string{}, names...)
+	if len(names) == 0 {
 		names = lease.Names()
 	}
 	for _, probe := range probes {

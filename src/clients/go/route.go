@@ -67,7 +67,8 @@ func (r *route) onReply(at int, node, leader string) {
 	if leader != r.leader {
 		r.leader, r.followers = leader, map[int]bool{}
 	}
-	if r.preferred = at; node == leader {
+	r.preferred = at
+	if node == leader {
 		return
 	}
 	r.followers[at] = true

@@ -133,7 +133,8 @@ func (s *session) lengthen(ctx context.Context, ttlMs int64) (isRaised bool, err
 	isShorter, longestMs := s.ttlMs < ttlMs, s.longestMs
 	s.mu.Unlock()
 	if isShorter {
-		if err = s.renew(ctx, object{"ttl_ms": longestMs}, false); errors.Is(err, ErrBadRequest) {
+		err = s.renew(ctx, object{"ttl_ms": longestMs}, false)
+		if errors.Is(err, ErrBadRequest) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.longestMs = 0
@@ -220,7 +221,8 @@ func (s *session) renewInBackground() {
 		s.reportFailure(newError("NO_QUORUM", "no answer has come yet"), 0)
 	}
 	err := s.renew(s.ctx, object{}, true)
-	switch s.setAwaited(false); {
+	s.setAwaited(false)
+	switch {
 	case err == nil:
 		s.client.config.report(Activity{Kind: Renewed, Duration: now() - began})
 		s.compare()
@@ -233,7 +235,8 @@ func (s *session) renewInBackground() {
 			s.fault, s.retryAt = err.Error(), now()+backoff(s.failures+1)
 		}
 		s.mu.Unlock()
-		if notify(s.wake); isNewest {
+		notify(s.wake)
+		if isNewest {
 			s.reportFailure(err, now()-began)
 		}
 	}
@@ -250,7 +253,8 @@ func (s *session) reportFailure(err error, took time.Duration) {
 	config := &s.client.config
 	log := config.debug
 	s.mu.Lock()
-	if s.failures++; s.failures == 1 && len(s.leases) > 0 {
+	s.failures++
+	if s.failures == 1 && len(s.leases) > 0 {
 		log = config.warn
 	}
 	s.mu.Unlock()
@@ -261,7 +265,8 @@ func (s *session) reportFailure(err error, took time.Duration) {
 func (s *session) renew(ctx context.Context, body object, once bool) error {
 	var renewal period
 	r := s.request("POST", "/v1/sessions/"+s.id+"/renew", "ttl_ms", body, &renewal)
-	if r.once = once; once {
+	r.once = once
+	if once {
 		r.timeout, r.priority = 10*time.Second, laneless
 	}
 	if err := s.client.call(ctx, r); err != nil {

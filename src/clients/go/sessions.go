@@ -145,7 +145,8 @@ func (c *Client) openLocked(key sessionKey, timeout time.Duration) *opening {
 	c.spawnLocked(func() {
 		s, err := c.open(key, timeout, o.seen)
 		c.mu.Lock()
-		if o.session, o.err, o.endedAt = s, err, now(); err == nil {
+		o.session, o.err, o.endedAt = s, err, now()
+		if err == nil {
 			o.seen = nil
 			c.spawnLocked(s.supervise)
 		}
@@ -169,7 +170,8 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 	r := s.request("POST", "/v1/sessions", "secret", nil, &opened)
 	r.key, r.timeout = newKey(), timeout
 	body := object{"request_id": r.key, "metadata": fmt.Sprint(host, " ", os.Getpid())}
-	if r.body = body; key.ttlMs > 0 {
+	r.body = body
+	if key.ttlMs > 0 {
 		body["ttl_ms"] = key.ttlMs
 	}
 	r.query.Set("shard", key.shard)

@@ -34,7 +34,9 @@ func TestAWaitThatWasQueuedOutlastsAnOutage(t *testing.T) {
 	w.goesOn(background, newError("SESSION_EXPIRED", ""), true)
 	if !w.goesOn(background, down, false) || w.goesOn(background, newError("FORBIDDEN", ""), false) {
 		t.Fatal("only an outage lets it go on")
-	} else if w.until = now(); w.goesOn(background, down, false) {
+	}
+	w.until = now()
+	if w.goesOn(background, down, false) {
 		t.Fatal("the wait is over")
 	}
 }

@@ -133,7 +133,8 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		if fault.refusal.RetryAfterMs != nil {
 			pause = fromMs(*fault.refusal.RetryAfterMs)
 		}
-		if attempts++; attempts%len(route.endpoints) == 0 {
+		attempts++
+		if attempts%len(route.endpoints) == 0 {
 			isRefused := seen.isHopeless(r)
 			if isRefused {
 				refusedUntil = lesser(refusedUntil, now()+t.grace())
@@ -193,7 +194,8 @@ func (t *transport) redirect(r *request, answer refusal, from string) (*route, e
 	if r.query == nil {
 		r.query = url.Values{}
 	}
-	if r.query.Del("checked_epoch"); answer.CheckedEpoch > 0 {
+	r.query.Del("checked_epoch")
+	if answer.CheckedEpoch > 0 {
 		r.query.Set("checked_epoch", fmt.Sprint(answer.CheckedEpoch))
 	}
 	// The given endpoints stay, because they can redirect again if these addresses change.
@@ -250,7 +252,8 @@ func (f faults) failure(ctx context.Context, r *request, hasToken bool) error {
 	if refusal := f.refusal(); refusal != nil {
 		e = *refusal
 	}
-	if sort.Strings(reasons); len(f) == 0 {
+	sort.Strings(reasons)
+	if len(f) == 0 {
 		reasons = []string{"; it timed out behind this client's other requests"}
 	}
 	if e.Is(ErrUnauthenticated) {
@@ -261,7 +264,8 @@ func (f faults) failure(ctx context.Context, r *request, hasToken bool) error {
 		e.Message, e.wrapped = ctx.Err().Error()+": "+e.Message, ctx.Err()
 	}
 	if r.isInDoubt {
-		if e.Outcome = "unknown"; e.Is(ErrUnavailable) {
+		e.Outcome = "unknown"
+		if e.Is(ErrUnavailable) {
 			e.Code = "UNKNOWN_OUTCOME"
 		}
 	}

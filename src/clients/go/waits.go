@@ -107,7 +107,8 @@ func (p *pending) accept(result *waitResult, g *grant) error {
 		return result.Error.toError()
 	}
 	*g = result.grant
-	if g.Names, g.Mode = p.claim.names, p.Mode; g.Mode == "" {
+	g.Names, g.Mode = p.claim.names, p.Mode
+	if g.Mode == "" {
 		g.Mode = Exclusive
 	}
 	return nil
@@ -119,7 +120,8 @@ func (s *session) wait(ctx context.Context, r *request, p *pending) error {
 	p.claim.setWaiting(&s.client.lanes, true)
 	for until := greater(r.waitUntil, r.sentAt) + overdueTime; ; await(ctx, s.ctx, p.wake, until) {
 		s.mu.Lock()
-		if p.isQueued = true; !s.isFollowing && now() >= s.blocksUntil {
+		p.isQueued = true
+		if !s.isFollowing && now() >= s.blocksUntil {
 			s.isFollowing = true
 			s.client.spawn(s.follow)
 		}
@@ -151,11 +153,14 @@ func (s *session) follow() {
 		code := refusalOf(err).Code
 		if s.ctx.Err() != nil {
 			return
-		} else if s.client.config.debug("the stream of a session has ended", "error", err); code == "SESSION_EXPIRED" {
+		}
+		s.client.config.debug("the stream of a session has ended", "error", err)
+		if code == "SESSION_EXPIRED" {
 			s.end("its session has ended")
 			return
 		} else if hasWorked {
-			if downSince = now(); downSince-began > waitSilenceTime {
+			downSince = now()
+			if downSince-began > waitSilenceTime {
 				failures = 0
 			}
 		}

@@ -109,7 +109,8 @@ func TestTheCauseOfAContextIsNoAnswer(t *testing.T) {
 	sibling := (&refusal{Code: "WAIT_TIMEOUT", Outcome: "none"}).toError()
 	node.scripts.Store("/acquire", func(r *http.Request) object { cancel(sibling); return silence(r) })
 	_, err := client.Acquire(ctx, "a", WithWait(time.Minute))
-	if wantError(t, err, context.Canceled); errors.Is(err, ErrLockBusy) {
+	wantError(t, err, context.Canceled)
+	if errors.Is(err, ErrLockBusy) {
 		t.Fatal(err)
 	}
 	waitFor(t, "the cancel", func() bool { return node.saw("DELETE /v1/requests/") == 1 })
@@ -270,7 +271,8 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 		queued[p] = &queuedRequest{opened: make(chan struct{})}
 		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], queued[p])
 	}
-	if l.leave("main", false); queued[ordinary].isOpen || !queued[urgent].isOpen {
+	l.leave("main", false)
+	if queued[ordinary].isOpen || !queued[urgent].isOpen {
 		t.Fatal("the urgent request did not go first")
 	}
 	for count := 0; count < 100; count++ {
@@ -282,7 +284,8 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 	if !queued[ordinary].isOpen || !queued[mayWait].isOpen || !queued[behind].isOpen {
 		t.Fatal("the kinds did not take turns")
 	}
-	if l.leave("main", true); l.limit() != lanesLeast+1 {
+	l.leave("main", true)
+	if l.limit() != lanesLeast+1 {
 		t.Fatal("served work with a backlog added no lane")
 	}
 }
@@ -294,7 +297,8 @@ func TestAWaitBehindAnotherEndsInTimeWithoutALane(t *testing.T) {
 		client.lanes.enter(background, background, mainShard, ordinary, forever)
 	}
 	_, err := client.Acquire(background, "a", WithWait(time.Millisecond))
-	if wantError(t, err, ErrWaitTimeout); node.saw("/acquire") != 1 {
+	wantError(t, err, ErrWaitTimeout)
+	if node.saw("/acquire") != 1 {
 		t.Fatal("the wait was sent")
 	}
 }

@@ -229,7 +229,8 @@ func (m *machine) acquire(name string, asked body, s *session) (*claim, refusal)
 			return nil, r.with("field", "owner")
 		}
 	}
-	if m.claims = append(m.claims, c); busy == "" {
+	m.claims = append(m.claims, c)
+	if busy == "" {
 		m.grant(c)
 	} else {
 		m.emit("queued", c, "")
@@ -250,7 +251,8 @@ func (m *machine) grant(c *claim) {
 }
 
 func (m *machine) renew(c *claim) {
-	if c.deadline = m.now + c.TTLMs; c.deadline > c.session.deadline {
+	c.deadline = m.now + c.TTLMs
+	if c.deadline > c.session.deadline {
 		c.deadline = c.session.deadline
 	}
 	if c.HoldMsMax > 0 && c.deadline > c.since+c.HoldMsMax {
@@ -330,7 +332,8 @@ func (m *machine) lock(name string) object {
 		"last_revision": 0, "revision": len(m.events), "cluster_time": m.now,
 	}
 	for _, c := range taken {
-		if lock["mode"] = c.Mode; c.state == delayed {
+		lock["mode"] = c.Mode
+		if c.state == delayed {
 			lock["delay"] = c.delay
 		}
 	}

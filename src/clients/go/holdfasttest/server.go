@@ -274,7 +274,8 @@ func (s *server) acquireOnce(r request) any {
 	stored, isReplay := s.results[r.RequestID]
 	if !isReplay {
 		owner, refused := s.liveSession(r.SessionID)
-		if stored = (&result{name: r.target, asked: r.body, refusal: refused}); refused == nil {
+		stored = &result{name: r.target, asked: r.body, refusal: refused}
+		if refused == nil {
 			stored.claim, stored.refusal = s.acquire(r.target, r.body, owner)
 		}
 		s.results[r.RequestID] = stored

@@ -97,7 +97,8 @@ func (w *stream) collect(timeout <-chan time.Time) bool {
 	}
 	for w.sent < len(s.events) {
 		e := s.events[w.sent]
-		if w.sent++; w.matches(e.Name) && !w.isElection {
+		w.sent++
+		if w.matches(e.Name) && !w.isElection {
 			w.add(e.Type, e)
 		} else if w.matches(e.Name) && e.leader != w.leader {
 			w.leader = e.leader

@@ -94,7 +94,8 @@ func (r request) keep(lease *holdfast.Lease, err error) (object, error) {
 func (r request) follow(watcher *holdfast.Watcher, err error) error {
 	for err == nil {
 		var event holdfast.Event
-		if event, err = watcher.Next(); event.Leader != nil {
+		event, err = watcher.Next()
+		if event.Leader != nil {
 			r.send("item", object{"token": event.Leader.Token, "value": event.Leader.Value})
 		} else if err == nil {
 			r.send("item", object{"type": event.Type, "token": event.Token, "value": ""})
@@ -112,7 +113,8 @@ func (r request) spin() object {
 	var heldFor time.Duration
 	for elapsed, reads := heldFor, 0; lease.Err() == nil; elapsed = time.Since(start) {
 		heldFor = elapsed
-		if reads++; reads%1000 == 0 {
+		reads++
+		if reads%1000 == 0 {
 			runtime.Gosched()
 		}
 	}
