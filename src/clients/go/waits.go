@@ -50,32 +50,14 @@ type waits struct {
 
 // decide fills in the grant, or returns the reason why there is none.
 func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) error {
-	body := p.terms
-	// The time without a lane counts toward the wait. After this, every attempt must have the same wait.
-	r.body, r.onFirstSend = &body, func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
-	r.onFault = func(_ string, fault *Error) {
-		if fault.refusal.Reason == "paused" {
-			body.Within = closestName(ctx, p.claim.names[0])
-		}
-	}
+	body := p.attachBody(ctx, r)
 	for wasQueued := false; ; wasQueued = wasQueued || r.isQueued {
-		s.mu.Lock()
-		result := p.result
-		r.blocks = p.WaitMs > 0 && now() < s.blocksUntil
-		s.mu.Unlock()
+		result, blocks := s.nextStep(p)
+		r.blocks = blocks
 		if result != nil {
 			return p.accept(result, g)
-		} else if r.blocks {
-			p.claim.place()
 		}
-		body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
-		began := now()
-		err := s.client.call(ctx, r)
-		if err == errStillWaiting || (err == nil && r.isQueued) {
-			s.mu.Lock()
-			p.waitingAt = began
-			s.mu.Unlock()
-		}
+		err := s.sendAcquire(ctx, r, p, body)
 		switch {
 		case err == errStillWaiting:
 		case body.AnswerQueued && refusalOf(err).Field == "answer_queued":
@@ -94,6 +76,43 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 			}
 		}
 	}
+}
+
+// attachBody gives the request a copy of the terms, which its attempts then adjust.
+func (p *pending) attachBody(ctx context.Context, r *request) *terms {
+	body := p.terms
+	r.body = &body
+	// The time without a lane counts toward the wait. After this, every attempt must have the same wait.
+	r.onFirstSend = func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
+	r.onFault = func(_ string, fault *Error) {
+		if fault.refusal.Reason == "paused" {
+			body.Within = closestName(ctx, p.claim.names[0])
+		}
+	}
+	return &body
+}
+
+// nextStep returns the stream's result, if any, and whether a request must block to get one.
+func (s *session) nextStep(p *pending) (result *waitResult, blocks bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return p.result, p.WaitMs > 0 && now() < s.blocksUntil
+}
+
+// sendAcquire sends or repeats the request, and notes when it was found still waiting.
+func (s *session) sendAcquire(ctx context.Context, r *request, p *pending, body *terms) error {
+	if r.blocks {
+		p.claim.place()
+	}
+	body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
+	began := now()
+	err := s.client.call(ctx, r)
+	if err == errStillWaiting || (err == nil && r.isQueued) {
+		s.mu.Lock()
+		p.waitingAt = began
+		s.mu.Unlock()
+	}
+	return err
 }
 
 // waitTimeout is the error of a wait that the client has ended by its own clock.
@@ -164,25 +183,30 @@ func (s *session) follow() {
 				failures = 0
 			}
 		}
-		s.mu.Lock()
-		if code == "NOT_FOUND" {
-			s.blocksUntil = now() + releasedNodeTime
-		}
-		// Without a stream, a wait still gets its result in a replay.
-		if now() < s.blocksUntil || now()-greater(downSince, s.resendBefore) >= resendWaitTime {
-			s.resendLocked()
-		}
-		isNeeded := false
-		for _, p := range s.pending {
-			isNeeded = isNeeded || (p.isQueued && now() >= s.blocksUntil)
-		}
-		s.isFollowing = isNeeded
-		s.mu.Unlock()
-		if !isNeeded {
+		if !s.afterStream(code, downSince) {
 			return
 		}
 		sleep(s.ctx, backoff(failures))
 	}
+}
+
+// afterStream lets the waits go on without the stream that has ended with this code, and says
+// whether one of them needs another. No stream has worked since downSince.
+func (s *session) afterStream(code string, downSince instant) (isNeeded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if code == "NOT_FOUND" {
+		s.blocksUntil = now() + releasedNodeTime
+	}
+	// Without a stream, a wait still gets its result in a replay.
+	if now() < s.blocksUntil || now()-greater(downSince, s.resendBefore) >= resendWaitTime {
+		s.resendLocked()
+	}
+	for _, p := range s.pending {
+		isNeeded = isNeeded || (p.isQueued && now() >= s.blocksUntil)
+	}
+	s.isFollowing = isNeeded
+	return isNeeded
 }
 
 // readResults reads one stream to its end.
