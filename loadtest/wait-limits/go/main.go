@@ -1,4 +1,5 @@
-// Many callers share one lock, and each gives up after a limit. It prints the calls that ran in each slice of time.
+// Many callers share one lock, and each gives up after a limit. It prints the calls that ran in
+// each slice of time.
 package main
 
 import (
@@ -17,7 +18,8 @@ import (
 func main() {
 	byCaller := flag.Bool("by-caller", false, "limit the wait by a context, and not by WithWait")
 	callers, slices := flag.Int("callers", 0, ""), flag.Int("slices", 0, "")
-	slice, limit, work := flag.Int("slice-ms", 0, ""), flag.Int("limit-ms", 0, ""), flag.Int("work-ms", 0, "")
+	slice, limit := flag.Int("slice-ms", 0, ""), flag.Int("limit-ms", 0, "")
+	work := flag.Int("work-ms", 0, "")
 	flag.Parse()
 	ms := func(count *int) time.Duration { return time.Duration(*count) * time.Millisecond }
 	client, err := holdfast.Connect(context.Background(), holdfast.Config{Endpoints: flag.Args()})
@@ -44,7 +46,9 @@ func main() {
 					_ = client.WithLock(ctx, "hot", body)
 					cancel()
 				} else {
-					_ = client.WithLock(context.Background(), "hot", body, holdfast.WithWait(ms(limit)))
+					_ = client.WithLock(
+						context.Background(), "hot", body, holdfast.WithWait(ms(limit)),
+					)
 				}
 			}
 		}()

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	waitMax         = time.Hour // A request with a limit waits at most this long; a longer wait queues again.
+	// A request with a limit waits at most this long; a longer wait queues again.
+	waitMax         = time.Hour
 	unlimitedWaitMs = 1<<32 - 1 // This wait_ms asks for a wait that lasts as long as its session.
 )
 
@@ -25,14 +26,17 @@ func newKey() string {
 }
 
 func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, error) {
-	own, began := &claim{names: append([]string{name}, t.MoreNames...), placed: make(chan struct{})}, now()
+	own := &claim{names: append([]string{name}, t.MoreNames...), placed: make(chan struct{})}
+	began := now()
 	t.MoreNames = own.names[1:]
 	lease, err := c.acquireAs(ctx, own, t)
 	own.place()
 	own.setWaiting(&c.lanes, false)
 	if err != nil {
 		c.claims.remove(own)
-		c.config.report(Activity{Kind: AcquireFailed, Name: name, Duration: now() - began, Err: err})
+		c.config.report(Activity{
+			Kind: AcquireFailed, Name: name, Duration: now() - began, Err: err,
+		})
 		return nil, err
 	}
 	c.config.report(Activity{Kind: Acquired, Name: name, Lease: lease, Duration: now() - began})
@@ -44,7 +48,8 @@ func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, err
 func (c *Client) waitEnd(ctx context.Context, wait time.Duration) (_ instant, isOfContext bool) {
 	if deadline, ok := ctx.Deadline(); ok && wait > 0 && time.Until(deadline) < wait {
 		left := time.Until(deadline)
-		return now() + left - lesser(left/4, 2*time.Duration(c.roundTrip.Load())+5*time.Millisecond), true
+		margin := 2*time.Duration(c.roundTrip.Load()) + 5*time.Millisecond
+		return now() + left - lesser(left/4, margin), true
 	}
 	return now() + wait, false
 }
@@ -54,7 +59,8 @@ func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, er
 	isChosen := !isOfContext && t.WaitMs < toMs(forever)
 	standby := standby{until: waitUntil, outlastsOutages: t.outlastsOutages}
 	for restarts := 0; ; restarts++ {
-		p := &pending{terms: t, claim: own, isBehind: c.lineUp(ctx, own, t.WaitMs > 0), wake: make(chan struct{}, 1)}
+		isBehind := c.lineUp(ctx, own, t.WaitMs > 0)
+		p := &pending{terms: t, claim: own, isBehind: isBehind, wake: make(chan struct{}, 1)}
 		s, err := c.sessionFor(ctx, p)
 		if err != nil {
 			if !standby.goesOn(ctx, err, false) {

@@ -26,7 +26,8 @@ const (
 // Activity is what Config.OnActivity hears of.
 type Activity struct {
 	Kind ActivityKind
-	// Name is the lock, or the first of a set. It is empty for a renewal, which covers a whole session.
+	// Name is the lock, or the first of a set. It is empty for a renewal, which covers a whole
+	// session.
 	Name string
 	// Lease is set for Acquired, Released and Lost.
 	Lease *Lease

@@ -72,7 +72,9 @@ func (s *session) nextChore() (chore func() error) {
 }
 
 // withdrawAll cancels acquires with one request, and passes what is left to do for each to then.
-func (s *session) withdrawAll(ctx context.Context, acquires []terms, then func(chore func() error)) {
+func (s *session) withdrawAll(
+	ctx context.Context, acquires []terms, then func(chore func() error),
+) {
 	var keys []string
 	var answer struct {
 		Results []struct {

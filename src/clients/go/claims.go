@@ -10,11 +10,13 @@ import (
 
 // claim is one call of acquire, and then its lease.
 type claim struct {
-	names        []string
-	entries      []*list.Element // The mutex of the claims protects these.
-	placed       chan struct{}   // This is closed once the cluster has put the claim in order with others, or will not.
-	defaultTTLMs atomic.Int64    // The cluster gives these names this TTL by default. It is 0 while unknown.
-	isPlaced     bool            // Only the acquire's own goroutine uses the two flags.
+	names   []string
+	entries []*list.Element // The mutex of the claims protects these.
+	// This is closed once the cluster has put the claim in order with others, or will not.
+	placed chan struct{}
+	// The cluster gives these names this TTL by default. It is 0 while unknown.
+	defaultTTLMs atomic.Int64
+	isPlaced     bool // Only the acquire's own goroutine uses the two flags.
 	isWaiting    bool
 }
 

@@ -1,5 +1,5 @@
-// A session also keeps alive a lease that no caller knows of. So every lease that is lost, and every
-// acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
+// A session also keeps alive a lease that no caller knows of. So every lease that is lost, and
+// every acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
 
 package holdfast
 
@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	orphanAgeMs  = 30_000 // An unknown lease is released only at this age, as its grant may still be on its way.
-	unheardAgeMs = 5_000  // At this age, an unknown lease suggests that the stream has lost a grant.
+	// An unknown lease is released only at this age, as its grant may still be on its way.
+	orphanAgeMs = 30_000
+	// At this age, an unknown lease suggests that the stream has lost a grant.
+	unheardAgeMs = 5_000
 )
 
 var closeTime = 2 * time.Second
@@ -82,7 +84,8 @@ func (s *session) close() error {
 	}
 	s.mu.Unlock()
 	for ; len(acquires) > 0; acquires = acquires[lesser(len(acquires), cancelsMax):] {
-		s.withdrawAll(ctx, acquires[:lesser(len(acquires), cancelsMax)], func(chore func() error) { _ = chore() })
+		batch := acquires[:lesser(len(acquires), cancelsMax)]
+		s.withdrawAll(ctx, batch, func(chore func() error) { _ = chore() })
 	}
 	for _, l := range leases {
 		_ = s.release(ctx, l.grant.ID, l.terms, finished)
@@ -93,8 +96,8 @@ func (s *session) close() error {
 	return nil
 }
 
-// mayBeAwaited tells whether a grant of that time may belong to an acquire that has not heard of it,
-// as after a pause of this process. The caller holds the session's mutex.
+// mayBeAwaited tells whether a grant of that time may belong to an acquire that has not heard of
+// it, as after a pause of this process. The caller holds the session's mutex.
 func (s *session) mayBeAwaited(grantedAt instant) bool {
 	for _, p := range s.pending {
 		if !p.isAbandoned && greater(p.since, p.waitingAt) < grantedAt {
@@ -132,8 +135,10 @@ func (s *session) compare() {
 	}
 	s.mu.Lock()
 	for _, row := range page.Leases {
-		isUnknown, ageMs := known[row.ID] == nil && s.leases[row.ID] == nil, page.ClusterTime-row.Since
-		if isUnknown && ageMs > orphanAgeMs && !s.mayBeAwaited(now()-time.Duration(ageMs)*time.Millisecond) {
+		isUnknown := known[row.ID] == nil && s.leases[row.ID] == nil
+		ageMs := page.ClusterTime - row.Since
+		if isUnknown && ageMs > orphanAgeMs &&
+			!s.mayBeAwaited(now()-time.Duration(ageMs)*time.Millisecond) {
 			s.orphans[row.ID] = true
 			s.releaseLater(row.ID, row.terms, unused)
 		} else if isUnknown && ageMs > unheardAgeMs {

@@ -26,12 +26,15 @@ type Client struct {
 	shards   map[string]string // shards maps lock names to shards. It is nil without shards.
 }
 
-// Connect returns a client as soon as a node has accepted the credentials. ctx limits only this call.
+// Connect returns a client as soon as a node has accepted the credentials. ctx limits only this
+// call.
 func Connect(ctx context.Context, config Config) (*Client, error) {
 	if err := config.resolve(); err != nil {
 		return nil, err
 	}
-	c := &Client{sessions: map[sessionKey]*opening{}, claims: claims{byName: map[string]*list.List{}}}
+	c := &Client{
+		sessions: map[sessionKey]*opening{}, claims: claims{byName: map[string]*list.List{}},
+	}
 	if err := c.transport.start(config); err != nil {
 		return nil, err
 	}
@@ -58,7 +61,9 @@ func (c *Client) Close() (err error) {
 		}
 		c.mu.Unlock()
 		// The close of a shared session would grant the waits of the others.
-		sort.Slice(sessions, func(a, b int) bool { return isFurther[sessions[a]] && !isFurther[sessions[b]] })
+		sort.Slice(sessions, func(a, b int) bool {
+			return isFurther[sessions[a]] && !isFurther[sessions[b]]
+		})
 		for _, s := range sessions {
 			s.end("the client was closed")
 		}
@@ -106,7 +111,9 @@ func (c *Client) TryAcquire(ctx context.Context, name string, options ...Option)
 }
 
 // AcquireAll takes up to 64 locks of one shard at once, under one lease.
-func (c *Client) AcquireAll(ctx context.Context, names []string, options ...Option) (*Lease, error) {
+func (c *Client) AcquireAll(
+	ctx context.Context, names []string, options ...Option,
+) (*Lease, error) {
 	t, err := termsOf(names, options)
 	if err != nil {
 		return nil, err
@@ -114,15 +121,20 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, options ...Opti
 	return c.acquire(ctx, names[0], t)
 }
 
-// WithLock runs work under a lock, with a context that is cancelled if the lease is lost. It releases
-// the lock afterwards, even after a panic or when ctx has ended. It returns the error of work. If
-// the lease was lost, the result also matches ErrLeaseLost.
-func (c *Client) WithLock(ctx context.Context, name string, work func(context.Context, *Lease) error, options ...Option) error {
+// WithLock runs work under a lock, with a context that is cancelled if the lease is lost. It
+// releases the lock afterwards, even after a panic or when ctx has ended. It returns the error of
+// work. If the lease was lost, the result also matches ErrLeaseLost.
+func (c *Client) WithLock(
+	ctx context.Context, name string, work func(context.Context, *Lease) error, options ...Option,
+) error {
 	return c.WithLocks(ctx, []string{name}, work, options...)
 }
 
 // WithLocks is WithLock for a set of locks.
-func (c *Client) WithLocks(ctx context.Context, names []string, work func(context.Context, *Lease) error, options ...Option) error {
+func (c *Client) WithLocks(
+	ctx context.Context, names []string, work func(context.Context, *Lease) error,
+	options ...Option,
+) error {
 	if work == nil {
 		return badRequest("the work is nil")
 	}
@@ -156,6 +168,10 @@ func (c *Client) Get(ctx context.Context, name string) (state LockState, err err
 	return state, err
 }
 
-func (c *Client) read(ctx context.Context, path string, query url.Values, expects string, answer any) error {
-	return c.call(ctx, &request{method: "GET", path: path, query: query, expects: expects, answer: answer, shard: mainShard})
+func (c *Client) read(
+	ctx context.Context, path string, query url.Values, expects string, answer any,
+) error {
+	return c.call(ctx, &request{
+		method: "GET", path: path, query: query, expects: expects, answer: answer, shard: mainShard,
+	})
 }

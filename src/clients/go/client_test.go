@@ -25,13 +25,17 @@ func overdue(l *Lease) {
 
 func TestABadArgumentSendsNothing(t *testing.T) {
 	node, client := start(t)
-	for _, names := range [][]string{nil, {""}, {"a\n"}, {"\u0085"}, {"\xff"}, {strings.Repeat("é", 257)}, {"a", "a"}} {
+	for _, names := range [][]string{
+		nil, {""}, {"a\n"}, {"\u0085"}, {"\xff"}, {strings.Repeat("é", 257)}, {"a", "a"},
+	} {
 		_, err := client.AcquireAll(background, names)
 		wantError(t, err, ErrBadRequest)
 	}
 	for _, options := range [][]Option{
-		{nil}, {WithTTL(30)}, {WithWait(10)}, {WithWait(-time.Second)}, {WithMaxHold(0)}, {WithPermits(3, 2)},
-		{WithPermits(1, 2), WithShared()}, {WithMinHold(time.Hour), WithMaxHold(time.Second)}, {WithMetadata("\xff")},
+		{nil}, {WithTTL(30)}, {WithWait(10)}, {WithWait(-time.Second)}, {WithMaxHold(0)},
+		{WithPermits(3, 2)},
+		{WithPermits(1, 2), WithShared()}, {WithMinHold(time.Hour), WithMaxHold(time.Second)},
+		{WithMetadata("\xff")},
 	} {
 		_, err := client.Acquire(background, "a", options...)
 		wantError(t, err, ErrBadRequest)
@@ -43,7 +47,9 @@ func TestABadArgumentSendsNothing(t *testing.T) {
 
 func TestTheVariableOfTheCommandLineHasClientPorts(t *testing.T) {
 	t.Setenv("HOLDFAST_ENDPOINTS", "a:1, [::1]:2 http://b/locks/")
-	for _, want := range []string{"[http://a:101 http://[::1]:102 http://b/locks]", "[http://c:3]"} {
+	for _, want := range []string{
+		"[http://a:101 http://[::1]:102 http://b/locks]", "[http://c:3]",
+	} {
 		var config Config
 		if err := config.resolve(); fmt.Sprint(config.Endpoints) != want {
 			t.Fatal(config.Endpoints, err)
@@ -67,7 +73,8 @@ func TestABadConfigIsNamedWithoutItsSecret(t *testing.T) {
 			_, err = config.loadToken()
 		}
 		wantError(t, err, ErrBadRequest)
-		if !strings.Contains(err.Error(), words) || strings.Contains(fmt.Sprint(err, config), "secret") {
+		if !strings.Contains(err.Error(), words) ||
+			strings.Contains(fmt.Sprint(err, config), "secret") {
 			t.Error(words, err)
 		}
 	}
@@ -93,7 +100,9 @@ func TestTheContextOfNestedWorkReadsTheClock(t *testing.T) {
 		})
 	}, WithLockDelay(time.Second))
 	wantError(t, err, ErrLeaseLost, context.Canceled)
-	waitFor(t, "both releases", func() bool { return node.saw("/outer?unfinished=true")+node.saw("leases/inner ") == 2 })
+	waitFor(t, "both releases", func() bool {
+		return node.saw("/outer?unfinished=true")+node.saw("leases/inner ") == 2
+	})
 }
 
 func TestALossWakesTheWork(t *testing.T) {
@@ -121,7 +130,9 @@ func TestWithLockReleasesAfterAPanic(t *testing.T) {
 			t.Error("the panic or the release is missing")
 		}
 	}()
-	_ = client.WithLock(background, "a", func(context.Context, *Lease) error { panic("in the work") })
+	_ = client.WithLock(background, "a", func(context.Context, *Lease) error {
+		panic("in the work")
+	})
 }
 
 func TestALeaseAndItsReleaseOutliveTheirContext(t *testing.T) {
@@ -138,7 +149,9 @@ func TestALeaseAndItsReleaseOutliveTheirContext(t *testing.T) {
 func TestOnlyAnOldLeaseThatNobodyKnowsIsAnOrphan(t *testing.T) {
 	node, client := start(t)
 	node.scripts.Store("/leases?", func(*http.Request) object {
-		rows := []object{{"lease_id": "known"}, {"lease_id": "young", "since": 99_000}, {"lease_id": "orphan"}}
+		rows := []object{
+			{"lease_id": "known"}, {"lease_id": "young", "since": 99_000}, {"lease_id": "orphan"},
+		}
 		return object{"cluster_time": 100_000, "leases": rows}
 	})
 	lease, _ := client.Acquire(background, "known")

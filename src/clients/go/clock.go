@@ -1,4 +1,5 @@
-// The arithmetic of deadlines. Their clock must count a suspend, because the cluster's time goes on.
+// The arithmetic of deadlines. Their clock must count a suspend, because the cluster's time goes
+// on.
 
 package holdfast
 

@@ -35,7 +35,8 @@ func (m *shardMap) clusters() (ids []string) {
 	return ids
 }
 
-// isOf is true if the node belongs to the deployment with these ids. A restored copy lists them too, but is detached.
+// isOf is true if the node belongs to the deployment with these ids. A restored copy lists them
+// too, but is detached.
 func (m *shardMap) isOf(known []string) bool {
 	for _, id := range m.clusters() {
 		if indexOf(known, id) >= 0 && (m.Attached || id == m.ClusterID) {
@@ -56,7 +57,9 @@ func (m *shardMap) names() (names []string) {
 }
 
 func mapRequest(found *shardMap) *request {
-	return &request{method: "GET", path: "/v1/shards", expects: "shards", answer: found, shard: mainShard}
+	return &request{
+		method: "GET", path: "/v1/shards", expects: "shards", answer: found, shard: mainShard,
+	}
 }
 
 func checkRequest(found *shardMap) *request {
@@ -88,7 +91,9 @@ func (c *Client) checkCluster(ctx context.Context) (mismatch error) {
 	for _, endpoint := range c.route(mainShard).sound() {
 		if endpoint != first.endpoint && len(known) > 0 {
 			count++
-			go func(endpoint string) { results <- c.probe(ctx, endpoint, first.endpoint, known) }(endpoint)
+			go func(endpoint string) {
+				results <- c.probe(ctx, endpoint, first.endpoint, known)
+			}(endpoint)
 		}
 	}
 	for ; count > 0; count-- {
@@ -110,7 +115,10 @@ func (c *Client) probe(ctx context.Context, endpoint, first string, known []stri
 			return nil
 		}
 	}
-	return badRequest("the endpoints lead to two clusters: %s is of %s, and %s of %s", first, known[0], endpoint, found.clusters()[0])
+	return badRequest(
+		"the endpoints lead to two clusters: %s is of %s, and %s of %s",
+		first, known[0], endpoint, found.clusters()[0],
+	)
 }
 
 // shardOf returns the probable owner of a name. An acquire in another shard has no effect.

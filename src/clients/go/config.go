@@ -35,14 +35,16 @@ type Config struct {
 	CertFile, KeyFile string
 	// AllowPlaintextToken sends the token without TLS even beyond loopback.
 	AllowPlaintextToken bool
-	// TokenFunc gives the token of each request, so it should cache it. It must return when ctx ends,
-	// which is after half a second if there is an earlier token to use instead.
+	// TokenFunc gives the token of each request, so it should cache it. It must return when ctx
+	// ends, which is after half a second if there is an earlier token to use instead.
 	TokenFunc func(ctx context.Context) (string, error)
 	// TLS has your own settings, in place of the three files.
 	TLS *tls.Config
-	// Logger gets failed renewals and lost leases as warnings, and failed attempts at the debug level.
+	// Logger gets failed renewals and lost leases as warnings, and failed attempts at the debug
+	// level.
 	Logger Logger
-	// OnActivity hears of acquires, releases, renewals and losses, from any goroutine. It must not block.
+	// OnActivity hears of acquires, releases, renewals and losses, from any goroutine. It must not
+	// block.
 	OnActivity func(Activity)
 	// IgnoreEnvironment reads no HOLDFAST_ variable.
 	IgnoreEnvironment bool
@@ -105,11 +107,14 @@ func (c *Config) needsTLS() bool { return c.CAFile+c.CertFile != "" || c.TLS != 
 
 // canChange says whether a credential that the cluster refuses may be replaced.
 func (c *Config) canChange() bool {
-	return c.TokenFile+c.CertFile != "" || c.TokenFunc != nil || (c.TLS != nil && c.TLS.GetClientCertificate != nil)
+	return c.TokenFile+c.CertFile != "" || c.TokenFunc != nil ||
+		(c.TLS != nil && c.TLS.GetClientCertificate != nil)
 }
 
 func (c *Config) resolveEndpoints() error {
-	split := func(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+	split := func(list string) []string {
+		return strings.Fields(strings.ReplaceAll(list, ",", " "))
+	}
 	given, offset := c.Endpoints, 0
 	if len(given) == 0 {
 		given = split(c.variable("HOLDFAST_HTTP_ENDPOINTS"))
@@ -140,7 +145,9 @@ func (c *Config) urls(given []string, isTLS bool, portOffset int) (all []string,
 		}
 		isLoopback := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
 		if u.Scheme == "http" && !isLoopback && c.hasToken() && !c.AllowPlaintextToken {
-			return nil, badRequest("the token would go to %s in plain text; use https, or set AllowPlaintextToken", u)
+			return nil, badRequest(
+				"the token would go to %s in plain text; use https, or set AllowPlaintextToken", u,
+			)
 		}
 		if text := strings.TrimRight(u.String(), "/"); indexOf(all, text) < 0 {
 			all = append(all, text)
@@ -155,7 +162,8 @@ func parseEndpoint(text string, isTLS bool, portOffset int) *url.URL {
 		text = map[bool]string{false: "http://", true: "https://"}[isTLS] + text
 	}
 	u, err := url.Parse(text)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || strings.ContainsAny(text, "?#, ") {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" ||
+		strings.ContainsAny(text, "?#, ") {
 		return nil
 	}
 	port, _ := strconv.Atoi(u.Port())
@@ -183,8 +191,11 @@ func (c *Config) loadToken() (string, error) {
 
 func checkToken(token, source string) (string, error) {
 	token = strings.TrimSpace(token)
-	if token == "" || strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0 {
-		return "", badRequest("the token from %s is empty, or not one word of printable ASCII", source)
+	if token == "" ||
+		strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0 {
+		return "", badRequest(
+			"the token from %s is empty, or not one word of printable ASCII", source,
+		)
 	}
 	return token, nil
 }
@@ -209,7 +220,8 @@ func (c *Config) loadTLS() (*tls.Config, error) {
 	if c.CertFile != "" {
 		pair, err := c.loadPair()
 		if err != nil {
-			return nil, badRequest("cannot use %q with %q: %v", c.CertFile, c.KeyFile, err).wrapping(err)
+			return nil, badRequest("cannot use %q with %q: %v", c.CertFile, c.KeyFile, err).
+				wrapping(err)
 		}
 		// Go would silently leave out a certificate whose CA the node does not name.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

@@ -42,7 +42,8 @@ func (r *reloaded[T]) get() (T, error) {
 		}
 		if is, err := os.Stat(file); err == nil {
 			was := r.versions[file]
-			isDue = isDue || !os.SameFile(was, is) || was.Size() != is.Size() || !was.ModTime().Equal(is.ModTime())
+			isDue = isDue || !os.SameFile(was, is) || was.Size() != is.Size() ||
+				!was.ModTime().Equal(is.ModTime())
 			r.versions[file] = is
 		}
 	}
@@ -73,7 +74,8 @@ type credentials struct {
 func (c *credentials) start(config *Config) error {
 	c.config = config
 	c.token.files, c.token.load = []string{config.TokenFile}, config.loadToken
-	c.tls.files, c.tls.load = []string{config.CAFile, config.CertFile, config.KeyFile}, config.loadTLS
+	c.tls.files = []string{config.CAFile, config.CertFile, config.KeyFile}
+	c.tls.load = config.loadTLS
 	if _, err := c.tls.get(); err != nil {
 		return err
 	}
@@ -81,7 +83,8 @@ func (c *credentials) start(config *Config) error {
 	return err
 }
 
-// ask calls TokenFunc. If there is a token to fall back on, a silent provider must not stop a renewal.
+// ask calls TokenFunc. If there is a token to fall back on, a silent provider must not stop a
+// renewal.
 func (c *credentials) ask(ctx context.Context) (string, error) {
 	limit := c.config.Timeout
 	c.mu.Lock()
@@ -109,7 +112,10 @@ func (c *credentials) current(ctx context.Context) (string, *tls.Config, *Error)
 		token = c.lastToken
 		c.mu.Unlock()
 		if token == "" {
-			failure := refusal{Code: "UNAUTHENTICATED", Message: "TokenFunc failed: " + err.Error(), Outcome: "none"}
+			failure := refusal{
+				Code: "UNAUTHENTICATED", Message: "TokenFunc failed: " + err.Error(),
+				Outcome: "none",
+			}
 			return "", nil, failure.toError()
 		}
 	}

@@ -19,7 +19,9 @@ func (l *Leadership) Proclaim(ctx context.Context, value string) error {
 }
 
 // Elect waits until this caller leads the election. Observers then see the value.
-func (c *Client) Elect(ctx context.Context, name, value string, options ...Option) (*Leadership, error) {
+func (c *Client) Elect(
+	ctx context.Context, name, value string, options ...Option,
+) (*Leadership, error) {
 	t, err := termsOf([]string{name}, append([]Option{WithMetadata(value)}, options...))
 	if err != nil {
 		return nil, err
@@ -36,15 +38,21 @@ func (c *Client) Elect(ctx context.Context, name, value string, options ...Optio
 // Lead runs work whenever this caller leads the election, with a context that is cancelled if the
 // leadership is lost. After a loss, or an outage, it stands again once the work has returned. It
 // returns when ctx ends, or resigns and returns the error of work that ends while it leads.
-func (c *Client) Lead(ctx context.Context, name, value string, work func(context.Context, *Leadership) error, options ...Option) error {
+func (c *Client) Lead(
+	ctx context.Context, name, value string, work func(context.Context, *Leadership) error,
+	options ...Option,
+) error {
 	if work == nil {
 		return badRequest("the work is nil")
 	}
 	for {
 		leadership, err := c.Elect(ctx, name, value, options...)
-		isPassing := errors.Is(err, ErrLeaseLost) || (errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS))
+		isOutage := errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS)
+		isPassing := errors.Is(err, ErrLeaseLost) || isOutage
 		if err == nil {
-			err = leadership.run(ctx, func(ctx context.Context, _ *Lease) error { return work(ctx, leadership) })
+			err = leadership.run(ctx, func(ctx context.Context, _ *Lease) error {
+				return work(ctx, leadership)
+			})
 			isPassing = errors.Is(leadership.Err(), ErrLeaseLost) || leadership.wasTaken.Load()
 		}
 		if !isPassing {

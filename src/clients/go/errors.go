@@ -48,7 +48,8 @@ var kinds = map[string]error{
 	"LIMIT": ErrLimit, "COMPACTED": ErrCompacted,
 	"NOT_LEADER": ErrUnavailable, "NO_QUORUM": ErrUnavailable, "NO_SPACE": ErrUnavailable,
 	"OVERLOADED": ErrUnavailable, "UNKNOWN_OUTCOME": ErrUnavailable, "WRONG_SHARD": ErrUnavailable,
-	"DEADLINE_PASSED": ErrUnavailable, "SHUTTING_DOWN": ErrUnavailable, "SHARD_MOVING": ErrUnavailable,
+	"DEADLINE_PASSED": ErrUnavailable, "SHUTTING_DOWN": ErrUnavailable,
+	"SHARD_MOVING": ErrUnavailable,
 }
 
 // Error is a failure with one of Holdfast's error codes. Get it with errors.As.
@@ -108,7 +109,9 @@ func (r *refusal) needsTLS() bool {
 
 func (r *refusal) toError() *Error {
 	if r.needsTLS() {
-		return newError("NO_QUORUM", "%s; give CAFile, HOLDFAST_TLS_CA or an https endpoint", onlyTLS).wrapping(ErrTLS)
+		return newError(
+			"NO_QUORUM", "%s; give CAFile, HOLDFAST_TLS_CA or an https endpoint", onlyTLS,
+		).wrapping(ErrTLS)
 	} else if r.Field == "shard" {
 		r.Message = strings.ReplaceAll(r.Message, "?shard=", "WatchOptions.Shard")
 	}
@@ -134,4 +137,6 @@ func newError(code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Outcome: "none"}
 }
 
-func badRequest(format string, args ...any) *Error { return newError("BAD_REQUEST", format, args...) }
+func badRequest(format string, args ...any) *Error {
+	return newError("BAD_REQUEST", format, args...)
+}

@@ -10,7 +10,9 @@ import (
 )
 
 func TestOnlyAPassingLimitIsRetried(t *testing.T) {
-	for field, want := range map[string]bool{"rate": true, "connections": true, "waiters": false, "leases": false} {
+	for field, want := range map[string]bool{
+		"rate": true, "connections": true, "waiters": false, "leases": false,
+	} {
 		limit := refusal{Code: "LIMIT", Field: field, RetryAfterMs: new(int64)}
 		if limit.toError().isTemporary() != want {
 			t.Error(field)
@@ -21,7 +23,9 @@ func TestOnlyAPassingLimitIsRetried(t *testing.T) {
 func TestAnExpiryAfterTheWorkIsNoLoss(t *testing.T) {
 	node, client := start(t)
 	node.scripts.Store("/v1/leases", refuse("STALE_LEASE", "expired"))
-	wantError(t, client.WithLock(background, "a", func(context.Context, *Lease) error { return nil }), nil)
+	wantError(t, client.WithLock(background, "a", func(context.Context, *Lease) error {
+		return nil
+	}), nil)
 }
 
 func TestCloseLeavesNoDelayForUnusedOrFinishedLeases(t *testing.T) {
@@ -29,7 +33,10 @@ func TestCloseLeavesNoDelayForUnusedOrFinishedLeases(t *testing.T) {
 	ctx, cancel := context.WithCancel(background)
 	lease, _ := client.Acquire(ctx, "done", WithLockDelay(time.Hour))
 	lease.session.chores.workers = workersMax // No chore runs.
-	node.scripts.Store("/cron/acquire", func(r *http.Request) object { cancel(); return silence(r) })
+	node.scripts.Store("/cron/acquire", func(r *http.Request) object {
+		cancel()
+		return silence(r)
+	})
 	_, err := client.TryAcquire(ctx, "cron", WithMinHold(time.Hour))
 	wantError(t, err, context.Canceled)
 	wantError(t, lease.Release(ctx), context.Canceled)
@@ -88,7 +95,9 @@ func TestAWatchOfAPrefixInSeveralShardsIsMerged(t *testing.T) {
 		if r.URL.Query().Get("merge") != "true" {
 			return refuse("CROSS_SHARD", "")(r)
 		} else if isReleased.Load() {
-			return object{"error": object{"code": "BAD_REQUEST", "field": "merge", "outcome": "none"}}
+			return object{
+				"error": object{"code": "BAD_REQUEST", "field": "merge", "outcome": "none"},
+			}
 		}
 		return nil
 	})
@@ -96,7 +105,8 @@ func TestAWatchOfAPrefixInSeveralShardsIsMerged(t *testing.T) {
 		t.Fatal(err)
 	}
 	isReleased.Store(true)
-	if _, err := client.Watch(background, "jobs/", WatchOptions{Prefix: true}); refusalOf(err).Code != "CROSS_SHARD" {
+	_, err := client.Watch(background, "jobs/", WatchOptions{Prefix: true})
+	if refusalOf(err).Code != "CROSS_SHARD" {
 		t.Fatal(err)
 	}
 }
@@ -109,7 +119,9 @@ func TestAPausedAcquireNamesTheClosestEnclosingLock(t *testing.T) {
 		if len(sent) > 1 {
 			return nil
 		}
-		return object{"error": object{"code": "SHARD_MOVING", "reason": "paused", "outcome": "none"}}
+		return object{
+			"error": object{"code": "SHARD_MOVING", "reason": "paused", "outcome": "none"},
+		}
 	})
 	err := client.WithLock(background, "eu-outer", func(ctx context.Context, _ *Lease) error {
 		return client.WithLock(ctx, "other", func(ctx context.Context, _ *Lease) error {

@@ -22,21 +22,28 @@ func (w warnings) Warn(message string, _ ...any) { w <- message }
 
 func TestTheHookAndTheLoggerHearOfEachStep(t *testing.T) {
 	heard, logged := make(chan ActivityKind, 100), make(warnings, 100)
-	node, client := startWith(t, Config{Logger: logged, OnActivity: func(a Activity) { heard <- a.Kind }})
+	node, client := startWith(t, Config{Logger: logged, OnActivity: func(a Activity) {
+		heard <- a.Kind
+	}})
 	node.scripts.Store("/busy/", refuse("LOCK_BUSY", ""))
 	_, _ = client.TryAcquire(background, "busy")
-	wantError(t, client.WithLock(background, "a", func(context.Context, *Lease) error { return nil }), nil)
+	wantError(t, client.WithLock(background, "a", func(context.Context, *Lease) error {
+		return nil
+	}), nil)
 	lease, _ := client.Acquire(background, "b")
 	lease.session.renewInBackground()
 	node.scripts.Store("/renew", refuse("NO_QUORUM", ""))
 	lease.session.renewInBackground()
 	overdue(lease)
-	for _, want := range []ActivityKind{AcquireFailed, Acquired, Released, Acquired, Renewed, RenewalFailed, Lost} {
+	for _, want := range []ActivityKind{
+		AcquireFailed, Acquired, Released, Acquired, Renewed, RenewalFailed, Lost,
+	} {
 		if kind := <-heard; kind != want {
 			t.Fatal(kind, "in place of", want)
 		}
 	}
-	if lines := <-logged + "\n" + <-logged; lines != "holdfast: a renewal failed, and is repeated\nholdfast: a lease is lost" {
+	lines := <-logged + "\n" + <-logged
+	if lines != "holdfast: a renewal failed, and is repeated\nholdfast: a lease is lost" {
 		t.Fatal(lines)
 	}
 }
@@ -57,7 +64,9 @@ func TestACallbackHearsOfALossThatVerifyFinds(t *testing.T) {
 func TestALeaderStandsAgainAfterALossOnly(t *testing.T) {
 	_, client := start(t)
 	terms, failure := 0, errors.New("the work failed")
-	err := client.Lead(background, "a", "me", func(ctx context.Context, leadership *Leadership) error {
+	err := client.Lead(background, "a", "me", func(
+		ctx context.Context, leadership *Leadership,
+	) error {
 		terms++
 		if terms > 1 {
 			return failure
@@ -149,7 +158,10 @@ func TestOwnTLSSettingsAndATokenFunctionAreUsed(t *testing.T) {
 	node := httptest.NewTLSServer(fake)
 	defer node.Close()
 	t.Setenv("HOLDFAST_TLS_CA", "/absent")
-	config := Config{Endpoints: []string{node.Listener.Addr().String()}, TLS: &tls.Config{RootCAs: x509.NewCertPool()}, Timeout: time.Hour}
+	config := Config{
+		Endpoints: []string{node.Listener.Addr().String()},
+		TLS:       &tls.Config{RootCAs: x509.NewCertPool()}, Timeout: time.Hour,
+	}
 	config.TLS.RootCAs.AddCert(node.Certificate())
 	config.TokenFunc = func(context.Context) (string, error) { return "", errors.New("no vault") }
 	_, err := Connect(background, config)

@@ -53,9 +53,10 @@ type connections struct {
 	closed      context.Context
 	answers     atomic.Int64
 	pool        pool
-	blocking    pool                     // Requests that block have a pool of their own, so that they leave a connection for a renewal.
-	names       sync.Map                 // The key is an endpoint, and the value its *hostName.
-	clusters    atomic.Pointer[[]string] // These are the deployment's ids. It is nil without any.
+	// Requests that block have a pool of their own, so that they leave a connection for a renewal.
+	blocking pool
+	names    sync.Map                 // The key is an endpoint, and the value its *hostName.
+	clusters atomic.Pointer[[]string] // These are the deployment's ids. It is nil without any.
 
 	mu       sync.Mutex
 	attempts map[*request]func() // Each function interrupts its attempt.
@@ -65,7 +66,9 @@ func (c *connections) nameOf(endpoint string) *hostName {
 	name, ok := c.names.Load(endpoint)
 	if !ok {
 		canCheck := func() bool { return c.clusters.Load() != nil }
-		name, _ = c.names.LoadOrStore(endpoint, &hostName{resolve: net.DefaultResolver.LookupHost, canCheck: canCheck})
+		name, _ = c.names.LoadOrStore(endpoint, &hostName{
+			resolve: net.DefaultResolver.LookupHost, canCheck: canCheck,
+		})
 	}
 	return name.(*hostName)
 }
@@ -89,7 +92,9 @@ func (c *connections) isRefused(ctx context.Context) bool {
 }
 
 // send makes one attempt. If it opens a stream, the caller must call r.endStream.
-func (c *connections) send(ctx context.Context, endpoint string, r *request, timeout time.Duration) *Error {
+func (c *connections) send(
+	ctx context.Context, endpoint string, r *request, timeout time.Duration,
+) *Error {
 	ctx, cancel := context.WithCancel(ctx)
 	c.mu.Lock()
 	c.attempts[r] = cancel
@@ -114,7 +119,9 @@ func (c *connections) send(ctx context.Context, endpoint string, r *request, tim
 	return fault
 }
 
-func (c *connections) sendWith(ctx context.Context, token string, config *tls.Config, r *request) *Error {
+func (c *connections) sendWith(
+	ctx context.Context, token string, config *tls.Config, r *request,
+) *Error {
 	pool, answers := &c.pool, c.answers.Load()
 	if r.blocks {
 		pool = &c.blocking
@@ -129,7 +136,8 @@ func (c *connections) sendWith(ctx context.Context, token string, config *tls.Co
 	if err == nil || ctx.Err() == nil || (!r.blocks && now()-began >= attemptTime/20) {
 		name.note(address, err != nil)
 	}
-	pool.give(conn, err == nil && check.hasPassed.Load() && r.stream == nil && c.closed.Err() == nil)
+	isReusable := err == nil && check.hasPassed.Load() && r.stream == nil && c.closed.Err() == nil
+	pool.give(conn, isReusable)
 	if err == nil {
 		c.answers.Add(1)
 		return fault
@@ -207,7 +215,9 @@ func roundTrip(
 		return nil, err
 	}
 	// The response may be a proxy's page, or a copy of the answer to another request.
-	has := func(word string) bool { return word == "" || bytes.Contains(text, []byte(`"`+word+`"`)) }
+	has := func(word string) bool {
+		return word == "" || bytes.Contains(text, []byte(`"`+word+`"`))
+	}
 	var failed struct{ Error refusal }
 	switch {
 	case response.StatusCode == http.StatusAccepted && has("queued") && has(r.key):
@@ -218,20 +228,29 @@ func roundTrip(
 			return nil, nil
 		}
 		return nil, json.Unmarshal(text, r.answer)
-	case json.Unmarshal(text, &failed) == nil && failed.Error.Outcome != "" && (failed.Error.RequestID == "" || has(r.key)):
+	case json.Unmarshal(text, &failed) == nil && failed.Error.Outcome != "" &&
+		(failed.Error.RequestID == "" || has(r.key)):
 		return failed.Error.toError(), nil
 	}
-	return nil, fmt.Errorf("the response with status %d is not a node's answer", response.StatusCode)
+	return nil, fmt.Errorf(
+		"the response with status %d is not a node's answer", response.StatusCode,
+	)
 }
 
 func explain(err error) *Error {
 	switch {
 	case strings.Contains(err.Error(), "x509: "):
-		return newError("NO_QUORUM", "its TLS certificate is not trusted (%v); check the CA and the endpoint's host name", err).wrapping(ErrTLS)
+		const advice = "check the CA and the endpoint's host name"
+		failure := newError("NO_QUORUM", "its TLS certificate is not trusted (%v); %s", err, advice)
+		return failure.wrapping(ErrTLS)
 	case strings.Contains(err.Error(), "tls: "):
-		return newError("NO_QUORUM", "TLS failed (%v); check that this port serves https", err).wrapping(ErrTLS)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || strings.Contains(err.Error(), "malformed HTTP"):
-		return newError("NO_QUORUM", "the connection ended without an HTTP response; is this an HTTP port?")
+		return newError("NO_QUORUM", "TLS failed (%v); check that this port serves https", err).
+			wrapping(ErrTLS)
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		strings.Contains(err.Error(), "malformed HTTP"):
+		return newError(
+			"NO_QUORUM", "the connection ended without an HTTP response; is this an HTTP port?",
+		)
 	}
 	return newError("NO_QUORUM", "%v", err)
 }

@@ -14,7 +14,8 @@ const (
 	manyWaiters = 64 // With this many waiting acquires, the number of lanes stays at its minimum.
 )
 
-// priority says when a request gets its lane. The first three take turns, so that a burst of one starves no other.
+// priority says when a request gets its lane. The first three take turns, so that a burst of one
+// starves no other.
 type priority int
 
 const (
@@ -62,7 +63,9 @@ type queuedRequest struct {
 func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
 
 // enter waits for a lane. If it returns true, the caller must leave the lane.
-func (l *lanes) enter(ctx, closed context.Context, shard string, p priority, deadline instant) bool {
+func (l *lanes) enter(
+	ctx, closed context.Context, shard string, p priority, deadline instant,
+) bool {
 	own := &queuedRequest{opened: make(chan struct{})}
 	l.mu.Lock()
 	s := l.byShard[shard]
@@ -83,7 +86,8 @@ func (l *lanes) enter(ctx, closed context.Context, shard string, p priority, dea
 	return own.isOpen
 }
 
-// leave frees a lane. isServed means that new work was done at once, so more lanes would get more done.
+// leave frees a lane. isServed means that new work was done at once, so more lanes would get more
+// done.
 func (l *lanes) leave(shard string, isServed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

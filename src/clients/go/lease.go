@@ -72,7 +72,9 @@ func (l *Lease) Mode() Mode { return l.grant.Mode }
 func (l *Lease) Shard() string { return l.session.shard }
 
 // String leaves out the lease's id, with which a reader of a log could release the lock.
-func (l *Lease) String() string { return fmt.Sprintf("lease on %q with token %d", l.Name(), l.Token()) }
+func (l *Lease) String() string {
+	return fmt.Sprintf("lease on %q with token %d", l.Name(), l.Token())
+}
 
 // Err returns nil while the lease is held, and then ErrReleased or an error that matches
 // ErrLeaseLost. It reads the clock and sends nothing, so it is right even just after a pause.
@@ -134,7 +136,9 @@ func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	} else if err != nil {
 		return err
 	}
-	s.client.config.report(Activity{Kind: Released, Name: l.Name(), Lease: l, Duration: now() - l.since})
+	s.client.config.report(Activity{
+		Kind: Released, Name: l.Name(), Lease: l, Duration: now() - l.since,
+	})
 	err = s.release(ctx, l.grant.ID, l.terms, kind)
 	switch cause := refusalOf(err).Cause; {
 	case cause == "expired" || cause == "session_expired" || cause == "max_hold":
@@ -194,7 +198,8 @@ func (l *Lease) loseLocked(code, reason string) {
 	if l.err == nil {
 		l.endLocked(newError(code, "the %v is lost: %s", l, reason))
 		l.session.releaseLater(l.grant.ID, l.terms, unfinished)
-		config, loss := &l.session.client.config, Activity{Lost, l.Name(), l, now() - l.since, l.err}
+		config := &l.session.client.config
+		loss := Activity{Lost, l.Name(), l, now() - l.since, l.err}
 		go func() {
 			config.warn("a lease is lost", "lock", loss.Name, "token", l.Token(), "error", loss.Err)
 			config.report(loss)

@@ -3,8 +3,9 @@
 // Every new connection looks its name up. If that fails or is slow, it uses the last good answer.
 // A lookup outlives the attempt that started it, and later attempts join it.
 //
-// An address that DNS has not confirmed may be another cluster's by now. It is dialled only to check
-// the node, and the connection carries no call unless the node belongs to the client's deployment.
+// An address that DNS has not confirmed may be another cluster's by now. It is dialled only to
+// check the node, and the connection carries no call unless the node belongs to the client's
+// deployment.
 
 package holdfast
 
@@ -34,8 +35,9 @@ type hostName struct {
 	canCheck func() bool // Without a check, only addresses that DNS confirms are used.
 
 	mu        sync.Mutex
-	addresses []string      // This is the last good answer.
-	silent    []string      // These addresses have failed since they last answered, the latest last.
+	addresses []string // This is the last good answer.
+	// These addresses have failed since they last answered, the latest last.
+	silent    []string
 	fault     string        // This says why the answer may be out of date.
 	lookup    chan struct{} // It is closed when the running lookup ends, and nil without one.
 	slowAt    instant

@@ -15,7 +15,9 @@ import (
 
 type answer = func() ([]string, error)
 
-func giving(addresses ...string) answer { return func() ([]string, error) { return addresses, nil } }
+func giving(addresses ...string) answer {
+	return func() ([]string, error) { return addresses, nil }
+}
 
 func failing() ([]string, error) { return nil, errors.New("scripted") }
 
@@ -55,7 +57,9 @@ func connected(t *testing.T, found object, node *fakeNode, others ...string) *na
 func (c *namedClient) callAnew(timeout time.Duration, dns answer) error {
 	c.dns.Store(dns)
 	c.pool.dropIdle()
-	return c.call(context.Background(), &request{method: "POST", path: "/v1/locks/a/acquire", shard: mainShard, timeout: timeout})
+	return c.call(context.Background(), &request{
+		method: "POST", path: "/v1/locks/a/acquire", shard: mainShard, timeout: timeout,
+	})
 }
 
 func always(answer object) script { return func(*http.Request) object { return answer } }
@@ -81,7 +85,9 @@ func hanging(t *testing.T, lookups *atomic.Int32) answer {
 func TestTheLastGoodAnswerStandsInForALookupThatFailsOrHangs(t *testing.T) {
 	node, _ := start(t)
 	call, lookups := connected(t, mapOf("ours", true), node).callAnew, new(atomic.Int32)
-	for _, dns := range []answer{giving("127.0.0.1"), failing, hanging(t, lookups), hanging(t, lookups)} {
+	for _, dns := range []answer{
+		giving("127.0.0.1"), failing, hanging(t, lookups), hanging(t, lookups),
+	} {
 		wantError(t, call(0, dns), nil)
 	}
 	if lookups.Load() > 1 {
@@ -106,7 +112,9 @@ func TestAnErrorNamesDNS(t *testing.T) {
 
 func TestAnAddressThatHangsHidesNoOther(t *testing.T) {
 	node, _ := start(t)
-	hung, err := net.Listen("tcp", strings.Replace(node.Listener.Addr().String(), "127.0.0.1", "127.0.0.2", 1))
+	hung, err := net.Listen(
+		"tcp", strings.Replace(node.Listener.Addr().String(), "127.0.0.1", "127.0.0.2", 1),
+	)
 	wantError(t, err, nil)
 	defer hung.Close()
 	wantError(t, named(t, node).callAnew(2*time.Minute, giving("127.0.0.2", "127.0.0.1")), nil)
@@ -135,12 +143,20 @@ func TestAKeptAddressGetsARequestOnlyIfItIsShownToBeOurs(t *testing.T) {
 		isOurs bool
 		closes bool
 	}{
-		"our cluster":                 {first: ours, later: always(ours), isOurs: true},
-		"a shard that was added":      {first: ours, later: always(mapOf("added", true, "ours", "added")), isOurs: true},
-		"a shard that names no id":    {first: ours, later: always(mapOf("", true, "ours", "added")), isOurs: true},
-		"another cluster":             {first: ours, later: always(mapOf("theirs", true))},
-		"another, while DNS hangs":    {first: ours, later: always(mapOf("theirs", true)), dns: hanging(t, new(atomic.Int32))},
-		"a restored copy":             {first: ours, later: always(mapOf("copy", false, "ours", "copy"))},
+		"our cluster": {first: ours, later: always(ours), isOurs: true},
+		"a shard that was added": {
+			first: ours, later: always(mapOf("added", true, "ours", "added")), isOurs: true,
+		},
+		"a shard that names no id": {
+			first: ours, later: always(mapOf("", true, "ours", "added")), isOurs: true,
+		},
+		"another cluster": {first: ours, later: always(mapOf("theirs", true))},
+		"another, while DNS hangs": {
+			first: ours, later: always(mapOf("theirs", true)), dns: hanging(t, new(atomic.Int32)),
+		},
+		"a restored copy": {
+			first: ours, later: always(mapOf("copy", false, "ours", "copy")),
+		},
 		"a node that names no id":     {first: ours, later: always(withoutID)},
 		"a cluster that names no id":  {first: withoutID, later: always(withoutID)},
 		"a refused host name":         {first: ours, later: refuse("FORBIDDEN", "")},
@@ -163,8 +179,12 @@ func TestAKeptAddressGetsARequestOnlyIfItIsShownToBeOurs(t *testing.T) {
 			// With once, the first endpoint has the whole timeout.
 			r := &request{method: "POST", path: "/v1/locks/a/acquire", shard: mainShard, once: true}
 			wantError(t, client.call(context.Background(), r), nil)
-			if (node.saw("/acquire") > 0) != each.isOurs || (spare.saw("/acquire") > 0) == each.isOurs {
-				t.Errorf("the kept address got %d requests, and the next endpoint %d", node.saw("/acquire"), spare.saw("/acquire"))
+			if (node.saw("/acquire") > 0) != each.isOurs ||
+				(spare.saw("/acquire") > 0) == each.isOurs {
+				t.Errorf(
+					"the kept address got %d requests, and the next endpoint %d",
+					node.saw("/acquire"), spare.saw("/acquire"),
+				)
 			}
 		})
 	}
@@ -203,7 +223,9 @@ func TestWithoutAClusterIDAnAnswerThatCameLateIsUsed(t *testing.T) {
 			return condition()
 		}
 	}
-	waitFor(t, "a slow lookup", locked(func() bool { return name.lookup != nil && now() > name.slowAt }))
+	waitFor(t, "a slow lookup", locked(func() bool {
+		return name.lookup != nil && now() > name.slowAt
+	}))
 	close(gate)
 	waitFor(t, "its answer", locked(func() bool { return name.lookup == nil }))
 	wantError(t, client.callAnew(0, failing), nil)

@@ -113,7 +113,8 @@ func startWith(t *testing.T, config Config) (*fakeNode, *Client) {
 	node := &fakeNode{results: make(chan object)}
 	node.Server = httptest.NewUnstartedServer(node)
 	node.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-		node.connections.Add(map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}[state])
+		changes := map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}
+		node.connections.Add(changes[state])
 	}
 	node.Start()
 	t.Cleanup(node.Close)
@@ -135,7 +136,8 @@ func wantError(t *testing.T, err error, kinds ...error) {
 
 func waitFor(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(5 * time.Millisecond) {
+	deadline := time.Now().Add(2 * time.Minute)
+	for ; !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("gave up waiting for", what)
 		}

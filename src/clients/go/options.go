@@ -49,7 +49,8 @@ func WithTTL(d time.Duration) Option {
 	return func(t *terms) error { return setMs(&t.TTLMs, "the TTL", d, 100*time.Millisecond, day) }
 }
 
-// WithWait limits the time in the lock's queue. Without it, an acquire waits until its context ends.
+// WithWait limits the time in the lock's queue. Without it, an acquire waits until its context
+// ends.
 func WithWait(d time.Duration) Option {
 	return func(t *terms) error {
 		t.outlastsOutages = d >= forever
@@ -102,7 +103,9 @@ func WithShared() Option {
 func WithPermits(permits, capacity int) Option {
 	return func(t *terms) error {
 		if permits < 1 || permits > capacity || capacity > 1_000_000 {
-			return badRequest("%d of %d permits; give 1 <= permits <= capacity <= 1000000", permits, capacity)
+			return badRequest(
+				"%d of %d permits; give 1 <= permits <= capacity <= 1000000", permits, capacity,
+			)
 		}
 		t.Permits, t.Capacity = permits, capacity
 		return nil

@@ -1,4 +1,5 @@
-// The client's connections. It keeps them itself, because an http.Transport has no bound for all hosts together.
+// The client's connections. It keeps them itself, because an http.Transport has no bound for all
+// hosts together.
 
 package holdfast
 
@@ -55,8 +56,9 @@ func (p *pool) take(endpoint string, name *hostName, config *tls.Config) connect
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: p.timeout,
 		MaxConnsPerHost:     1,
-		IdleConnTimeout:     30 * time.Second, // A firewall may drop a connection that is idle for longer.
-		DisableCompression:  true,
+		// A firewall may drop a connection that is idle for longer.
+		IdleConnTimeout:    30 * time.Second,
+		DisableCompression: true,
 	}}
 }
 

@@ -31,7 +31,10 @@ func GuardPostgres(ctx context.Context, tx *sql.Tx, lease *Lease, names ...strin
 //	err := holdfast.GuardPgx(ctx, tx.Exec, lease)
 //
 // It fails with ErrBadRequest for a pool, and for a connection outside a transaction.
-func GuardPgx[CommandTag any](ctx context.Context, exec func(context.Context, string, ...any) (CommandTag, error), lease *Lease, names ...string) error {
+func GuardPgx[CommandTag any](
+	ctx context.Context, exec func(context.Context, string, ...any) (CommandTag, error),
+	lease *Lease, names ...string,
+) error {
 	if exec == nil || lease == nil {
 		return badRequest("give the Exec method of a transaction, and a lease")
 	}
@@ -44,7 +47,9 @@ func GuardPgx[CommandTag any](ctx context.Context, exec func(context.Context, st
 }
 
 // guardNames checks its arguments, runs the probes, and then checks the token for each name.
-func guardNames(lease *Lease, names, probes []string, exec func(query string, args ...any) error) error {
+func guardNames(
+	lease *Lease, names, probes []string, exec func(query string, args ...any) error,
+) error {
 	if lease.Mode() == Semaphore || lease.grant.Fencing != "required" {
 		return badRequest("the token of a semaphore or of a best-effort lease cannot be guarded")
 	}
@@ -60,7 +65,8 @@ func guardNames(lease *Lease, names, probes []string, exec func(query string, ar
 	for _, probe := range probes {
 		var failure interface{ SQLState() string }
 		if err := exec(probe); errors.As(err, &failure) && failure.SQLState() == "25P01" {
-			return badRequest("the guard needs a transaction, but none has begun; give tx.Exec").wrapping(err)
+			return badRequest("the guard needs a transaction, but none has begun; give tx.Exec").
+				wrapping(err)
 		} else if err != nil {
 			return fmt.Errorf("holdfast: the guard cannot use the transaction: %w", err)
 		}
@@ -70,9 +76,13 @@ func guardNames(lease *Lease, names, probes []string, exec func(query string, ar
 		err := exec("SELECT holdfast.guard($1, $2, $3)", name, lease.Token(), string(lease.Mode()))
 		// Drivers have no common way to report the SQLSTATE, but the guard's message has the code.
 		if err != nil && strings.Contains(err.Error(), "STALE_TOKEN: ") {
-			return newError("STALE_TOKEN", "the database has seen a newer token than that of the %v", lease).wrapping(err)
+			return newError(
+				"STALE_TOKEN", "the database has seen a newer token than that of the %v", lease,
+			).wrapping(err)
 		} else if err != nil {
-			return fmt.Errorf("holdfast: the guard, which holdfast guard migrate installs, failed: %w", err)
+			return fmt.Errorf(
+				"holdfast: the guard, which holdfast guard migrate installs, failed: %w", err,
+			)
 		}
 	}
 	return nil

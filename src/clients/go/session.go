@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	tickTime   = 250 * time.Millisecond // No timer is longer, as timers stand still in a suspend.
-	idleTime   = 30 * time.Second       // An unused session closes itself after this long, or after three TTLs.
+	tickTime = 250 * time.Millisecond // No timer is longer, as timers stand still in a suspend.
+	// An unused session closes itself after this long, or after three TTLs.
+	idleTime   = 30 * time.Second
 	unanswered = "no renewal was answered"
 )
 
@@ -40,26 +41,31 @@ type session struct {
 	orphans          map[string]bool
 	ttlMs, longestMs int64
 	pending          map[string]*pending // The key is the request id.
-	waitMax          time.Duration       // This is the longest wait that the cluster is not known to refuse.
-	limitsWaits      bool                // The cluster has refused a wait without a limit.
-	isAwaited        bool                // A background renewal has begun, and none has been answered or has failed since.
-	failures         int
-	fault            string
+	// This is the longest wait that the cluster is not known to refuse.
+	waitMax     time.Duration
+	limitsWaits bool // The cluster has refused a wait without a limit.
+	// A background renewal has begun, and none has been answered or has failed since.
+	isAwaited bool
+	failures  int
+	fault     string
 	waits
 
 	// renewedAt is when the newest renewal that succeeded, or else the opening, was sent.
 	renewedAt instant
-	// triedAt is when the newest background renewal began. It is unanswered while triedAt > renewedAt.
+	// triedAt is when the newest background renewal began.
+	// It is unanswered while triedAt > renewedAt.
 	triedAt instant
 	// retryAt is when an unanswered or failed renewal is repeated, if one is still due.
 	retryAt instant
 	// usedAt is when the session last had a lease, an acquire or a new caller.
 	usedAt instant
-	// wakeAt is when the supervising goroutine next looks at the session, unless it is woken earlier.
+	// wakeAt is when the supervising goroutine next looks at the session, unless it is woken
+	// earlier.
 	wakeAt instant
 }
 
-// waitLimit returns the longest wait of one request. A limit that the caller has chosen is not lowered.
+// waitLimit returns the longest wait of one request. A limit that the caller has chosen is not
+// lowered.
 func (s *session) waitLimit(isChosen bool) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,14 +75,16 @@ func (s *session) waitLimit(isChosen bool) time.Duration {
 	return s.waitMax
 }
 
-// takesUnlimited is false once the cluster has refused a wait without a limit, as older versions do.
+// takesUnlimited is false once the cluster has refused a wait without a limit, as older versions
+// do.
 func (s *session) takesUnlimited() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.limitsWaits
 }
 
-// lowerWaitLimit halves a wait that was refused, because the error does not have the cluster's limit.
+// lowerWaitLimit halves a wait that was refused, because the error does not have the cluster's
+// limit.
 func (s *session) lowerWaitLimit(refusedMs int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,7 +194,8 @@ func (s *session) tickLocked(t instant) instant {
 	for _, l := range s.leases {
 		if l.checkLocked() == nil {
 			own := fromMs(l.grant.TTLMs) / 3
-			interval, due, next = lesser(interval, own), lesser(due, l.renewedAt+own), lesser(next, l.deadline)
+			interval, due = lesser(interval, own), lesser(due, l.renewedAt+own)
+			next = lesser(next, l.deadline)
 		}
 	}
 	// A wait may be granted unseen. One that blocks relies on renewals to find a live node.
@@ -282,7 +291,9 @@ func (s *session) renew(ctx context.Context, body object, once bool) error {
 	return nil
 }
 
-func (s *session) renewLease(ctx context.Context, id string, body object) (renewal period, sentAt instant, err error) {
+func (s *session) renewLease(
+	ctx context.Context, id string, body object,
+) (renewal period, sentAt instant, err error) {
 	r := s.request("POST", "/v1/leases/"+id+"/renew", "fencing_token", body, &renewal)
 	err = s.client.call(ctx, r)
 	return renewal, r.sentAt, err

@@ -1,8 +1,8 @@
 // Chooses the session of an acquire, and opens it.
 //
-// A shard has one shared session. A dead process's waits live as long as their session, and each would
-// be granted in turn. So a wait that stands behind another claim of this client takes a session with
-// its own TTL, which ends together with the lease ahead of it.
+// A shard has one shared session. A dead process's waits live as long as their session, and each
+// would be granted in turn. So a wait that stands behind another claim of this client takes a
+// session with its own TTL, which ends together with the lease ahead of it.
 
 package holdfast
 
@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	furtherMax  = 4                // A shard has at most this many sessions beside the shared one.
-	refusedTime = 30 * time.Second // A further session is not asked for again this soon after a refusal.
+	furtherMax = 4 // A shard has at most this many sessions beside the shared one.
+	// A further session is not asked for again this soon after a refusal.
+	refusedTime = 30 * time.Second
 )
 
 type sessionKey struct {
@@ -36,7 +37,9 @@ type opening struct {
 
 func isRefusal(err error) bool { return errors.Is(err, ErrBadRequest) || errors.Is(err, ErrLimit) }
 
-func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, isBehind bool) (*session, error) {
+func (c *Client) chooseSession(
+	ctx context.Context, shard string, ttlMs int64, isBehind bool,
+) (*session, error) {
 	shared, err := c.sessionOf(ctx, sessionKey{shard: shard})
 	if err != nil {
 		return nil, err
@@ -72,8 +75,8 @@ func (s *session) takes(ttlMs int64, isBehind bool) bool {
 	return true
 }
 
-// furtherKey returns the session with that TTL if there may be one, or else the nearest longer one, or the
-// longest. A grant raises the TTL of a session that is too short for it.
+// furtherKey returns the session with that TTL if there may be one, or else the nearest longer one,
+// or the longest. A grant raises the TTL of a session that is too short for it.
 func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,8 +96,8 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 		}
 		count++
 		isThere = isThere || ownMs == ttlMs
-		isNearer := (ownMs >= ttlMs && ownMs < nearestMs) || (nearestMs < ttlMs && ownMs > nearestMs)
-		if isNearer && !isRefused {
+		isNearer := ownMs >= ttlMs && ownMs < nearestMs
+		if !isRefused && (isNearer || (nearestMs < ttlMs && ownMs > nearestMs)) {
 			nearest, nearestMs = key, ownMs
 		}
 	}
@@ -132,7 +135,8 @@ func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error
 			return nil, o.seen.failure(ctx, &request{}, c.config.hasToken())
 		case o.err == nil && o.session.use():
 			return o.session, nil
-		case o.err != nil && (isOwn || now() >= deadline || !errors.Is(o.err, ErrUnavailable) || errors.Is(o.err, ErrTLS)):
+		case o.err != nil && (isOwn || now() >= deadline ||
+			!errors.Is(o.err, ErrUnavailable) || errors.Is(o.err, ErrTLS)):
 			return nil, o.err
 		}
 		spent = o
@@ -163,8 +167,9 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 		Secret string
 	}
 	s := &session{
-		client: c, shard: key.shard, wake: make(chan struct{}, 1), fault: unanswered, waitMax: waitMax,
-		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]*pending{}, renewedAt: now(),
+		client: c, shard: key.shard, wake: make(chan struct{}, 1),
+		fault: unanswered, waitMax: waitMax, renewedAt: now(),
+		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]*pending{},
 	}
 	host, _ := os.Hostname()
 	r := s.request("POST", "/v1/sessions", "secret", nil, &opened)
@@ -183,7 +188,8 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 	if err := c.call(c.closed, r); err != nil {
 		return nil, err
 	}
-	s.id, s.secret, s.ttlMs, s.firstTTLMs, s.usedAt = opened.ID, opened.Secret, opened.TTLMs, opened.TTLMs, now()
+	s.id, s.secret, s.usedAt = opened.ID, opened.Secret, now()
+	s.ttlMs, s.firstTTLMs = opened.TTLMs, opened.TTLMs
 	s.askedTTLMs.Store(opened.TTLMs)
 	s.ctx, s.cancel = context.WithCancel(c.closed)
 	return s, nil

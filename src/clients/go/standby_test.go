@@ -10,8 +10,12 @@ import (
 func TestAnUnlimitedWaitIsOneRequest(t *testing.T) {
 	node, client := start(t)
 	var asked atomic.Value
-	node.scripts.Store("/acquire", func(r *http.Request) object { asked.Store(bodyOf(r)["wait_ms"]); return nil })
-	if _, err := client.Acquire(background, "a"); err != nil || asked.Load() != float64(unlimitedWaitMs) {
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		asked.Store(bodyOf(r)["wait_ms"])
+		return nil
+	})
+	_, err := client.Acquire(background, "a")
+	if err != nil || asked.Load() != float64(unlimitedWaitMs) {
 		t.Fatal(err, asked.Load())
 	}
 }
@@ -32,7 +36,8 @@ func TestOnlyForeverStartsInAnOutage(t *testing.T) {
 func TestAWaitThatWasQueuedOutlastsAnOutage(t *testing.T) {
 	w, down := standby{until: now() + time.Hour}, newError("NO_QUORUM", "")
 	w.goesOn(background, newError("SESSION_EXPIRED", ""), true)
-	if !w.goesOn(background, down, false) || w.goesOn(background, newError("FORBIDDEN", ""), false) {
+	if !w.goesOn(background, down, false) ||
+		w.goesOn(background, newError("FORBIDDEN", ""), false) {
 		t.Fatal("only an outage lets it go on")
 	}
 	w.until = now()

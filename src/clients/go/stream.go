@@ -46,7 +46,9 @@ func (s *stream) next(silence time.Duration, data any) (kind string, err error) 
 		case kind != "error":
 			return kind, nil
 		case failed.Error.Code == "UNAUTHENTICATED":
-			return "", newError("NO_QUORUM", "the stream's credentials have ended; there may be newer ones")
+			return "", newError(
+				"NO_QUORUM", "the stream's credentials have ended; there may be newer ones",
+			)
 		default:
 			return "", failed.Error.toError()
 		}

@@ -21,7 +21,8 @@ const (
 	resendWaitTime = 5 * time.Second
 )
 
-// errStillWaiting means that a request that blocks has had its time on one connection. Send it again.
+// errStillWaiting means that a request that blocks has had its time on one connection. Send it
+// again.
 var errStillWaiting = errors.New("holdfast: still waiting")
 
 type transport struct {
@@ -122,7 +123,8 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		}
 		hasUntried := t.nameOf(endpoint).hasUntried()
 		if !hasUntried && now()-began >= patience && patience < lesser(attemptTime, r.timeout/3) {
-			patience = lesser(attemptTime, 2*patience) // The context has cut it short, and the cluster may only be slow.
+			// The context has cut it short, and the cluster may only be slow.
+			patience = lesser(attemptTime, 2*patience)
 		}
 		seen[endpoint] = fault
 		if r.onFault != nil {
@@ -199,13 +201,15 @@ func (t *transport) redirect(r *request, answer refusal, from string) (*route, e
 		r.query.Set("checked_epoch", fmt.Sprint(answer.CheckedEpoch))
 	}
 	// The given endpoints stay, because they can redirect again if these addresses change.
-	endpoints, err := t.config.urls(append(answer.Addresses, t.config.Endpoints...), strings.HasPrefix(from, "https:"), 0)
+	addresses := append(answer.Addresses, t.config.Endpoints...)
+	endpoints, err := t.config.urls(addresses, strings.HasPrefix(from, "https:"), 0)
 	if err != nil {
 		return nil, err
 	}
 	shard := fmt.Sprint(answer.Shard)
 	route := t.route(shard)
-	if fmt.Sprint(route.endpoints) != fmt.Sprint(endpoints) || route.first() >= len(answer.Addresses) {
+	if fmt.Sprint(route.endpoints) != fmt.Sprint(endpoints) ||
+		route.first() >= len(answer.Addresses) {
 		route = newRoute(endpoints)
 		t.routes.Store(shard, route)
 	}
@@ -257,7 +261,11 @@ func (f faults) failure(ctx context.Context, r *request, hasToken bool) error {
 		reasons = []string{"; it timed out behind this client's other requests"}
 	}
 	if e.Is(ErrUnauthenticated) {
-		reasons = append(reasons, map[bool]string{true: "; the token was refused", false: "; no token is configured"}[hasToken])
+		reason := "; no token is configured"
+		if hasToken {
+			reason = "; the token was refused"
+		}
+		reasons = append(reasons, reason)
 	}
 	e.Message, e.Outcome = "no node served the request"+strings.Join(reasons, ""), "none"
 	if ctx.Err() != nil {

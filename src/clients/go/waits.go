@@ -1,7 +1,7 @@
 // Takes the acquires of a session to their results. All its waits share one stream.
 //
-// A node answers "queued" at once, and the stream later has the result. A stream has only the results
-// from its first message on, so an acquire that was sent before that is sent again.
+// A node answers "queued" at once, and the stream later has the result. A stream has only the
+// results from its first message on, so an acquire that was sent before that is sent again.
 
 package holdfast
 
@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	overdueTime      = time.Second      // A wait whose end is this late is sent again, to find out what became of it.
-	releasedNodeTime = 30 * time.Second // After meeting a node that has no such streams, waits block for this long.
+	// A wait whose end is this late is sent again, to find out what became of it.
+	overdueTime = time.Second
+	// After meeting a node that has no such streams, waits block for this long.
+	releasedNodeTime = 30 * time.Second
 )
 
 // The stream is dead after this silence, since a node reports progress every two seconds.
@@ -43,8 +45,9 @@ type waitResult struct {
 
 // waits is the part of a session that follows its stream. The session's mutex protects it.
 type waits struct {
-	isFollowing  bool
-	resendBefore instant // The stream may lack the result of an acquire that was last sent before this.
+	isFollowing bool
+	// The stream may lack the result of an acquire that was last sent before this.
+	resendBefore instant
 	blocksUntil  instant
 }
 
@@ -82,7 +85,8 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 func (p *pending) attachBody(ctx context.Context, r *request) *terms {
 	body := p.terms
 	r.body = &body
-	// The time without a lane counts toward the wait. After this, every attempt must have the same wait.
+	// The time without a lane counts toward the wait. After this, every attempt must have the same
+	// wait.
 	r.onFirstSend = func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
 	r.onFault = func(_ string, fault *Error) {
 		if fault.refusal.Reason == "paused" {
@@ -117,7 +121,8 @@ func (s *session) sendAcquire(ctx context.Context, r *request, p *pending, body 
 
 // waitTimeout is the error of a wait that the client has ended by its own clock.
 func waitTimeout() *Error {
-	return (&refusal{Code: "WAIT_TIMEOUT", Message: "the wait timed out", Outcome: "none"}).toError()
+	timeout := refusal{Code: "WAIT_TIMEOUT", Message: "the wait timed out", Outcome: "none"}
+	return timeout.toError()
 }
 
 func (p *pending) accept(result *waitResult, g *grant) error {
@@ -150,7 +155,8 @@ func (s *session) wait(ctx context.Context, r *request, p *pending) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !hasResult && s.ctx.Err() != nil:
-			return (&refusal{Code: "SESSION_EXPIRED", Message: "the session of the wait has ended"}).toError()
+			ended := refusal{Code: "SESSION_EXPIRED", Message: "the session of the wait has ended"}
+			return ended.toError()
 		case hasResult || isUnsure || now() >= until:
 			return nil
 		}

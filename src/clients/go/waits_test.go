@@ -17,7 +17,9 @@ func queued(r *http.Request) object {
 }
 
 // acquireAsync starts an acquire. The function returns its result.
-func acquireAsync(ctx context.Context, client *Client, name string, options ...Option) func() (*Lease, error) {
+func acquireAsync(
+	ctx context.Context, client *Client, name string, options ...Option,
+) func() (*Lease, error) {
 	var lease *Lease
 	done := make(chan error, 1)
 	go func() {
@@ -31,10 +33,17 @@ func acquireAsync(ctx context.Context, client *Client, name string, options ...O
 func TestAGrantComesOnTheStream(t *testing.T) {
 	node, client := start(t)
 	keys := make(chan any, 100)
-	node.scripts.Store("/acquire", func(r *http.Request) object { keys <- bodyOf(r)["request_id"]; return queued(r) })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		keys <- bodyOf(r)["request_id"]
+		return queued(r)
+	})
 	result := acquireAsync(background, client, "a", WithShared())
-	node.results <- object{"request_id": <-keys, "lease_id": "a", "fencing_token": 7, "ttl_ms": 3.6e6, "expires_at": 3.6e6}
-	if lease, err := result(); err != nil || lease.Token() != 7 || lease.Mode() != Shared || lease.Name() != "a" {
+	node.results <- object{
+		"request_id": <-keys, "lease_id": "a", "fencing_token": 7, "ttl_ms": 3.6e6,
+		"expires_at": 3.6e6,
+	}
+	lease, err := result()
+	if err != nil || lease.Token() != 7 || lease.Mode() != Shared || lease.Name() != "a" {
 		t.Fatal(lease, err)
 	}
 }
@@ -42,7 +51,10 @@ func TestAGrantComesOnTheStream(t *testing.T) {
 func TestAGrantThatNoStreamHasIsFoundByAResend(t *testing.T) {
 	node, client := start(t)
 	var attempts atomic.Int32
-	node.scripts.Store("/acquire", func(r *http.Request) object { defer attempts.Add(1); return queued(r) })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		defer attempts.Add(1)
+		return queued(r)
+	})
 	result := acquireAsync(background, client, "a")
 	waitFor(t, "the resend for the first stream", func() bool { return attempts.Load() >= 2 })
 	node.scripts.Delete("/acquire")
@@ -65,7 +77,9 @@ func TestAReleasedNodeIsAskedWithoutTheEarlyAnswer(t *testing.T) {
 			} else if refuses == "the stream" {
 				return queued(r)
 			}
-			return object{"error": object{"code": "BAD_REQUEST", "field": "answer_queued", "outcome": "none"}}
+			return object{
+				"error": object{"code": "BAD_REQUEST", "field": "answer_queued", "outcome": "none"},
+			}
 		})
 		_, err := client.Acquire(background, "a")
 		wantError(t, err, nil)
@@ -77,9 +91,13 @@ func TestTheClusterEndsAWaitBeforeItsContextDoes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(background, 30*time.Minute)
 	defer cancel()
 	var waitMs atomic.Int64
-	node.scripts.Store("/acquire", func(r *http.Request) object { waitMs.Store(int64(bodyOf(r)["wait_ms"].(float64))); return nil })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		waitMs.Store(int64(bodyOf(r)["wait_ms"].(float64)))
+		return nil
+	})
 	_, err := client.Acquire(ctx, "a")
-	if wait := fromMs(waitMs.Load()); err != nil || wait >= 30*time.Minute || wait < 20*time.Minute {
+	wait := fromMs(waitMs.Load())
+	if err != nil || wait >= 30*time.Minute || wait < 20*time.Minute {
 		t.Fatal(wait, err)
 	}
 	node.scripts.Store("/acquire", refuse("WAIT_TIMEOUT", ""))
@@ -107,7 +125,10 @@ func TestTheCauseOfAContextIsNoAnswer(t *testing.T) {
 	node, client := start(t)
 	ctx, cancel := withCancelCause(background)
 	sibling := (&refusal{Code: "WAIT_TIMEOUT", Outcome: "none"}).toError()
-	node.scripts.Store("/acquire", func(r *http.Request) object { cancel(sibling); return silence(r) })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		cancel(sibling)
+		return silence(r)
+	})
 	_, err := client.Acquire(ctx, "a", WithWait(time.Minute))
 	wantError(t, err, context.Canceled)
 	if errors.Is(err, ErrLockBusy) {
@@ -133,10 +154,14 @@ func TestAWaitTakesTheDefaultTTLOfTheLeaseAheadOfIt(t *testing.T) {
 	node, client := start(t)
 	node.scripts.Store("/acquire", func(r *http.Request) object {
 		key := bodyOf(r)["request_id"]
-		return object{"request_id": key, "lease_id": key, "held": true, "names": []string{"a"}, "ttl_ms": 9e5, "expires_at": 9e5}
+		return object{
+			"request_id": key, "lease_id": key, "held": true, "names": []string{"a"}, "ttl_ms": 9e5,
+			"expires_at": 9e5,
+		}
 	})
 	_, _ = client.Acquire(background, "a")
-	if lease, err := client.Acquire(background, "a"); err != nil || lease.session.firstTTLMs != 9e5 {
+	lease, err := client.Acquire(background, "a")
+	if err != nil || lease.session.firstTTLMs != 9e5 {
 		t.Fatal(err)
 	}
 }
@@ -207,7 +232,8 @@ func TestARefusedFurtherSessionLeavesTheSharedOne(t *testing.T) {
 	first, _ := client.Acquire(background, "a")
 	node.scripts.Store("POST /v1/sessions?", refuse("LIMIT", ""))
 	for count := 0; count < 2; count++ {
-		if lease, err := client.Acquire(background, "a", WithTTL(time.Minute)); err != nil || lease.session != first.session {
+		lease, err := client.Acquire(background, "a", WithTTL(time.Minute))
+		if err != nil || lease.session != first.session {
 			t.Fatal(err)
 		}
 	}
@@ -262,7 +288,8 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 	for count := 0; count < lanesLeast; count++ {
 		l.enter(background, background, "main", ordinary, 0)
 	}
-	if l.enter(background, background, "main", urgent, 0) || !l.enter(background, background, "other", ordinary, 0) {
+	if l.enter(background, background, "main", urgent, 0) ||
+		!l.enter(background, background, "other", ordinary, 0) {
 		t.Fatal("the wrong shard got a lane")
 	}
 	l.leave("other", false)
@@ -276,7 +303,9 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 		t.Fatal("the urgent request did not go first")
 	}
 	for count := 0; count < 100; count++ {
-		l.byShard["main"].queues[behind] = append(l.byShard["main"].queues[behind], &queuedRequest{opened: make(chan struct{})})
+		l.byShard["main"].queues[behind] = append(
+			l.byShard["main"].queues[behind], &queuedRequest{opened: make(chan struct{})},
+		)
 	}
 	for count := 0; count < 3; count++ {
 		l.leave("main", false)
@@ -307,12 +336,18 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 	one, _ := start(t)
 	two, _ := start(t)
 	config := Config{Endpoints: []string{one.URL, two.URL}, Timeout: time.Hour}
-	one.scripts.Store("/v1/shards", func(*http.Request) object { return object{"shards": nil, "cluster_id": "one"} })
-	two.scripts.Store("/v1/shards", func(*http.Request) object { return object{"shards": nil, "cluster_id": "two"} })
+	one.scripts.Store("/v1/shards", func(*http.Request) object {
+		return object{"shards": nil, "cluster_id": "one"}
+	})
+	two.scripts.Store("/v1/shards", func(*http.Request) object {
+		return object{"shards": nil, "cluster_id": "two"}
+	})
 	_, err := Connect(background, config)
 	wantError(t, err, ErrBadRequest)
 	two.scripts.Store("/v1/shards", func(*http.Request) object {
-		return object{"shards": []object{{"name": "main", "cluster_id": "one"}}, "cluster_id": "two"}
+		return object{
+			"shards": []object{{"name": "main", "cluster_id": "one"}}, "cluster_id": "two",
+		}
 	})
 	client, err := Connect(background, config)
 	wantError(t, err, nil)

@@ -16,7 +16,8 @@ const silenceTime = 15 * time.Second
 
 // Event is a change of a lock, a part of a snapshot, or a change of an election's leader.
 type Event struct {
-	Type     string // Type is "granted", "ended", "snapshot" and so on. Observe gives "leader" or "no_leader".
+	// Type is "granted", "ended", "snapshot" and so on. Observe gives "leader" or "no_leader".
+	Type     string
 	Revision int64
 	Name     string
 	Token    int64       `json:"fencing_token"`
@@ -34,10 +35,12 @@ type Leader struct {
 
 // WatchOptions says what to watch. The zero value follows one lock from now on.
 type WatchOptions struct {
-	Prefix   bool   // Prefix follows all locks whose names begin with the name.
-	Shard    string // Shard selects one shard's part of a prefix. By default, all shards are covered.
-	Revision int64  // Revision is the first revision to deliver.
-	Snapshot bool   // Snapshot begins with the current state, and bridges any later gap with another.
+	Prefix bool // Prefix follows all locks whose names begin with the name.
+	// Shard selects one shard's part of a prefix. By default, all shards are covered.
+	Shard    string
+	Revision int64 // Revision is the first revision to deliver.
+	// Snapshot begins with the current state, and bridges any later gap with another.
+	Snapshot bool
 }
 
 // Watcher returns each change once and in order. It ends with its context, or with Close.
@@ -76,7 +79,9 @@ func (c *Client) Observe(ctx context.Context, name string) (*Watcher, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	return c.start(ctx, &Watcher{path: "/v1/elections/" + segment(name) + "/observe", options: WatchOptions{Snapshot: true}})
+	return c.start(ctx, &Watcher{
+		path: "/v1/elections/" + segment(name) + "/observe", options: WatchOptions{Snapshot: true},
+	})
 }
 
 // start reads the first message, which fixes the starting point.
@@ -174,7 +179,9 @@ func (w *Watcher) connect() (err error) {
 		query.Set("merge", "true")
 	}
 	// Streams have their own route, so that a broken one does not move other requests.
-	w.open, err = w.client.openStream(w.ctx, &request{method: "GET", path: w.path, query: query, shard: eventStream})
+	w.open, err = w.client.openStream(w.ctx, &request{
+		method: "GET", path: w.path, query: query, shard: eventStream,
+	})
 	return err
 }
 

@@ -42,7 +42,10 @@ func merge(first, second object) object {
 // checkRange refuses a duration that a cluster would refuse by default.
 func checkRange(field string, value, least, most int64) refusal {
 	if value < least || value > most {
-		r := refuse("BAD_REQUEST", "%s is %d; it must be from %d to %d (milliseconds)", field, value, least, most)
+		r := refuse(
+			"BAD_REQUEST", "%s is %d; it must be from %d to %d (milliseconds)",
+			field, value, least, most,
+		)
 		return r.with("field", field).with("reason", "out_of_range")
 	}
 	return nil
@@ -214,18 +217,24 @@ func (m *machine) acquire(name string, asked body, s *session) (*claim, refusal)
 	}
 	busy := ""
 	for _, name := range c.names {
-		if others := m.on(name, waiting|held|delayed); len(others) > 0 && others[0].Capacity != c.Capacity {
-			return nil, refuse("MODE_MISMATCH", "The lock is in use with another capacity.").with("name", name)
+		others := m.on(name, waiting|held|delayed)
+		if len(others) > 0 && others[0].Capacity != c.Capacity {
+			return nil, refuse("MODE_MISMATCH", "The lock is in use with another capacity.").
+				with("name", name)
 		} else if busy == "" && (len(m.on(name, waiting)) > 0 || !m.fits(c, name)) {
 			busy = name
 		}
 	}
 	if busy != "" && c.WaitMs == 0 {
-		return nil, refuse("LOCK_BUSY", "The lock is taken.").with("name", busy).with("holder", m.row(m.leader(busy)))
+		return nil, refuse("LOCK_BUSY", "The lock is taken.").with("name", busy).
+			with("holder", m.row(m.leader(busy)))
 	}
 	for _, other := range m.claims {
 		if busy != "" && c.Owner != "" && other.Owner == c.Owner && other.state != delayed {
-			r := refuse("BAD_REQUEST", "the fake node detects no deadlocks, so an owner with a lock cannot wait")
+			r := refuse(
+				"BAD_REQUEST",
+				"the fake node detects no deadlocks, so an owner with a lock cannot wait",
+			)
 			return nil, r.with("field", "owner")
 		}
 	}
@@ -297,7 +306,10 @@ func (m *machine) force(name string) []*claim {
 
 func (m *machine) emit(kind string, c *claim, cause string) {
 	for _, name := range c.names {
-		e := event{Type: kind, Revision: int64(len(m.events) + 1), Name: name, Token: c.token, Cause: cause}
+		e := event{
+			Type: kind, Revision: int64(len(m.events) + 1), Name: name, Token: c.token,
+			Cause: cause,
+		}
 		if kind == "ended" && m.leader(name) != nil {
 			e.Type = "share_ended"
 		}
@@ -328,7 +340,8 @@ func (m *machine) lock(name string) object {
 	}
 	lock := object{
 		"name": name, "mode": nil, "holder": m.row(m.leader(name)), "holders": rows,
-		"holder_count": len(holders), "permits_taken": permitsOf(taken), "waiters": len(m.on(name, waiting)),
+		"holder_count": len(holders), "permits_taken": permitsOf(taken),
+		"waiters":       len(m.on(name, waiting)),
 		"last_revision": 0, "revision": len(m.events), "cluster_time": m.now,
 	}
 	for _, c := range taken {

@@ -33,7 +33,9 @@ type Node struct {
 // New starts a node. The node and its clients are closed when the test ends.
 func New(t testing.TB) *Node {
 	t.Helper()
-	n := &Node{t: t, server: newServer(), leases: map[int64]*holdfast.Lease{}, revoked: map[int64]bool{}}
+	n := &Node{
+		t: t, server: newServer(), leases: map[int64]*holdfast.Lease{}, revoked: map[int64]bool{},
+	}
 	listener := httptest.NewServer(n.server)
 	t.Cleanup(func() {
 		n.server.close()

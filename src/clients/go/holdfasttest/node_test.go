@@ -79,7 +79,8 @@ func failureOf(call func()) (err error) {
 func TestARevokedLeaseIsLostAtOnceAndTheNextWaiterIsGranted(t *testing.T) {
 	node := New(t)
 	client := node.Client()
-	lease := must(client.AcquireAll(ctx, []string{"a", "b"}, hour, holdfast.WithMinHold(time.Hour), holdfast.WithLockDelay(time.Hour)))
+	minHold, lockDelay := holdfast.WithMinHold(time.Hour), holdfast.WithLockDelay(time.Hour)
+	lease := must(client.AcquireAll(ctx, []string{"a", "b"}, hour, minHold, lockDelay))
 	other, waiter := must(client.Acquire(ctx, "c", hour)), node.queue("a")
 	working, cancel := lease.Context(ctx)
 	defer cancel()
@@ -119,7 +120,9 @@ func TestARevokeEndsADelayAndRefusesAFreeLock(t *testing.T) {
 }
 
 func TestTheEnvironmentIsIgnored(t *testing.T) {
-	for _, name := range []string{"TLS_CA", "TLS_CERT", "AUTH_TOKEN", "ENDPOINTS", "HTTP_ENDPOINTS"} {
+	for _, name := range []string{
+		"TLS_CA", "TLS_CERT", "AUTH_TOKEN", "ENDPOINTS", "HTTP_ENDPOINTS",
+	} {
 		t.Setenv("HOLDFAST_"+name, "not valid")
 	}
 	same(t, must(New(t).Client().Acquire(ctx, "a")).Err(), nil)
@@ -158,7 +161,8 @@ func TestLeasesAndDelaysEndInTime(t *testing.T) {
 		seen = append(seen, event.Name+" "+event.Type+" "+event.Cause)
 	}
 	same(t, seen[3:], []string{
-		"delayed ended expired", "delayed delay_ended expired", "limited ended max_hold", "session ended session_expired",
+		"delayed ended expired", "delayed delay_ended expired", "limited ended max_hold",
+		"session ended session_expired",
 	})
 }
 
@@ -177,9 +181,11 @@ func TestASnapshotAndAnObserverBeginWithThePresent(t *testing.T) {
 	client := node.Client()
 	same(t, must(client.Elect(ctx, "a/b", "old")).Proclaim(ctx, "new"), nil)
 	node.Hold("b")
-	locks := must(must(client.Watch(ctx, "a/", holdfast.WatchOptions{Prefix: true, Snapshot: true})).Next()).Locks
+	watcher := must(client.Watch(ctx, "a/", holdfast.WatchOptions{Prefix: true, Snapshot: true}))
+	locks := must(watcher.Next()).Locks
 	same(t, []any{len(locks), locks[0].Holder.Metadata}, []any{1, "new"})
-	leaders, waiter := must(client.Observe(ctx, "a/b")), node.queue("a/b", holdfast.WithMetadata("next"))
+	leaders := must(client.Observe(ctx, "a/b"))
+	waiter := node.queue("a/b", holdfast.WithMetadata("next"))
 	node.Revoke("a/b")
 	same(t, (<-waiter).Release(ctx), nil)
 	same(t, must(leaders.Next()).Leader.Value, "new")
@@ -209,7 +215,10 @@ func TestNewerRequestsAreRefusedAsByAnEarlierRelease(t *testing.T) {
 		same(t, json.NewDecoder(response.Body).Decode(&answer), nil)
 		return []any{response.Code, answer.Error.Field}
 	}
-	same(t, send("POST", "/v1/locks/a/acquire", `{"answer_queued":true}`), []any{400, "answer_queued"})
+	same(
+		t, send("POST", "/v1/locks/a/acquire", `{"answer_queued":true}`),
+		[]any{400, "answer_queued"},
+	)
 	same(t, send("GET", "/v1/sessions/a/watch", ""), []any{404, ""})
 	same(t, send("POST", "/v1/requests/cancel", "{}"), []any{405, ""})
 	same(t, send("POST", "/v1/locks/a/acquire", "{"), []any{400, ""})

@@ -52,7 +52,9 @@ type server struct {
 
 // A route returns an object, a refusal or a stream. It runs with the mutex held.
 var routes = map[string]func(*server, request) any{
-	"GET /v1/shards":              func(*server, request) any { return object{"shards": []any{}, "lock": object{"shard": "main"}} },
+	"GET /v1/shards": func(*server, request) any {
+		return object{"shards": []any{}, "lock": object{"shard": "main"}}
+	},
 	"POST /v1/sessions":           (*server).open,
 	"POST /v1/sessions/*/renew":   (*server).renewSession,
 	"GET /v1/sessions/*/leases":   (*server).listLeases,
@@ -169,9 +171,12 @@ func (s *server) serve(sent *http.Request) (answer any) {
 	if err := decoder.Decode(&r.body); err != nil && err != io.EOF {
 		if _, field, isUnknown := strings.Cut(err.Error(), "unknown field "); isUnknown {
 			field = strings.Trim(field, `"`)
-			return refuse("BAD_REQUEST", "the fake node does not implement %s", field).with("field", field)
+			return refuse("BAD_REQUEST", "the fake node does not implement %s", field).
+				with("field", field)
 		}
-		return refuse("BAD_REQUEST", "the fake node takes only requests as the clients send them: %v", err)
+		return refuse(
+			"BAD_REQUEST", "the fake node takes only requests as the clients send them: %v", err,
+		)
 	}
 	_, _ = io.Copy(io.Discard, sent.Body) // Only then does the context end when the client leaves.
 	s.settled(func() { answer = route(s, r) })
@@ -227,7 +232,8 @@ func (s *server) open(r request) any {
 			return refused
 		}
 		ids := object{"session_id": id, "secret": newID(), "request_id": r.RequestID}
-		s.sessions[id], s.opened[r.RequestID] = opened, merge(ids, s.period(opened.deadline, opened.ttlMs))
+		s.sessions[id] = opened
+		s.opened[r.RequestID] = merge(ids, s.period(opened.deadline, opened.ttlMs))
 	}
 	return s.opened[r.RequestID]
 }
@@ -293,14 +299,19 @@ func (s *server) acquireOnce(r request) any {
 		}
 	}
 	if c.grant == nil {
-		return refuse(c.cause, "The wait for %q has ended.", r.target).with("request_id", r.RequestID)
+		return refuse(c.cause, "The wait for %q has ended.", r.target).
+			with("request_id", r.RequestID)
 	}
-	return merge(c.grant, object{"request_id": r.RequestID, "replay": isReplay, "held": c.state == held})
+	return merge(c.grant, object{
+		"request_id": r.RequestID, "replay": isReplay, "held": c.state == held,
+	})
 }
 
 func (s *server) cancel(r request) any {
 	if s.results[r.target] == nil {
-		s.results[r.target] = &result{refusal: refuse("CANCELLED", "The request was cancelled before it arrived.")}
+		s.results[r.target] = &result{
+			refusal: refuse("CANCELLED", "The request was cancelled before it arrived."),
+		}
 	}
 	c, code := s.results[r.target].claim, s.results[r.target].refusal["code"]
 	if c != nil && c.grant != nil {

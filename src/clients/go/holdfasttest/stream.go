@@ -61,7 +61,9 @@ func (w *stream) addSnapshot() {
 			}
 		}
 	}
-	sort.Slice(locks, func(a, b int) bool { return locks[a]["name"].(string) < locks[b]["name"].(string) })
+	sort.Slice(locks, func(a, b int) bool {
+		return locks[a]["name"].(string) < locks[b]["name"].(string)
+	})
 	w.add("snapshot", object{"locks": locks, "revision": w.sent, "first": true})
 }
 
@@ -69,7 +71,9 @@ func (w *stream) addLeader() {
 	if c := w.leader; c == nil {
 		w.add("no_leader", object{"leader": nil, "revision": w.sent})
 	} else {
-		w.add("leader", object{"leader": object{"fencing_token": c.token, "value": c.Metadata}, "revision": w.sent})
+		w.add("leader", object{
+			"leader": object{"fencing_token": c.token, "value": c.Metadata}, "revision": w.sent,
+		})
 	}
 }
 

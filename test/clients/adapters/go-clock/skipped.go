@@ -1,4 +1,5 @@
-// The conformance suite adds this file to its copy of the Go client, whose clock then calls skipped.
+// The conformance suite adds this file to its copy of the Go client, whose clock then calls
+// skipped.
 
 package holdfast
 

@@ -145,7 +145,9 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 		}
 	case "state":
 		lease := r.lease()
-		return object{"held": lease.Err() == nil, "remaining_ms": lease.Remaining().Milliseconds()}, nil
+		return object{
+			"held": lease.Err() == nil, "remaining_ms": lease.Remaining().Milliseconds(),
+		}, nil
 	case "spin":
 		return r.spin(), nil
 	case "on_lost":

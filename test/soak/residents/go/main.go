@@ -36,7 +36,9 @@ func lock(_ context.Context, client *holdfast.Client) error {
 		time.Sleep(1500 * time.Millisecond)
 		return nil
 	}
-	err := client.WithLock(ctx, name, work, holdfast.WithMetadata(strings.Repeat("m", rand.Intn(1024))))
+	err := client.WithLock(
+		ctx, name, work, holdfast.WithMetadata(strings.Repeat("m", rand.Intn(1024))),
+	)
 	if err == nil {
 		operations.Add(2)
 	}
@@ -44,7 +46,9 @@ func lock(_ context.Context, client *holdfast.Client) error {
 }
 
 func watch(running context.Context, client *holdfast.Client) error {
-	ctx, cancel := context.WithTimeout(running, watchTime/2+time.Duration(rand.Int63n(int64(watchTime))))
+	ctx, cancel := context.WithTimeout(
+		running, watchTime/2+time.Duration(rand.Int63n(int64(watchTime))),
+	)
 	defer cancel()
 	events, err := client.Watch(ctx, "bell", holdfast.WatchOptions{})
 	if err != nil {
@@ -63,7 +67,10 @@ func watch(running context.Context, client *holdfast.Client) error {
 
 func report(context.Context, *holdfast.Client) error {
 	time.Sleep(time.Second)
-	_, err := fmt.Printf(`{"operations":%d,"watches":%d,"failures":%d}`+"\n", operations.Load(), watches.Load(), failures.Load())
+	_, err := fmt.Printf(
+		`{"operations":%d,"watches":%d,"failures":%d}`+"\n", operations.Load(), watches.Load(),
+		failures.Load(),
+	)
 	return err
 }
 
