@@ -10,7 +10,13 @@ import { compiledFile, projectFile, projectRoot } from '../../repo/paths.js';
 export const LANGUAGES = ['typescript', 'python', 'go'] as const;
 export type Language = (typeof LANGUAGES)[number];
 /** `go` is built with the Go on PATH, which in CI is the oldest that the client supports. */
-export const CLIENTS = [...LANGUAGES, 'python-gevent', 'python-eventlet', 'go-newest'] as const;
+export const CLIENTS = [
+  ...LANGUAGES,
+  'python-gevent',
+  'python-eventlet',
+  'go-newest',
+  'go-race',
+] as const;
 export type ClientName = (typeof CLIENTS)[number];
 
 const run = promisify(execFile);
@@ -71,8 +77,11 @@ async function goCommand(name: ClientName, directory: string, { hasPostgres }: B
   const paths = { GO111MODULE: 'off', GOPATH: `${directory}:/usr/share/gocode` };
   const tags = hasPostgres ? ['-tags=postgres'] : [];
   const go = name === 'go-newest' ? toolPath('go') : 'go';
-  await run(go, ['build', ...tags, '-o', 'adapter'], { cwd, env: { ...process.env, ...paths } });
-  return [path.join(cwd, 'adapter')];
+  const isRace = name === 'go-race';
+  const env = { ...process.env, ...paths, ...(isRace && { CGO_ENABLED: '1' }) };
+  await run(go, ['build', ...tags, `-race=${isRace}`, '-o', 'adapter'], { cwd, env });
+  // The first data race ends the adapter, which fails its scenario.
+  return [...(isRace ? ['env', 'GORACE=halt_on_error=1'] : []), path.join(cwd, 'adapter')];
 }
 
 /** Returns the command of an adapter. `directory` is an empty scratch directory. */
