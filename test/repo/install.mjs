@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { packagesOf } from './programs.mjs';
+import { apartOf, packagesOf } from './programs.mjs';
 
 function run(program, ...words) {
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
@@ -22,15 +22,32 @@ function installFromDebian(packages) {
   return install() || (run('apt-get', 'update', '-q') && install());
 }
 
-function installFromCondaForge(packages) {
+function toolsPrefix() {
   const bin = process.env.HOLDFAST_TEST_TOOLS_BIN;
   if (!bin) throw new Error('set HOLDFAST_TEST_TOOLS_BIN to the bin/ of a directory to install in');
-  const prefix = path.dirname(bin);
+  return path.resolve(bin, '..');
+}
+
+function installFromCondaForge(packages, prefix = toolsPrefix()) {
   const action = fs.existsSync(path.join(prefix, 'conda-meta')) ? 'install' : 'create';
   return run('micromamba', action, '-y', '-q', '-p', prefix, '-c', 'conda-forge', ...packages);
+}
+
+function installApart({ spec, name }) {
+  const tools = toolsPrefix();
+  // micromamba would later refuse to create an environment in a directory that is not empty.
+  if (!fs.existsSync(path.join(tools, 'conda-meta')) && !installFromCondaForge([])) return false;
+  const prefix = path.join(tools, 'apart', name);
+  if (!installFromCondaForge([spec], prefix)) return false;
+  const link = path.join(tools, 'bin', name);
+  fs.mkdirSync(path.dirname(link), { recursive: true });
+  fs.rmSync(link, { force: true });
+  fs.symlinkSync(path.join(prefix, 'bin', name), link);
+  return true;
 }
 
 const names = process.argv.slice(2);
 const [apt, forge] = [packagesOf(names, 'apt'), packagesOf(names, 'conda')];
 if (apt.length > 0 && !installFromDebian(apt)) process.exit(1);
 if (forge.length > 0 && !installFromCondaForge(forge)) process.exit(1);
+if (!apartOf(names).every(installApart)) process.exit(1);

@@ -39,6 +39,11 @@ function conda(packages, ...names) {
   return { conda: packages, isThere };
 }
 
+/** A package that conflicts with the others. It gets its own environment, and a link in bin/. */
+function condaApart(spec, name) {
+  return { apart: { spec, name }, isThere: conda(spec, name).isThere };
+}
+
 function imports(python, modules) {
   return spawnSync(python, ['-c', `import ${modules}`]).status === 0;
 }
@@ -105,7 +110,8 @@ export const PROGRAMS = {
   proxies: debian('nginx-light haproxy', 'nginx', 'haproxy'),
   psycopg: debianPython('python3-psycopg python3-psycopg2', 'psycopg, psycopg2'),
   python: debian('python3', 'python3'),
-  'python-newest': conda('python=3.14.8', 'python3.14'),
+  // conda-forge's build of this mypy needs Python 3.11.
+  'python-newest': condaApart('python=3.14.8', 'python3.14'),
   redis: debian('redis-server', 'redis-server'),
   ruff: conda('ruff=0.16.9', 'ruff'),
   shellcheck: debian('shellcheck', 'shellcheck'),
@@ -137,12 +143,20 @@ export function packagesOf(names, source) {
   return [...new Set(names.flatMap((name) => PROGRAMS[name][source]?.split(' ') ?? []))];
 }
 
+/** The package and the program of each that needs a conda environment of its own. */
+export function apartOf(names) {
+  return [...new Set(names)].flatMap((name) => PROGRAMS[name].apart ?? []);
+}
+
 /** How to get these programs, a line for each source. */
 export function adviceFor(names) {
   const [apt, forge] = ['apt', 'conda'].map((source) => packagesOf(names, source).join(' '));
   return [
     apt && `On Debian: apt-get install ${apt}`,
     forge && `From conda-forge, with its bin/ in HOLDFAST_TEST_TOOLS_BIN: ${forge}`,
+    ...apartOf(names).map(({ spec, name }) => {
+      return `From conda-forge, with a link to ${name} in HOLDFAST_TEST_TOOLS_BIN: ${spec}`;
+    }),
     ...names.map((name) => PROGRAMS[name].advice),
   ].filter(Boolean);
 }
