@@ -72,7 +72,9 @@ func (s *session) nextChore() (chore func() error) {
 }
 
 // withdrawAll cancels acquires with one request, and passes what is left to do for each to then.
-func (s *session) withdrawAll(ctx context.Context, acquires []terms, then func(chore func() error)) {
+func (s *session) withdrawAll(
+	ctx context.Context, acquires []terms, then func(chore func() error),
+) {
 	var keys []string
 	var answer struct {
 		Results []struct {
@@ -114,7 +116,8 @@ func (s *session) withdraw(ctx context.Context, t terms) error {
 }
 
 func (s *session) releaseUnused(ctx context.Context, id string, t terms) (err error) {
-	if err = s.release(ctx, id, t, unused); isFinal(err) {
+	err = s.release(ctx, id, t, unused)
+	if isFinal(err) {
 		s.settle(t)
 	}
 	return err

@@ -1,4 +1,5 @@
-// The client's connections. It keeps them itself, because an http.Transport has no bound for all hosts together.
+// The client's connections. It keeps them itself, because an http.Transport has no bound for all
+// hosts together.
 
 package holdfast
 
@@ -55,15 +56,17 @@ func (p *pool) take(endpoint string, name *hostName, config *tls.Config) connect
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: p.timeout,
 		MaxConnsPerHost:     1,
-		IdleConnTimeout:     30 * time.Second, // A firewall may drop a connection that is idle for longer.
-		DisableCompression:  true,
+		// A firewall may drop a connection that is idle for longer.
+		IdleConnTimeout:    30 * time.Second,
+		DisableCompression: true,
 	}}
 }
 
 func (p *pool) give(c connection, isReusable bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.busy--; isReusable {
+	p.busy--
+	if isReusable {
 		p.idle = append(p.idle, c)
 		p.trimLocked(p.size() - p.busy)
 	} else {

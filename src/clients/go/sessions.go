@@ -1,8 +1,8 @@
 // Chooses the session of an acquire, and opens it.
 //
-// A shard has one shared session. A dead process's waits live as long as their session, and each would
-// be granted in turn. So a wait that stands behind another claim of this client takes a session with
-// its own TTL, which ends together with the lease ahead of it.
+// A shard has one shared session. A dead process's waits live as long as their session, and each
+// would be granted in turn. So a wait that stands behind another claim of this client takes a
+// session with its own TTL, which ends together with the lease ahead of it.
 
 package holdfast
 
@@ -15,13 +15,15 @@ import (
 )
 
 const (
-	furtherMax  = 4                // A shard has at most this many sessions beside the shared one.
-	refusedTime = 30 * time.Second // A further session is not asked for again this soon after a refusal.
+	furtherMax = 4 // A shard has at most this many sessions beside the shared one.
+	// A further session is not asked for again this soon after a refusal.
+	refusedTime = 30 * time.Second
 )
 
 type sessionKey struct {
-	shard string
-	ttlMs int64 // This is 0 for the shared session.
+	shard  string
+	ttlMs  int64 // The session was opened with this TTL. It is 0 for the shared session.
+	serial int   // This tells a session from earlier ones whose TTL a grant has raised.
 }
 
 // opening is a session, or the attempt to open one. The client's mutex protects its fields.
@@ -35,8 +37,10 @@ type opening struct {
 
 func isRefusal(err error) bool { return errors.Is(err, ErrBadRequest) || errors.Is(err, ErrLimit) }
 
-func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, isBehind bool) (*session, error) {
-	shared, err := c.sessionOf(ctx, sessionKey{shard, 0})
+func (c *Client) chooseSession(
+	ctx context.Context, shard string, ttlMs int64, isBehind bool,
+) (*session, error) {
+	shared, err := c.sessionOf(ctx, sessionKey{shard: shard})
 	if err != nil {
 		return nil, err
 	} else if ttlMs == 0 {
@@ -48,7 +52,7 @@ func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, i
 	s, err := c.sessionOf(ctx, c.furtherKey(shard, ttlMs))
 	if isRefusal(err) {
 		c.config.debug("a wait uses the shared session, since another was refused", "error", err)
-		return c.sessionOf(ctx, sessionKey{shard, 0})
+		return c.sessionOf(ctx, sessionKey{shard: shard})
 	}
 	return s, err
 }
@@ -57,25 +61,27 @@ func (c *Client) chooseSession(ctx context.Context, shard string, ttlMs int64, i
 func (s *session) takes(ttlMs int64, isBehind bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	askedMs := s.askedTTLMs.Load()
 	// A longer TTL would raise that of the shared session, and prolong the waits in it.
-	if s.askedTTLMs = greater(s.askedTTLMs, s.firstTTLMs); ttlMs > s.askedTTLMs {
+	if ttlMs > askedMs {
 		for _, p := range s.pending {
 			isBehind = isBehind || p.isBehind
 		}
 	}
-	if isBehind && ttlMs != s.askedTTLMs {
+	if isBehind && ttlMs != askedMs {
 		return false
 	}
-	s.askedTTLMs = greater(s.askedTTLMs, ttlMs)
+	s.askedTTLMs.Store(greater(askedMs, ttlMs))
 	return true
 }
 
-// furtherKey returns the session with that TTL if there may be one, or else the nearest longer one, or the
-// longest. A grant raises the TTL of a session that is too short for it.
+// furtherKey returns the session with that TTL if there may be one, or else the nearest longer one,
+// or the longest. A grant raises the TTL of a session that is too short for it.
 func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	wanted, nearest, count := sessionKey{shard, ttlMs}, sessionKey{shard, 0}, 0
+	nearest, nearestMs := sessionKey{shard: shard}, int64(0)
+	count, isThere := 0, false
 	for key, o := range c.sessions {
 		isRefused := isRefusal(o.err) && now()-o.endedAt < refusedTime
 		if key.shard != shard || key.ttlMs == 0 || c.closed.Err() != nil {
@@ -84,13 +90,23 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 			delete(c.sessions, key)
 			continue
 		}
-		isNearer := key.ttlMs >= ttlMs && key.ttlMs < nearest.ttlMs
-		if count++; !isRefused && (isNearer || (nearest.ttlMs < ttlMs && key.ttlMs > nearest.ttlMs)) {
-			nearest = key
+		ownMs := key.ttlMs
+		if o.session != nil {
+			ownMs = greater(ownMs, o.session.askedTTLMs.Load())
+		}
+		count++
+		isThere = isThere || ownMs == ttlMs
+		isNearer := ownMs >= ttlMs && ownMs < nearestMs
+		if !isRefused && (isNearer || (nearestMs < ttlMs && ownMs > nearestMs)) {
+			nearest, nearestMs = key, ownMs
 		}
 	}
-	if count >= furtherMax || c.sessions[wanted] != nil {
+	if count >= furtherMax || isThere {
 		return nearest
+	}
+	wanted := sessionKey{shard: shard, ttlMs: ttlMs}
+	for c.sessions[wanted] != nil {
+		wanted.serial++
 	}
 	c.openLocked(wanted, c.config.Timeout)
 	return wanted
@@ -119,7 +135,8 @@ func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error
 			return nil, o.seen.failure(ctx, &request{}, c.config.hasToken())
 		case o.err == nil && o.session.use():
 			return o.session, nil
-		case o.err != nil && (isOwn || now() >= deadline || !errors.Is(o.err, ErrUnavailable) || errors.Is(o.err, ErrTLS)):
+		case o.err != nil && (isOwn || now() >= deadline ||
+			!errors.Is(o.err, ErrUnavailable) || errors.Is(o.err, ErrTLS)):
 			return nil, o.err
 		}
 		spent = o
@@ -132,7 +149,8 @@ func (c *Client) openLocked(key sessionKey, timeout time.Duration) *opening {
 	c.spawnLocked(func() {
 		s, err := c.open(key, timeout, o.seen)
 		c.mu.Lock()
-		if o.session, o.err, o.endedAt = s, err, now(); err == nil {
+		o.session, o.err, o.endedAt = s, err, now()
+		if err == nil {
 			o.seen = nil
 			c.spawnLocked(s.supervise)
 		}
@@ -149,14 +167,16 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 		Secret string
 	}
 	s := &session{
-		client: c, shard: key.shard, wake: make(chan struct{}, 1), fault: unanswered, waitMax: waitMax,
-		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]*pending{}, renewedAt: now(),
+		client: c, shard: key.shard, wake: make(chan struct{}, 1),
+		fault: unanswered, waitMax: waitMax, renewedAt: now(),
+		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]*pending{},
 	}
 	host, _ := os.Hostname()
 	r := s.request("POST", "/v1/sessions", "secret", nil, &opened)
 	r.key, r.timeout = newKey(), timeout
 	body := object{"request_id": r.key, "metadata": fmt.Sprint(host, " ", os.Getpid())}
-	if r.body = body; key.ttlMs > 0 {
+	r.body = body
+	if key.ttlMs > 0 {
 		body["ttl_ms"] = key.ttlMs
 	}
 	r.query.Set("shard", key.shard)
@@ -168,7 +188,9 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 	if err := c.call(c.closed, r); err != nil {
 		return nil, err
 	}
-	s.id, s.secret, s.ttlMs, s.firstTTLMs, s.usedAt = opened.ID, opened.Secret, opened.TTLMs, opened.TTLMs, now()
+	s.id, s.secret, s.usedAt = opened.ID, opened.Secret, now()
+	s.ttlMs, s.firstTTLMs = opened.TTLMs, opened.TTLMs
+	s.askedTTLMs.Store(opened.TTLMs)
 	s.ctx, s.cancel = context.WithCancel(c.closed)
 	return s, nil
 }

@@ -1,7 +1,7 @@
 // Takes the acquires of a session to their results. All its waits share one stream.
 //
-// A node answers "queued" at once, and the stream later has the result. A stream has only the results
-// from its first message on, so an acquire that was sent before that is sent again.
+// A node answers "queued" at once, and the stream later has the result. A stream has only the
+// results from its first message on, so an acquire that was sent before that is sent again.
 
 package holdfast
 
@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	overdueTime      = time.Second      // A wait whose end is this late is sent again, to find out what became of it.
-	releasedNodeTime = 30 * time.Second // After meeting a node that has no such streams, waits block for this long.
+	// A wait whose end is this late is sent again, to find out what became of it.
+	overdueTime = time.Second
+	// After meeting a node that has no such streams, waits block for this long.
+	releasedNodeTime = 30 * time.Second
 )
 
 // The stream is dead after this silence, since a node reports progress every two seconds.
@@ -43,39 +45,22 @@ type waitResult struct {
 
 // waits is the part of a session that follows its stream. The session's mutex protects it.
 type waits struct {
-	isFollowing  bool
-	resendBefore instant // The stream may lack the result of an acquire that was last sent before this.
+	isFollowing bool
+	// The stream may lack the result of an acquire that was last sent before this.
+	resendBefore instant
 	blocksUntil  instant
 }
 
 // decide fills in the grant, or returns the reason why there is none.
 func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) error {
-	body := p.terms
-	// The time without a lane counts toward the wait. After this, every attempt must have the same wait.
-	r.body, r.onFirstSend = &body, func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
-	r.onFault = func(_ string, fault *Error) {
-		if fault.refusal.Reason == "paused" {
-			body.Within = closestName(ctx, p.claim.names[0])
-		}
-	}
+	body := p.attachBody(ctx, r)
 	for wasQueued := false; ; wasQueued = wasQueued || r.isQueued {
-		s.mu.Lock()
-		result := p.result
-		r.blocks = p.WaitMs > 0 && now() < s.blocksUntil
-		s.mu.Unlock()
+		result, blocks := s.nextStep(p)
+		r.blocks = blocks
 		if result != nil {
 			return p.accept(result, g)
-		} else if r.blocks {
-			p.claim.place()
 		}
-		body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
-		began := now()
-		err := s.client.call(ctx, r)
-		if err == errStillWaiting || (err == nil && r.isQueued) {
-			s.mu.Lock()
-			p.waitingAt = began
-			s.mu.Unlock()
-		}
+		err := s.sendAcquire(ctx, r, p, body)
 		switch {
 		case err == errStillWaiting:
 		case body.AnswerQueued && refusalOf(err).Field == "answer_queued":
@@ -96,9 +81,48 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 	}
 }
 
+// attachBody gives the request a copy of the terms, which its attempts then adjust.
+func (p *pending) attachBody(ctx context.Context, r *request) *terms {
+	body := p.terms
+	r.body = &body
+	// The time without a lane counts toward the wait. After this, every attempt must have the same
+	// wait.
+	r.onFirstSend = func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
+	r.onFault = func(_ string, fault *Error) {
+		if fault.refusal.Reason == "paused" {
+			body.Within = closestName(ctx, p.claim.names[0])
+		}
+	}
+	return &body
+}
+
+// nextStep returns the stream's result, if any, and whether a request must block to get one.
+func (s *session) nextStep(p *pending) (result *waitResult, blocks bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return p.result, p.WaitMs > 0 && now() < s.blocksUntil
+}
+
+// sendAcquire sends or repeats the request, and notes when it was found still waiting.
+func (s *session) sendAcquire(ctx context.Context, r *request, p *pending, body *terms) error {
+	if r.blocks {
+		p.claim.place()
+	}
+	body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
+	began := now()
+	err := s.client.call(ctx, r)
+	if err == errStillWaiting || (err == nil && r.isQueued) {
+		s.mu.Lock()
+		p.waitingAt = began
+		s.mu.Unlock()
+	}
+	return err
+}
+
 // waitTimeout is the error of a wait that the client has ended by its own clock.
 func waitTimeout() *Error {
-	return (&refusal{Code: "WAIT_TIMEOUT", Message: "the wait timed out", Outcome: "none"}).toError()
+	timeout := refusal{Code: "WAIT_TIMEOUT", Message: "the wait timed out", Outcome: "none"}
+	return timeout.toError()
 }
 
 func (p *pending) accept(result *waitResult, g *grant) error {
@@ -107,7 +131,8 @@ func (p *pending) accept(result *waitResult, g *grant) error {
 		return result.Error.toError()
 	}
 	*g = result.grant
-	if g.Names, g.Mode = p.claim.names, p.Mode; g.Mode == "" {
+	g.Names, g.Mode = p.claim.names, p.Mode
+	if g.Mode == "" {
 		g.Mode = Exclusive
 	}
 	return nil
@@ -119,7 +144,8 @@ func (s *session) wait(ctx context.Context, r *request, p *pending) error {
 	p.claim.setWaiting(&s.client.lanes, true)
 	for until := greater(r.waitUntil, r.sentAt) + overdueTime; ; await(ctx, s.ctx, p.wake, until) {
 		s.mu.Lock()
-		if p.isQueued = true; !s.isFollowing && now() >= s.blocksUntil {
+		p.isQueued = true
+		if !s.isFollowing && now() >= s.blocksUntil {
 			s.isFollowing = true
 			s.client.spawn(s.follow)
 		}
@@ -129,7 +155,8 @@ func (s *session) wait(ctx context.Context, r *request, p *pending) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !hasResult && s.ctx.Err() != nil:
-			return (&refusal{Code: "SESSION_EXPIRED", Message: "the session of the wait has ended"}).toError()
+			ended := refusal{Code: "SESSION_EXPIRED", Message: "the session of the wait has ended"}
+			return ended.toError()
 		case hasResult || isUnsure || now() >= until:
 			return nil
 		}
@@ -151,33 +178,41 @@ func (s *session) follow() {
 		code := refusalOf(err).Code
 		if s.ctx.Err() != nil {
 			return
-		} else if s.client.config.debug("the stream of a session has ended", "error", err); code == "SESSION_EXPIRED" {
+		}
+		s.client.config.debug("the stream of a session has ended", "error", err)
+		if code == "SESSION_EXPIRED" {
 			s.end("its session has ended")
 			return
 		} else if hasWorked {
-			if downSince = now(); downSince-began > waitSilenceTime {
+			downSince = now()
+			if downSince-began > waitSilenceTime {
 				failures = 0
 			}
 		}
-		s.mu.Lock()
-		if code == "NOT_FOUND" {
-			s.blocksUntil = now() + releasedNodeTime
-		}
-		// Without a stream, a wait still gets its result in a replay.
-		if now() < s.blocksUntil || now()-greater(downSince, s.resendBefore) >= resendWaitTime {
-			s.resendLocked()
-		}
-		isNeeded := false
-		for _, p := range s.pending {
-			isNeeded = isNeeded || (p.isQueued && now() >= s.blocksUntil)
-		}
-		s.isFollowing = isNeeded
-		s.mu.Unlock()
-		if !isNeeded {
+		if !s.afterStream(code, downSince) {
 			return
 		}
 		sleep(s.ctx, backoff(failures))
 	}
+}
+
+// afterStream lets the waits go on without the stream that has ended with this code, and says
+// whether one of them needs another. No stream has worked since downSince.
+func (s *session) afterStream(code string, downSince instant) (isNeeded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if code == "NOT_FOUND" {
+		s.blocksUntil = now() + releasedNodeTime
+	}
+	// Without a stream, a wait still gets its result in a replay.
+	if now() < s.blocksUntil || now()-greater(downSince, s.resendBefore) >= resendWaitTime {
+		s.resendLocked()
+	}
+	for _, p := range s.pending {
+		isNeeded = isNeeded || (p.isQueued && now() >= s.blocksUntil)
+	}
+	s.isFollowing = isNeeded
+	return isNeeded
 }
 
 // readResults reads one stream to its end.

@@ -17,7 +17,9 @@ func queued(r *http.Request) object {
 }
 
 // acquireAsync starts an acquire. The function returns its result.
-func acquireAsync(ctx context.Context, client *Client, name string, options ...Option) func() (*Lease, error) {
+func acquireAsync(
+	ctx context.Context, client *Client, name string, options ...Option,
+) func() (*Lease, error) {
 	var lease *Lease
 	done := make(chan error, 1)
 	go func() {
@@ -31,10 +33,17 @@ func acquireAsync(ctx context.Context, client *Client, name string, options ...O
 func TestAGrantComesOnTheStream(t *testing.T) {
 	node, client := start(t)
 	keys := make(chan any, 100)
-	node.scripts.Store("/acquire", func(r *http.Request) object { keys <- bodyOf(r)["request_id"]; return queued(r) })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		keys <- bodyOf(r)["request_id"]
+		return queued(r)
+	})
 	result := acquireAsync(background, client, "a", WithShared())
-	node.results <- object{"request_id": <-keys, "lease_id": "a", "fencing_token": 7, "ttl_ms": 3.6e6, "expires_at": 3.6e6}
-	if lease, err := result(); err != nil || lease.Token() != 7 || lease.Mode() != Shared || lease.Name() != "a" {
+	node.results <- object{
+		"request_id": <-keys, "lease_id": "a", "fencing_token": 7, "ttl_ms": 3.6e6,
+		"expires_at": 3.6e6,
+	}
+	lease, err := result()
+	if err != nil || lease.Token() != 7 || lease.Mode() != Shared || lease.Name() != "a" {
 		t.Fatal(lease, err)
 	}
 }
@@ -42,7 +51,10 @@ func TestAGrantComesOnTheStream(t *testing.T) {
 func TestAGrantThatNoStreamHasIsFoundByAResend(t *testing.T) {
 	node, client := start(t)
 	var attempts atomic.Int32
-	node.scripts.Store("/acquire", func(r *http.Request) object { defer attempts.Add(1); return queued(r) })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		defer attempts.Add(1)
+		return queued(r)
+	})
 	result := acquireAsync(background, client, "a")
 	waitFor(t, "the resend for the first stream", func() bool { return attempts.Load() >= 2 })
 	node.scripts.Delete("/acquire")
@@ -65,7 +77,9 @@ func TestAReleasedNodeIsAskedWithoutTheEarlyAnswer(t *testing.T) {
 			} else if refuses == "the stream" {
 				return queued(r)
 			}
-			return object{"error": object{"code": "BAD_REQUEST", "field": "answer_queued", "outcome": "none"}}
+			return object{
+				"error": object{"code": "BAD_REQUEST", "field": "answer_queued", "outcome": "none"},
+			}
 		})
 		_, err := client.Acquire(background, "a")
 		wantError(t, err, nil)
@@ -77,9 +91,13 @@ func TestTheClusterEndsAWaitBeforeItsContextDoes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(background, 30*time.Minute)
 	defer cancel()
 	var waitMs atomic.Int64
-	node.scripts.Store("/acquire", func(r *http.Request) object { waitMs.Store(int64(bodyOf(r)["wait_ms"].(float64))); return nil })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		waitMs.Store(int64(bodyOf(r)["wait_ms"].(float64)))
+		return nil
+	})
 	_, err := client.Acquire(ctx, "a")
-	if wait := fromMs(waitMs.Load()); err != nil || wait >= 30*time.Minute || wait < 20*time.Minute {
+	wait := fromMs(waitMs.Load())
+	if err != nil || wait >= 30*time.Minute || wait < 20*time.Minute {
 		t.Fatal(wait, err)
 	}
 	node.scripts.Store("/acquire", refuse("WAIT_TIMEOUT", ""))
@@ -107,9 +125,13 @@ func TestTheCauseOfAContextIsNoAnswer(t *testing.T) {
 	node, client := start(t)
 	ctx, cancel := withCancelCause(background)
 	sibling := (&refusal{Code: "WAIT_TIMEOUT", Outcome: "none"}).toError()
-	node.scripts.Store("/acquire", func(r *http.Request) object { cancel(sibling); return silence(r) })
+	node.scripts.Store("/acquire", func(r *http.Request) object {
+		cancel(sibling)
+		return silence(r)
+	})
 	_, err := client.Acquire(ctx, "a", WithWait(time.Minute))
-	if wantError(t, err, context.Canceled); errors.Is(err, ErrLockBusy) {
+	wantError(t, err, context.Canceled)
+	if errors.Is(err, ErrLockBusy) {
 		t.Fatal(err)
 	}
 	waitFor(t, "the cancel", func() bool { return node.saw("DELETE /v1/requests/") == 1 })
@@ -132,10 +154,14 @@ func TestAWaitTakesTheDefaultTTLOfTheLeaseAheadOfIt(t *testing.T) {
 	node, client := start(t)
 	node.scripts.Store("/acquire", func(r *http.Request) object {
 		key := bodyOf(r)["request_id"]
-		return object{"request_id": key, "lease_id": key, "held": true, "names": []string{"a"}, "ttl_ms": 9e5, "expires_at": 9e5}
+		return object{
+			"request_id": key, "lease_id": key, "held": true, "names": []string{"a"}, "ttl_ms": 9e5,
+			"expires_at": 9e5,
+		}
 	})
 	_, _ = client.Acquire(background, "a")
-	if lease, err := client.Acquire(background, "a"); err != nil || lease.session.firstTTLMs != 9e5 {
+	lease, err := client.Acquire(background, "a")
+	if err != nil || lease.session.firstTTLMs != 9e5 {
 		t.Fatal(err)
 	}
 }
@@ -151,12 +177,63 @@ func TestAWaitAvoidsASharedSessionThatALongerWaitMayRaise(t *testing.T) {
 	}
 }
 
+// withLongDefault is a grant under a policy whose default TTL exceeds that of a new session.
+func withLongDefault(r *http.Request) object {
+	key := bodyOf(r)["request_id"]
+	return object{
+		"request_id": key, "lease_id": key, "held": true, "names": []string{"reports"},
+		"ttl_ms": 7.2e6, "expires_at": 7.2e6,
+	}
+}
+
+// sessionOfWait returns the session of an acquire that stands behind another one.
+func sessionOfWait(t *testing.T, client *Client, name string) *session {
+	t.Helper()
+	_, err := client.Acquire(background, name)
+	wantError(t, err, nil)
+	lease, err := client.Acquire(background, name)
+	wantError(t, err, nil)
+	return lease.session
+}
+
+func TestAWaitAvoidsASharedSessionThatAGrantHasRaised(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/reports/acquire", withLongDefault)
+	report, err := client.Acquire(background, "reports")
+	wantError(t, err, nil)
+	wantError(t, report.Release(background), nil)
+	if s := sessionOfWait(t, client, "a"); s == report.session || s.firstTTLMs != 3.6e6 {
+		t.Fatal("the wait would outlive the lease ahead of it")
+	}
+	if sessionOfWait(t, client, "reports") != report.session {
+		t.Fatal("a wait with the raised TTL took a further session")
+	}
+}
+
+func TestAWaitAvoidsAFurtherSessionThatAGrantHasRaised(t *testing.T) {
+	node, client := start(t)
+	// This raises the shared session, and does not show the lock's default TTL.
+	_, err := client.Acquire(background, "reports", WithTTL(3*time.Hour))
+	wantError(t, err, nil)
+	node.scripts.Store("/reports/acquire", withLongDefault)
+	report, err := client.Acquire(background, "reports")
+	wantError(t, err, nil)
+	s := sessionOfWait(t, client, "a")
+	if s == report.session || s.firstTTLMs != 3.6e6 {
+		t.Fatal("the wait would outlive the lease ahead of it")
+	}
+	if sessionOfWait(t, client, "b") != s || node.saw("POST /v1/sessions?") != 3 {
+		t.Fatal("the next wait did not share that session")
+	}
+}
+
 func TestARefusedFurtherSessionLeavesTheSharedOne(t *testing.T) {
 	node, client := start(t)
 	first, _ := client.Acquire(background, "a")
 	node.scripts.Store("POST /v1/sessions?", refuse("LIMIT", ""))
 	for count := 0; count < 2; count++ {
-		if lease, err := client.Acquire(background, "a", WithTTL(time.Minute)); err != nil || lease.session != first.session {
+		lease, err := client.Acquire(background, "a", WithTTL(time.Minute))
+		if err != nil || lease.session != first.session {
 			t.Fatal(err)
 		}
 	}
@@ -211,7 +288,8 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 	for count := 0; count < lanesLeast; count++ {
 		l.enter(background, background, "main", ordinary, 0)
 	}
-	if l.enter(background, background, "main", urgent, 0) || !l.enter(background, background, "other", ordinary, 0) {
+	if l.enter(background, background, "main", urgent, 0) ||
+		!l.enter(background, background, "other", ordinary, 0) {
 		t.Fatal("the wrong shard got a lane")
 	}
 	l.leave("other", false)
@@ -220,11 +298,14 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 		queued[p] = &queuedRequest{opened: make(chan struct{})}
 		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], queued[p])
 	}
-	if l.leave("main", false); queued[ordinary].isOpen || !queued[urgent].isOpen {
+	l.leave("main", false)
+	if queued[ordinary].isOpen || !queued[urgent].isOpen {
 		t.Fatal("the urgent request did not go first")
 	}
 	for count := 0; count < 100; count++ {
-		l.byShard["main"].queues[behind] = append(l.byShard["main"].queues[behind], &queuedRequest{opened: make(chan struct{})})
+		l.byShard["main"].queues[behind] = append(
+			l.byShard["main"].queues[behind], &queuedRequest{opened: make(chan struct{})},
+		)
 	}
 	for count := 0; count < 3; count++ {
 		l.leave("main", false)
@@ -232,7 +313,8 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 	if !queued[ordinary].isOpen || !queued[mayWait].isOpen || !queued[behind].isOpen {
 		t.Fatal("the kinds did not take turns")
 	}
-	if l.leave("main", true); l.limit() != lanesLeast+1 {
+	l.leave("main", true)
+	if l.limit() != lanesLeast+1 {
 		t.Fatal("served work with a backlog added no lane")
 	}
 }
@@ -244,7 +326,8 @@ func TestAWaitBehindAnotherEndsInTimeWithoutALane(t *testing.T) {
 		client.lanes.enter(background, background, mainShard, ordinary, forever)
 	}
 	_, err := client.Acquire(background, "a", WithWait(time.Millisecond))
-	if wantError(t, err, ErrWaitTimeout); node.saw("/acquire") != 1 {
+	wantError(t, err, ErrWaitTimeout)
+	if node.saw("/acquire") != 1 {
 		t.Fatal("the wait was sent")
 	}
 }
@@ -253,12 +336,18 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 	one, _ := start(t)
 	two, _ := start(t)
 	config := Config{Endpoints: []string{one.URL, two.URL}, Timeout: time.Hour}
-	one.scripts.Store("/v1/shards", func(*http.Request) object { return object{"shards": nil, "cluster_id": "one"} })
-	two.scripts.Store("/v1/shards", func(*http.Request) object { return object{"shards": nil, "cluster_id": "two"} })
+	one.scripts.Store("/v1/shards", func(*http.Request) object {
+		return object{"shards": nil, "cluster_id": "one"}
+	})
+	two.scripts.Store("/v1/shards", func(*http.Request) object {
+		return object{"shards": nil, "cluster_id": "two"}
+	})
 	_, err := Connect(background, config)
 	wantError(t, err, ErrBadRequest)
 	two.scripts.Store("/v1/shards", func(*http.Request) object {
-		return object{"shards": []object{{"name": "main", "cluster_id": "one"}}, "cluster_id": "two"}
+		return object{
+			"shards": []object{{"name": "main", "cluster_id": "one"}}, "cluster_id": "two",
+		}
 	})
 	client, err := Connect(background, config)
 	wantError(t, err, nil)
