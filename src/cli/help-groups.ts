@@ -22,6 +22,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'dev',
     'serve',
     'init',
+    'config',
     'profile',
     'status',
     'top',
@@ -51,6 +52,7 @@ export function rankOf(name: string): number {
 /** For the words that only lead to subcommands. */
 export const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
   profile: 'store the endpoints and credentials of a cluster under a name',
+  config: 'read a node’s configuration file from a script',
   shard: 'spread the locks over several clusters',
   auth: 'manage authentication: principals, their tokens and their roles',
   'auth principal': 'manage principals, the identities of callers',

@@ -47,6 +47,7 @@ export const LOADERS: readonly Loader[] = [
   ['certs', async () => (await import('./certs.js')).certsCommands],
   ['serve', async () => (await import('./serve.js')).serveCommand],
   ['init', async () => (await import('./init.js')).initCommand],
+  ['config', async () => (await import('./config.js')).configCommands],
 ];
 
 export async function loadCommands(loaders: readonly Loader[]): Promise<CommandSpec[]> {

@@ -68,7 +68,11 @@ function readCommandLine(input: FlagInput, problems: Problem[]): Layer {
   return layer;
 }
 
-async function readFile(named: Given, problems: Problem[]): Promise<FileLayer | null> {
+async function readFile(
+  named: Given,
+  problems: Problem[],
+  directory?: string,
+): Promise<FileLayer | null> {
   const { readConfigFile } = await import('./config-file.js');
   const entries = await readConfigFile(named.text, (line, reason) => {
     const source = `${named.text}:${line}`;
@@ -76,7 +80,7 @@ async function readFile(named: Given, problems: Problem[]): Promise<FileLayer | 
     problems.push(line === 0 ? problemOf('config', named.source, reason) : inFile);
   });
   if (entries === null) return null;
-  const layer = new FileLayer(named.text, problems);
+  const layer = new FileLayer(named.text, problems, directory);
   layer.read(entries);
   return layer;
 }
@@ -107,13 +111,17 @@ function merge(layers: readonly Layer[]): Layer {
   return values;
 }
 
-async function readSources(input: FlagInput, environment: NodeJS.ProcessEnv): Promise<Sources> {
+async function readSources(
+  input: FlagInput,
+  environment: NodeJS.ProcessEnv,
+  directory?: string,
+): Promise<Sources> {
   const problems: Problem[] = [];
   const warnings: string[] = [];
   const flags = readCommandLine(input, problems);
   const variables = readEnvironment(environment, problems);
   const [named] = flags.get('config') ?? variables.get('config') ?? [];
-  const file = named === undefined ? undefined : await readFile(named, problems);
+  const file = named === undefined ? undefined : await readFile(named, problems, directory);
   const hasCertificate = flags.has('tls-cert') || file?.values.has('tls-cert') === true;
   const clientCa = separateClientTls(variables, hasCertificate, warnings);
   const layers = [flags, variables, ...(file ? [file.values] : [])];
@@ -187,13 +195,14 @@ function locate({ option, reason, item, message }: OptionError, given: GivenValu
   return problemOf(name, source, meant === undefined ? reason : advice);
 }
 
-/** @param place stands in for this machine in tests */
+/** @param place stands in for this machine, and for the directory that has the file */
 export async function configure(
   input: FlagInput,
   environment: NodeJS.ProcessEnv,
-  place: { machine?: Machine } = {},
+  place: { machine?: Machine; directory?: string } = {},
 ): Promise<Configuration> {
-  const { values, problems, warnings, isUnknown } = await readSources(input, environment);
+  const sources = await readSources(input, environment, place.directory);
+  const { values, problems, warnings, isUnknown } = sources;
   const given = fillPaths(values, place.machine);
   const errors = new OptionErrors();
   const keySources = errors.check(() => keySourcesOf(given)) ?? null;
@@ -220,6 +229,14 @@ export async function findDataDirectory(
       ? 'is required: name the node’s data directory, or its --config'
       : `has ${NODE_ID_PLACEHOLDER}, but the node’s id is unknown: set HOLDFAST_NODE_ID`;
   return [problemOf('data', '', message)];
+}
+
+/** The names of the flags that the file of --config sets. */
+export async function readFileKeys(
+  input: FlagInput,
+): Promise<{ readonly keys: readonly string[]; readonly problems: readonly Problem[] }> {
+  const { values, problems } = await readSources(input, {});
+  return { keys: [...values.keys()].filter((name) => name !== 'config'), problems };
 }
 
 /** Prints a line for each problem, or one JSON object for all. Returns the exit code. */

@@ -46,9 +46,11 @@ export class FileLayer {
   readonly refused = new Set<string>();
   private readonly lines = new Map<string, number>();
 
+  /** @param directory where another machine has the file; a path with `~/` then stays as it is */
   constructor(
     private readonly file: string,
     private readonly problems: Problem[],
+    private readonly directory?: string,
   ) {}
 
   /** @param section the key that the entries are nested in, as in `tls: { cert: … }` */
@@ -145,7 +147,9 @@ export class FileLayer {
 
   /** A path is relative to the file's directory. A pipe has none. */
   private resolve(text: string): string {
-    if (text.startsWith('~/')) return path.join(homedir(), text.slice(2));
+    const isInHome = text.startsWith('~/');
+    if (this.directory !== undefined) return isInHome ? text : path.resolve(this.directory, text);
+    if (isInHome) return path.join(homedir(), text.slice(2));
     const isPipe = /^\/(dev\/(stdin$|fd\/)|proc\/\w+\/fd\/)/.test(this.file);
     return path.resolve(isPipe ? '' : path.dirname(this.file), text);
   }

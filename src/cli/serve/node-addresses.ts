@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { isLoopback } from '../../net/dial.js';
 import { readMemberList } from '../../ops/terminal/flag-values.js';
-import { type OptionErrors, orFirstError } from '../../ops/terminal/option-error.js';
+import { OptionErrors, orFirstError } from '../../ops/terminal/option-error.js';
 import { isWildcard, type MemberAddress, type NodeAddresses } from '../../server/serve-options.js';
 import { type Endpoint, formatEndpoint, PORT_MAX } from '../../wire/client/transport.js';
 import type { ServeFlags } from './flags.js';
@@ -128,6 +128,12 @@ export function parseMembers(peersText: string, clientsText?: string): MemberAdd
       return { nodeId, peer, client };
     });
   });
+}
+
+/** The ids in a value of --peers, in ascending order; none if it is malformed. */
+export function peerIdsIn(text: string): number[] {
+  const peers = readMemberList('--peers', text, new OptionErrors(), CLIENT_PORT + PEER_OFFSET);
+  return [...(peers?.keys() ?? [])].sort((left, right) => left - right);
 }
 
 function inCluster(flags: AddressFlags, errors: OptionErrors): NodeAddresses | undefined {

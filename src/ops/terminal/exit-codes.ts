@@ -64,7 +64,7 @@ export const CLI_CODES = {
   },
   FOLDER_UNUSABLE: {
     status: ExitCode.Configuration,
-    meaning: 'The data directory cannot be created or written.',
+    meaning: 'The data directory cannot be created or written, or it is not the node’s.',
   },
   FILE_UNUSABLE: {
     status: ExitCode.Configuration,
