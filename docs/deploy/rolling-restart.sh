@@ -30,21 +30,29 @@ wait_for() {
   done
 }
 
-# Sets `units` to the units of the nodes on a host, and `ports` to their HTTP ports.
+# Sets `units` to the units of the nodes on a host, and `addresses` to their HTTP addresses.
 find_nodes() {
-  local node name port unit
-  units=${UNIT:-holdfast} ports=${HTTP_PORT:-7501}
-  if [ -n "${UNIT:-}" ] || ! grep -qv '^main ' <<< "$all_members"; then return; fi
-  units= ports=
-  for node in $(awk -v host="$1" '$2 == host { print $1 ":" $3 }' <<< "$all_members"); do
-    name=${node%:*} port=${node#*:} unit=holdfast-${node%:*}
+  local name at http unit names= url_host=$1
+  if [[ $1 = *:* ]]; then url_host=[$1]; fi
+  addresses=()
+  while read -r name at _ http; do
+    if [ "$at" = "$1" ]; then names+=" $name" addresses+=("$http"); fi
+  done <<< "$all_members"
+  if [ -n "${UNIT:-}" ] || ! grep -qv '^main ' <<< "$all_members"; then
+    units=${UNIT:-holdfast}
+    if [ -n "${HTTP_PORT:-}" ] || [ ${#addresses[@]} != 1 ]; then addresses=("$url_host:${HTTP_PORT:-7501}"); fi
+    return
+  fi
+  units=
+  for name in $names; do
+    unit=holdfast-$name
     # A shard with machines of its own may run under the usual name.
     if [ "$name" = main ] || ! ssh "$1" "test -e /etc/systemd/system/$unit.service"; then unit=holdfast; fi
     if [[ " $units " = *" $unit "* ]]; then
       echo "$1 has no unit holdfast-$name. Name each unit in turn with UNIT and HTTP_PORT." >&2
       exit 64
     fi
-    units+=${units:+ }$unit ports+=" $((port + 100))"
+    units+=${units:+ }$unit
   done
   if [ -z "$units" ]; then
     echo "No member is at $1. Use the names that holdfast status shows, or set UNIT and HTTP_PORT." >&2
@@ -54,11 +62,13 @@ find_nodes() {
 
 # Starts the nodes on `host`, and waits until they have caught up with the leader.
 start_nodes() {
-  local port
+  local http
   state="$1$units on $host did not start and may be DOWN. Read journalctl -u 'holdfast*' there."
   ssh "$host" "timeout ${WAIT_S:-300} sudo systemctl start $units"
   state="$1$units on $host started, but is NOT READY. Read journalctl -u 'holdfast*' there."
-  for port in $ports; do wait_for curl -fsS --max-time 5 "http://$host:$port/readyz"; done
+  for http in "${addresses[@]}"; do
+    [ "$http" = off ] || wait_for curl -gfsS --max-time 5 "http://$http/readyz"
+  done
   state="$1$units on $host runs again and is ready."
 }
 
@@ -75,7 +85,7 @@ trap 'exit 143' TERM
 
 echo 'waiting until all members are healthy'
 wait_for holdfast status --require-healthy
-all_members=$(members)
+all_members=$(member_addresses)
 for host in "$@"; do find_nodes "$host"; done
 for host in "$@"; do
   find_nodes "$host"

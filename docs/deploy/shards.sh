@@ -14,13 +14,25 @@ all_shards() {
   done
 }
 
+# Prints what `holdfast config nodes` makes of a file. Without an installed command, the one of the
+# package that has this script is used.
+nodes_in() {
+  local command=holdfast own=${BASH_SOURCE[0]%/*}/../../src/cli/holdfast.mjs
+  if ! command -v holdfast > /dev/null && [ -f "$own" ]; then set -- "$1" "$own"; command=node; fi
+  $command "${@:2}" config nodes "$1" --installed-in /etc/holdfast && return
+  echo "Cannot read $1. This script needs a holdfast command that is newer than 0.3.0, and a valid file." >&2
+  return 64
+}
+
 # use_shard NAME sets these variables from the shard's file. NAME may be empty without shards.
 #
-#   shard  s1                  unit   holdfast-s1            data  /var/lib/holdfast/s1
-#   hosts  an array, by id     peers  1=holdfast-1:7611,…    peer_port, http_port, client_port
+#   shard  s1             hosts  an array, by id        peers    1=holdfast-1:7611,…
+#   unit   holdfast-s1    endpoints  holdfast-1:7411,…  clients  1=holdfast-1:7411,…
+#
+# It also calls use_node for the lowest id.
 use_shard() {
-  local id host port
-  shard=${1:-main} unit=holdfast-${1:-main} data= peers= hosts=()
+  local id host peer client
+  shard=${1:-main} unit=holdfast-${1:-main} shard_nodes= data= peers= clients= endpoints= hosts=()
   if [ "$shard" = main ]; then unit=holdfast; fi
   if [ -z "${1:-}" ] && has_shards; then
     echo 'This cluster has shards. Name the one that you mean: export SHARD=NAME' >&2
@@ -30,17 +42,51 @@ use_shard() {
     echo "The shard $shard needs the files $unit.yaml and $unit.service in $PWD." >&2
     return 64
   fi
-  data=$(sed -nE "s/^data: *[\"']?(\/[^ \"']*[^ \"'/]).*/\1/p" "$unit.yaml")
-  while read -r id host port; do
-    peer_port=${port:-7601}
+  shard_nodes=$(nodes_in "$unit.yaml") || return
+  while read -r id host peer client _; do
     hosts[id]=$host
-    peers+=${peers:+,}$id=$host:$peer_port
-  done < <(sed -nE "/^peers:/,/^[a-z]/s/^ +([0-9]+): *[\"']?([A-Za-z0-9._-]+):?([0-9]*).*/\1 \2 \3/p" "$unit.yaml")
-  if [ -z "$data" ] || [ -z "$peers" ]; then
-    echo "$unit.yaml needs an absolute path as data, and a line 'ID: HOST' for each of its peers." >&2
-    return 64
+    peers+=${peers:+,}$id=$peer clients+=${clients:+,}$id=$client endpoints+=${endpoints:+,}$client
+  done <<< "$shard_nodes"
+  use_node "${peers%%=*}"
+}
+
+# use_node ID sets these variables for one node of that shard, because they may differ by node.
+#
+#   data  /var/lib/holdfast/s1    peer_address, client_address, http_address  holdfast-1:7611, …
+#                                 peer_port, client_port, http_port           7611, …
+use_node() {
+  local id
+  while read -r id _ peer_address client_address http_address data; do
+    peer_port=${peer_address##*:} client_port=${client_address##*:} http_port=${http_address##*:}
+    if [ "$id" = "$1" ]; then return; fi
+  done <<< "$shard_nodes"
+  echo "$unit.yaml has no node $1 among its peers." >&2
+  return 64
+}
+
+# as_root HOST WORD... runs a command there with sudo. Unlike with ssh, each word arrives unchanged.
+as_root() {
+  local word line=sudo quote="'\"'\"'"
+  for word in "${@:2}"; do line+=" '${word//\'/$quote}'"; done
+  ssh "$1" "$line"
+}
+
+# retire_node ID HOST disables the shard's unit on that host, and deletes the node's data directory.
+# It changes nothing if the node is still a member, or if the directory is not that node's.
+retire_node() {
+  local ids directory
+  ids=$(from_status "shards.filter(({ shard = 'main' }) => shard === '$shard')
+    .flatMap(({ nodes }) => nodes.flatMap(({ members = [] }) => members.map(([id]) => id))).join(' ')") || return
+  if [ -z "$ids" ] || [[ " $ids " = *" $1 "* ]]; then
+    echo "The status of the shard $shard does not show that node $1 has left." >&2
+    return 1
   fi
-  http_port=$((peer_port - 100)) client_port=$((peer_port - 200))
+  directory=$(as_root "$2" holdfast config data "/etc/holdfast/$unit.yaml" "$1") || {
+    echo "Nothing of $unit was changed on $2. The check needs a holdfast newer than 0.3.0 there." >&2
+    return 1
+  }
+  as_root "$2" systemctl disable --now "$unit" &&
+    if [ -n "$directory" ]; then as_root "$2" rm -r -- "$directory"; fi
 }
 
 # Succeeds if the files here or the nodes know of several shards.
@@ -72,7 +118,7 @@ copy_configuration() (
       ssh "$1" sudo holdfast serve --config /etc/holdfast/new.yaml --check || exit
   done
   for name in $(all_shards); do
-    use_shard "$name"
+    use_shard "$name" || exit
     for host in "${hosts[@]}"; do
       ssh "$host" "sudo tee /etc/holdfast/$unit.yaml > /dev/null" < "$unit.yaml" || exit
     done
@@ -92,11 +138,22 @@ feature_level() {
   from_status 'Math.max(...shards.flatMap((each) => each.nodes.map((node) => node.feature_level ?? 0)))'
 }
 
-# Asks the cluster for its members, and prints the shard, host and client port of each.
-members() {
+# Asks the cluster for its members, and prints the shard, host, client port and HTTP address of each.
+# That address may be `off`. A node that does not report its HTTP port is taken to have the default.
+member_addresses() {
   from_status 'shards.flatMap(({ shard = "main", leader, nodes }) =>
     (nodes.find((node) => node.reachable && node.node_id === leader) ?? nodes.find((node) => node.reachable))
-      .members.map(([, address]) => `${shard} ${address.replace(/:(\d+)$/, " $1")}`)).join("\n")'
+      .members.map(([id, address]) => {
+        const [, host, port] = /(.*):(\d+)$/.exec(address);
+        const http = nodes.find((node) => node.reachable && node.node_id === id)?.counters?.http_port ?? +port + 100;
+        return `${shard} ${host.replace(/[[\]]/g, "")} ${port} ${http ? `${host}:${http}` : "off"}`;
+      })).join("\n")'
+}
+
+# Prints the same without the HTTP addresses.
+members() {
+  local all
+  all=$(member_addresses) && cut -d ' ' -f 1-3 <<< "$all"
 }
 
 # has_left HOST succeeds if no shard has a member on that host.

@@ -7,36 +7,52 @@ set -eu
 cd "$1"
 shift
 
-# replace FILE TEXT keeps the file's owner and mode.
+# replace FILE gives it the contents of FILE.newPID, and keeps its owner and mode.
 replace() {
-  [ "$2" != "$(cat "$1")" ] || return 0
-  cp -p "$1" "$1.old"
-  printf '%s\n' "$2" > "$1"
-  echo "updated $PWD/$1"
+  if ! cmp -s "$1" "$1.new$$"; then
+    cp -p "$1" "$1.old"
+    cat "$1.new$$" > "$1"
+    echo "updated $PWD/$1"
+  fi
+  rm "$1.new$$"
+}
+
+# append LINE adds an option to the new configuration, unless the node would not read it there.
+append() {
+  cp -p "$file.new$$" "$file.try$$"
+  { [ -z "$(tail -c 1 "$file.new$$")" ] || echo; echo "$1"; } >> "$file.try$$"
+  if holdfast config keys "$file.try$$" 2> /dev/null | grep -qx "${1%%:*}"; then
+    mv "$file.try$$" "$file.new$$"
+  else
+    rm "$file.try$$"
+    echo "$PWD/$file is not a plain list of options; add ${1%%:*} to it yourself" >&2
+    return 1
+  fi
 }
 
 for unit in holdfast*.service; do
   file=${unit%.service}.yaml
   [ -f "$file" ] || continue
-  settings=$(cat "$file")
+  if [ $# -gt 0 ] && ! keys=$(holdfast config keys "$file"); then
+    echo "Cannot read $PWD/$file. This script needs a holdfast command that is newer than 0.3.0, and a valid file." >&2
+    exit 64
+  fi
+  cp -p "$file" "$file.new$$"
   lines='Type=notify\nNotifyAccess=all'
   grep -q '^TimeoutStartSec=' "$unit" || lines="$lines\nTimeoutStartSec=infinity"
-  service=$(awk -v lines="$lines" '{ print ($0 == "Type=exec" ? lines : $0) }' "$unit")
+  service=$(awk -v lines="$lines" '{ print (/^Type=exec\r?$/ ? lines : $0) }' "$unit")
   for option in "$@"; do
-    # The option may be spelt in other ways, or be set by a variable, which would win.
-    pattern="^[^#]*${option%-*}[-_]\\{0,1\\}${option#*-}"
-    if grep -qis "$pattern" "$file" "$unit" /etc/default/holdfast; then continue; fi
-    if grep -q '^[^#:]*{' "$file" || ! grep -q '^[a-z][a-zA-Z_-]*:' "$file"; then
-      echo "$PWD/$file is not a plain list of options; add $option to it yourself" >&2
-      continue
-    fi
+    if echo "$keys" | grep -qx "$option"; then continue; fi
+    # A flag or a variable would win over the file. This also finds the unit's MemoryMax.
+    if grep -qis "^[^#]*${option%-*}[-_]\\{0,1\\}${option#*-}" "$unit" /etc/default/holdfast; then continue; fi
     if [ "$option" = auth-required ]; then
-      settings=$(printf '%s\n' "$settings" 'auth-required: true')
-    else
-      settings=$(printf '%s\n' "$settings" 'memory-max: 2GiB')
-      service=$(printf '%s\n' "$service" | awk '{ print } $0 == "[Service]" { print "MemoryMax=2G" }')
+      append 'auth-required: true' || continue
+    elif append 'memory-max: 2GiB'; then
+      service=$(printf '%s\n' "$service" | awk '{ print } /^\[Service\]\r?$/ { print "MemoryMax=2G" }')
     fi
   done
-  replace "$file" "$settings"
-  replace "$unit" "$service"
+  replace "$file"
+  [ "$service" != "$(cat "$unit")" ] || continue
+  printf '%s\n' "$service" > "$unit.new$$"
+  replace "$unit"
 done

@@ -39,13 +39,12 @@ require_new_version() {
 
 # A directory from version 0.1.0 has fewer files, and its commands used variables of the shell.
 complete_directory() {
-  local file id endpoints= flags=()
+  local file flags=()
   for file in "$(npm root -g)"/holdfast/docs/deploy/*; do
     [ -e "${file##*/}" ] || cp "$file" .
   done
   [[ $(holdfast profile list --json) = *'"profiles":[]'* ]] || return 0
   use_shard main
-  for id in "${!hosts[@]}"; do endpoints+=${endpoints:+,}${hosts[id]}:$client_port; done
   if [ -f certs/ca.crt ]; then flags+=(--tls-ca "$PWD/certs/ca.crt"); fi
   if [ -f root.token ]; then flags+=(--auth-token-file "$PWD/root.token"); fi
   holdfast profile set production --endpoints "$endpoints" ${flags[@]+"${flags[@]}"}
@@ -63,7 +62,7 @@ prepare() {
   for host in $machines; do
     state="No node was stopped. $host is not prepared, so repeat the step."
     ssh "$host" 'test -f holdfast.tgz || cp "holdfast-$(holdfast --version).tgz" holdfast.tgz'
-    scp holdfast-new.tgz "$host:"
+    ssh "$host" 'cat > holdfast-new.tgz' < holdfast-new.tgz
     ssh "$host" "$remove_limit && echo $limit=$level | sudo tee -a /etc/default/holdfast"
   done
 }
@@ -79,11 +78,11 @@ install() {
 # Nodes of version 0.1.0 do not report their HTTP ports, which a scrub needs.
 verify() {
   local all name http
-  all=$(members)
+  all=$(member_addresses)
   for name in $(awk '{ print $1 }' <<< "$all" | uniq); do
-    http=$(awk -v name="$name" '$1 == name { printf "%s%s:%d", n++ ? "," : "", $2, $3 + 100 }' <<< "$all")
+    http=$(awk -v name="$name" '$1 == name && $4 != "off" { printf "%s%s", n++ ? "," : "", $4 }' <<< "$all")
     echo "shard $name"
-    holdfast verify --scrub --shard "$name" --http "$http"
+    holdfast verify --scrub --shard "$name" ${http:+--http "$http"}
   done
 }
 

@@ -33,7 +33,7 @@ async function startRestored(t: Test): Promise<void> {
 t.test('the backup unit takes a backup, and keeps the newest 48', async (t) => {
   await follow('maintenance.md', 'Prepare a machine');
   await ops.run(`install -d -o holdfast ${BACKUPS}/{,by-hand,20200101T0000{10..59}Z}`);
-  t.match(await follow('backup.md', 'Schedule backups'), /1 leases.*no fault/s);
+  t.match(await follow('backup.md', 'Schedule backups'), /1 lease,.*no fault/s);
   await checkUnits(t, 'holdfast-backup');
   const names = (await ops.run(`ls ${BACKUPS}`)).trim().split('\n');
   t.equal(names[0], '20200101T000013Z');
@@ -81,7 +81,7 @@ t.test('a survivor gives a new cluster after the loss of a majority', async (t) 
   t.equal(await look.ended, 64);
   t.match(look.output, /nodes 2, 3 are missing/);
   t.notMatch(look.output, 'without --peers');
-  const local = site.type(preview.replace(/--peers \S+/, ''));
+  const local = site.type(preview.replace(/--peers \S+ --clients \S+/, ''));
   t.equal(await local.ended, 64);
   t.match(local.output, /5 nodes on loopback.* --peers 1=holdfast-1:7601,2=holdfast-2:7601,3=/);
   await run(confirm);

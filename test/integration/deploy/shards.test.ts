@@ -199,6 +199,22 @@ t.test('a survivor gives a new shard after the loss of its majority', async (t) 
   await checkCounting(t);
 });
 
+t.test('the repair runbook touches only the damaged shard', async (t) => {
+  const [look = '', repair = ''] = blocksOf('runbooks.md', 'A damaged data directory');
+  const runsOfMain = () => onNodes('systemctl show -p InvocationID --value holdfast');
+  const runs = await runsOfMain();
+  const damage = 'systemctl stop holdfast-s1; rm -r /var/lib/holdfast/s1/log/*';
+  await systemd.serverNamed(site, 'holdfast-3').run(damage);
+  await until('a leader of s1', 'holdfast status');
+  await site.shell('export SHARD=s1');
+  t.equal(await site.type(look).ended, ExitCode.Disk);
+  t.match(await systemd.runBlock(site, repair), /start the node.*shard +s1.*no fault/s);
+  await site.shell('unset SHARD');
+  await untilHealthy();
+  t.equal(await runsOfMain(), runs, 'no node of main was restarted');
+  await checkCounting(t);
+});
+
 t.test('a rolling restart and new certificates reach the nodes of both shards', async (t) => {
   await site.shell("echo 'history-mib: 64' >> holdfast-s1.yaml");
   t.match(await follow('maintenance.md', 'Rolling restart'), /done: all members are healthy/);
