@@ -7,11 +7,15 @@
 import { fstatSync, lstatSync } from 'node:fs';
 import { descriptorsOf, readProcFile } from './watchdog/process-table.js';
 
-/** The last `count` arguments as bytes; undefined without /proc. */
-export function readArgumentBytes(count: number): Buffer[] | undefined {
+/**
+ * The bytes of the last arguments of this process. Undefined without /proc, or if it has other
+ * arguments: a launcher may have changed process.argv, or overwritten them with process.title.
+ */
+export function readArgumentBytes(args: readonly string[]): Buffer[] | undefined {
   const all = readProcFile(process.pid, 'cmdline').split('\0').slice(0, -1);
-  if (all.length <= count) return undefined;
-  return all.slice(all.length - count).map((arg) => Buffer.from(arg, 'latin1'));
+  if (all.length <= args.length) return undefined;
+  const last = all.slice(all.length - args.length).map((arg) => Buffer.from(arg, 'latin1'));
+  return last.every((bytes, at) => bytes.toString() === args[at]) ? last : undefined;
 }
 
 function jobserverDescriptors(): number[] {
@@ -29,14 +33,16 @@ function jobserverDescriptors(): number[] {
  *
  * Node marks them close-on-exec at startup, so they look like its own. Its own are those of its
  * event loops: anonymous inodes, and pipes of which it has both ends and its parent has neither.
+ * The IPC channel to a launcher is Node's too.
  */
 export function findInheritedDescriptors(): number[] {
   const open = [...descriptorsOf(process.pid)].filter(([fd]) => fd > 2);
   if (open.length === 0) return jobserverDescriptors();
   const ofParent = new Set(descriptorsOf(process.ppid).values());
+  const channelFd = (process.channel as { fd?: number } | undefined)?.fd;
   const accessOf = (fd: number): number => lstatSync(`/proc/self/fd/${fd}`).mode;
   const isNodes = (fd: number, target: string): boolean => {
-    if (target.startsWith('anon_inode:')) return true;
+    if (target.startsWith('anon_inode:') || fd === channelFd) return true;
     if (!target.startsWith('pipe:') || ofParent.has(target)) return false;
     return open.some(([other, its]) => its === target && accessOf(other) !== accessOf(fd));
   };

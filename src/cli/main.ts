@@ -72,7 +72,7 @@ const program = new Program(commands, {
   standardError: process.stderr,
   terminal: terminalOf(process.stderr, process.env),
   version: readVersion(),
-  argumentBytes: readArgumentBytes(args.length) ?? 'unknown',
+  argumentBytes: readArgumentBytes(args) ?? 'unknown',
   inheritedFds,
 });
 const status = await program.run(args);

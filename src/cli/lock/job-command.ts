@@ -30,10 +30,17 @@ function quote(bytes: Latin1): Latin1 {
   return `'${bytes.replaceAll("'", `'\\''`)}'`;
 }
 
+/** False if a launcher has changed or removed the variable since the process started. */
+function isCurrent(entry: Latin1): boolean {
+  const text = Buffer.from(entry, 'latin1').toString();
+  // Node cannot look up a name that is not UTF-8.
+  return !isText(nameOf(entry)) || text === `${nameOf(text)}=${process.env[nameOf(text)]}`;
+}
+
 /** The `NAME=value` entries of this process's environment that are not UTF-8. */
 function binaryVariables(): Latin1[] {
   const entries = readProcFile(process.pid, 'environ').split('\0');
-  return entries.filter((entry) => entry.includes('=') && !isText(entry));
+  return entries.filter((entry) => entry.includes('=') && !isText(entry) && isCurrent(entry));
 }
 
 function nameOf(entry: Latin1): Latin1 {

@@ -83,6 +83,13 @@ export function finish(): void {
   // A connection attempt may still be pending. Output that is still buffered is written first.
   if (stop.signal.aborted)
     process.stdout.on('error', () => undefined).write('', () => process.exit());
+  // A launcher or a preloaded agent may keep the event loop alive for ever.
+  setInterval(exitIfWritten, CLEANUP_MS).unref();
+}
+
+function exitIfWritten(): void {
+  const streams = [process.stdout, process.stderr];
+  if (streams.every(({ writableLength }) => writableLength === 0)) process.exit();
 }
 
 /** Settles like `work`, or rejects with the signal's reason as soon as it aborts. */
