@@ -2,12 +2,11 @@
  * The child process and the temporary directory of a test cluster's node.
  *
  * A running node does not keep its parent alive, and ends when its standard input does. It uses no
- * global timer and no global fetch, which test frameworks replace.
+ * global timer and no HTTP client, which test frameworks replace.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
-import { get } from 'node:http';
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -40,6 +39,8 @@ export class NodeProcess {
   private readonly ended: Promise<void>;
   /** How the process ended; '' while it runs. */
   private end = '';
+  /** The last error of a readiness probe, in parentheses; '' if there was none. */
+  private probeFault = '';
 
   constructor(
     readonly addresses: NodeAddresses,
@@ -98,7 +99,8 @@ export class NodeProcess {
       if (isListening && (await this.isReady())) return;
       await delay(POLL_MS);
     }
-    const reason = exitReasonIn(this.logFile, 0) || this.end || 'it was not ready after a minute';
+    const late = `it was not ready after a minute${this.probeFault}`;
+    const reason = exitReasonIn(this.logFile, 0) || this.end || late;
     throw new Error(`startCluster: the node did not start: ${reason}`);
   }
 
@@ -119,12 +121,20 @@ export class NodeProcess {
   }
 
   private isReady(): Promise<boolean> {
+    const { http } = this.addresses;
+    const [host = '', port] = http.split(':');
     return new Promise((resolve) => {
-      const request = get(`http://${this.addresses.http}/readyz`, { agent: false }, (response) => {
-        response.resume();
-        resolve(response.statusCode === 200);
+      let answer = '';
+      const socket = new Socket().setEncoding('latin1');
+      socket.on('data', (text: string) => {
+        answer += text;
       });
-      request.on('error', () => resolve(false));
+      socket.on('error', ({ message }) => {
+        this.probeFault = ` (${message})`;
+      });
+      socket.on('close', () => resolve(answer.startsWith('HTTP/1.1 200 ')));
+      socket.connect(Number(port), host);
+      socket.write(`GET /readyz HTTP/1.1\r\nHost: ${http}\r\nConnection: close\r\n\r\n`);
     });
   }
 }

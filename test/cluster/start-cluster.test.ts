@@ -71,3 +71,18 @@ for (const [how, ending] of [
     if (ending === '') t.strictSame(readdirSync(directory), []);
   });
 }
+
+t.test('it starts in a test suite that forbids HTTP requests', async (t) => {
+  const entry = pathToFileURL(compiledFile('src/testing/index.ts'));
+  const program = `import http from 'node:http'; import https from 'node:https';
+    import { syncBuiltinESMExports } from 'node:module';
+    const forbid = () => { throw new Error('this suite allows no HTTP requests'); };
+    http.get = http.request = https.get = https.request = globalThis.fetch = forbid;
+    syncBuiltinESMExports();
+    const { startCluster } = await import('${entry}');
+    const cluster = await startCluster({ shards: 2, tls: true, auth: true });
+    await cluster.stop();
+    console.log('started');`;
+  const words = ['--input-type=module', '-e', program];
+  t.equal((await promisify(execFile)(process.execPath, words)).stdout, 'started\n');
+});
