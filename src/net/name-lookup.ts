@@ -19,9 +19,6 @@ const LOOKUP_KEPT_MS = 10_000;
 /** Names that are remembered. Full: the one that was used longest ago is forgotten. */
 const NAMES_MAX = 1_024;
 
-/** The hints with which Node's sockets look a name up. */
-const HINTS = process.platform === 'win32' ? 0 : dns.ADDRCONFIG;
-
 type Waiter = (error: Error | null) => void;
 
 class HostName {
@@ -71,7 +68,8 @@ class HostName {
       timers.setTimeout(onSlow, LOOKUP_SLOW_MS),
     ];
     this.#state = 'running';
-    dns.lookup(this.host, { all: true, hints: HINTS }, (error, found) => {
+    // Node's sockets add ADDRCONFIG, which hides 127.0.0.1 on a host with no other IPv4 address.
+    dns.lookup(this.host, { all: true }, (error, found) => {
       const wasSlow = this.#state === 'slow';
       this.#state = 'idle';
       for (const timer of running) timers.clearTimeout(timer);
