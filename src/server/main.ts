@@ -11,13 +11,15 @@ import { EngineUnavailable } from '../gateway/http/engines/choose-engine.js';
 import { BadCertificate } from '../net/tls/pem.js';
 import { createLogger, type Logger } from '../observe/logger.js';
 import { NameRedaction } from '../observe/name-redaction.js';
-import { LogError } from '../storage/log/log-error.js';
+import { deniedFileIn } from '../storage/denied-file.js';
+import { LogError, LogErrorCode } from '../storage/log/log-error.js';
 import { killProcess } from '../storage/log/watchdog.js';
 import { hideNewFiles, permissionWarning } from '../storage/private-files.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { tuneAllocator } from './allocator.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
 import { IoThreadsUnavailable } from './io-threads.js';
+import { checkListeners } from './listener-check.js';
 import { SecurityRefused } from './security/security-record.js';
 import { optionWarnings, type ServeOptions } from './serve-options.js';
 import { type NodeEvents, type RunningNode, startNode } from './start-node.js';
@@ -61,6 +63,8 @@ const REFUSALS = [
 const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES', 'ENOTFOUND']);
 /** Errors of openLog that say the disk's contents are damaged. */
 const DISK_ERRORS = new Set(['STATE_CORRUPT', 'LOG_CORRUPT', 'KEYS_DAMAGED']);
+/** Other errors of openLog that a file's permissions can cause. */
+const FILE_ERRORS = new Set(['THREAD_FAILED', 'FOLDER_UNUSABLE']);
 
 /** Records the first reason to stop: a signal, the end of standard input, a removal or a fault. */
 class StopRequest {
@@ -115,6 +119,7 @@ export async function serve(
   process.on('uncaughtException', (error) => endByFault(logger, error));
   process.on('unhandledRejection', (error) => endByFault(logger, error));
   for (const warning of [...warnings, ...optionWarnings(options)]) logger.warn({}, warning);
+  checkListeners(options, (warning) => logger.warn({}, warning));
   const stopRequest = new StopRequest(options.untilStdinEnds);
   const stopTrimming = await tuneAllocator(logger);
   let node: RunningNode;
@@ -128,7 +133,7 @@ export async function serve(
   } catch (error) {
     stopRequest.close();
     await stopTrimming();
-    return explainStart(error, logger, stopRequest);
+    return explainStart(blameDeniedFile(error, options.dataDirectory), logger, stopRequest);
   }
   const exposure = permissionWarning(options.dataDirectory);
   if (exposure !== '') logger.warn({ data: options.dataDirectory }, exposure);
@@ -164,6 +169,14 @@ function servingFields(options: ServeOptions, node: RunningNode): Record<string,
     data: options.dataDirectory,
     durable: true,
   };
+}
+
+/** LMDB names no file when it is denied one, and an unreadable file looks like damage. */
+function blameDeniedFile(error: unknown, dataDirectory: string): unknown {
+  const { code = '', path } = Object(error) as NodeJS.ErrnoException;
+  const isOfFile = path !== undefined || FILE_ERRORS.has(code) || DISK_ERRORS.has(code);
+  const denied = isOfFile ? deniedFileIn(dataDirectory) : '';
+  return denied === '' ? error : new LogError(LogErrorCode.DirectoryUnusable, denied);
 }
 
 /** Logs why the node did not start. Rethrows unexpected errors. */

@@ -9,6 +9,7 @@ import { Entry } from '../../core/raft/message.js';
 import { LOG_APPENDS_MAX, SEGMENT_BYTES_MAX } from '../../limits.js';
 import type { AppendRequest, LogEvents, LogPort, LogState } from '../../replica/ports.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import { deniedFileIn } from '../denied-file.js';
 import type { DataKeys } from '../encryption/cipher.js';
 import { planKeys, unlockDirectory } from '../encryption/directory-keys.js';
 import type { MasterKeys } from '../encryption/master-key.js';
@@ -295,6 +296,11 @@ function makeDataDirectory(directory: string): void {
 export async function openLog(options: LogOptions): Promise<OpenedLogPort> {
   const { directory, masterKeys = null } = options;
   makeDataDirectory(directory);
+  // LMDB crashes the process if it may not write one of its lock files.
+  for (const part of ['state', 'log']) {
+    const denied = deniedFileIn(`${directory}/${part}`, 'lock.mdb');
+    if (denied !== '') throw new LogError(LogErrorCode.DirectoryUnusable, denied);
+  }
   // Even taking the lock writes, and a wrong key must change nothing.
   unlockDirectory(directory, masterKeys);
   const lock = await DirectoryLock.take(directory);
