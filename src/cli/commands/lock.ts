@@ -108,6 +108,7 @@ async function run(input: CommandInput): Promise<number> {
   const started = performance.now();
   // The client is imported lazily, so that the help does not load it.
   const { ClientHolder } = await import('../../ops/cluster/client-holder.js');
+  const leases = await import('../../client/lease/lease.js');
   const standby = Number.isFinite(lock.options.waitMs) ? undefined : input.output;
   const connections = new ClientHolder(options, 'leader', standby);
   const turn = await takeOwnerTurn(lock);
@@ -126,7 +127,8 @@ async function run(input: CommandInput): Promise<number> {
         input.output.note(`got ${lock.names.join(', ')} after ${formatDuration(waitedMs)}`);
       }
       if (!standby) watchTokenExpiry(connections.context, input, lease.holdMsMax);
-      return commandLeaseOf(lease, lock, turn, input.output);
+      const markUnused = (): void => leases.Lease.markUnused(lease);
+      return { ...commandLeaseOf(lease, lock, turn, input.output), markUnused };
     } catch (error) {
       cancelNote();
       if (lock.skipsIfBusy && (await isTakenByOther(error, lock, client))) return null;

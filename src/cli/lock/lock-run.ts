@@ -42,6 +42,8 @@ export interface CommandLease {
   readonly lost: AbortSignal;
   /** Resolves when the cluster has released the lease. `unfinished`: its lock delay follows. */
   release(unfinished: boolean): Promise<void>;
+  /** Says that no work was done under the lease, so that its release leaves no minimum hold. */
+  markUnused?(): void;
 }
 
 export interface LockRun extends WatchdogOptions {
@@ -137,6 +139,7 @@ async function acquireAndRun(
   }
   const wasSignalled = signals.aborted.aborted || lease.onYield?.asked.aborted === true;
   const unfinished = watchdog.hasEndedLeftovers || (end !== null && isCutShort(end, wasSignalled));
+  if (end === null || end.kind === 'refused' || end.kind === 'failed') lease.markUnused?.();
   const fault = end?.kind === 'lost' ? lease.renewalFault?.() : '';
   if (fault) run.say(`renewals of ${run.name} failed: ${fault}`);
   const lostTo = await release(run, lease, end, unfinished, signals);

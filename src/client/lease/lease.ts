@@ -245,6 +245,11 @@ export class Lease implements AsyncDisposable {
     }
   }
 
+  /** @internal */
+  static markUnused(lease: Lease): void {
+    lease.#ownedLease.isUnused = true;
+  }
+
   /** dispose() with a callback; for the client only. */
   static disposeThen(
     lease: Lease,
