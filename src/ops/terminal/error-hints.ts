@@ -111,7 +111,8 @@ function hintFor({ code, details, retryAfterMs }: HoldfastError): string {
   }
   if (code === 'LIMIT' && QUOTA_FIELDS.test(details.field ?? '')) {
     const when = retryAfterMs > 0 ? `in ${formatDuration(retryAfterMs)}` : 'later';
-    return `Try again ${when}; holdfast quota list and holdfast settings get show the limits`;
+    const list = details.field === 'waiters' ? 'policy list' : 'quota list';
+    return `Try again ${when}; holdfast ${list} and holdfast settings get show the limits`;
   }
   if (code === 'LIMIT' && details.field === 'memory') {
     return 'Release leases, or give the nodes more memory';

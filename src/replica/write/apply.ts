@@ -228,7 +228,8 @@ function answer(
     return;
   } else if (outcome.code === OutcomeCode.Limit && decodeText(outcome.blob) !== 'sequence') {
     // A full session window opens with the next acknowledgement, so that needs no pause.
-    replyOutcome(state, connection, correlation, outcome, limitMessage(state), RETRY_LIMIT_MS);
+    const message = limitMessage(state, command);
+    replyOutcome(state, connection, correlation, outcome, message, RETRY_LIMIT_MS);
     return;
   }
   replyOutcome(state, connection, correlation, outcome, explanationOf(state, command, connection));
@@ -246,10 +247,23 @@ function explanationOf(state: ApplyContext, command: Command, caller: Connection
   return busyMessage(state, caller, name, outcome.token);
 }
 
-function limitMessage({ outcome, machine }: ApplyContext): string | null {
+function limitMessage({ outcome, machine }: ApplyContext, command: Command): string | null {
   const setting = SETTING_BY_LIMIT.get(decodeText(outcome.blob));
   if (outcome.message !== '' || setting === undefined) return messageOf(outcome);
+  const byPolicy = setting === 'waitersPerLockMax' ? reachedWaitersMax(machine, command) : null;
+  if (byPolicy !== null) return `a policy has waiters_max ${byPolicy}, and that limit was reached`;
   return `the setting ${setting} allows ${machine.settings[setting]}, and that limit was reached`;
+}
+
+/** The limit of a policy that the queue of one of the command's locks has reached, or null. */
+function reachedWaitersMax(machine: ApplyContext['machine'], command: Command): number | null {
+  for (let at = 0; at < command.nameCount; at += 1) {
+    const name = [command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at)] as const;
+    const waitersMax = machine.access.policyOf(...name)?.waitersMax;
+    if (waitersMax === undefined || waitersMax > machine.settings.waitersPerLockMax) continue;
+    if ((machine.get(...name, 0)?.waiters ?? 0) >= waitersMax) return waitersMax;
+  }
+  return null;
 }
 
 function messageOf({ message }: Outcome): string | null {

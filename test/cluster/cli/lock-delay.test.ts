@@ -28,3 +28,30 @@ t.test('the lock delay follows a job that was cut short, and no other', async (t
     t.equal((await client.get(`delay/${at}`)).delay, delay, script);
   }
 });
+
+t.test('the minimum hold follows a job that has started, and no other', async (t) => {
+  const cases = [
+    ['/no/such/job', ExitCode.NotFound, false],
+    ['/dev/null', ExitCode.NotExecutable, false],
+    ['false', 1, true],
+  ] as const;
+  for (const [job, status, isDelayed] of cases) {
+    const words = ['lock', job, '--hold-at-least', '1h', '--', job];
+    t.equal((await runCli(t, words, ENVIRONMENT)).status, status, job);
+    t.equal((await client.get(job)).delay !== undefined, isDelayed, job);
+  }
+});
+
+t.test('a full queue names the policy or the setting that limits it', async (t) => {
+  const why = { actor: 'test', reason: 'a test' };
+  const wait = { waitMs: 600_000 };
+  await client.policies.set('full/', { waitersMax: 0 }, why);
+  await client.policies.set('roomy/', { waitersMax: 5 }, why);
+  await client.settings.set({ waitersPerLockMax: 1 }, why);
+  await client.acquireAll(['full/a', 'roomy/a'], { ttlMs: 600_000 });
+  const { err } = await runCli(t, ['lock', 'free', '--and', 'full/a', '--', 'true'], ENVIRONMENT);
+  t.match(err, /a policy has waiters_max 0.*holdfast policy list/);
+  client.acquire('roomy/a', wait).catch(() => undefined);
+  await waitFor('a waiter', async () => (await client.get('roomy/a')).waiters === 1 || null);
+  await t.rejects(client.acquire('roomy/a', wait), /the setting waitersPerLockMax allows 1,/);
+});
