@@ -140,12 +140,24 @@ export function findCommandPath(
   return { path, leading, rest };
 }
 
+/** Turns `help WORD…` into `WORD… --help`, or into the unknown command that it names. */
+function withoutHelpWord(
+  paths: readonly (readonly string[])[],
+  given: readonly string[],
+): readonly string[] {
+  const [first, topic = 'help'] = given;
+  if (first !== 'help' || topic === 'help' || topic.startsWith('-')) return given;
+  const { path, rest } = findCommandPath(paths, given.slice(1));
+  const isCommand = paths.some((each) => each.join(' ') === path.join(' '));
+  return isCommand || rest.length === 0 ? [...path, '--help'] : [...path, ...rest];
+}
+
 export function arrangeArguments(
   commands: readonly CommandSpec[],
   given: readonly string[],
 ): CommandLine {
   const paths = commands.map((each) => each.path);
-  const { path, leading, rest } = findCommandPath(paths, given);
+  const { path, leading, rest } = findCommandPath(paths, withoutHelpWord(paths, given));
   const spec = commands.find((each) => each.path.join(' ') === path.join(' '));
   // Without a command, the parser should complain about the unknown word, not about the options.
   if (spec === undefined) return { spec, path, args: [...path, ...rest, ...leading] };

@@ -41,6 +41,19 @@ t.test('common guesses at a command work, or say what to use', async (t) => {
   t.match(unlock.err, /holdfast admin force-release NAME/);
 });
 
+t.test('help takes the words of a command, and suggests one for a mistyped word', async (t) => {
+  t.match((await runInProcess(['help', 'members', 'ls'])).out, /^Usage: holdfast member list /);
+  for (const [line, advice] of [
+    ['help lokc', /unknown command 'lokc'.*Did you mean lock\?/],
+    ['help session opne', /Did you mean open\?/],
+    ['help unlock', /admin force-release/],
+  ] as const) {
+    const { status, err } = await runInProcess(line.split(' '));
+    t.equal(status, 64);
+    t.match(err, advice);
+  }
+});
+
 t.test('every listing is both ls and list', async (t) => {
   const listings = COMMANDS.filter(({ path }) => /^(ls|list)$/.test(path.at(-1) ?? ''));
   t.ok(listings.length > 5);
