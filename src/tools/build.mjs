@@ -83,7 +83,7 @@ export function build(outputFd) {
  */
 export function buildIfStale() {
   if (isBuilt()) return true;
-  console.error('holdfast: building dist');
+  console.error('holdfast: building dist, which is silent and can take minutes');
   return build(2);
 }
 
