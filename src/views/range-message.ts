@@ -4,9 +4,11 @@
  * A message starts with the field's name, so that a client can put its own option's name there. It
  * shows numbers and lengths only, never a caller's text or a secret.
  */
+
 import { Commands } from '../schema/commands.js';
 import type { FieldRow, Range } from '../schema/define.js';
 import { defaultSettings, type Settings } from '../schema/settings.js';
+import { counted } from './explain/words.js';
 
 function describe({ name }: FieldRow, [least, greatest]: Range): string {
   const unit = name.endsWith('_ms') ? ' (milliseconds)' : '';
@@ -32,7 +34,7 @@ export function rangeMessage(
   const bytes = typeof value === 'string' ? new TextEncoder().encode(value) : value;
   if (!(bytes instanceof Uint8Array)) return null;
   if (bytes.length >= least && bytes.length <= greatest) return null;
-  return `${name} has ${bytes.length} bytes; it must have ${describe(field, range)}`;
+  return `${name} has ${counted(bytes.length, 'byte')}; it must have ${describe(field, range)}`;
 }
 
 /** For a check that does not know the cluster's settings: ` (by default …)`, or ''. */

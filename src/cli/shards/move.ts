@@ -1,4 +1,5 @@
 /** Runs `holdfast shard move`, and words its plan, its progress and its result. */
+
 import { type Moved, type MoveOutline, type MovePlan, movePrefix } from '../../ops/shards/move.js';
 import type { ShardSet } from '../../ops/shards/shard-set.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
@@ -8,6 +9,7 @@ import { readFlags } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
 import { PAUSE_MS_MAX, shardName } from '../../schema/shards/layout.js';
+import { counted } from '../../views/explain/words.js';
 import { splitNames } from '../access/access-command.js';
 import { confirmAtTerminal } from '../confirm.js';
 import { print } from './changes.js';
@@ -38,7 +40,7 @@ function printMove(input: CommandInput, set: ShardSet, plan: MovePlan, done: Mov
   });
   const lines = [
     `prefix '${prefix}'${isNewPrefix ? ', which is new in the layout' : ''}`,
-    ...transfers.map(({ from, to, slots }) => `  from ${from} to ${to}: ${slots} slots`),
+    ...transfers.map(({ from, to, slots }) => `  from ${from} to ${to}: ${counted(slots, 'slot')}`),
     ...exceptions.map((longer) => `  except '${longer}', which has its own slots`),
     ...(isDryRun ? [] : [`slots moved: ${moved}, remaining: ${remaining}`]),
     ...locks.map((name) => `  in use: ${name}`),

@@ -5,6 +5,7 @@ import { MIB, MS_PER_S } from '../../collections/units.js';
 import { liveShards, shardNumbered } from '../../schema/shards/layout.js';
 import type { BackupReport } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
+import { counted } from '../../views/explain/words.js';
 import type { Placement } from '../recovery/taken-addresses.js';
 import { ExitCode } from '../terminal/exit-codes.js';
 
@@ -31,7 +32,7 @@ export function recordLines(record: BackupRecord): string[] {
   return [
     `cluster    ${clusterId}, by node ${nodeId}, ${taken}, holdfast ${record.version}`,
     `state      index ${index}, term ${term}, revision ${revision}, digest ${digest}`,
-    `size       ${(bytes / MIB).toFixed(1)} MiB in ${chunks} chunks`,
+    `size       ${(bytes / MIB).toFixed(1)} MiB in ${counted(chunks, 'chunk')}`,
     ...(keyFingerprint === undefined ? [] : [`encrypted  with the key ${keyFingerprint}`]),
   ];
 }
@@ -83,7 +84,8 @@ export function backupLines(directory: string, report: BackupReport, isAlone = t
     if (shard !== undefined) lines.unshift(`shard      ${shard}${lacks}`);
     const { locks, leases, sessions } = machine.counts;
     lines.push(
-      `holds      ${locks} names with their tokens, ${leases} leases, ${sessions} sessions`,
+      `holds      ${counted(locks, 'name')} with their tokens, ${counted(leases, 'lease')}, ` +
+        counted(sessions, 'session'),
     );
   }
   for (const name of report.ignored) {
@@ -91,6 +93,6 @@ export function backupLines(directory: string, report: BackupReport, isAlone = t
   }
   for (const { file, found } of faults) lines.push(`damaged: ${path.normalize(file)}: ${found}`);
   if (faults.length > 0) lines.push('  do: take another backup; this one cannot be restored');
-  lines.push(faults.length === 0 ? 'no fault' : `${faults.length} faults`);
+  lines.push(faults.length === 0 ? 'no fault' : counted(faults.length, 'fault'));
   return lines;
 }

@@ -7,6 +7,7 @@ import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { HoldfastError } from '../../client/errors.js';
 import type { OnProgress } from '../../storage/progress.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
+import { counted } from '../../views/explain/words.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import { answeringHttpPorts, checkHttpPorts } from '../cluster/http-status.js';
@@ -237,9 +238,10 @@ function scrubLines({ scrubs, digests }: ClusterReport): string[] {
   for (const { answer, repaired } of scrubs) {
     if (answer === null || answer.passes === 0) continue;
     const { node, segments, snapshots, age_ms: ageMs, faults } = answer;
-    const what = `${segments} segments, ${snapshots} snapshots, ${formatDuration(ageMs)} ago`;
+    const files = `${counted(segments, 'segment')}, ${counted(snapshots, 'snapshot')}`;
+    const what = `${files}, ${formatDuration(ageMs)} ago`;
     for (const file of repaired) lines.push(`repaired   node ${node}: took out ${file}`);
-    lines.push(`disks      node ${node}: ${what}, ${faults.length} faults`);
+    lines.push(`disks      node ${node}: ${what}, ${counted(faults.length, 'fault')}`);
   }
   const unasked = digests.compared.filter(
     (id) => !scrubs.some(({ answer }) => answer?.node === id),
@@ -268,7 +270,7 @@ export function clusterLines(report: ClusterReport): string[] {
   if (findings.leftOut > 0) lines.push(`and ${findings.leftOut} more`);
   for (const text of unproven) lines.push(`not verified: ${text}`);
   const count = findings.items.length + findings.leftOut;
-  if (count > 0) lines.push(`${count} faults`);
+  if (count > 0) lines.push(counted(count, 'fault'));
   else if (unproven.length === 0 && (scrubs?.length ?? 0) >= Math.max(1, digests.compared.length)) {
     lines.push('no fault');
   } else lines.push('no fault in what could be verified');

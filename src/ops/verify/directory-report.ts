@@ -1,9 +1,11 @@
 /** Formats the result of `holdfast verify --folder`, as text and as JSON. */
+
 import { hexOf } from '../../collections/bytes.js';
 import { MIB } from '../../collections/units.js';
 import type { ChainReport, DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { FAULT_ROWS, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { StatePoint } from '../../storage/scrub/replay-check.js';
+import { counted } from '../../views/explain/words.js';
 import { withManualPaths } from '../terminal/manual.js';
 
 export interface DirectoryEncryption {
@@ -29,7 +31,7 @@ export function isSound({ faults, faultsLeftOut }: DirectoryReport): boolean {
 function describeSegments({ first, last, segments }: ChainReport): string {
   if (segments === 0) return 'none';
   const range = last < first ? `nothing from ${first} on` : `${first} to ${last}`;
-  return `${range}, ${segments} segments`;
+  return `${range}, ${counted(segments, 'segment')}`;
 }
 
 function faultLines({ kind, file, index, found }: ScrubFault): string[] {
@@ -75,7 +77,7 @@ export function directoryLines(
   for (const remark of remarks) lines.push(`remark: ${remark}`);
   for (const fault of faults) lines.push(...faultLines(fault));
   if (faultsLeftOut > 0) lines.push(`and ${faultsLeftOut} more`);
-  lines.push(isSound(report) ? 'no fault' : `${faults.length + faultsLeftOut} faults`);
+  lines.push(isSound(report) ? 'no fault' : counted(faults.length + faultsLeftOut, 'fault'));
   return lines;
 }
 

@@ -1,8 +1,10 @@
 /** A master key: its accepted spellings, its fingerprint, and the creation of a key file. */
+
 import { hkdfSync, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
+import { counted } from '../../views/explain/words.js';
 import { createBeside } from '../ownership.js';
 import { syncDirectory } from '../sync-directory.js';
 import { KEY_BYTES } from './cipher.js';
@@ -48,7 +50,7 @@ function decode(saved: Buffer): Buffer | string {
   }
   if (/^[\w+/-]+={0,2}$/.test(text)) {
     const bytes = Buffer.from(text, 'base64');
-    return bytes.length === KEY_BYTES ? bytes : `has ${bytes.length} bytes in base64`;
+    return bytes.length === KEY_BYTES ? bytes : `has ${counted(bytes.length, 'byte')} in base64`;
   }
   return saved.length === KEY_BYTES ? saved : 'is neither hexadecimal nor base64';
 }

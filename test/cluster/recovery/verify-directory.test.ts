@@ -65,7 +65,7 @@ t.test('a fault is told with file, index, meaning and remedy, and the status is 
   t.ok(words.out.includes(`log: ${file}: index 500: the record has a wrong checksum\n`), words.out);
   t.match(words.out, / {2}means: .* its next start is refused\n {2}do: .*runbooks\.md/);
   t.match(words.out, /entries after it, up to 620, cannot be applied/);
-  t.match(words.out, /\n1 faults\n$/);
+  t.match(words.out, /\n1 fault\n$/);
   const json = JSON.parse((await run('verify', '--folder', directory, '--json')).out);
   matchExactly(t, json, { sound: false, cut: true, faults: [{ kind: 'log', file, index: 500 }] });
   t.match(json.faults[0].remedy, /another node/);

@@ -85,7 +85,7 @@ t.test(
       t.equal(status, 0, out);
       const nodes = cluster.nodeIds.join(' ');
       t.match(out, new RegExp(`^digests {4}nodes ${nodes}, at index \\d+: [0-9a-f]{32}$`, 'm'));
-      t.match(out, /^disks {6}node 1: \d+ segments, \d+ snapshots, .* ago, 0 faults$/m);
+      t.match(out, /^disks {6}node 1: \d+ segments?, \d+ snapshots?, .* ago, 0 faults$/m);
       t.match(out, /^events {5}node \d: revisions 1 to \d+; \d+ locks in use compared$/m);
       t.match(out, /\nno fault\n$/);
       const blind = await runInProcess(['verify', '--endpoints', cluster.endpointList]);
