@@ -10,7 +10,7 @@ import { withPlacedIds } from '../../client/shards/ids.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import { NodeCall } from '../../ops/cluster/node-call.js';
-import { ifSharded, withRouter } from '../../ops/cluster/shard-call.js';
+import { withRouter } from '../../ops/cluster/shard-call.js';
 import {
   ALL_SHARDS_OPTION,
   CLUSTER_OPTIONS,
@@ -124,8 +124,10 @@ interface Listed {
  */
 async function askLeader(kind: InventoryKind, options: ClusterOptions): Promise<Listed> {
   const ask = (operation: PackValue[]) =>
-    withLeader(options, (call) => call.request(operation), { isRead: true, stopsAtShard: true });
-  const rows = await readRows(kind, ask).catch(ifSharded(() => askShards(kind, options)));
+    withLeader(options, (call) => call.request(operation), { isRead: true });
+  const how = { isRead: true, ifSharded: async () => true };
+  const isSharded = await withLeader(options, async () => false, how);
+  const rows = await (isSharded ? askShards(kind, options) : readRows(kind, ask));
   // Waits arrive unordered. Sorting by queue ticket puts each lock's waits in queue order.
   if (kind === 'waits') rows.sort((left, right) => Number(left['place']) - Number(right['place']));
   return { rows, unreachable: [] };

@@ -5,8 +5,11 @@
 
 import { isHoldfastError } from '../../client/errors.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
-import { ShardFound } from '../../ops/cluster/leader-call.js';
-import { readSnapshotSources } from '../../ops/recovery/snapshot-sources.js';
+import {
+  readSnapshotSources,
+  readUnshardedSources,
+  type SnapshotSources,
+} from '../../ops/recovery/snapshot-sources.js';
 import type { Placement } from '../../ops/recovery/taken-addresses.js';
 import {
   ALL_SHARDS_OPTION,
@@ -27,9 +30,14 @@ import { KEY_FLAGS, readKeyFlags } from '../encryption-flags.js';
 const WAIT = defaulted('wait', TIME, '10m', 'how long to wait for the node’s snapshot');
 
 /** Saves the cluster or shard at the endpoints. */
-async function save(input: CommandInput, to: string, masterKeys: MasterKeys | null) {
+async function save(
+  input: CommandInput,
+  to: string,
+  masterKeys: MasterKeys | null,
+  known?: SnapshotSources,
+) {
   const waitMs = WAIT.read(input);
-  const sources = await readSnapshotSources(input);
+  const sources = known ?? (await readSnapshotSources(input));
   const reachMs = input.text('wait') === undefined ? sources.timeoutMs : waitMs;
   const { takeBackup } = await import('../../ops/recovery/backup.js');
   let layout: Placement = { shards: [], self: 0 };
@@ -55,8 +63,13 @@ interface Taken {
   readonly what: string;
 }
 
-async function saveOne(input: CommandInput, to: string, keys: MasterKeys | null): Promise<Taken> {
-  const { json, lines, layout } = await save(input, to, keys);
+async function saveOne(
+  input: CommandInput,
+  to: string,
+  keys: MasterKeys | null,
+  known?: SnapshotSources,
+): Promise<Taken> {
+  const { json, lines, layout } = await save(input, to, keys, known);
   const others = otherShards(layout);
   if (others.length === 0) return { json, lines, what: 'whole' };
   input.output.note(`this backup does not contain ${others.join(', ')}; see --all-shards`);
@@ -66,18 +79,18 @@ async function saveOne(input: CommandInput, to: string, keys: MasterKeys | null)
 
 async function saveAll(input: CommandInput, to: string, keys: MasterKeys | null): Promise<Taken> {
   const { readAnyMap } = await import('../shards/selection.js');
-  let map: ShardMap | null;
+  const readMap = (): Promise<ShardMap | null> => readAnyMap(readClusterOptions(input));
+  let map: ShardMap | null = null;
   try {
-    return await saveOne({ ...input, stopsAtShard: true }, to, keys);
+    const sources = await readUnshardedSources(input);
+    if (sources !== null) return await saveOne(input, to, keys, sources);
   } catch (error) {
     // A shard without a leader still knows the others, which can be saved.
-    const isSharded = error instanceof ShardFound;
-    if (!isSharded && !isHoldfastError(error, 'NO_QUORUM')) throw error;
-    map = await readAnyMap(readClusterOptions(input)).catch((second: unknown) =>
-      Promise.reject(isSharded ? second : error),
-    );
+    if (isHoldfastError(error, 'NO_QUORUM')) map = await readMap().catch(() => null);
     if (map === null) throw error;
   }
+  map ??= await readMap();
+  if (map === null) throw new OptionError('--shard', 'is required: some nodes have shards');
   if (input.text('peers') !== undefined) {
     throw new OptionError('--peers', 'conflicts with --all-shards: each shard has its own peers');
   }

@@ -7,7 +7,7 @@ import { isHoldfastError } from '../../client/errors.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import type { NodeCall } from '../../ops/cluster/node-call.js';
-import { ifSharded, readPlacedId, withRouter } from '../../ops/cluster/shard-call.js';
+import { readPlacedId, withRouter } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -132,8 +132,8 @@ async function run(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const explanation = await withLeader(options, (call) => explain(call, target), {
     isRead: true,
-    stopsAtShard: true,
-  }).catch(ifSharded(() => explainInShards(input, options)));
+    ifSharded: () => explainInShards(input, options),
+  });
   const session = isOfSession ? (input.text('session') ?? null) : null;
   input.output.result(explanation, explanationLines(explanation, session));
   return ExitCode.Ok;

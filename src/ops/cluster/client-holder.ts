@@ -15,7 +15,6 @@ import { formatEndpoint } from '../../wire/client/transport.js';
 import { HOPELESS_MS, isHopeless, withAdvice } from '../terminal/error-hints.js';
 import { unlessAborted } from '../terminal/shutdown.js';
 import type { ClusterOptions } from './cluster-options.js';
-import { ShardFound } from './leader-call.js';
 
 /** What a command needs before it can start: a leader or, for a read, any node. */
 export type Need = 'leader' | 'node';
@@ -46,9 +45,9 @@ export class ClientHolder {
         throw new HoldfastError(ErrorCode.Cancelled, { message, outcome: 'none' });
       },
     );
-    const { shard, stopsAtShard } = this.options;
     const { mapCache, home } = Client.routerOf(this.client);
-    if (stopsAtShard && mapCache.isSharded) throw new ShardFound(home.number);
+    const choice = mapCache.isSharded ? this.options.shardChoice : undefined;
+    const shard = this.options.shard ?? (await choice?.make(home.number));
     return shard === undefined ? this.client : this.client.shard(shard);
   }
 

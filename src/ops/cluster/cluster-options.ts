@@ -7,7 +7,7 @@ import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { splitEndpoints } from '../../client/connection/endpoints.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { BASE_PORT_DEFAULT, LOCAL_NODES, localNodes } from '../local-cluster/layout.js';
-import type { CommandInput, OptionSpec } from '../terminal/command.js';
+import type { CommandInput, OptionSpec, ShardChoice } from '../terminal/command.js';
 import { parseDuration } from '../terminal/duration.js';
 import { parseEndpoint, parseWhole } from '../terminal/flag-values.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -29,8 +29,8 @@ export interface ClusterOptions {
   readonly credentials?: CommandCredentials | undefined;
   /** The value of --shard. The endpoints are then that shard's. */
   readonly shard?: string | undefined;
-  /** True: reject with ShardFound instead of working in a cluster with shards. */
-  readonly stopsAtShard?: boolean;
+  /** Takes the place of `shard` for a command that must know which shard it works in. */
+  readonly shardChoice?: ShardChoice;
 }
 
 function localEndpoints(): string {
@@ -72,7 +72,7 @@ export function readClusterOptions(
   const credentials = readCredentials(input, environment);
   const shard = input.text('shard');
   const options = { endpoints, cluster: new ClusterPin(), timeoutMs, isTimeoutGiven, credentials };
-  if (input.stopsAtShard) return { ...options, stopsAtShard: true };
+  if (input.shardChoice !== undefined) return { ...options, shardChoice: input.shardChoice };
   return shard === undefined ? options : { ...options, shard };
 }
 

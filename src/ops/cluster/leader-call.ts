@@ -27,19 +27,11 @@ const RETRYABLE_CODES: ReadonlySet<number> = new Set([
   ErrorCode.UnknownOutcome,
 ]);
 
-/** A node has answered as a shard, so its leader may be the wrong one to ask. */
-export class ShardFound extends Error {
-  /** @param shard the number of the shard that answered */
-  constructor(readonly shard: number) {
-    super('the cluster has shards');
-  }
-}
-
-interface LeaderWork {
+interface LeaderWork<T> {
   /** Lets a follower do the work when its leader cannot be reached. */
   readonly isRead?: boolean;
-  /** Rejects with ShardFound instead of working in a cluster with shards. */
-  readonly stopsAtShard?: boolean | undefined;
+  /** Runs instead of the work if a node answers as a shard, and gets that shard's number. */
+  readonly ifSharded?: ((found: number) => Promise<T>) | undefined;
   readonly onRetry?: (error: HoldfastError) => void;
 }
 
@@ -53,10 +45,23 @@ interface LeaderWork {
  *
  * @param work may run several times, so it must be idempotent
  */
-export async function withLeader<T>(
+export function withLeader<T>(
   options: ClusterOptions,
   work: (call: NodeCall) => Promise<T>,
-  { isRead = false, stopsAtShard = options.stopsAtShard, onRetry }: LeaderWork = {},
+  how: LeaderWork<T> = {},
+): Promise<T> {
+  const { shardChoice: choice } = options;
+  if (choice === undefined || choice.name !== undefined) return askLeader(options, work, how);
+  // The choice may wait for silent endpoints, so the work gets a whole timeout after it.
+  const ifSharded = (found: number): Promise<T> =>
+    choice.make(found).then(() => askLeader(options, work, how));
+  return askLeader(options, work, { ...how, ifSharded });
+}
+
+async function askLeader<T>(
+  options: ClusterOptions,
+  work: (call: NodeCall) => Promise<T>,
+  { isRead = false, ifSharded, onRetry }: LeaderWork<T>,
 ): Promise<T> {
   const { timeoutMs, isTimeoutGiven } = options;
   const started = performance.now();
@@ -68,9 +73,11 @@ export async function withLeader<T>(
   do {
     const attemptStartMs = elapsedMs();
     const { call, findings } = await NodeCall.search('leader', candidates, nodeMs, options);
+    if (ifSharded !== undefined && call?.handshake.shard !== undefined) {
+      call.close();
+      return ifSharded(call.handshake.shard);
+    }
     try {
-      const shard = call?.handshake.shard;
-      if (stopsAtShard && shard !== undefined) throw new ShardFound(shard);
       if (call === undefined || !canWork(call, isRead)) throw failureOf(findings, options);
       await checkEndpoints(call, options);
       return await work(call);

@@ -5,7 +5,7 @@ import { checkPlacedId, type PlacedId } from '../../client/shards/ids.js';
 import type { Router } from '../../client/shards/router.js';
 import type { Shard } from '../../client/shards/shard.js';
 import { type ClusterOptions, readId } from './cluster-options.js';
-import { ShardFound, withLeader } from './leader-call.js';
+import { withLeader } from './leader-call.js';
 import type { NodeCall } from './node-call.js';
 
 /** Parses a lease or session id, which may end in the number of its shard. Throws OptionError. */
@@ -23,11 +23,6 @@ export async function withRouter<T>(
   const { Client } = await import('../../client/client.js');
   const { withClient } = await import('./client-holder.js');
   return withClient(options, 'node', (client) => work(Client.routerOf(client)));
-}
-
-/** For the catch of a withLeader that has `stopsAtShard`. */
-export function ifSharded<T>(instead: () => Promise<T>): (error: unknown) => Promise<T> {
-  return (error) => (error instanceof ShardFound ? instead() : Promise.reject(error));
 }
 
 function optionsAt(options: ClusterOptions, { leader: { addresses } }: Shard): ClusterOptions {
@@ -48,5 +43,5 @@ export function withShardLeader<T>(
     return withLeader(optionsAt(options, shard), work);
   };
   if (number !== undefined) return routed();
-  return withLeader(options, work, { stopsAtShard: true }).catch(ifSharded(routed));
+  return withLeader(options, work, { ifSharded: routed });
 }

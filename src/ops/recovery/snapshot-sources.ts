@@ -5,6 +5,7 @@
  * operation, and the members' peer addresses, which --peers overrides.
  */
 
+import { assert } from '../../collections/assert.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import {
@@ -48,12 +49,28 @@ async function ask(call: NodeCall): Promise<{ leastIndex: number; peers: Endpoin
 
 /** Rejects with OptionError, or with a HoldfastError when the cluster does not answer. */
 export async function readSnapshotSources(input: CommandInput): Promise<SnapshotSources> {
+  const sources = await readSources(input);
+  assert(sources !== null, 'the leader was asked');
+  return sources;
+}
+
+/** The same, but null if the cluster has shards. */
+export function readUnshardedSources(input: CommandInput): Promise<SnapshotSources | null> {
+  return readSources(input, async () => null);
+}
+
+async function readSources(
+  input: CommandInput,
+  ifSharded?: () => Promise<null>,
+): Promise<SnapshotSources | null> {
   const text = input.text('peers');
   const named = text === undefined ? undefined : parseEndpointList('--peers', text);
   const options = readClusterOptions(input);
   const notes = new WaitNotes((note) => input.output.note(note));
   const onRetry = ({ message }: Error): void => notes.stillWaiting(`the leader: ${message}`);
-  const { leastIndex, peers: learnt } = await withLeader(options, ask, { isRead: true, onRetry });
+  const answer = await withLeader(options, ask, { isRead: true, onRetry, ifSharded });
+  if (answer === null) return null;
+  const { leastIndex, peers: learnt } = answer;
   return {
     clusterId: options.cluster.id ?? '',
     leastIndex,

@@ -55,8 +55,20 @@ export interface CommandInput {
   readonly commandBytes?: readonly Buffer[];
   /** Descriptors above 2 that the caller left open. */
   readonly inheritedFds?: readonly number[];
-  /** True while no shard is chosen. A connection to a shard then rejects with ShardFound. */
-  readonly stopsAtShard?: boolean;
+  /** Present if the command covers one shard, and --shard does not name it. */
+  readonly shardChoice?: ShardChoice;
+}
+
+/** A command's first connection to a shard makes this choice, before it sends any request. */
+export interface ShardChoice {
+  /** The shard's name; undefined until it is chosen, and in a cluster without shards. */
+  readonly name: string | undefined;
+  /**
+   * Resolves with the name. Rejects with OptionError if the endpoints leave the shard in doubt.
+   *
+   * @param found the number of the shard that has answered
+   */
+  make(found: number): Promise<string>;
 }
 
 /** What a command covers in a cluster with shards. It covers them all, or it says which one. */
