@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from dataclasses import dataclass, field
 
+from ._mutex import exclusive
 from ._threads import Signal
 
 
@@ -27,22 +28,22 @@ class Claim:
 
 class Claims:
     def __init__(self) -> None:
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()
         self._by_name: dict[str, dict[Claim, None]] = {}
 
+    @exclusive
     def add(self, claim: Claim) -> list[Claim]:
         """Make the claim the newest of its names, and return the oldest other claim of each."""
-        with self._lock:
-            self.remove(claim)
-            queues = [self._by_name.setdefault(name, {}) for name in claim.names]
-            oldest = [next(iter(queue)) for queue in queues if queue]
-            for queue in queues:
-                queue[claim] = None
-            return oldest
+        self.remove(claim)
+        queues = [self._by_name.setdefault(name, {}) for name in claim.names]
+        oldest = [next(iter(queue)) for queue in queues if queue]
+        for queue in queues:
+            queue[claim] = None
+        return oldest
 
+    @exclusive
     def remove(self, claim: Claim) -> None:
-        with self._lock:
-            for name in claim.names:
-                self._by_name.get(name, {}).pop(claim, None)
-                if not self._by_name.get(name, True):
-                    del self._by_name[name]
+        for name in claim.names:
+            self._by_name.get(name, {}).pop(claim, None)
+            if not self._by_name.get(name, True):
+                del self._by_name[name]

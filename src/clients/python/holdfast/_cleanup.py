@@ -45,6 +45,9 @@ class Cleanup:
     def __init__(self, session: Session) -> None:
         self.orphans: set[str] = set()
         self.is_closed = False
+        """True from the start of `close`."""
+        self.is_finished = False
+        """True from its end. A close that was interrupted can be repeated."""
         self._session = session
         self._chores: deque[Callback] = deque()
         self._unwanted: deque[Json] = deque()
@@ -67,17 +70,25 @@ class Cleanup:
                 raise
             # Below feature level 7, the client keeps the lease for the lock delay itself.
             delay = asked["lock_delay_ms"] / 1000 if kind == "unfinished" else 0
-            timer = threading.Timer(delay, self.release_later, (lease_id, asked, ""))
-            timer.daemon = True
-            timer.start()
+            if delay:
+                start_thread(partial(self._release_at, _clock.now() + delay, lease_id, asked))
+            else:
+                self.release_later(lease_id, asked, "")
         else:
             session.holds.pop(lease_id, None)
+
+    def _release_at(self, moment: float, lease_id: str, asked: Json) -> None:
+        with suppress(ClientClosed):
+            block(self._session.scope.sleep_until(moment))
+            self.release_later(lease_id, asked, "")
 
     def release_later(self, lease_id: str, asked: Json, kind: ReleaseKind) -> None:
         self.later(lambda: block(self.release(self._session.scope, lease_id, asked, kind)))
 
     def give_up(self, hold: Hold, kind: ReleaseKind = "") -> None:
         hold.stop(kind)
+        if not self._session.scope.process.is_inherited():
+            hold.claim.claims.remove(hold.claim)
         self.release_later(hold.id, hold.asked, hold.kind)
         hold.caller = None
 
@@ -225,12 +236,13 @@ class Cleanup:
             block(session.transport.call(Scope(process, _clock.now() + CLOSE_S), request))
         except HoldfastError as error:
             log.info("the session was not closed, so it is left to expire: %s", error)
+        self.is_finished = True
 
     def later(self, chore: Callback) -> None:
         """Repeat a chore in the background until it succeeds or the session ends."""
         self._chores.append(chore)
         if not self._session.scope.process.is_inherited():
-            self._session.wake.set()
+            self._session.wake.open()
 
     def find_abandoned(self) -> None:
         """A signal handler can raise at any point of a call, even inside its `finally`."""
@@ -240,6 +252,7 @@ class Cleanup:
         for hold in list(self._session.holds.values()):
             if (caller := hold.caller) and not caller() and hold.caller is caller:
                 self.give_up(hold)
+            hold.announce_loss()
 
     def resume(self) -> None:
         """Start the chores. The session's own thread calls this, and holds the session's lock."""

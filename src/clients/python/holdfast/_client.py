@@ -193,10 +193,7 @@ class Client:
     def _lose(self, lease_id: str, details: Json) -> None:
         """Mark a lease as lost, without asking the cluster. The test double uses this."""
         for session in self._core.sessions.all():
-            with session.lock:
-                session.cleanup.orphans.add(lease_id)
-                if hold := session.holds.get(lease_id):
-                    hold.lose(f"the cluster has ended it as {details.get('cause')}", details)
+            session.disown(lease_id, details)
 
     def get(self, name: str) -> LockState:
         """Read a lock's holders and the length of its queue. The read is linearizable."""

@@ -15,6 +15,7 @@ from ._config import Config, log
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
 from ._lease import BaseLease, Hold
+from ._mutex import exclusive
 from ._process import Process
 from ._scope import Scope, block
 from ._session import Session
@@ -37,7 +38,7 @@ class Core:
         self.cluster = Cluster(self.transport, self.scope)
         self.sessions = Sessions(self.transport, self.scope)
         self.claims = Claims()
-        self._closing = threading.RLock()
+        self.lock = threading.RLock()
         self._is_closed = False
         self._successors: list[Core] = []
         """In a child, the first of these takes this core's place. Threads may race to add one."""
@@ -56,16 +57,16 @@ class Core:
             core = core._successors[0]
         return core
 
+    @exclusive
     def close(self) -> None:
-        with self._closing:
-            self._is_closed = True
-            self.scope.cancel()
-            sessions = [each for each in self.sessions.all() if not each.cleanup.is_closed]
-            for session in sessions:
-                session.end("the client was closed", {"code": "SHUTTING_DOWN"})
-            for session in sessions:
-                session.cleanup.close()
-            self.transport.close()
+        self._is_closed = True
+        self.scope.cancel()
+        sessions = [each for each in self.sessions.all() if not each.cleanup.is_finished]
+        for session in sessions:
+            session.end("the client was closed", {"code": "SHUTTING_DOWN"})
+        for session in sessions:
+            session.cleanup.close()
+        self.transport.close()
 
     async def get(self, scope: Scope, name: str) -> LockState:
         request = Request("GET", f"/v1/locks/{segment(name)}", "holders")
@@ -91,21 +92,28 @@ class Core:
         names = names_of(name)
         body = acquire_body(names, options)
         seconds, is_chosen = wait_of(wait)
-        claim, began = Claim(names, self.claims), _clock.now()
+        claim, began, hold = Claim(names, self.claims), _clock.now(), None
         try:
-            if seconds:
-                _blocks.refuse_own_wait(self.claims, names, body)
-            hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
+            try:
+                if seconds:
+                    _blocks.refuse_own_wait(self.claims, names, body)
+                hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
+            finally:
+                self._settle(claim, hold)
         except BaseException as error:
+            self._settle(claim, hold)  # A signal handler may have raised inside the `finally`.
             if not scope.process.is_inherited():
-                self.claims.remove(claim)
                 self.config.report(Activity("acquire_failed", names[0], _since(began), error))
             raise
-        finally:
-            claim.place()
-            self.transport.lanes.waiting.discard(claim)
         self.config.report(Activity("acquired", names[0], _since(began)))
         return hold
+
+    def _settle(self, claim: Claim, hold: Hold | None) -> None:
+        """Let the later acquires of its names go on, now that this one has ended."""
+        if hold is None and not self.scope.process.is_inherited():
+            self.claims.remove(claim)
+        claim.place()
+        self.transport.lanes.waiting.discard(claim)
 
     async def _acquire(self, scope: Scope, claim: Claim, body: Json, standby: Standby) -> Hold:
         name, restarts = claim.names[0], 0
@@ -176,9 +184,8 @@ class Core:
         is_unlimited = asked["wait_ms"] == WAIT_UNLIMITED_MS
         request.wait_until = sent_at + (CENTURY_S if is_unlimited else asked["wait_ms"] / 1000)
         request.within = _blocks.closest_name(pending.claim.names[0])
-        with session.lock:
-            session.pending[asked["request_id"]] = pending
         try:
+            session.expect(pending)
             latest = grant = await session.waits.decide(scope, request, pending)
             if "ttl_ms" not in asked:
                 pending.claim.default_ttl_ms = grant["ttl_ms"]

@@ -17,6 +17,7 @@ from ._config import Config, Endpoint
 from ._deployment import CLUSTER_HEADER, OTHER_CLUSTER, Deployment, clusters_of
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
+from ._mutex import exclusive
 from ._names import Address, Name, Names
 from ._scope import Scope
 from ._sockets import is_quiet, shut_down
@@ -98,18 +99,18 @@ class Connections:
         self._deployment = deployment
         self._busy: set[HTTPConnection] = set()
         self._idle: list[_Idle] = []
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()
         self._answered_at = 0.0
 
     def close(self) -> None:
         self._size = lambda: 0
         self.drop_idle()
 
+    @exclusive
     def drop_idle(self, keep: int = 0) -> None:
         """Close the idle connections. The fault of a silent connection may have hit them too."""
-        with self._lock:
-            while self._idle and len(self._idle) > keep:
-                self._idle.pop(0).connection.close()
+        while self._idle and len(self._idle) > keep:
+            self._idle.pop(0).connection.close()
 
     def send(self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float) -> Reply:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
@@ -227,11 +228,11 @@ class Connections:
             idle.connection.close()
         return None
 
+    @exclusive
     def _newest(self, to: Endpoint) -> _Idle | None:
-        with self._lock:
-            for at in reversed(range(len(self._idle))):
-                if self._idle[at].endpoint == to:
-                    return self._idle.pop(at)
+        for at in reversed(range(len(self._idle))):
+            if self._idle[at].endpoint == to:
+                return self._idle.pop(at)
         return None
 
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from . import _clock
+from ._mutex import exclusive
 from ._threads import Signal
 
 Kind = Literal["urgent", "ordinary", "may wait", "behind"]
@@ -36,41 +37,43 @@ class Lanes:
         self._busy: dict[str, set[Lane]] = defaultdict(set)
         self.waiting: set[object] = set()
         """The acquires that are in a lock's queue, or will be."""
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()
         self._queues: dict[tuple[Kind, str], deque[Lane]] = {}
 
+    @exclusive
     def enter(self, lane: Lane, kind: Kind) -> None:
-        with self._lock:
-            if not self._queues and self._has_room(lane.shard):
-                self._give(lane)
-            else:
-                self._queues.setdefault((kind, lane.shard), deque()).append(lane)
-                self._open()
+        if not self._queues and self._has_room(lane.shard):
+            self._give(lane)
+        else:
+            self._queues.setdefault((kind, lane.shard), deque()).append(lane)
+            self._open()
 
+    @exclusive
     def review(self) -> None:
         """Pass void lanes on."""
-        with self._lock:
-            now = _clock.now()
-            for lanes in list(self._busy.values()):
-                lanes -= {each for each in lanes if each.until <= now}
-            self._open()
+        now = _clock.now()
+        for lanes in list(self._busy.values()):
+            for lane in [each for each in lanes if each.until <= now]:
+                lanes.discard(lane)
+                lane.signal.notify()  # The thread that opened it may have been interrupted.
+        self._open()
 
+    @exclusive
     def use(self, lane: Lane, seconds: float) -> bool:
         """Return False if the lane has become void. The request must then enter again."""
-        with self._lock:
-            lane.until, lane.is_open = _clock.now() + seconds, lane in self._busy[lane.shard]
-            return lane.is_open
+        lane.until, lane.is_open = _clock.now() + seconds, lane in self._busy[lane.shard]
+        return lane.is_open
 
+    @exclusive
     def leave(self, lane: Lane, is_served: bool) -> None:
         """`is_served` means that new work was done at once, so more lanes would get more done."""
-        with self._lock:
-            lane.is_left = True
-            self._busy[lane.shard].discard(lane)
-            if len(self.waiting) >= MANY_WAITERS:
-                self.limit = LANES_LEAST
-            elif is_served and self._queues:
-                self.limit = min(self.limit + 1, LANES_MOST)
-            self._open()
+        self._busy[lane.shard].discard(lane)
+        if len(self.waiting) >= MANY_WAITERS:
+            self.limit = LANES_LEAST
+        elif is_served and self._queues:
+            self.limit = min(self.limit + 1, LANES_MOST)
+        lane.is_left = True
+        self._open()
 
     def _has_room(self, shard: str) -> bool:
         """Every shard may have one lane, so that a shard that is down does not stop the others."""

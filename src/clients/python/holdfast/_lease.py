@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 import threading
 import warnings
@@ -16,8 +17,9 @@ from ._arguments import flag, plain_function, text
 from ._claims import Claim
 from ._config import log
 from ._errors import ClientClosed, HoldfastError, Json, LeaseLost
-from ._scope import Scope, block
-from ._threads import Callback
+from ._mutex import Gate, exclusive
+from ._scope import PAUSE_MAX_S, Scope, block
+from ._threads import Callback, Signal, listening
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -34,6 +36,7 @@ class Hold:
     ) -> None:
         """`latest` is the grant or a renewal of it, whose request was sent at `sent_at`."""
         self.session, self.claim, self.asked, self.grant = session, claim, asked, grant
+        self.lock = session.lock
         self.name, self.since = claim.names[0], _clock.now()
         self.id: str = grant["lease_id"]
         self.renewed_at = sent_at
@@ -53,17 +56,23 @@ class Hold:
         self._state: State = "held"
         self._reason = "it belongs to the parent process"
         self._details: Json = {}
+        self._is_announced = False
 
     def state(self) -> State:
         """Read the clock, so that a process that was paused never sees a stale "held"."""
         if self.session.scope.process.is_inherited():
             return "lost"
-        with self.session.lock:
-            if self._state == "held" and _clock.now() >= self.deadline:
-                late = f"it was not renewed in time ({self.session.fault})"
-                is_at_limit = self.expires_at == self._limited(self.expires_at + 1)
-                self.lose("it reached its maximum hold" if is_at_limit else late)
-            return self._state
+        if self._state == "held" and _clock.now() < self.deadline:
+            return "held"
+        return self._settled_state()
+
+    @exclusive
+    def _settled_state(self) -> State:
+        if self._state == "held" and _clock.now() >= self.deadline:
+            late = f"it was not renewed in time ({self.session.fault})"
+            is_at_limit = self.expires_at == self._limited(self.expires_at + 1)
+            self.lose("it reached its maximum hold" if is_at_limit else late)
+        return self._state
 
     def _limited(self, expires_at: int) -> int:
         hold_ms: int = self.grant["hold_ms_max"]
@@ -84,50 +93,74 @@ class Hold:
         )
 
     def lose(self, reason: str, details: Json | None = None) -> None:
-        if self.session.scope.process.is_inherited():
-            return
-        with self.session.lock:
-            if self._state != "held":
-                return
+        if not self.session.scope.process.is_inherited():
+            self._lose(reason, details or {})
+
+    @exclusive
+    def _lose(self, reason: str, details: Json) -> None:
+        if self._state == "held":
+            self._state, self._reason, self._details = "lost", reason, details
+            self.announce_loss()
+
+    def announce_loss(self) -> None:
+        """Do what is left to do about a loss, if there was one. The caller holds the lock."""
+        if self._state == "lost" and not self._is_announced:
             self.claim.claims.remove(self.claim)
-            self._state, self._reason, self._details = "lost", reason, details or {}
             for callback in list(self._on_lost):
                 callback()
+                self._on_lost.pop(callback, None)
             self.session.cleanup.on_lost(self)
+            self._is_announced = True
 
     def when_lost(self, callback: Callback) -> Callback:
         """Run the callback once, perhaps at once. It must not block. The result withdraws it."""
-        if self.session.scope.process.is_inherited():
+        if self.session.scope.process.is_inherited() or not self._subscribe(callback):
             callback()
-        else:
-            with self.session.lock:
-                self._on_lost[callback] = None
-                if self._state == "lost":
-                    callback()
         return partial(self._on_lost.pop, callback, None)
+
+    @exclusive
+    def _subscribe(self, callback: Callback) -> bool:
+        if self._state != "lost":
+            self._on_lost[callback] = None
+        return self._state != "lost"
 
     def stop(self, kind: ReleaseKind) -> State:
         """Stop relying on the lease, and return the state that it had."""
-        if (state := self.state()) != "held":
-            return state
-        with self.session.lock:
-            if (state := self._state) == "held":
-                self._state, self._reason, self.kind = "released", "it was released", kind
-                self.claim.claims.remove(self.claim)
-            return state
+        return state if (state := self.state()) != "held" else self._stop(kind)
+
+    @exclusive
+    def _stop(self, kind: ReleaseKind) -> State:
+        if (state := self._state) == "held":
+            self._state, self._reason, self.kind = "released", "it was released", kind
+            self.claim.claims.remove(self.claim)
+        return state
 
 
 class _Lost(threading.Event):
+    """It does not use the mutex of `Event`, which an interrupted `wait` could leave taken."""
+
     def __init__(self, hold: Hold) -> None:
         super().__init__()
-        self._hold = hold
+        self._hold, self._signal, self._was_set = hold, Signal(), False
         hold.when_lost(self.set)
 
     def is_set(self) -> bool:
         return self._hold.state() == "lost"
 
+    def set(self) -> None:
+        self._was_set = True
+        self._signal.notify()
+
+    def clear(self) -> None:
+        self._was_set = False
+
     def wait(self, timeout: float | None = None) -> bool:
-        return self.is_set() or super().wait(timeout) or self.is_set()
+        gate, left = Gate(), math.inf if timeout is None else timeout
+        with listening(gate.open, [self._signal]):
+            while left > 0 and not (self._was_set or self.is_set()):
+                gate.wait(step := min(left, PAUSE_MAX_S))
+                left -= step
+        return self._was_set or self.is_set()
 
 
 class BaseLease:

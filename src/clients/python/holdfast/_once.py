@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from . import _clock
 from ._errors import HoldfastError, TLSError, Unavailable
+from ._mutex import exclusive
 from ._scope import Job, Scope
 from ._threads import start_thread
 
@@ -15,23 +16,31 @@ class Once:
         self.lock = threading.RLock()
         self._timeout = timeout
         self._jobs: dict[object, Job] = {}
+        self._unstarted: set[Job] = set()
 
     async def run(self, scope: Scope, key: object, step: Callable[[float], object]) -> None:
         """`step` is given its time limit. A call that joins late still gets its whole timeout."""
         deadline = _clock.now() + self._timeout
         while True:
             scope.check()
-            with self.lock:
-                self._jobs = {each: job for each, job in self._jobs.items() if not job.is_done}
-                if is_own := key not in self._jobs:
-                    start_thread(job := Job(lambda: step(max(0.05, deadline - _clock.now()))))
-                    self._jobs[key] = job
-                job = self._jobs[key]
+            own = Job(lambda: step(max(0.05, deadline - _clock.now())))
+            job = self._start(key, own)
             await job.join(scope)
             if (error := job.error) is None:
                 return
             may_pass = isinstance(error, Unavailable) and not isinstance(error, TLSError)
-            if is_own or not isinstance(error, HoldfastError):
+            if job is own or not isinstance(error, HoldfastError):
                 raise error
             if not may_pass or _clock.now() >= deadline:
                 raise copy.copy(error)
+
+    @exclusive
+    def _start(self, key: object, own: Job) -> Job:
+        """Return the running job of the key. The next call completes an interrupted start."""
+        self._jobs = {each: job for each, job in self._jobs.items() if not job.is_done}
+        if key not in self._jobs:
+            self._unstarted.add(own)
+        if (job := self._jobs.setdefault(key, own)) in self._unstarted:
+            start_thread(job)
+            self._unstarted.discard(job)
+        return job

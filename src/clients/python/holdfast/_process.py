@@ -47,17 +47,16 @@ class Process:
 
     def watch(self) -> bool:
         """Look out for as long as a call listens to `surprise`. Return False without a thread."""
-        if self._watching.acquire(blocking=False):
+        if not self._watching.locked():
             try:
                 start_thread(self._look)
-            except BaseException as error:
-                self._watching.release()
-                if not isinstance(error, RuntimeError):
-                    raise
+            except RuntimeError:
                 return False
         return True
 
     def _look(self) -> None:
+        if not self._watching.acquire(blocking=False):
+            return
         while not self.is_inherited():
             time.sleep(LOOK_S)
             if abs((suspended_s := _suspended_s()) - self._suspended_s) > LOOK_S / 5:

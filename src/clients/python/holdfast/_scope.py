@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 
 from . import _clock
 from ._errors import ClientClosed
+from ._mutex import Gate
 from ._process import Process
 from ._threads import Callback, Signal, listening
 
@@ -94,16 +95,10 @@ class Scope:
 
     async def _pause(self, signals: list[Signal], seconds: Callable[[], float]) -> None:
         """Ask for the time only while listening, so that no signal is missed."""
-        gate = threading.Lock()
-        gate.acquire()
-
-        def wake() -> None:
-            with suppress(RuntimeError):  # Another signal came first.
-                gate.release()
-
-        with listening(wake, signals):
+        gate = Gate()
+        with listening(gate.open, signals):
             if (left := seconds()) > 0:
-                gate.acquire(timeout=left)
+                gate.wait(left)
 
 
 class Job:
@@ -113,8 +108,12 @@ class Job:
         self.is_done = False
         self.error: BaseException | None = None
         self._work, self._signal = work, Signal()
+        self._begun = threading.Lock()
 
     def __call__(self, before_notice: Callback = lambda: None) -> None:
+        """Only the first call does the work, so a start that was interrupted can be repeated."""
+        if not self._begun.acquire(blocking=False):
+            return
         try:
             self._work()
         except BaseException as error:

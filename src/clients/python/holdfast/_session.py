@@ -14,6 +14,7 @@ from ._config import log
 from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, Unavailable
 from ._http import RESEND_WAIT_S, Reply, Request
 from ._lease import Hold
+from ._mutex import Gate, exclusive
 from ._scope import Scope, block
 from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
@@ -49,7 +50,9 @@ class Session:
         self.pending: dict[str, Pending] = {}
         self.cleanup = Cleanup(self)
         self.waits = Waits(self)
-        self.wake = threading.Event()
+        self.wake = Gate()
+        self._ending: tuple[str, Json | None] | None = None
+        """Why the session has ended, unless it was idle."""
         self._renewed_at = sent_at
         """The newest renewal that succeeded, or else the opening, was sent at this time."""
         self._tried_at = sent_at
@@ -85,26 +88,32 @@ class Session:
         request.lane = "ordinary" if expects == "held" else "urgent"
         return request
 
+    @exclusive
     def use(self) -> bool:
         """Keep the session from being closed as idle. Return whether it is still usable."""
-        with self.lock:
-            self._used_at = _clock.now()
-            return not self.scope.is_cancelled
+        self._used_at = _clock.now()
+        return not self.scope.is_cancelled
 
+    @exclusive
+    def expect(self, pending: Pending) -> None:
+        self.pending[pending.asked["request_id"]] = pending
+
+    @exclusive
     def adopt(self, hold: Hold) -> None:
-        with self.lock:
-            if (
-                self.scope.is_cancelled
-                or hold.id in self.cleanup.orphans
-                or hold.deadline <= _clock.now()
-            ):
-                raise LeaseLost(
-                    f"the lease on {hold.grant['name']!r} ended before it could be used"
-                )
-            self.holds[hold.id] = hold
-            del self.pending[hold.asked["request_id"]]
-            if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
-                self._tick_soon()
+        is_over = self.scope.is_cancelled or hold.deadline <= _clock.now()
+        if is_over or hold.id in self.cleanup.orphans:
+            raise LeaseLost(f"the lease on {hold.grant['name']!r} ended before it could be used")
+        self.holds[hold.id] = hold
+        del self.pending[hold.asked["request_id"]]
+        if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
+            self._tick_soon()
+
+    @exclusive
+    def disown(self, lease_id: str, details: Json) -> None:
+        """Mark a lease as lost, also if its grant is still on its way."""
+        self.cleanup.orphans.add(lease_id)
+        if hold := self.holds.get(lease_id):
+            hold.lose(f"the cluster has ended it as {details.get('cause')}", details)
 
     async def lengthen(self, scope: Scope, ttl_ms: int) -> None:
         """Raise the TTL if the cluster allows it, because no lease outlives its session."""
@@ -117,19 +126,22 @@ class Session:
             log.warning("a lease is limited to the TTL of its session: %s", error)
 
     def end(self, reason: str, details: Json | None = None) -> None:
-        if self.scope.process.is_inherited():
-            return
-        with self.lock:
-            self.scope.cancel()
-            self.waits.resend()
-            for hold in list(self.holds.values()):
-                hold.lose(reason, details)
-            self.wake.set()
+        if not self.scope.process.is_inherited():
+            self._end(reason, details)
+
+    @exclusive
+    def _end(self, reason: str, details: Json | None) -> None:
+        self._ending = reason, details
+        self.scope.cancel()
+        self.waits.resend()
+        for hold in list(self.holds.values()):
+            hold.lose(reason, details)
+            hold.announce_loss()
+        self.wake.open()
 
     def _supervise(self) -> None:
         while not self.scope.is_cancelled:
             with self.lock:
-                self.wake.clear()
                 now = _clock.now()
                 if self.holds or self.pending:
                     self._used_at = now
@@ -146,12 +158,14 @@ class Session:
             self.wake.wait(self._wake_at - _clock.now())
         if not self.scope.process.is_inherited():
             with self.lock:
+                if self._ending:
+                    self._end(*self._ending)  # The caller's thread may have been interrupted.
                 self.cleanup.resume()
 
+    @exclusive
     def _tick_soon(self) -> None:
-        with self.lock:
-            self._wake_at = 0
-            self.wake.set()
+        self._wake_at = 0
+        self.wake.open()
 
     def _tick(self, now: float) -> float:
         """Start a renewal if one is due, and return when to look again."""
@@ -210,13 +224,13 @@ class Session:
         log.log(level, "a renewal in the shard %s failed, and is repeated: %s", self.shard, error)
         self.transport.config.report(Activity("renewal_failed", "", seconds, error))
 
+    @exclusive
     def _on_renewed(self, reply: Reply) -> None:
-        with self.lock:
-            self.ttl_ms, self._failures = reply.body["ttl_ms"], 0
-            self.fault = "no renewal was answered"
-            self._renewed_at = max(self._renewed_at, reply.sent_at)
-            for hold in list(self.holds.values()):
-                hold.extend(reply.body, reply.sent_at)
+        self.ttl_ms, self._failures = reply.body["ttl_ms"], 0
+        self.fault = "no renewal was answered"
+        self._renewed_at = max(self._renewed_at, reply.sent_at)
+        for hold in list(self.holds.values()):
+            hold.extend(reply.body, reply.sent_at)
 
     async def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
         request = self.request("POST", f"/v1/leases/{lease_id}/renew", "fencing_token", body)

@@ -13,6 +13,7 @@ from . import _clock
 from ._config import log
 from ._errors import BadRequest, LimitExceeded, Unavailable
 from ._http import Request
+from ._mutex import exclusive
 from ._once import Once
 from ._scope import Scope, block
 from ._session import Session
@@ -31,6 +32,7 @@ class Sessions:
     def __init__(self, transport: Transport, scope: Scope) -> None:
         self._transport, self._scope = transport, scope
         self._once = Once(transport.config.timeout)
+        self.lock = self._once.lock
         self._open: dict[Key, Session | None] = {}
         """None stands for a session that is being opened."""
         self._refused_until: dict[Key, float] = {}
@@ -61,23 +63,20 @@ class Sessions:
             self._refused_until = recent | {key: now + REFUSED_S}
             return await self._get(scope, (shard, 0))
 
+    @exclusive
     def _further(self, shard: str, ttl_ms: int) -> Key:
         """Return that session if there may be one, or else the nearest longer one, or the longest.
 
         A grant raises the TTL of a session that is too short for it.
         """
-        with self._once.lock:
-            for key, session in list(self._open.items()):
-                if session and session.has_ended():
-                    del self._open[key]
-            ttls = [ttl for its_shard, ttl in self._open if its_shard == shard and ttl]
-            if (
-                len(ttls) < FURTHER_MAX
-                and self._refused_until.get((shard, ttl_ms), 0) < _clock.now()
-            ):
-                self._open.setdefault((shard, ttl_ms), None)
-                return shard, ttl_ms
-            return shard, min((ttl for ttl in ttls if ttl >= ttl_ms), default=max(ttls, default=0))
+        for key, session in list(self._open.items()):
+            if session and session.has_ended():
+                del self._open[key]
+        ttls = [ttl for its_shard, ttl in self._open if its_shard == shard and ttl]
+        if len(ttls) < FURTHER_MAX and self._refused_until.get((shard, ttl_ms), 0) < _clock.now():
+            self._open.setdefault((shard, ttl_ms), None)
+            return shard, ttl_ms
+        return shard, min((ttl for ttl in ttls if ttl >= ttl_ms), default=max(ttls, default=0))
 
     async def _get(self, scope: Scope, key: Key) -> Session:
         deadline = _clock.now() + self._transport.config.timeout
@@ -107,8 +106,8 @@ class Sessions:
             opened = block(self._transport.call(self._scope, request, timeout))
             session = Session(self._transport, self._scope, shard, opened.body, sent_at)
         except BaseException:
-            with self._once.lock:
+            with self.lock:
                 self._open.pop(key, None)
             raise
-        with self._once.lock:
+        with self.lock:
             self._open[key] = session

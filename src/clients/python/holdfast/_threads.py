@@ -1,11 +1,17 @@
 """Starts the client's threads, and lets one wake others."""
 
+import _thread
 import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+from ._mutex import Gate
+
 Callback = Callable[[], object]
+
+START_S = 1
+"""The main thread waits this long to hear whether a thread has started."""
 
 _parked: list[threading.Event] = []
 
@@ -21,7 +27,30 @@ def start_thread(target: Callback) -> None:
                 never.wait()
 
     pid, thread = os.getpid(), threading.Thread(target=run, name="holdfast", daemon=True)
-    thread.start()
+    if threading.get_ident() == threading.main_thread().ident:
+        _start_from_helper(thread)
+    else:
+        thread.start()
+
+
+def _start_from_helper(thread: threading.Thread) -> None:
+    """Keep `Thread.start` out of the thread that runs signal handlers.
+
+    An exception inside it can leave a mutex of `threading` taken, after which no thread starts.
+    """
+    gate, errors = Gate(), list[Exception]()
+
+    def start() -> None:
+        try:
+            thread.start()
+        except Exception as error:
+            errors.append(error)
+        gate.open()
+
+    _thread.start_new_thread(start, ())
+    gate.wait(START_S)
+    if errors:
+        raise errors.pop()
 
 
 class Signal:

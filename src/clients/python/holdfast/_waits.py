@@ -117,7 +117,7 @@ class Waits:
         pending.claim.place()
         session.transport.lanes.waiting.add(pending.claim)
         if not self._is_following:
-            session.wake.set()
+            session.wake.open()
 
         def is_over() -> bool:
             return bool(pending.result) or sent_at < self._resend_before or session.has_ended()
