@@ -85,10 +85,9 @@ class Cleanup:
     def release_later(self, lease_id: str, asked: Json, kind: ReleaseKind) -> None:
         self.later(lambda: block(self.release(self._session.scope, lease_id, asked, kind)))
 
-    def give_up(self, hold: Hold, kind: ReleaseKind = "") -> None:
-        hold.stop(kind)
-        if not self._session.scope.process.is_inherited():
-            hold.claim.claims.remove(hold.claim)
+    def give_up(self, hold: Hold) -> None:
+        if hold.state() != "lost":
+            hold.stop()
         self.release_later(hold.id, hold.asked, hold.kind)
         hold.caller = None
 

@@ -128,7 +128,8 @@ class Client:
     ) -> Iterator[Lease]:
         core = self._core
         if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
-            with Lease(outer) as lease:
+            lease = Lease(outer)
+            with lease._sharing(), lease:
                 yield lease
             return
         scope = Scope(core.scope)

@@ -7,7 +7,8 @@ import sys
 import threading
 import warnings
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Literal, Self
 
@@ -28,8 +29,17 @@ State = Literal["held", "lost", "released"]
 ReleaseKind = Literal["", "unfinished", "unused"]
 
 
+def _ended(name: str, reason: str, details: Json | None = None) -> LeaseLost:
+    return LeaseLost(f"the lease on {name!r} has ended: {reason}", details)
+
+
 class Hold:
-    """The state of a lease, which its session maintains. The session's lock protects it."""
+    """The state of a lease, which its session maintains. The session's lock protects it.
+
+    Invariant: a release gives the lock up only when `blocks` is empty. For example, a helper enters
+    a reentrant block and releases its lease. That removes only the helper's block, so the caller's
+    block keeps the lock, and gives it up at its own end.
+    """
 
     def __init__(
         self, session: Session, claim: Claim, asked: Json, grant: Json, latest: Json, sent_at: float
@@ -46,7 +56,9 @@ class Hold:
         self.deadline = _clock.safe_deadline(sent_at, self.expires_at - latest["cluster_time"])
         """The lease counts as lost from this local time, which precedes its expiry."""
         self.blocks: list[_blocks.Block] = []
-        """The `with` blocks of the lease. The last to end releases it."""
+        """The `with` blocks that share the lease. The last to end releases it."""
+        self.is_unfinished = False
+        """True once any share was released as unfinished. The lock delay then follows the last."""
         self._on_lost: dict[Callback, None] = {}
         self.kind: ReleaseKind = "unfinished"
         self.was_taken = False
@@ -88,9 +100,7 @@ class Hold:
             self.deadline = max(self.deadline, _clock.safe_deadline(sent_at, expires_at - at))
 
     def error(self) -> LeaseLost:
-        return LeaseLost(
-            f"the lease on {self.grant['name']!r} has ended: {self._reason}", self._details
-        )
+        return _ended(self.grant["name"], self._reason, self._details)
 
     def lose(self, reason: str, details: Json | None = None) -> None:
         if not self.session.scope.process.is_inherited():
@@ -124,16 +134,39 @@ class Hold:
             self._on_lost[callback] = None
         return self._state != "lost"
 
-    def stop(self, kind: ReleaseKind) -> State:
-        """Stop relying on the lease, and return the state that it had."""
-        return state if (state := self.state()) != "held" else self._stop(kind)
+    @exclusive
+    def join(self, block: _blocks.Block) -> None:
+        """Give a block a share. Another thread may have released the last one just now."""
+        if self.state() != "held":
+            block.end()
+            raise self.error()
+        self.blocks.append(block)
+
+    def leave(self, lease: object) -> None:
+        """End the blocks of one view of the lease."""
+        for each in [each for each in self.blocks.copy() if each.lease is lease]:
+            with suppress(ValueError):  # Another thread was first.
+                self.blocks.remove(each)
+            each.end()
 
     @exclusive
-    def _stop(self, kind: ReleaseKind) -> State:
-        if (state := self._state) == "held":
+    def stop_unless_shared(self, scope: Scope) -> bool:
+        """Return True if the caller must now send the release."""
+        if self.state() == "lost":
+            raise self.error()
+        if self._state == "released" or self.blocks:
+            return False
+        self.caller = weakref.ref(scope)
+        self.stop()
+        return True
+
+    @exclusive
+    def stop(self) -> None:
+        """Stop relying on the lease."""
+        if self._state == "held":
+            kind: ReleaseKind = "unfinished" if self.is_unfinished else ""
             self._state, self._reason, self.kind = "released", "it was released", kind
-            self.claim.claims.remove(self.claim)
-        return state
+        self.claim.claims.remove(self.claim)
 
 
 class _Lost(threading.Event):
@@ -178,12 +211,17 @@ class BaseLease:
         self.mode: Literal["exclusive", "shared", "semaphore"] = hold.grant["mode"]
         self.fencing: Literal["required", "best-effort"] = hold.grant["fencing"]
         self.shard = hold.session.shard
+        self._has_left = False
+        """True if this view was released while another block shared the lease."""
+        self._withdrawals: list[Callback] = []
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r} token={self.token}>"
 
     @property
     def state(self) -> State:
+        if self._has_left:
+            return "released"
         return self._hold.state()
 
     def remaining(self) -> float:
@@ -193,21 +231,32 @@ class BaseLease:
     def check(self) -> None:
         """Raise `LeaseLost` unless the lease is held. This reads the clock and sends nothing."""
         if self.state != "held":
-            raise self._hold.error()
+            raise _ended(self.name, "it was released") if self._has_left else self._hold.error()
+
+    def _on_lost(self, callback: Callback) -> None:
+        if self.state != "released":
+            self._withdrawals.append(self._hold.when_lost(callback))
+
+    @contextmanager
+    def _sharing(self) -> Iterator[None]:
+        """Enclose the `with` statement of a reentrant block."""
+        # The block may outlast the outer one. Without this reference, it would look abandoned.
+        _outer_scope = self._hold.caller and self._hold.caller()
+        try:
+            yield
+        finally:
+            self._hold.leave(self)  # A signal handler may have raised inside `__exit__`.
 
     def _enter(self) -> Self:
         self.check()
-        self._hold.blocks.append(_blocks.begin(self))
+        self._hold.join(_blocks.begin(self))
         return self
 
     async def _exit(self, scope: Scope, error: BaseException | None) -> None:
-        blocks = self._hold.blocks
-        for each in [each for each in blocks if each.lease is self]:
-            blocks.remove(each)
-            each.end()
+        self._hold.leave(self)
         try:
-            if not blocks or self.state == "lost":
-                await self._release(scope, False)
+            if self._is_held():
+                await self._release_if_last(scope)
         except LeaseLost as lost:
             if error is None:
                 raise
@@ -216,19 +265,34 @@ class BaseLease:
         except HoldfastError as failure:
             log.warning("the release of %r is not confirmed yet: %s", self.name, failure)
 
+    def _is_held(self) -> bool:
+        """Return False after a release, and raise after a loss."""
+        if (state := self.state) == "lost":
+            raise self._hold.error()
+        return state == "held"
+
     async def _release(self, scope: Scope, unfinished: bool) -> None:
+        unfinished = flag("unfinished", unfinished)
+        if not self._is_held():
+            return
+        if unfinished:
+            self._hold.is_unfinished = True
+        self._hold.leave(self)
+        if not await self._release_if_last(scope):
+            self._has_left = True
+            for withdraw in self._withdrawals:
+                withdraw()
+
+    async def _release_if_last(self, scope: Scope) -> bool:
         hold, cleanup = self._hold, self._hold.session.cleanup
-        kind: ReleaseKind = "unfinished" if flag("unfinished", unfinished) else ""
-        if hold.state() == "held":
-            hold.caller = weakref.ref(scope)
-        if (state := hold.stop(kind)) == "lost":
-            raise hold.error()
+        if not hold.stop_unless_shared(scope):
+            return False
+        assert not hold.blocks, "a block has joined a released lease"
         try:
-            if state == "held":
-                activity = Activity("released", hold.name, _clock.now() - hold.since)
-                hold.session.transport.config.report(activity)
-                await cleanup.release(scope, hold.id, hold.asked, kind)
-                hold.caller = None
+            activity = Activity("released", hold.name, _clock.now() - hold.since)
+            hold.session.transport.config.report(activity)
+            await cleanup.release(scope, hold.id, hold.asked, hold.kind)
+            hold.caller = None
         except LeaseLost as error:
             # The work ended before the safe deadline, so an expiry since then did not affect it.
             if error.details.get("cause") not in ("expired", "session_expired", "max_hold"):
@@ -239,6 +303,7 @@ class BaseLease:
         except BaseException:
             cleanup.give_up(hold)
             raise
+        return True
 
     async def _proclaim(self, scope: Scope, value: str) -> None:
         body = {"metadata": text("value", value)}
@@ -273,6 +338,7 @@ class Lease(BaseLease):
 
         With `unfinished`, the lock delay follows. If the cluster cannot be reached, this raises
         `Unavailable` and the release goes on in the background. A second release does nothing.
+        While another reentrant block shares the lease, this ends only the share of this one.
         """
         block(self._release(Scope(self._hold.session.scope), unfinished))
 
@@ -280,8 +346,7 @@ class Lease(BaseLease):
         """Call `callback` with the reason, in a thread of its own, if the lease is or gets lost."""
         plain_function("the callback", callback)
         hold = self._hold
-        hold.state()
-        hold.when_lost(lambda: hold.session.cleanup.notify(lambda: callback(hold.error())))
+        self._on_lost(lambda: hold.session.cleanup.notify(lambda: callback(hold.error())))
 
     def __enter__(self) -> Self:
         return self._enter()

@@ -64,7 +64,7 @@ class Lease(BaseLease):
         """Call `callback` with the reason, in this event loop, if the lease is or gets lost."""
         check.plain_function("the callback", callback)
         hold, loop = self._hold, asyncio.get_running_loop()
-        hold.when_lost(lambda: in_loop(loop, lambda: callback(hold.error())))
+        self._on_lost(lambda: in_loop(loop, lambda: callback(hold.error())))
 
     async def __aenter__(self) -> Self:
         return self._enter()
@@ -233,11 +233,11 @@ class Client:
     ) -> AsyncIterator[Lease]:
         core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
         outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
-        async with (
-            Lease(outer) if outer else await self._lease(Lease, name, wait, options) as lease
-        ):
-            with cancelling_on_loss(lease._hold) if cancels else nullcontext():
-                yield lease
+        lease = Lease(outer) if outer else await self._lease(Lease, name, wait, options)
+        with lease._sharing() if outer else nullcontext():
+            async with lease:
+                with cancelling_on_loss(lease._hold) if cancels else nullcontext():
+                    yield lease
 
     async def _lease(
         self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
