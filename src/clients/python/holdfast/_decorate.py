@@ -16,26 +16,11 @@ from typing import Any, TypeVar, cast
 
 from ._arguments import Names
 from ._errors import BadRequest, LockBusy
+from ._template import Template
 
 F = TypeVar("F", bound=Callable[..., Any])
 Function = Callable[..., Any]
 Naming = str | Callable[..., Names]
-
-
-class _Template(string.Formatter):
-    """Refuses a value that would give the same call another name in another process."""
-
-    def convert_field(self, value: Any, conversion: str | None) -> Any:
-        converted = super().convert_field(value, conversion)
-        has_address = not isinstance(value, str) and re.search(
-            " at 0x[0-9a-fA-F]+>", str(converted)
-        )
-        if has_address or isinstance(value, set | frozenset):
-            problem = f"a {type(value).__name__} does not print alike in every process"
-            raise BadRequest(
-                f"{problem}; name one of its attributes, or give a function as the name"
-            )
-        return converted
 
 
 def check_function(function: object) -> None:
@@ -65,7 +50,7 @@ def name_maker(name: Naming, function: Function) -> Callable[..., Names]:
     def make(*args: Any, **kwargs: Any) -> str:
         bound = signature.bind(*args, **kwargs)
         bound.apply_defaults()
-        return _Template().vformat(name, (), bound.arguments)
+        return Template().vformat(name, (), bound.arguments)
 
     return make
 
