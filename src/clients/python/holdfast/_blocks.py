@@ -13,7 +13,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from os.path import commonprefix
 from types import FrameType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ._errors import BadRequest, Json, SelfDeadlock
 from ._scope import current_task
@@ -31,13 +31,18 @@ class Block:
     lease: BaseLease | None
     """This and the frame are None once the block has ended."""
     frame: FrameType | None
-    task: object
+    task: Any
 
     def is_open(self) -> bool:
         """An exception from a signal handler can skip the end of a block."""
         if self.lease is None or self.lease.state == "released":
             return False
         return (caller := self.lease._hold.caller) is None or caller() is not None
+
+    def is_stranded(self) -> bool:
+        """Return True if its task can never go on. One that has ended has passed the block on."""
+        task = self.task
+        return task is not None and task.get_loop().is_closed() and not task.done()
 
     def end(self) -> None:
         self.lease = self.frame = self.task = None

@@ -244,13 +244,19 @@ class Cleanup:
             self._session.wake.open()
 
     def find_abandoned(self) -> None:
-        """A signal handler can raise at any point of a call, even inside its `finally`."""
+        """Find what no caller will clean up.
+
+        A signal handler can raise at any point of a call, even inside its `finally`. A task whose
+        event loop was closed never reaches the end of its block.
+        """
         for pending in list(self._session.pending.values()):
             if (caller := pending.caller) and not caller():
                 self.cancel_later(pending.asked)
         for hold in list(self._session.holds.values()):
             if (caller := hold.caller) and not caller() and hold.caller is caller:
                 self.give_up(hold)
+            if (blocks := hold.blocks.copy()) and all(each.is_stranded() for each in blocks):
+                hold.lose("the event loop of its task was closed")
             hold.announce_loss()
 
     def resume(self) -> None:

@@ -30,10 +30,11 @@ class Process:
     """The process in which this object was created, and the sockets that it has opened."""
 
     def __init__(self, on_look: Callback) -> None:
-        """`on_look` runs a few times a second while any call waits."""
         self.surprise = Signal()
         """This is notified after a fork, and after a suspend, in which timers stand still."""
-        self._on_look, self._watching = on_look, threading.Lock()
+        self.chores = {on_look}
+        """These run a few times a second while any call waits."""
+        self._watching = threading.Lock()
         self._suspended_s = _suspended_s()
         self._pid = os.getpid()
         self._is_inherited = False
@@ -62,8 +63,9 @@ class Process:
             if abs((suspended_s := _suspended_s()) - self._suspended_s) > LOOK_S / 5:
                 self._suspended_s = suspended_s
                 self.surprise.notify()
-            if not self.is_inherited():
-                self._on_look()
+            for chore in self.chores.copy():
+                if not self.is_inherited():
+                    chore()
             if not self.surprise.has_listeners():
                 self._watching.release()
                 if not self.surprise.has_listeners() or not self._watching.acquire(blocking=False):

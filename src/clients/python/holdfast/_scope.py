@@ -34,7 +34,7 @@ def block(call: Coroutine[Any, Any, T]) -> T:
     raise AssertionError("a blocking call was suspended")
 
 
-def current_task() -> object:
+def current_task() -> Any:
     """Return the running asyncio task or None, without importing asyncio."""
     with suppress(RuntimeError, KeyError, AttributeError):
         return sys.modules["asyncio"].current_task()

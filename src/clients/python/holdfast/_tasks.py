@@ -5,14 +5,15 @@ Only a request that is on a connection takes a thread, and the lanes bound the n
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager
-from typing import TypeVar
+from contextlib import contextmanager, suppress
+from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
+from ._config import log
 from ._lease import Hold
-from ._scope import Job, Scope
+from ._scope import Job, Scope, current_task
 from ._threads import Callback, Signal, listening, start_thread
 from ._workers import Workers
 
@@ -49,6 +50,27 @@ def in_loop(loop: asyncio.AbstractEventLoop, callback: Callback) -> None:
             raise
 
 
+_calls: dict[Coroutine[Any, Any, Any], asyncio.AbstractEventLoop] = {}
+"""The calls that tasks are in, with their event loops."""
+
+
+def _review_loops() -> None:
+    """End the calls whose loop was closed. Their tasks never run again, and are not cancelled."""
+    calls = _calls.copy()
+    for loop in set(calls.values()):
+        inbox = _inboxes.get(loop)
+        if loop.is_closed():
+            log.warning("an event loop was closed during a call, so the call is cancelled")
+            for call in [each for each in calls if calls[each] is loop]:
+                # This unwinds only the client's own coroutines, as a cancellation would.
+                if _calls.pop(call, None):
+                    call.close()
+        elif inbox and inbox.callbacks and loop.is_running():
+            # An exception from a signal handler may have ended the last drain.
+            with suppress(RuntimeError):
+                loop.call_soon_threadsafe(inbox.drain)
+
+
 class TaskScope(Scope):
     def __init__(self, parent: Scope, workers: Workers) -> None:
         super().__init__(parent)
@@ -56,6 +78,16 @@ class TaskScope(Scope):
 
     def blocks_a_loop(self) -> bool:
         return False
+
+    async def call(self, work: Coroutine[Any, Any, T]) -> T:
+        """Await a coroutine that waits in this scope, and end it if the loop is closed first."""
+        self.process.chores.add(_review_loops)
+        try:
+            if task := current_task():
+                _calls[work] = task.get_loop()
+            return await work
+        finally:
+            _calls.pop(work, None)
 
     async def run(self, work: Callable[[], T]) -> T:
         self.check()

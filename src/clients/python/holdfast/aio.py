@@ -53,12 +53,13 @@ class Lease(BaseLease):
         super().__init__(source)
         self.lost: asyncio.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
 
-    def _scope(self) -> Scope:
+    def _scope(self) -> TaskScope:
         session = self._hold.session
         return TaskScope(session.scope, session.transport.workers)
 
     async def release(self, *, unfinished: bool = False) -> None:
-        await self._release(self._scope(), unfinished)
+        scope = self._scope()
+        await scope.call(self._release(scope, unfinished))
 
     def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
         """Call `callback` with the reason, in this event loop, if the lease is or gets lost."""
@@ -70,12 +71,14 @@ class Lease(BaseLease):
         return self._enter()
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        await self._exit(self._scope(), error)
+        scope = self._scope()
+        await scope.call(self._exit(scope, error))
 
 
 class Leadership(Lease):
     async def proclaim(self, value: str) -> None:
-        await self._proclaim(self._scope(), value)
+        scope = self._scope()
+        await scope.call(self._proclaim(scope, value))
 
 
 class Watch(Generic[T]):
@@ -168,7 +171,7 @@ class Client:
         client._client = blocking
         return client
 
-    def _scope(self) -> Scope:
+    def _scope(self) -> TaskScope:
         core = self._client._core
         return TaskScope(core.scope, core.transport.workers)
 
@@ -243,7 +246,7 @@ class Client:
         self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
     ) -> L:
         scope = self._scope()
-        lease = kind(await self._client._core.acquire(scope, name, wait, options))
+        lease = kind(await scope.call(self._client._core.acquire(scope, name, wait, options)))
         lease._hold.caller = None
         return lease
 
@@ -292,13 +295,15 @@ class Client:
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
-            await scope.sleep_until(_clock.now() + BACKOFF_MAX_S)
+            await scope.call(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
 
     async def get(self, name: str) -> LockState:
-        return await self._client._core.get(self._scope(), name)
+        scope = self._scope()
+        return await scope.call(self._client._core.get(scope, name))
 
     async def shards(self) -> list[str]:
-        return await self._client._core.shards(self._scope())
+        scope = self._scope()
+        return await scope.call(self._client._core.shards(scope))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
