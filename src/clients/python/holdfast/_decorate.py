@@ -4,6 +4,7 @@ import functools
 import inspect
 import re
 import string
+import sys
 from collections.abc import AsyncGenerator, Callable, Generator
 from contextlib import (
     AbstractAsyncContextManager,
@@ -55,14 +56,24 @@ def name_maker(name: Naming, function: Function) -> Callable[..., Names]:
     return make
 
 
+def _signature(function: Function) -> inspect.Signature:
+    """From Python 3.14 on, an annotation may name a class that is not defined yet."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(function, annotation_format=Format.FORWARDREF)
+    else:
+        return inspect.signature(function)
+
+
 def _takes_lease(function: Function) -> bool:
-    parameter = inspect.signature(function).parameters.get("lease")
+    parameter = _signature(function).parameters.get("lease")
     return parameter is not None and parameter.kind is parameter.KEYWORD_ONLY
 
 
 def _outer_signature(function: Function) -> inspect.Signature:
     """Celery and web frameworks check a call against this, so it must lack the lease."""
-    signature = inspect.signature(function)
+    signature = _signature(function)
     given = "lease" if _takes_lease(function) else ""
     return signature.replace(
         parameters=[p for p in signature.parameters.values() if p.name != given]
@@ -83,6 +94,7 @@ class Wrapping:
 
     def __post_init__(self) -> None:
         check_function(self.function)
+        self.passes_lease = self.passes_lease and _takes_lease(self.function)
 
     def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
         def _enter(stack: ExitStack, args: Any, kwargs: Any) -> object:
@@ -150,7 +162,7 @@ class Wrapping:
     def _call(self, lease: object, args: Any, kwargs: Any) -> Any:
         if lease is None:
             return None  # The call is skipped.
-        if self.passes_lease and _takes_lease(self.function):
+        if self.passes_lease:
             kwargs = kwargs | {"lease": lease}
         return self.function(*args, **kwargs)
 
@@ -170,6 +182,6 @@ class Wrapping:
 
     def _dressed(self, wrapper: Function) -> Function:
         functools.update_wrapper(wrapper, self.function)
-        if self.passes_lease and _takes_lease(self.function):
+        if self.passes_lease:
             cast(Any, wrapper).__signature__ = _outer_signature(self.function)
         return wrapper
