@@ -13,6 +13,7 @@ from contextlib import (
     ExitStack,
 )
 from dataclasses import dataclass
+from types import FunctionType
 from typing import Any, TypeVar, cast
 
 from ._arguments import Names
@@ -97,6 +98,8 @@ class Wrapping:
         self.passes_lease = self.passes_lease and _takes_lease(self.function)
 
     def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
+        new_stack = ExitStack
+
         def _enter(stack: ExitStack, args: Any, kwargs: Any) -> object:
             try:
                 lease = stack.enter_context(lock(self.names(*args, **kwargs)))
@@ -107,11 +110,11 @@ class Wrapping:
             return lease
 
         def plain(*args: Any, **kwargs: Any) -> Any:
-            with ExitStack() as stack:
+            with new_stack() as stack:
                 return self._finished(self._call(_enter(stack, args, kwargs), args, kwargs))
 
         def generator(*args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
-            with ExitStack() as stack:
+            with new_stack() as stack:
                 items = self._call(_enter(stack, args, kwargs), args, kwargs)
                 return None if items is None else (yield from items)
 
@@ -120,6 +123,7 @@ class Wrapping:
     def in_task(self, lock: Callable[[Names], AbstractAsyncContextManager[object]]) -> Function:
         if self._is(inspect.isgeneratorfunction):
             raise TypeError("a plain generator cannot await a lock; use holdfast.Client for it")
+        new_stack, is_awaitable = AsyncExitStack, inspect.isawaitable
 
         async def _enter(stack: AsyncExitStack, args: Any, kwargs: Any) -> object:
             try:
@@ -131,12 +135,12 @@ class Wrapping:
             return lease
 
         async def coroutine(*args: Any, **kwargs: Any) -> Any:
-            async with AsyncExitStack() as stack:
+            async with new_stack() as stack:
                 result = self._call(await _enter(stack, args, kwargs), args, kwargs)
-                return await result if inspect.isawaitable(result) else self._finished(result)
+                return await result if is_awaitable(result) else self._finished(result)
 
         async def generator(*args: Any, **kwargs: Any) -> AsyncGenerator[Any, Any]:
-            async with AsyncExitStack() as stack:
+            async with new_stack() as stack:
                 items = self._call(await _enter(stack, args, kwargs), args, kwargs)
                 if items is None:
                     return
@@ -181,6 +185,13 @@ class Wrapping:
         raise TypeError(f"the body of {name} would run after its lock is released; {advice}")
 
     def _dressed(self, wrapper: Function) -> Function:
+        """Make the wrapper look like the function. It must use no global of this module.
+
+        It gets the function's globals, because that is where FastAPI 0.116 looks up the names in
+        annotations that are strings.
+        """
+        if (names := getattr(inspect.unwrap(self.function), "__globals__", None)) is not None:
+            wrapper = FunctionType(wrapper.__code__, names, closure=wrapper.__closure__)
         functools.update_wrapper(wrapper, self.function)
         if self.passes_lease:
             cast(Any, wrapper).__signature__ = _outer_signature(self.function)

@@ -20,6 +20,18 @@ class Account:
     def copy(self) -> {QUOTE}list[Account]{QUOTE}:
         return [self]
 """
+POSTPONED = """
+from __future__ import annotations
+
+class Order:
+    pass
+
+def plain(order: Order, *, lease):
+    pass
+
+async def coroutine(order: Order):
+    pass
+"""
 
 
 class Annotations(NodeTest):
@@ -33,3 +45,11 @@ class Annotations(NodeTest):
         work = self.client.locked("{name}")(lambda name, *, lease: lease.name)
         with mock.patch("inspect.signature", side_effect=AssertionError):
             self.assertEqual(work("a"), "a")
+
+    def test_an_annotation_that_is_a_string_can_be_looked_up_in_the_wrappers_globals(self):
+        exec(POSTPONED, module := {})
+        for name in ("plain", "coroutine"):
+            for decorator in (self.client.locked("a"), self.client.lock("a")):
+                wrapper = decorator(module[name])
+                annotation = inspect.signature(wrapper).parameters["order"].annotation
+                self.assertIs(eval(annotation, wrapper.__globals__), module["Order"])
