@@ -181,7 +181,10 @@ class Wrapping:
         elif not (is_lazy and (is_unstarted or is_block)):
             return result
         name = getattr(body, "__qualname__", "the function")
-        advice = "put the lock's decorator directly on the function that has the body"
+        advice = (
+            "put the lock's decorator below the one that defers the body, but keep it above any "
+            "that commits a transaction, or take the lock with a `with` block in the body"
+        )
         raise TypeError(f"the body of {name} would run after its lock is released; {advice}")
 
     def _dressed(self, wrapper: Function) -> Function:

@@ -57,7 +57,7 @@ class Decorators(NodeTest):
 
         hidden = [functools.wraps(f)(lambda f=f: f()) for f in (generator, coroutine)]
         for function in (*hidden, contextlib.contextmanager(generator)):
-            with self.assertRaisesRegex(TypeError, "after its lock is released"):
+            with self.assertRaisesRegex(TypeError, "after its lock is released.*transaction"):
                 self.client.lock("a")(function)()
 
     def test_the_name_comes_from_the_arguments_and_the_function_may_take_the_lease(self):
