@@ -36,7 +36,7 @@ class Session:
         self.id: str = opened["session_id"]
         self.ttl_ms: int = opened["ttl_ms"]
         self.first_ttl_ms = self.asked_ttl_ms = self.ttl_ms
-        """The TTL at the opening, and the longest to which an acquire may raise it."""
+        """The TTL at the opening, and the longest to which an acquire raises or has raised it."""
         self.wait_max: float = WAIT_MAX_S
         """The longest wait that the cluster is not known to refuse, in seconds."""
         self.takes_unlimited = True
@@ -118,6 +118,7 @@ class Session:
     async def lengthen(self, scope: Scope, ttl_ms: int) -> None:
         """Raise the TTL if the cluster allows it, because no lease outlives its session."""
         self._longest_ms = max(self._longest_ms, ttl_ms)
+        self.asked_ttl_ms = max(self.asked_ttl_ms, ttl_ms)
         try:
             request = self._renewal({"ttl_ms": self._longest_ms})
             self._on_renewed(await self.transport.call(scope, request))

@@ -8,6 +8,7 @@ its own TTL, which ends together with the lease ahead of it.
 import os
 import socket
 import uuid
+from typing import NamedTuple
 
 from . import _clock
 from ._config import log
@@ -24,8 +25,13 @@ FURTHER_MAX = 4
 REFUSED_S = 30
 """No further session is asked for during this time after the cluster has refused one."""
 
-Key = tuple[str, int]
-"""A shard and a TTL in ms, which is 0 for the shared session."""
+
+class Key(NamedTuple):
+    shard: str
+    ttl_ms: int = 0
+    """The TTL with which the session is opened, or 0 for the shared session."""
+    number: int = 0
+    """This tells a session from an earlier one with that TTL, which a grant has raised since."""
 
 
 class Sessions:
@@ -43,7 +49,7 @@ class Sessions:
 
     async def choose(self, scope: Scope, shard: str, ttl_ms: int, is_behind: bool) -> Session:
         """`ttl_ms` is that of the lease, or 0 if it is unknown."""
-        shared = await self._get(scope, (shard, 0))
+        shared = await self._get(scope, Key(shard))
         ttl_ms = ttl_ms or shared.first_ttl_ms
         # A longer TTL would raise that of the shared session, and prolong the waits in it.
         is_apart = is_behind or (
@@ -60,8 +66,8 @@ class Sessions:
             log.info("a wait uses the shared session, since another was refused: %s", error)
             now = _clock.now()
             recent = {each: at for each, at in list(self._refused_until.items()) if at > now}
-            self._refused_until = recent | {key: now + REFUSED_S}
-            return await self._get(scope, (shard, 0))
+            self._refused_until = recent | {Key(shard, key.ttl_ms): now + REFUSED_S}
+            return await self._get(scope, Key(shard))
 
     @exclusive
     def _further(self, shard: str, ttl_ms: int) -> Key:
@@ -72,11 +78,22 @@ class Sessions:
         for key, session in list(self._open.items()):
             if session and session.has_ended():
                 del self._open[key]
-        ttls = [ttl for its_shard, ttl in self._open if its_shard == shard and ttl]
-        if len(ttls) < FURTHER_MAX and self._refused_until.get((shard, ttl_ms), 0) < _clock.now():
-            self._open.setdefault((shard, ttl_ms), None)
-            return shard, ttl_ms
-        return shard, min((ttl for ttl in ttls if ttl >= ttl_ms), default=max(ttls, default=0))
+        keys = [key for key in self._open if key.shard == shard and key.ttl_ms]
+        by_ttl = {self._present_ttl_ms(key): key for key in keys}
+        wanted = Key(shard, ttl_ms)
+        has_room = len(keys) < FURTHER_MAX and self._refused_until.get(wanted, 0) < _clock.now()
+        if has_room and ttl_ms not in by_ttl:
+            while wanted in self._open:
+                wanted = Key(shard, ttl_ms, wanted.number + 1)
+            self._open[wanted] = None
+            return wanted
+        nearest = min((ttl for ttl in by_ttl if ttl >= ttl_ms), default=max(by_ttl, default=0))
+        return by_ttl.get(nearest, Key(shard))
+
+    def _present_ttl_ms(self, key: Key) -> int:
+        session = self._open[key]
+        is_raised = session and session.asked_ttl_ms > session.first_ttl_ms
+        return session.asked_ttl_ms if session and is_raised else key.ttl_ms
 
     async def _get(self, scope: Scope, key: Key) -> Session:
         deadline = _clock.now() + self._transport.config.timeout
@@ -91,13 +108,13 @@ class Sessions:
 
         while not (session := usable()):
             if _clock.now() > deadline:
-                raise Unavailable(f"no node of the shard {key[0]} opened a session in time")
+                raise Unavailable(f"no node of the shard {key.shard} opened a session in time")
             await self._once.run(scope, key, start)
         scope.check()
         return session
 
     def _start(self, key: Key, timeout: float) -> None:
-        shard, ttl_ms = key
+        shard, ttl_ms, _ = key
         metadata = f"{socket.gethostname()} {os.getpid()}"
         body = {"request_id": uuid.uuid4().hex, "metadata": metadata, "ttl_ms": ttl_ms or None}
         request = Request("POST", "/v1/sessions", "secret", body, {"shard": shard}, shard)

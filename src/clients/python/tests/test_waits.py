@@ -100,6 +100,29 @@ class Waits(NodeTest):
         self.client.acquire("a")
         self.assertEqual(self.node.session_ttls, [None, 3_600_000])
 
+    def grant_by_policy(self, name):
+        """Give this lock a default TTL that is longer than that of a session."""
+        lease = {"names": [name], "name": name, "mode": "exclusive", "held": True, "replay": False}
+        grant = self.node.grant(name, 1) | lease | {"ttl_ms": 7_200_000}
+        self.node.scripts[f"/{name}/acquire"] = lambda: grant
+
+    def test_a_wait_avoids_a_shared_session_that_a_grant_has_raised(self):
+        self.grant_by_policy("report")
+        self.client.acquire("report").release()
+        self.client.acquire("a")
+        self.client.acquire("a")
+        self.assertEqual(self.node.session_ttls, [None, 3_600_000])
+
+    def test_a_wait_avoids_a_further_session_that_a_grant_has_raised(self):
+        self.client.acquire("report", ttl=7200)
+        self.grant_by_policy("report")
+        self.client.acquire("report")
+        for _ in range(3):
+            self.client.acquire("a")
+        self.assertEqual(self.node.session_ttls, [None, 3_600_000, 3_600_000])
+        self.client.close()
+        self.assertEqual(len(self.node.saw("DELETE /v1/sessions")), 3)
+
     def test_a_refused_further_session_leaves_the_shared_one(self):
         first = self.client.acquire("a", ttl=600)
         self.node.scripts["POST /v1/sessions?"] = lambda: refusal("LIMIT", field="sessions")
