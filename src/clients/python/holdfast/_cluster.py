@@ -10,7 +10,7 @@ from ._errors import BadRequest, HoldfastError, Json
 from ._http import Request, check_request
 from ._once import Once
 from ._scope import Job, Scope, block
-from ._threads import start_thread
+from ._threads import start_or_run
 from ._transport import Transport
 
 KNOWN_NAMES_MAX = 10_000
@@ -46,7 +46,7 @@ class Cluster:
         probes = [Job(partial(probe, each)) for each in unasked if known]
         until = _clock.now() + PROBE_S
         for job in probes:
-            start_thread(job)
+            start_or_run(job)
         for job in probes:
             block(job.join(self._scope, until))
         for endpoint, clusters in others.copy().items():

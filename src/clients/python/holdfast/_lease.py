@@ -86,6 +86,11 @@ class Hold:
             self.lose("it reached its maximum hold" if is_at_limit else late)
         return self._state
 
+    def unwatched_s(self) -> float:
+        """Return when to call `state` if no thread would notice the deadline, or else 0."""
+        is_watched = self.session.has_thread or self._state != "held"
+        return 0 if is_watched else max(0.001, self.deadline - _clock.now())
+
     def _limited(self, expires_at: int) -> int:
         hold_ms: int = self.grant["hold_ms_max"]
         return min(expires_at, self.grant["cluster_time"] + hold_ms) if hold_ms else expires_at
@@ -191,7 +196,7 @@ class _Lost(threading.Event):
         gate, left = Gate(), math.inf if timeout is None else timeout
         with listening(gate.open, [self._signal]):
             while left > 0 and not (self._was_set or self.is_set()):
-                gate.wait(step := min(left, PAUSE_MAX_S))
+                gate.wait(step := min(left, self._hold.unwatched_s() or PAUSE_MAX_S))
                 left -= step
         return self._was_set or self.is_set()
 

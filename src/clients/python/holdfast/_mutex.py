@@ -8,6 +8,7 @@ still as the owner, and the thread that renews waits for ever. `threading.Event`
 have that gap in every version. So code that a caller can reach uses `exclusive` and `Gate`.
 """
 
+import sys
 import threading
 from collections.abc import Callable
 from functools import wraps
@@ -22,7 +23,8 @@ def exclusive(method: M) -> M:
     @wraps(method)
     def run(self: Any, *arguments: object) -> object:
         lock = self.lock
-        if lock._is_owned():
+        # At the interpreter's exit the other threads have stopped, perhaps as the lock's owner.
+        if lock._is_owned() or sys.is_finalizing():
             return method(self, *arguments)
         try:
             with lock:

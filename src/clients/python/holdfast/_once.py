@@ -3,6 +3,7 @@
 import copy
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 
 from . import _clock
 from ._errors import HoldfastError, TLSError, Unavailable
@@ -25,6 +26,9 @@ class Once:
             scope.check()
             own = Job(lambda: step(max(0.05, deadline - _clock.now())))
             job = self._start(key, own)
+            if job in self._unstarted:
+                self._unstarted.discard(job)
+                job()  # No thread can be started.
             await job.join(scope)
             if (error := job.error) is None:
                 return
@@ -41,6 +45,7 @@ class Once:
         if key not in self._jobs:
             self._unstarted.add(own)
         if (job := self._jobs.setdefault(key, own)) in self._unstarted:
-            start_thread(job)
-            self._unstarted.discard(job)
+            with suppress(RuntimeError):
+                start_thread(job)
+                self._unstarted.discard(job)
         return job

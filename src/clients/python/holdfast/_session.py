@@ -66,7 +66,17 @@ class Session:
         self._wake_at = 0.0
         """The session's thread next looks at all leases and acquires at this time."""
         self._failures = self._longest_ms = 0
-        start_thread(self._supervise)
+        self.has_thread = False
+        """Without its thread a session is not renewed, so its leases last for one TTL."""
+        self._supervising = threading.Lock()
+        self._start_thread()
+        if not self.has_thread:
+            log.warning("no thread can be started, so leases are not renewed for now")
+
+    def _start_thread(self) -> None:
+        with suppress(RuntimeError):
+            start_thread(self._supervise)
+            self.has_thread = True
 
     def has_ended(self) -> bool:
         return self.scope.is_cancelled
@@ -92,6 +102,8 @@ class Session:
     def use(self) -> bool:
         """Keep the session from being closed as idle. Return whether it is still usable."""
         self._used_at = _clock.now()
+        if not self.has_thread:
+            self._start_thread()
         return not self.scope.is_cancelled
 
     @exclusive
@@ -141,6 +153,8 @@ class Session:
         self.wake.open()
 
     def _supervise(self) -> None:
+        if not self._supervising.acquire(blocking=False):
+            return  # An interrupted start was repeated.
         while not self.scope.is_cancelled:
             with self.lock:
                 now = _clock.now()

@@ -123,8 +123,13 @@ class Sessions:
             opened = block(self._transport.call(self._scope, request, timeout))
             session = Session(self._transport, self._scope, shard, opened.body, sent_at)
         except BaseException:
-            with self.lock:
-                self._open.pop(key, None)
+            self._store(key, None)
             raise
-        with self.lock:
+        self._store(key, session)
+
+    @exclusive
+    def _store(self, key: Key, session: Session | None) -> None:
+        if session:
             self._open[key] = session
+        else:
+            self._open.pop(key, None)

@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 from ._config import log
 from ._lease import Hold
 from ._scope import Job, Scope, current_task
-from ._threads import Callback, Signal, listening, start_thread
+from ._threads import Callback, Signal, listening, start_or_run
 from ._workers import Workers
 
 T = TypeVar("T")
@@ -135,10 +135,7 @@ def in_thread(work: Callable[[], T]) -> asyncio.Future[T]:
         except BaseException as error:
             future.set_exception(error)
 
-    try:
-        start_thread(run)
-    except RuntimeError:
-        run()  # No thread can be started, and blocking is better than keeping a lock.
+    start_or_run(run)  # Without a thread, blocking is better than keeping a lock.
     return asyncio.wrap_future(future)
 
 

@@ -2,6 +2,7 @@
 
 import _thread
 import os
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -17,6 +18,10 @@ _parked: list[threading.Event] = []
 
 
 def start_thread(target: Callback) -> None:
+    """Raise `RuntimeError` if no thread can be started. Every caller must do without one then."""
+    if sys.is_finalizing():
+        raise RuntimeError("a thread that is started at the interpreter's exit never runs")
+
     def run() -> None:
         try:
             target()
@@ -31,6 +36,13 @@ def start_thread(target: Callback) -> None:
         _start_from_helper(thread)
     else:
         thread.start()
+
+
+def start_or_run(target: Callback) -> None:
+    try:
+        start_thread(target)
+    except RuntimeError:
+        target()
 
 
 def _start_from_helper(thread: threading.Thread) -> None:

@@ -79,7 +79,8 @@ class Waits:
             request.start_by = request.wait_until + OVERDUE_S if pending.is_behind else math.inf
             request.before_send = lambda: _shorten_wait(request, pending)
         while pending.result is None:
-            request.blocks = waits and _clock.now() < self._blocks_until
+            has_stream = self._session.has_thread and _clock.now() >= self._blocks_until
+            request.blocks = waits and not has_stream
             is_early = waits and not request.blocks
             request.body = pending.asked | ({"answer_queued": True} if is_early else {})
             if request.blocks:
@@ -144,6 +145,11 @@ class Waits:
                 start_thread(self._follow)
             except RuntimeError:
                 self._is_following = False
+                self._do_without_stream()
+
+    def _do_without_stream(self) -> None:
+        self._blocks_until = _clock.now() + RELEASED_NODE_S
+        self.resend()
 
     def _follow(self) -> None:
         session = self._session
@@ -185,6 +191,5 @@ class Waits:
             if error.code == "SESSION_EXPIRED":
                 session.end("its session has ended", error.details)
             elif error.code == "NOT_FOUND":
-                self._blocks_until = _clock.now() + RELEASED_NODE_S
-                self.resend()
+                self._do_without_stream()
         return has_worked

@@ -1,6 +1,7 @@
 """Threads for the blocking steps of asyncio tasks. No job waits for a thread."""
 
 import queue
+import sys
 from collections import deque
 
 from ._scope import Job
@@ -16,7 +17,7 @@ class Workers:
         """This has an item for each thread that waits, and to which no job was promised."""
 
     def submit(self, job: Job) -> None:
-        if not self._take_idle():
+        if sys.is_finalizing() or not self._take_idle():
             start_thread(self._work)
         self._jobs.put(job)
 

@@ -38,6 +38,11 @@ class _Lost(asyncio.Event):
         self._hold = hold
         loop = asyncio.get_running_loop()
         hold.when_lost(lambda: in_loop(loop, self.set))
+        self._watch_deadline()
+
+    def _watch_deadline(self) -> None:
+        if (seconds := self._hold.unwatched_s()) and not self.is_set():
+            asyncio.get_running_loop().call_later(seconds, self._watch_deadline)
 
     def is_set(self) -> bool:
         return self._hold.state() == "lost"

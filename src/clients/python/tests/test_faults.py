@@ -10,6 +10,7 @@ from fake_node import TIMES, FakeNode, NodeTest, refusal, wait_for
 
 import holdfast
 import holdfast.aio
+from holdfast import _clock
 from holdfast._scope import block
 
 
@@ -77,6 +78,37 @@ class Faults(NodeTest):
 
         asyncio.run(work())
         self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/leases/a"])
+
+    def test_a_first_lock_needs_no_thread_and_is_renewed_once_there_is_one(self):
+        with without_threads(), self.assertLogs("holdfast", "WARNING"):
+            with self.client.lock("a"):
+                self.assertNotIn("answer_queued", self.node.last_body)
+            self.client.acquire("b")
+        self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/leases/a"])
+        self.client.acquire("c")
+        self.skipped += 1300
+        wait_for(lambda: self.node.saw("/renew"))
+
+    def test_without_a_thread_a_loss_still_ends_a_wait_for_it(self):
+        async def work():
+            async with holdfast.aio.Client._over(self.client).lock("b", cancel_on_loss=True):
+                self.skipped += 3600
+                await asyncio.Event().wait()
+
+        with without_threads():
+            lease = self.client.acquire("a")
+            lease._hold.deadline = _clock.now() + 0.01
+            self.assertTrue(lease.lost.wait())
+            with mock.patch("holdfast._lease.Hold.unwatched_s", return_value=0.01):
+                self.assertRaises(holdfast.LeaseLost, asyncio.run, work())
+
+    def test_a_wait_blocks_if_its_stream_gets_no_thread(self):
+        self.client.acquire("first")
+        self.node.scripts["acquire"] = lambda: (
+            {"queued": True} if "answer_queued" in self.node.last_body else None
+        )
+        with without_threads():
+            self.assertEqual(self.client.acquire("a", wait=None).state, "held")
 
     def test_only_a_passing_limit_is_retried(self):
         limits = (refusal("LIMIT", field=each, retry_after_ms=1) for each in ("rate", "waiters"))

@@ -30,6 +30,31 @@ try:
 except KeyboardInterrupt:
     print(input())
 """
+FINALIZER = """
+class Service:
+    def __init__(self):
+        self.client, self.lease = client, client.acquire("a")
+        self.lease.on_lost(print)
+
+    def __del__(self):
+        self.client.close()
+
+service = Service()
+"""
+DOUBLE_IN_FINALIZER = """
+from holdfast.testing import FakeNode
+
+class Fixture:
+    def __init__(self):
+        self.node = FakeNode()
+        self.lease = self.node.client().acquire("a")
+
+    def __del__(self):
+        self.node.close()
+        os.write(1, b"closed")
+
+fixture = Fixture()
+"""
 
 
 class Processes(NodeTest):
@@ -43,6 +68,16 @@ class Processes(NodeTest):
     def test_a_held_lease_does_not_keep_the_interpreter_alive(self):
         child = self.start("print(client.acquire('a').state)")
         self.assertEqual((child.communicate()[0], child.returncode), ("held\n", 0))
+
+    def test_a_close_in_a_finalizer_at_the_exit_frees_the_locks(self):
+        child = self.start(FINALIZER)
+        child.communicate(timeout=120)
+        self.assertEqual(
+            (child.returncode, self.node.saw("DELETE")), (0, ["DELETE /v1/sessions/s1"])
+        )
+
+    def test_the_test_double_can_be_closed_there_too(self):
+        self.assertEqual(self.start(DOUBLE_IN_FINALIZER).communicate(timeout=120)[0], "closed")
 
     def test_a_child_has_its_own_session_and_leaves_that_of_its_parent_alone(self):
         self.assertEqual(self.start(FORK).communicate()[0], "lost held\nheld held\n")

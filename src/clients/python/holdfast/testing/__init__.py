@@ -6,8 +6,7 @@ with FakeNode() as node:
     assert lease.state == "lost"
 """
 
-import asyncio
-from concurrent.futures import ThreadPoolExecutor
+import sys
 from typing import Self, Unpack
 
 from .. import aio
@@ -29,7 +28,7 @@ class FakeNode:
         self._server = Server()
         self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
         """The endpoint, for code that creates its own client."""
-        self._clients: list[Client | aio.Client] = []
+        self._clients: list[Client] = []
         self._held: list[Lease] = []
         """The rival's leases, to which the test need not keep a reference."""
         self._is_closed = False
@@ -42,8 +41,7 @@ class FakeNode:
 
     def async_client(self, **options: Unpack[ClientOptions]) -> aio.Client:
         """Do the same as `client`, for asyncio."""
-        self._clients.append(client := aio.Client(self.url, **self._isolated(options)))
-        return client
+        return aio.Client._over(self.client(**options))
 
     def _isolated(self, options: ClientOptions) -> ClientOptions:
         if self._is_closed:
@@ -76,17 +74,13 @@ class FakeNode:
 
     def close(self) -> None:
         """Close the clients and stop the node. A second call does nothing."""
-        if self._is_closed:
+        # At the interpreter's exit, the node's threads have stopped and cannot be joined.
+        if self._is_closed or sys.is_finalizing():
             return
         self._is_closed = True
         try:
-            # The caller's thread may be running an event loop already.
-            with ThreadPoolExecutor(1) as other_thread:
-                for client in self._clients:
-                    if isinstance(client, Client):
-                        client.close()
-                    else:
-                        other_thread.submit(asyncio.run, client.close()).result()
+            for client in self._clients:
+                client.close()
         finally:
             self._server.close()
 
