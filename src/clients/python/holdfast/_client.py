@@ -13,7 +13,7 @@ from ._config import ClientOptions, Config, Endpoints
 from ._core import Core
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
-from ._errors import BadRequest, HoldfastError, Json, LockBusy
+from ._errors import BadRequest, Json, LockBusy
 from ._lease import Leadership, Lease
 from ._scope import Scope, block
 from ._transport import BACKOFF_MAX_S
@@ -165,12 +165,18 @@ class Client:
         return self._lease(Leadership, check.label("name", name), wait, options)
 
     def lead(
-        self, name: str, value: str, work: Callable[[Leadership], T], **options: Unpack[LockOptions]
+        self,
+        name: str,
+        value: str,
+        work: Callable[[Leadership], T],
+        *,
+        wait: Duration | None = None,
+        **options: Unpack[LockOptions],
     ) -> T:
         """Run `work` whenever this caller leads, and stand again after a loss or an outage.
 
         The work must return soon after `leadership.lost` is set. If it returns while it leads, this
-        resigns and returns its result.
+        resigns and returns its result. `wait` limits each wait for the leadership.
         """
         if not callable(work) or is_async(work) or inspect.isgeneratorfunction(work):
             raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")
@@ -178,9 +184,9 @@ class Client:
         while True:
             leadership = None
             try:
-                with self.elect(name, value, wait=None, **options) as leadership:
+                with self.elect(name, value, wait=wait, **options) as leadership:
                     return work(leadership)
-            except HoldfastError as error:
+            except Exception as error:
                 if not stands_again(name, error, leadership):
                     raise
             block(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))

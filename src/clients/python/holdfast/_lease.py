@@ -17,7 +17,7 @@ from ._activity import Activity
 from ._arguments import flag, plain_function, text
 from ._claims import Claim
 from ._config import log
-from ._errors import ClientClosed, HoldfastError, Json, LeaseLost
+from ._errors import ClientClosed, HoldfastError, Json, LeaseLost, Unavailable
 from ._mutex import Gate, exclusive
 from ._scope import PAUSE_MAX_S, Scope, block
 from ._threads import Callback, Signal, listening
@@ -63,6 +63,8 @@ class Hold:
         self.kind: ReleaseKind = "unfinished"
         self.was_taken = False
         """True if the release has found that the cluster had ended the lease by force."""
+        self.was_cut_off = False
+        """True if the release has reached no node, or only after the lease had expired."""
         self.caller: weakref.ref[Scope] | None = None
         """The scope of a call that must pass the lease on or release it before it ends."""
         self._state: State = "held"
@@ -303,9 +305,11 @@ class BaseLease:
             if error.details.get("cause") not in ("expired", "session_expired", "max_hold"):
                 hold.was_taken = True
                 raise
+            hold.was_cut_off = True
         except ClientClosed:
             pass  # The lease ends with its session.
-        except BaseException:
+        except BaseException as error:
+            hold.was_cut_off = isinstance(error, Unavailable)
             cleanup.give_up(hold)
             raise
         return True

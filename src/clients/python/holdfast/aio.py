@@ -18,7 +18,7 @@ from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Name
 from ._config import ClientOptions, Endpoints
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
-from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
+from ._errors import BadRequest, Json, LeaseLost, LockBusy
 from ._lease import BaseLease, Hold
 from ._scope import Scope
 from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
@@ -282,6 +282,8 @@ class Client:
         name: str,
         value: str,
         work: Callable[[Leadership], Awaitable[T]],
+        *,
+        wait: Duration | None = None,
         **options: Unpack[LockOptions],
     ) -> T:
         """Await `work` whenever this caller leads. A loss cancels it, and the caller stands again.
@@ -294,10 +296,10 @@ class Client:
         while True:
             leadership = None
             try:
-                async with await self.elect(name, value, wait=None, **options) as leadership:
+                async with await self.elect(name, value, wait=wait, **options) as leadership:
                     with cancelling_on_loss(leadership._hold):
                         return await work(leadership)
-            except HoldfastError as error:
+            except Exception as error:
                 if not stands_again(name, error, leadership):
                     raise
             await scope.call(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))

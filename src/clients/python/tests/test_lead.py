@@ -1,0 +1,76 @@
+"""Which errors of its work end `lead`, in both clients."""
+
+import asyncio
+from unittest import mock
+
+from fake_node import NodeTest, refusal
+
+import holdfast
+import holdfast.aio
+
+
+class Lead(NodeTest):
+    def setUp(self):
+        super().setUp()
+        for module in ("_client", "aio"):
+            self.enterContext(mock.patch(f"holdfast.{module}.BACKOFF_MAX_S", 0))
+
+    def lead(self, work, **options):
+        return self.client.lead("a", "me", work, **options)
+
+    def terms_with(self, first_term):
+        """Return how many terms it takes until the work returns."""
+        terms = []
+
+        def work(leadership):
+            terms.append(leadership)
+            return first_term(leadership) if len(terms) == 1 else len(terms)
+
+        return self.lead(work)
+
+    def test_it_stands_again_after_any_error_once_the_lease_is_lost(self):
+        for error in (holdfast.Unavailable("no node"), ConnectionError("no database")):
+
+            def fail(leadership, error=error):
+                leadership._hold.lose("it was not renewed in time")
+                raise error
+
+            self.assertEqual(self.terms_with(fail), 2)
+
+    def test_it_stands_again_after_an_outage_that_the_lease_has_outlasted(self):
+        def refuse_until_the_timeout():
+            del self.node.scripts["DELETE"]
+            self.skipped += 601
+            return refusal("NO_QUORUM")
+
+        def fail(_):
+            self.node.scripts["DELETE"] = refuse_until_the_timeout
+            raise holdfast.Unavailable("from proclaim")
+
+        self.assertEqual(self.terms_with(fail), 2)
+
+    def test_an_error_while_it_leads_or_an_exit_after_a_loss_ends_it(self):
+        def fail(_):
+            raise holdfast.Unavailable("of another cluster")
+
+        def leave(leadership):
+            leadership._hold.lose("it was taken away")
+            raise SystemExit
+
+        self.assertRaises(holdfast.Unavailable, self.terms_with, fail)
+        self.assertRaises(SystemExit, self.terms_with, leave)
+
+    def test_it_takes_a_wait(self):
+        self.assertEqual(self.lead(lambda _: "done", wait=5000), "done")
+        self.assertLessEqual(self.node.last_wait_ms, 3_600_000)
+        self.node.scripts["acquire"] = lambda: refusal("LOCK_BUSY")
+        self.assertRaises(holdfast.LockBusy, self.lead, print, wait=0)
+
+
+class LeadInTask(Lead):
+    def lead(self, work, **options):
+        async def in_task(leadership):
+            return work(leadership)
+
+        client = holdfast.aio.Client._over(self.client)
+        return asyncio.run(client.lead("a", "me", in_task, **options))
