@@ -79,6 +79,11 @@ class Processes(NodeTest):
     def test_the_test_double_can_be_closed_there_too(self):
         self.assertEqual(self.start(DOUBLE_IN_FINALIZER).communicate(timeout=120)[0], "closed")
 
+    def test_a_build_of_python_may_lack_the_name_of_the_clock(self):
+        without = "import time; vars(time).pop('CLOCK_BOOTTIME', None)"
+        child = self.start("print(client.acquire('a').state)", before=without)
+        self.assertEqual(child.communicate()[0], "held\n")
+
     def test_a_child_has_its_own_session_and_leaves_that_of_its_parent_alone(self):
         self.assertEqual(self.start(FORK).communicate()[0], "lost held\nheld held\n")
         self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/sessions/s3"])
