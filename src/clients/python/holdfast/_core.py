@@ -1,7 +1,6 @@
 """Acquires locks. Each process has its own core."""
 
 import threading
-import uuid
 import weakref
 from functools import partial
 from typing import TypeVar
@@ -14,6 +13,7 @@ from ._cluster import Cluster
 from ._config import Config, log
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
+from ._ids import new_id
 from ._lease import BaseLease, Hold
 from ._mutex import exclusive
 from ._process import Process
@@ -122,7 +122,7 @@ class Core:
             try:
                 is_behind = await self._line_up(scope, claim, standby.wait > 0)
                 session = await self._session_for(scope, claim, body, is_behind)
-                asked = body | {"request_id": uuid.uuid4().hex, "session_id": session.id}
+                asked = body | {"request_id": new_id(), "session_id": session.id}
                 asked["wait_ms"] = wait_ms = standby.wait_ms(session)
                 pending = Pending(asked, claim, is_behind, _clock.now(), weakref.ref(scope))
                 return await self._attempt(scope, session, pending)

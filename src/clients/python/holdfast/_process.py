@@ -13,6 +13,7 @@ import weakref
 from contextlib import suppress
 
 from . import _clock
+from ._mutex import Gate
 from ._threads import Callback, Signal, start_thread
 
 LOOK_S = 0.25
@@ -59,7 +60,7 @@ class Process:
         if not self._watching.acquire(blocking=False):
             return
         while not self.is_inherited():
-            time.sleep(LOOK_S)
+            Gate().wait(LOOK_S)  # A test may have patched `time.sleep`.
             if abs((suspended_s := _suspended_s()) - self._suspended_s) > LOOK_S / 5:
                 self._suspended_s = suspended_s
                 self.surprise.notify()

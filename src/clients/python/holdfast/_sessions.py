@@ -7,13 +7,13 @@ its own TTL, which ends together with the lease ahead of it.
 
 import os
 import socket
-import uuid
 from typing import NamedTuple
 
 from . import _clock
 from ._config import log
 from ._errors import BadRequest, LimitExceeded, Unavailable
 from ._http import Request
+from ._ids import new_id
 from ._mutex import exclusive
 from ._once import Once
 from ._scope import Scope, block
@@ -116,7 +116,7 @@ class Sessions:
     def _start(self, key: Key, timeout: float) -> None:
         shard, ttl_ms, _ = key
         metadata = f"{socket.gethostname()} {os.getpid()}"
-        body = {"request_id": uuid.uuid4().hex, "metadata": metadata, "ttl_ms": ttl_ms or None}
+        body = {"request_id": new_id(), "metadata": metadata, "ttl_ms": ttl_ms or None}
         request = Request("POST", "/v1/sessions", "secret", body, {"shard": shard}, shard)
         request.lane, sent_at = "urgent", _clock.now()
         try:

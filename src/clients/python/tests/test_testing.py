@@ -7,6 +7,7 @@ import os
 import threading
 import time
 import unittest
+import uuid
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -105,6 +106,24 @@ class Helpers(Case):
         with mock.patch.dict(os.environ, variables), FakeNode() as node:
             lease = node.client().acquire("a")
             self.assertEqual(asyncio.run(node.async_client().get("a")).holder.token, lease.token)
+
+    def test_a_test_may_patch_the_usual_sources_of_ids(self):
+        with (
+            mock.patch("uuid.uuid4", return_value=uuid.UUID(int=7)),
+            mock.patch("secrets.token_hex", return_value="7"),
+        ):
+            leases = [self.client.acquire(name, ttl=HOUR) for name in "ab"]
+            leases[0].release()
+        self.assertEqual([bool(self.node.get(name).holder) for name in "ab"], [False, True])
+
+    def test_a_test_may_patch_sleep(self):
+        looks = threading.Semaphore(0)
+        self.node.hold("a", ttl=HOUR)
+        with mock.patch("time.sleep") as sleep:
+            with mock.patch("holdfast._lanes.Lanes.review", lambda _: looks.release()):
+                self.pool.submit(self.node.client().acquire, "a", wait=None)
+                self.assertTrue(looks.acquire() and looks.acquire())
+        sleep.assert_not_called()
 
     def test_closing_ends_all_calls_and_threads(self):
         before = set(threading.enumerate())

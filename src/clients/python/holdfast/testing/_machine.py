@@ -3,12 +3,12 @@
 The caller holds a mutex, and calls `settle` before and after each operation.
 """
 
-import secrets
 from dataclasses import dataclass
 from typing import Literal
 
 from .. import _clock
 from .._errors import Json
+from .._ids import new_id
 from .._waits import WAIT_UNLIMITED_MS
 
 DAY_MS = 86_400_000
@@ -151,7 +151,7 @@ class Machine:
         claim.grant = self.period(claim.deadline, claim.ttl_ms) | {
             "name": claim.names[0],
             "names": claim.names,
-            "lease_id": secrets.token_hex(16),
+            "lease_id": new_id(),
             "fencing_token": claim.token,
             "mode": claim.mode,
             "hold_ms_max": claim.option("hold_ms_max"),

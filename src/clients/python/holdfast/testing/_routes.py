@@ -1,7 +1,6 @@
 """The part of the HTTP API that the clients use. A wait is answered on its own connection."""
 
 import re
-import secrets
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -10,6 +9,7 @@ from typing import NamedTuple
 from urllib.parse import unquote
 
 from .._errors import Json
+from .._ids import new_id
 from . import _machine
 from ._machine import SHOWN_OPTIONS, Claim, Machine, Refusal, Session, in_range
 
@@ -100,9 +100,9 @@ class Routes:
     def _open(self, request: Request) -> Json:
         if (key := request.body["request_id"]) not in self._opened:
             ttl_ms = in_range(request.body, "ttl_ms", _machine.SESSION_TTL_MS)
-            session_id = secrets.token_hex(16)
+            session_id = new_id()
             session = self._sessions[session_id] = Session(ttl_ms, self._machine.now + ttl_ms)
-            ids = {"session_id": session_id, "secret": secrets.token_hex(16), "request_id": key}
+            ids = {"session_id": session_id, "secret": new_id(), "request_id": key}
             self._opened[key] = ids | self._machine.period(session.deadline, ttl_ms)
         return self._opened[key]
 
