@@ -293,17 +293,19 @@ def _exchange(
     plain = _plain_http.encode(request.method, target, all_headers, data or b"")
     request.is_in_doubt = request.method != "GET"
     sent_at = _clock.now()
-    if plain and request.expects != STREAM:
+    if plain:
         sock.sendall(plain)
-        answer = _plain_http.receive(sock)
     else:
         connection.request(request.method, target, data, headers)
-        response = connection.getresponse()
-        if _plain_http.media_type(found := _plain_http.headers_of(response)) == request.expects:
-            return Reply({}, sent_at, endpoint, found, response, sock)
-        with response:
-            answer = _plain_http.answer_of(response)
-    if answer.ends_connection:
+    seconds = sock.gettimeout() or math.inf
+    if request.expects == STREAM:
+        answer = _plain_http.receive_stream(sock, seconds, STREAM)
+    else:
+        answer = _plain_http.receive(sock, seconds)
+    if isinstance(answer, HTTPResponse):
+        return Reply({}, sent_at, endpoint, _plain_http.headers_of(answer), answer, sock)
+    # After its own request, `http.client` would refuse another one.
+    if answer.ends_connection or not plain:
         connection.close()
     body = json.loads(answer.data or "{}")
     if not _answers(body, request, "queued" if answer.status == QUEUED else request.expects):

@@ -5,8 +5,10 @@ node usually sends. Anything else, such as a proxy's chunked answer, is left to 
 """
 
 import io
+import math
 import re
 import socket
+import time
 from collections.abc import Mapping
 from http.client import HTTPResponse, IncompleteRead
 from typing import NamedTuple, cast
@@ -45,8 +47,9 @@ def encode(method: str, target: str, headers: Mapping[str, str], data: bytes) ->
     return head.encode() + data
 
 
-def receive(sock: socket.socket) -> Answer:
-    """Read one answer. Raise what `http.client` would."""
+def receive(sock: socket.socket, seconds: float = math.inf) -> Answer:
+    """Read one answer within this time, which is the socket's timeout. Raise as `http.client`."""
+    until = time.monotonic() + seconds
     received = sock.recv(_READ_BYTES)
     if head := _HEAD.match(received):
         fields = [line.partition(":") for line in head[2].decode().splitlines()]
@@ -54,12 +57,45 @@ def receive(sock: socket.socket) -> Answer:
         length = headers.get("content-length", "")
         is_usual = len(headers) == len(fields) and "transfer-encoding" not in headers
         if is_usual and length.isdigit() and media_type(headers) == JSON:
-            data = _read_rest(sock, received[head.end() :], int(length))
+            data = _read_rest(sock, received[head.end() :], int(length), until)
             ends = "close" in headers.get("connection", "").lower() or len(data) > int(length)
             return Answer(int(head[1]), headers, data[: int(length)], ends)
-    with HTTPResponse(cast(socket.socket, _Replay(sock, received))) as response:
-        response.begin()
+    with _begin(_Replay(sock, received, until)) as response:
         return answer_of(response)
+
+
+def receive_stream(sock: socket.socket, seconds: float, kind: str) -> HTTPResponse | Answer:
+    """Do the same, but return a response of this media type as soon as its head has come."""
+    replay = _Replay(sock, b"", time.monotonic() + seconds)
+    response = _begin(replay)
+    if media_type(headers_of(response)) == kind:
+        replay.until = math.inf
+        return response
+    with response:
+        return answer_of(response)
+
+
+def _begin(replay: "_Replay") -> HTTPResponse:
+    response = HTTPResponse(cast(socket.socket, replay))
+    try:
+        response.begin()
+        # Of the interim responses, such as a proxy's 103, `begin` skips only 100.
+        while 101 < response.status < 200:
+            response.headers = None  # type: ignore[assignment]
+            response.begin()
+    except BaseException:
+        response.close()
+        raise
+    return response
+
+
+def _recv(sock: socket.socket, most: int, until: float) -> bytes:
+    """A socket's timeout applies to each read, so alone it would let an answer trickle for ever."""
+    if until < math.inf:
+        if (left := until - time.monotonic()) <= 0:
+            raise TimeoutError("timed out")
+        sock.settimeout(left)
+    return sock.recv(most)
 
 
 def answer_of(response: HTTPResponse) -> Answer:
@@ -69,10 +105,10 @@ def answer_of(response: HTTPResponse) -> Answer:
     return Answer(response.status, headers, data, response.will_close or not is_json)
 
 
-def _read_rest(sock: socket.socket, begun: bytes, length: int) -> bytes:
+def _read_rest(sock: socket.socket, begun: bytes, length: int, until: float) -> bytes:
     parts, left = [begun], length - len(begun)
     while left > 0:
-        parts.append(sock.recv(min(left, 16 * _READ_BYTES)))
+        parts.append(_recv(sock, min(left, 16 * _READ_BYTES), until))
         if not parts[-1]:
             raise IncompleteRead(b"".join(parts), left)
         left -= len(parts[-1])
@@ -82,8 +118,8 @@ def _read_rest(sock: socket.socket, begun: bytes, length: int) -> bytes:
 class _Replay(io.RawIOBase):
     """Gives `HTTPResponse` the bytes that were received already, and then those of the socket."""
 
-    def __init__(self, sock: socket.socket, received: bytes) -> None:
-        self._sock, self._received = sock, received
+    def __init__(self, sock: socket.socket, received: bytes, until: float) -> None:
+        self._sock, self._received, self.until = sock, received, until
 
     def makefile(self, _mode: str) -> io.BufferedReader:
         return io.BufferedReader(self)
@@ -92,7 +128,7 @@ class _Replay(io.RawIOBase):
         return True
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
-        data = self._received or self._sock.recv(len(buffer))
+        data = self._received or _recv(self._sock, len(buffer), self.until)
         count = min(len(data), len(buffer))
         buffer[:count], self._received = data[:count], data[count:]
         return count
