@@ -198,15 +198,41 @@ class Rules(Case):
             with self.assertRaisesRegex(holdfast.BadRequest, "detects no deadlocks"):
                 self.client.acquire("a", owner="me")
 
-    def test_newer_requests_are_refused_as_by_an_earlier_release(self):
+    def test_many_waits_share_few_connections_and_are_granted_or_cancelled(self):
+        async def main():
+            client, rival = self.node.async_client(timeout=HOUR), self.node.hold("a", ttl=HOUR)
+            tasks = [
+                asyncio.create_task(client.acquire("a", shared=True, ttl=HOUR, wait=None))
+                for _ in range(200)
+            ]
+            await asyncio.to_thread(wait_for, lambda: self.node.get("a").waiters == 200)
+            await asyncio.to_thread(wait_for, lambda: len(self.node._server._connections) < 30)
+            for task in tasks[100:]:
+                task.cancel()
+            await asyncio.to_thread(wait_for, lambda: self.node.get("a").waiters == 100)
+            rival.release()
+            return {lease.state for lease in await asyncio.gather(*tasks[:100])}
+
+        self.assertEqual(asyncio.run(main()), {"held"})
+
+    def test_a_wait_hears_of_its_timeout_on_the_stream(self):
+        self.node.hold("a", ttl=9 * HOUR)
+        client = self.node.client(timeout=HOUR)
+        client.acquire("longer", ttl=9 * HOUR)
+        waiter = self.pool.submit(client.acquire, "a", wait=HOUR)
+        wait_for(lambda: self.node.get("a").waiters)
+        self.skip(HOUR)
+        self.assertIsInstance(waiter.exception(), holdfast.WaitTimeout)
+
+    def test_other_requests_are_refused(self):
         def send(method, path, body):
             with closing(HTTPConnection(self.node.url.removeprefix("http://"))) as connection:
                 connection.request(method, path, json.dumps(body))
                 response = connection.getresponse()
                 return response.status, json.load(response)["error"].get("field")
 
-        queued = {"answer_queued": True}
-        self.assertEqual(send("POST", "/v1/locks/a/acquire", queued), (400, "answer_queued"))
-        self.assertEqual(send("GET", "/v1/sessions/a/watch", {}), (404, None))
-        self.assertEqual(send("POST", "/v1/requests/cancel", {}), (405, None))
+        self.assertEqual(send("POST", "/v1/locks/a/acquire", {"ask_yield": 1}), (400, "ask_yield"))
+        self.assertEqual(send("GET", "/v1/sessions/a/watch", {}), (410, None))
+        self.assertEqual(send("GET", "/v1/status", {}), (404, None))
+        self.assertEqual(send("POST", "/v1/requests/a", {}), (405, None))
         self.assertEqual(send("POST", "/v1/locks/a/acquire", {}), (400, None))

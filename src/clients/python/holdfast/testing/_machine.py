@@ -3,6 +3,7 @@
 The caller holds a mutex, and calls `settle` before and after each operation.
 """
 
+import dataclasses
 from dataclasses import dataclass
 from typing import Literal
 
@@ -39,6 +40,8 @@ class Session:
     ttl_ms: int
     deadline: int
     is_closed: bool = False
+    ended_waits: list["Claim"] = dataclasses.field(default_factory=list)
+    """Its waits that were granted or have left their queue, in that order."""
 
 
 @dataclass(eq=False)
@@ -96,6 +99,7 @@ class Machine:
         for claim in [each for each in self.claims if each.state == "waiting"]:
             if blocked.isdisjoint(claim.names) and all(self._fits(claim, n) for n in claim.names):
                 self._grant(claim)
+                claim.session.ended_waits.append(claim)
             else:
                 blocked.update(claim.names)
         self.leaders += [self.leader(each["name"]) for each in self.events[len(self.leaders) :]]
@@ -167,6 +171,7 @@ class Machine:
 
     def leave(self, claim: Claim, cause: str) -> None:
         claim.cause = cause
+        claim.session.ended_waits.append(claim)
         self._remove(claim)
         self._emit("left", claim, cause)
 

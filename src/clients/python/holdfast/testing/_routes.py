@@ -1,4 +1,4 @@
-"""The part of the HTTP API that the clients use. A wait is answered on its own connection."""
+"""The part of the HTTP API that the clients use."""
 
 import re
 import threading
@@ -17,7 +17,7 @@ Message = tuple[str, Json]
 PROGRESS_S = 2
 ACQUIRE_FIELDS = {
     *("request_id", "session_id", "more_names", "mode", "metadata", "ttl_ms", "wait_ms"),
-    *("accepts_hold_max", *SHOWN_OPTIONS),
+    *("accepts_hold_max", "answer_queued", *SHOWN_OPTIONS),
 }
 
 
@@ -42,9 +42,11 @@ class Routes:
             "POST /v1/sessions": self._open,
             "POST /v1/sessions/*/renew": self._renew_session,
             "GET /v1/sessions/*/leases": self._leases,
+            "GET /v1/sessions/*/watch": self._follow_session,
             "DELETE /v1/sessions/*": self._close_session,
             "POST /v1/locks/*/acquire": self._acquire,
             "DELETE /v1/requests/*": self._cancel,
+            "POST /v1/requests/*": self._cancel_many,
             "POST /v1/leases/*/renew": self._renew,
             "DELETE /v1/leases/*": self._release,
             "GET /v1/locks/*": lambda request: self._machine.lock(request.target),
@@ -133,12 +135,14 @@ class Routes:
             machine.leave(claim, "CANCELLED")
         for claim in [each for each in own if each.state == "held"]:
             machine.end(claim, "session_closed", "unfinished" in request.query)
+        self._changed.notify_all()  # This ends the session's streams.
         return {"closed": True}
 
     def _acquire(self, request: Request) -> Json:
         for field in request.body.keys() - ACQUIRE_FIELDS:
             raise Refusal("BAD_REQUEST", f"the fake node does not implement {field}", field=field)
         key, asked = request.body["request_id"], request.body | {"name": request.target}
+        answers_early = asked.pop("answer_queued", False)
         if not (is_replay := key in self._results):
             try:
                 session = self._session(request.body["session_id"])
@@ -151,12 +155,42 @@ class Routes:
             raise Refusal("REQUEST_MISMATCH", "The request id was used for another request.")
         if isinstance(result, Refusal):
             raise Refusal(**result.error, request_id=key)
+        if answers_early and result.state == "waiting":
+            return {"queued": True, "place": result.place, "request_id": key}
         self._changed.wait_for(lambda: result.state != "waiting" or self._is_closed)
         if result.grant is None:
-            code = result.cause or "SHUTTING_DOWN"
-            raise Refusal(code, f"The wait for {request.target!r} has ended.", request_id=key)
+            raise _refusal_of(result)
         is_held = result.state == "held"
         return result.grant | {"request_id": key, "replay": is_replay, "held": is_held}
+
+    def _follow_session(self, request: Request) -> Iterator[Message]:
+        return self._results_of(self._session(request.target))
+
+    def _results_of(self, session: Session) -> Iterator[Message]:
+        """Yield the end of each wait of a session. The mutex is never held across a `yield`."""
+        with self.settled() as machine:
+            sent = len(session.ended_waits)
+
+        def has_ended() -> bool:
+            return session.is_closed or session.deadline <= machine.now or self._is_closed
+
+        def has_news() -> bool:
+            return len(session.ended_waits) > sent or has_ended()
+
+        yield "progress", {}
+        while not has_ended():
+            with self._changed:
+                self._changed.wait_for(has_news, PROGRESS_S)
+                results = [("result", _result_of(each)) for each in session.ended_waits[sent:]]
+            sent += len(results)
+            yield from results or [("progress", {})]
+        yield "error", {"error": Refusal("SESSION_EXPIRED", "The session has ended.").error}
+
+    def _cancel_many(self, request: Request) -> Json:
+        if request.target != "cancel":
+            raise Refusal("METHOD_NOT_ALLOWED", "a single request is cancelled with DELETE")
+        keys = request.body["request_ids"]
+        return {"results": [self._cancel(Request(key, {}, {})) for key in keys]}
 
     def _cancel(self, request: Request) -> Json:
         cancelled = Refusal("CANCELLED", "The request was cancelled before it arrived.")
@@ -218,6 +252,16 @@ class Routes:
                         messages.append((event["type"], event))
                     elif matches(event["name"]) and after is not leader:
                         messages.append(_leader_message(leader := after, sent))
+
+
+def _refusal_of(wait: Claim) -> Refusal:
+    message = f"The wait for {wait.names[0]!r} has ended."
+    return Refusal(wait.cause or "SHUTTING_DOWN", message, request_id=wait.asked["request_id"])
+
+
+def _result_of(wait: Claim) -> Json:
+    result = wait.grant or {"error": _refusal_of(wait).error}
+    return result | {"place": wait.place, "request_id": wait.asked["request_id"]}
 
 
 def _leader_message(leader: Claim | None, revision: int) -> Message:

@@ -43,7 +43,7 @@ class Handler(BaseHTTPRequestHandler):
             message = f"the fake node takes only requests as the clients send them: {error!r}"
             return self._send(400, {"error": Refusal("BAD_REQUEST", message).error})
         if isinstance(answer, dict):
-            return self._send(200, answer)
+            return self._send(202 if "queued" in answer else 200, answer)
         self._begin(200, {"Content-Type": "text/event-stream", "Connection": "close"})
         for kind, content in answer:
             self.wfile.write(f"event: {kind}\ndata: {json.dumps(content)}\n\n".encode())
