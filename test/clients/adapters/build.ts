@@ -10,7 +10,13 @@ import { compiledFile, projectFile, projectRoot } from '../../repo/paths.js';
 export const LANGUAGES = ['typescript', 'python', 'go'] as const;
 export type Language = (typeof LANGUAGES)[number];
 /** `go` is built with the Go on PATH, which in CI is the oldest that the client supports. */
-export const CLIENTS = [...LANGUAGES, 'python-gevent', 'python-eventlet', 'go-newest'] as const;
+export const CLIENTS = [
+  ...LANGUAGES,
+  'python-gevent',
+  'python-eventlet',
+  'python-newest',
+  'go-newest',
+] as const;
 export type ClientName = (typeof CLIENTS)[number];
 
 const run = promisify(execFile);
@@ -55,9 +61,11 @@ async function copyDirectory(from: string, to: string, commit?: string): Promise
 
 /** Every scenario starts Python anew, so this avoids a version manager's shim and a compilation. */
 async function pythonCommand(name: ClientName, directory: string, options: BuildOptions) {
-  const green = name.split('-').slice(1);
+  const isNewest = name === 'python-newest';
+  const green = isNewest ? [] : name.split('-').slice(1);
   const needsPackages = green.length > 0 || options.hasPostgres === true;
-  const found = await run('python3', ['-c', 'import sys; print(sys.executable)']);
+  const interpreter = isNewest ? toolPath('python3.14') : 'python3';
+  const found = await run(interpreter, ['-c', 'import sys; print(sys.executable)']);
   const python = needsPackages ? '/usr/bin/python3' : found.stdout.trim();
   await run(python, ['-m', 'compileall', '-q', '-x', '/tests/', directory]);
   const program = options.commit === undefined ? 'python_main.py' : 'python.py';
