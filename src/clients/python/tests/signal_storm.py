@@ -8,6 +8,7 @@ stacks of all threads.
 
 import faulthandler
 import gc
+import itertools
 import logging
 import random
 import signal
@@ -65,9 +66,7 @@ def wait_for(condition: Callable[[], object]) -> None:
         time.sleep(0.02)
 
 
-def storm(client: holdfast.Client, kept: holdfast.Lease, signals: int) -> set[str]:
-    """Return the names of the locks that the interrupted calls have asked for."""
-
+def storm(client: holdfast.Client, kept: holdfast.Lease, signals: int) -> None:
     def block(name: str) -> None:
         with client.lock(name, ttl=HOUR, wait=None) as lease:
             lease.check()
@@ -85,11 +84,14 @@ def storm(client: holdfast.Client, kept: holdfast.Lease, signals: int) -> set[st
             client.acquire("busy", ttl=HOUR, wait=CHANCE.choice([0, 0.001]))
 
     calls = [block, block, client.locked("{name}", ttl=HOUR)(lambda name: None), nested]
-    alarm, names = Alarm(), set[str]()
+    alarm, numbers = Alarm(), itertools.count()
     while alarm.count < signals:
-        names.add(name := f"job-{len(names)}")
-        alarm.interrupt(CHANCE.choice([*calls, look, busy, client.get]), name)
-    return names
+        alarm.interrupt(CHANCE.choice([*calls, look, busy, client.get]), f"job-{next(numbers)}")
+
+
+def jobs_in_use(client: holdfast.Client) -> int:
+    with client.watch_prefix("job-", snapshot=True) as events:
+        return len(next(events).locks)
 
 
 def main(url: str, signals: int) -> None:
@@ -107,16 +109,16 @@ def main(url: str, signals: int) -> None:
     client = holdfast.Client(url, timeout=HOUR, on_activity=hear)
     with holdfast.Client(url, timeout=HOUR) as rival, ThreadPoolExecutor(1) as pool:
         rival.acquire("busy", ttl=HOUR)
+        with rival.lock("job-control"):
+            assert jobs_in_use(rival) == 1
         kept = client.acquire("kept", ttl=HOUR)
         beside = pool.submit(work_beside)
         try:
-            names = storm(client, kept, signals)
+            storm(client, kept, signals)
         finally:
             is_over.set()
         beside.result()
-        for name in names:
-            while rival.get(name).holder:
-                wait_for(lambda name=name: rival.get(name).holder is None)
+        wait_for(lambda: jobs_in_use(rival) == 0)
         wait_for(lambda: rival.get("busy").waiters == 0)
         print("it has released", flush=True)
 
