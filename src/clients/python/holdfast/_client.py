@@ -4,16 +4,16 @@ import inspect
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from types import TracebackType
-from typing import Any, NoReturn, Self, TypeVar, Unpack, cast
+from typing import Any, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
 from . import _clock
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Config, Endpoints
-from ._core import Core
+from ._core import CoreOwner
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
-from ._errors import BadRequest, Json, LockBusy
+from ._errors import BadRequest, LockBusy
 from ._lease import Leadership, Lease
 from ._scope import Scope, block
 from ._transport import BACKOFF_MAX_S
@@ -49,7 +49,7 @@ class Lock(AbstractContextManager[Lease]):
         return cast(F, self._client._wrap(wrapping, self._terms))
 
 
-class Client:
+class Client(CoreOwner):
     """A client of one cluster. Threads may share it, and it works in a child after `fork`.
 
     `endpoints` are the HTTP addresses of the nodes, by default from the environment. The client
@@ -57,14 +57,7 @@ class Client:
     """
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
-        self._first = Core(Config(endpoints, options))
-
-    @property
-    def _core(self) -> Core:
-        return self._first.current()
-
-    def __reduce__(self) -> NoReturn:
-        raise TypeError("a Client cannot be pickled or copied; create one in each process")
+        super().__init__(Config(endpoints, options))
 
     def close(self) -> None:
         """End all calls and watches, and give up all locks. Leases still held become lost."""
@@ -196,11 +189,6 @@ class Client:
         lease = kind(block(core.acquire(scope, name, wait, options)))
         lease._hold.caller = None
         return lease
-
-    def _lose(self, lease_id: str, details: Json) -> None:
-        """Mark a lease as lost, without asking the cluster. The test double uses this."""
-        for session in self._core.sessions.all():
-            session.disown(lease_id, details)
 
     def get(self, name: str) -> LockState:
         """Read a lock's holders and the length of its queue. The read is linearizable."""

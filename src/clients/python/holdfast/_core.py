@@ -3,7 +3,7 @@
 import threading
 import weakref
 from functools import partial
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
 from . import _blocks, _clock
 from ._activity import Activity
@@ -206,6 +206,25 @@ class Core:
             else:
                 session.pending.pop(asked["request_id"], None)
             raise
+
+
+class CoreOwner:
+    """The part of a client that the blocking and the asyncio calls share."""
+
+    def __init__(self, config: Config) -> None:
+        self._first = Core(config)
+
+    @property
+    def _core(self) -> Core:
+        return self._first.current()
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a Client cannot be pickled or copied; create one in each process")
+
+    def _lose(self, lease_id: str, details: Json) -> None:
+        """Mark a lease as lost, without asking the cluster. The test double uses this."""
+        for session in self._core.sessions.all():
+            session.disown(lease_id, details)
 
 
 def _since(began: float) -> float:

@@ -13,9 +13,10 @@ from types import TracebackType
 from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
-from . import _client, _clock, _watch
+from . import _clock, _watch
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
-from ._config import ClientOptions, Endpoints
+from ._config import ClientOptions, Config, Endpoints
+from ._core import CoreOwner
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, Json, LeaseLost, LockBusy
@@ -168,10 +169,10 @@ class Client:
     """The asyncio client. A cancelled acquire leaves the queue, or releases a late grant."""
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
-        self._client = _client.Client(endpoints, **options)
+        self._client = CoreOwner(Config(endpoints, options))
 
     @classmethod
-    def _over(cls, blocking: _client.Client) -> Self:
+    def _over(cls, blocking: CoreOwner) -> Self:
         client = object.__new__(cls)
         client._client = blocking
         return client
@@ -184,7 +185,7 @@ class Client:
         self._client._lose(lease_id, details)
 
     async def close(self) -> None:
-        await in_thread(self._client.close)
+        await in_thread(lambda: self._client._core.close())
 
     async def __aenter__(self) -> Self:
         return self
