@@ -5,6 +5,7 @@ import type { Plants } from './omissions.js';
 const CLEANUP = 'holdfast/_cleanup.py';
 const CLOCK = 'holdfast/_clock.py';
 const CORE = 'holdfast/_core.py';
+const HOLD = 'holdfast/_hold.py';
 const LEASE = 'holdfast/_lease.py';
 const SESSION = 'holdfast/_session.py';
 const NO_CANCEL: Patch = [
@@ -32,7 +33,7 @@ export const PYTHON: Plants = {
     [SESSION, 'extend(reply.body, reply.sent_at)', 'extend(reply.body, _clock.now())'],
   ],
   'the margin': [[CLOCK, 'MARGIN_SHARE = 0.025', 'MARGIN_SHARE = 0']],
-  'the maximum hold': [[LEASE, 'self.grant["hold_ms_max"]', '0']],
+  'the maximum hold': [[HOLD, 'self.grant["hold_ms_max"]', '0']],
   'one renewal for all leases': [
     [
       SESSION,

@@ -4,25 +4,20 @@ A session also keeps alive a lease that no caller knows of. So every lease that 
 acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from . import _clock
 from ._activity import Activity
 from ._config import log
 from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, error_of
-from ._lease import Hold, ReleaseKind
+from ._hold import Hold, ReleaseKind
 from ._scope import Scope, block
+from ._session_state import SessionState
 from ._threads import Callback, start_thread
 from ._transport import BACKOFF_MAX_S
-
-if TYPE_CHECKING:
-    from ._session import Session
 
 ORPHAN_AGE_MS = 30_000
 """An unknown lease is released only at this age, because its grant may still be on its way."""
@@ -42,7 +37,7 @@ def _has_delay(asked: Json) -> bool:
 
 
 class Cleanup:
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: SessionState) -> None:
         self.orphans: set[str] = set()
         self.is_closed = False
         """True from the start of `close`."""
@@ -211,7 +206,7 @@ class Cleanup:
             if age_ms > ORPHAN_AGE_MS and not may_be_awaited:
                 self.orphans.add(lease_id)
                 self.release_later(lease_id, row, "unused")
-        session.waits.resend()
+        session.resend()
 
     def close(self) -> None:
         """Free the leases and waits of a session that has ended in this process."""

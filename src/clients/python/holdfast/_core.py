@@ -5,7 +5,7 @@ import weakref
 from functools import partial
 from typing import NoReturn, TypeVar
 
-from . import _blocks, _clock
+from . import _clock, _nesting
 from ._activity import Activity
 from ._arguments import Duration, LockOptions, Names, acquire_body, names_of, segment, wait_of
 from ._claims import Claim, Claims
@@ -14,16 +14,17 @@ from ._config import Config, log
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
 from ._ids import new_id
-from ._lease import BaseLease, Hold
+from ._lease import BaseLease
 from ._mutex import exclusive
+from ._pending import Pending
 from ._process import Process
 from ._scope import Scope, block
-from ._session import Session
+from ._session import Session, SessionHold
 from ._sessions import Sessions
 from ._standby import Standby
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._views import LockState, lock_of
-from ._waits import WAIT_UNLIMITED_MS, Pending
+from ._waits import WAIT_UNLIMITED_MS
 from ._watch import Plan, Watch
 
 T = TypeVar("T")
@@ -83,11 +84,11 @@ class Core:
 
     def reentered(self, name: Names, options: LockOptions) -> BaseLease | None:
         names = names_of(name)
-        return _blocks.reentered(self.claims, names, acquire_body(names, options))
+        return _nesting.reentered(self.claims, names, acquire_body(names, options))
 
     async def acquire(
         self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions
-    ) -> Hold:
+    ) -> SessionHold:
         """Acquire a lease that is given up when nothing refers to `scope` any more."""
         names = names_of(name)
         body = acquire_body(names, options)
@@ -96,7 +97,7 @@ class Core:
         try:
             try:
                 if seconds:
-                    _blocks.refuse_own_wait(self.claims, names, body)
+                    _nesting.refuse_own_wait(self.claims, names, body)
                 hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
             finally:
                 self._settle(claim, hold)
@@ -108,14 +109,16 @@ class Core:
         self.config.report(Activity("acquired", names[0], _since(began)))
         return hold
 
-    def _settle(self, claim: Claim, hold: Hold | None) -> None:
+    def _settle(self, claim: Claim, hold: SessionHold | None) -> None:
         """Let the later acquires of its names go on, now that this one has ended."""
         if hold is None and not self.scope.process.is_inherited():
             self.claims.remove(claim)
         claim.place()
         self.transport.lanes.waiting.discard(claim)
 
-    async def _acquire(self, scope: Scope, claim: Claim, body: Json, standby: Standby) -> Hold:
+    async def _acquire(
+        self, scope: Scope, claim: Claim, body: Json, standby: Standby
+    ) -> SessionHold:
         name, restarts = claim.names[0], 0
         while True:
             session, pending = None, None
@@ -177,13 +180,13 @@ class Core:
             claim.default_ttl_ms = each.default_ttl_ms or claim.default_ttl_ms
         return True
 
-    async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> Hold:
+    async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> SessionHold:
         asked, sent_at = pending.asked, pending.since
         path = f"/v1/locks/{segment(pending.claim.names[0])}/acquire"
         request = session.request("POST", path, "held")
         is_unlimited = asked["wait_ms"] == WAIT_UNLIMITED_MS
         request.wait_until = sent_at + (CENTURY_S if is_unlimited else asked["wait_ms"] / 1000)
-        request.within = _blocks.closest_name(pending.claim.names[0])
+        request.within = _nesting.closest_name(pending.claim.names[0])
         try:
             session.expect(pending)
             latest = grant = await session.waits.decide(scope, request, pending)
@@ -196,7 +199,7 @@ class Core:
             if grant["replay"] or is_old or outlives_session:
                 renewal = await session.renew_lease(scope, grant["lease_id"], {})
                 latest, sent_at = renewal.body, renewal.sent_at
-            hold = Hold(session, pending.claim, asked, grant, latest, sent_at)
+            hold = SessionHold(session, pending.claim, asked, grant, latest, sent_at)
             hold.caller = weakref.ref(scope)
             session.adopt(hold)
             return hold

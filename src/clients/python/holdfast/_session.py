@@ -11,14 +11,16 @@ from . import _clock
 from ._activity import Activity
 from ._cleanup import Cleanup
 from ._config import log
-from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, Unavailable
+from ._errors import BadRequest, HoldfastError, Json, LeaseLost, Unavailable
+from ._hold import Hold
 from ._http import RESEND_WAIT_S, Reply, Request
-from ._lease import Hold
-from ._mutex import Gate, exclusive
+from ._mutex import exclusive
+from ._pending import Pending
 from ._scope import Scope, block
+from ._session_state import SessionState
 from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
-from ._waits import WAIT_UNLIMITED_MS, Pending, Waits
+from ._waits import WAIT_UNLIMITED_MS, Waits
 
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer than this."""
@@ -28,12 +30,11 @@ WAIT_MAX_S = 3600
 """A request with a limit waits at most this long. A longer wait queues again."""
 
 
-class Session:
+class Session(SessionState):
     def __init__(
         self, transport: Transport, parent: Scope, shard: str, opened: Json, sent_at: float
     ) -> None:
-        self.shard = shard
-        self.id: str = opened["session_id"]
+        super().__init__(transport, parent, shard, opened)
         self.ttl_ms: int = opened["ttl_ms"]
         self.first_ttl_ms = self.asked_ttl_ms = self.ttl_ms
         """The TTL at the opening, and the longest to which an acquire raises or has raised it."""
@@ -41,18 +42,8 @@ class Session:
         """The longest wait that the cluster is not known to refuse, in seconds."""
         self.takes_unlimited = True
         """False once the cluster has refused a wait without a limit, as older versions do."""
-        self.lock = threading.RLock()
-        self.scope = Scope(parent)
-        self.fault = "no renewal was answered"
-        self.transport = transport
-        self._secret: str = opened["secret"]
-        self.holds: dict[str, Hold] = {}
-        self.pending: dict[str, Pending] = {}
         self.cleanup = Cleanup(self)
-        self.waits = Waits(self)
-        self.wake = Gate()
-        self._ending: tuple[str, Json | None] | None = None
-        """Why the session has ended, unless it was idle."""
+        self.waits = Waits(self, self.cleanup)
         self._renewed_at = sent_at
         """The newest renewal that succeeded, or else the opening, was sent at this time."""
         self._tried_at = sent_at
@@ -66,8 +57,6 @@ class Session:
         self._wake_at = 0.0
         """The session's thread next looks at all leases and acquires at this time."""
         self._failures = self._longest_ms = 0
-        self.has_thread = False
-        """Without its thread a session is not renewed, so its leases last for one TTL."""
         self._supervising = threading.Lock()
         self._start_thread()
         if not self.has_thread:
@@ -78,9 +67,6 @@ class Session:
             start_thread(self._supervise)
             self.has_thread = True
 
-    def has_ended(self) -> bool:
-        return self.scope.is_cancelled
-
     def has(self, pending: Pending) -> bool:
         """Return whether the acquire may yet be granted."""
         return pending.asked["request_id"] in self.pending and not self.has_ended()
@@ -89,14 +75,6 @@ class Session:
         """The refusal of a wait does not have the cluster's limit, so halving finds it."""
         self.takes_unlimited &= refused_ms != WAIT_UNLIMITED_MS
         self.wait_max = min(self.wait_max, refused_ms // 2 / 1000)
-
-    def request(
-        self, method: str, path: str, expects: str, body: Json | None = None, **query: object
-    ) -> Request:
-        request = Request(method, path, expects, body, query, self.shard, self._secret)
-        # What keeps or frees a lease goes before new acquires.
-        request.lane = "ordinary" if expects == "held" else "urgent"
-        return request
 
     @exclusive
     def use(self) -> bool:
@@ -127,6 +105,9 @@ class Session:
         if hold := self.holds.get(lease_id):
             hold.lose(f"the cluster has ended it as {details.get('cause')}", details)
 
+    def on_lost(self, hold: Hold) -> None:
+        self.cleanup.on_lost(hold)
+
     async def lengthen(self, scope: Scope, ttl_ms: int) -> None:
         """Raise the TTL if the cluster allows it, because no lease outlives its session."""
         self._longest_ms = max(self._longest_ms, ttl_ms)
@@ -137,20 +118,6 @@ class Session:
         except BadRequest as error:
             self._longest_ms = 0
             log.warning("a lease is limited to the TTL of its session: %s", error)
-
-    def end(self, reason: str, details: Json | None = None) -> None:
-        if not self.scope.process.is_inherited():
-            self._end(reason, details)
-
-    @exclusive
-    def _end(self, reason: str, details: Json | None) -> None:
-        self._ending = reason, details
-        self.scope.cancel()
-        self.waits.resend()
-        for hold in list(self.holds.values()):
-            hold.lose(reason, details)
-            hold.announce_loss()
-        self.wake.open()
 
     def _supervise(self) -> None:
         if not self._supervising.acquire(blocking=False):
@@ -247,14 +214,8 @@ class Session:
         for hold in list(self.holds.values()):
             hold.extend(reply.body, reply.sent_at)
 
-    async def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
-        request = self.request("POST", f"/v1/leases/{lease_id}/renew", "fencing_token", body)
-        return await self.transport.call(scope, request)
 
-    async def verify(self, scope: Scope, hold: Hold, body: Json) -> None:
-        """Renew one lease, and mark it as lost if the cluster has ended it."""
-        try:
-            await self.renew_lease(scope, hold.id, body)
-        except (LeaseLost, ClientClosed) as error:
-            hold.lose(str(error), error.details)
-            raise hold.error() from None
+class SessionHold(Hold):
+    """A lease whose session is known in full, so that its holder can release it."""
+
+    session: Session

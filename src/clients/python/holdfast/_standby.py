@@ -4,8 +4,9 @@ import math
 
 from . import _clock
 from ._errors import HoldfastError, LeaseLost, LimitExceeded, TLSError, is_temporary
+from ._pending import Pending
 from ._session import WAIT_MAX_S, Session
-from ._waits import WAIT_UNLIMITED_MS, Pending
+from ._waits import WAIT_UNLIMITED_MS
 
 
 class Standby:

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
 from ._config import log
-from ._lease import Hold
+from ._hold import Hold
 from ._scope import Job, Scope, current_task
 from ._threads import Callback, Signal, listening, start_or_run
 from ._workers import Workers

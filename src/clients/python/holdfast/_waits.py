@@ -4,25 +4,19 @@ A node answers "queued" at once, and the stream later has the result. A stream h
 from its first message on, so an acquire that was sent before that is sent again.
 """
 
-from __future__ import annotations
-
 import math
-import weakref
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from . import _clock
-from ._claims import Claim
+from ._cleanup import Cleanup
 from ._config import log
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy, error_of, wait_timeout
 from ._http import RESEND_WAIT_S, STREAM, Request
+from ._pending import Pending
 from ._scope import Scope, block
+from ._session_state import SessionState
 from ._stream import read_events
-from ._threads import Signal, start_thread
+from ._threads import start_thread
 from ._transport import StillWaiting, backoff
-
-if TYPE_CHECKING:
-    from ._session import Session
 
 WAIT_UNLIMITED_MS = 2**32 - 1
 """This `wait_ms` asks for a wait that lasts as long as its session."""
@@ -34,27 +28,6 @@ RELEASED_NODE_S = 30
 """After meeting a node that has no streams of sessions, waits block for this long."""
 
 
-@dataclass
-class Pending:
-    """An acquire that may yet be granted. `caller` is None once it is being cancelled."""
-
-    asked: Json
-    claim: Claim
-    is_behind: bool
-    """True if this process has an earlier claim to one of its names."""
-    since: float
-    """The acquire was first sent at this time."""
-    caller: weakref.ref[Scope] | None
-    is_queued: bool = False
-    waiting_at: float = -math.inf
-    """A request that was sent at this time found it still waiting."""
-    result: Json | None = None
-    """The stream's message about it."""
-    is_refused: bool = False
-    """True once the cluster has said that it will not be granted."""
-    signal: Signal = field(default_factory=Signal)
-
-
 def _shorten_wait(request: Request, pending: Pending) -> None:
     """Count the time without a lane. After this, every attempt must have the same wait."""
     assert request.body is not None
@@ -63,11 +36,9 @@ def _shorten_wait(request: Request, pending: Pending) -> None:
 
 
 class Waits:
-    def __init__(self, session: Session) -> None:
-        self._session = session
+    def __init__(self, session: SessionState, cleanup: Cleanup) -> None:
+        self._session, self._cleanup = session, cleanup
         self._is_following = False
-        self._resend_before = 0.0
-        """The stream may lack the result of an acquire that was last sent before this time."""
         self._blocks_until = 0.0
 
     async def decide(self, scope: Scope, request: Request, pending: Pending) -> Json:
@@ -121,17 +92,12 @@ class Waits:
             session.wake.open()
 
         def is_over() -> bool:
-            return bool(pending.result) or sent_at < self._resend_before or session.has_ended()
+            return bool(pending.result) or sent_at < session.resend_before or session.has_ended()
 
         await scope.wait(pending.signal, is_over, max(request.wait_until, sent_at) + OVERDUE_S)
         if session.has_ended() and pending.result is None:
             scope.check()
             raise LeaseLost("the session of the wait has ended", {"code": "SESSION_EXPIRED"})
-
-    def resend(self) -> None:
-        self._resend_before = _clock.now()
-        for pending in list(self._session.pending.values()):
-            pending.signal.notify()
 
     def _is_needed(self) -> bool:
         is_queued = any(each.is_queued for each in list(self._session.pending.values()))
@@ -149,7 +115,7 @@ class Waits:
 
     def _do_without_stream(self) -> None:
         self._blocks_until = _clock.now() + RELEASED_NODE_S
-        self.resend()
+        self._session.resend()
 
     def _follow(self) -> None:
         session = self._session
@@ -160,8 +126,8 @@ class Waits:
                 if self._read():
                     down_since = _clock.now()
                     failures = 0 if down_since - began > SILENCE_S else failures
-                elif _clock.now() - max(down_since, self._resend_before) >= RESEND_WAIT_S:
-                    self.resend()  # Without a stream, a wait still gets its result in a replay.
+                elif _clock.now() - max(down_since, session.resend_before) >= RESEND_WAIT_S:
+                    session.resend()  # Without a stream, a wait still gets its result in a replay.
                 failures += 1
                 block(session.scope.sleep_until(_clock.now() + backoff(failures)))
         except HoldfastError:
@@ -179,12 +145,12 @@ class Waits:
             for kind, data in events:
                 if not has_worked:
                     has_worked = True
-                    self.resend()
+                    session.resend()
                 if kind == "result" and (pending := session.pending.get(data["request_id"])):
                     pending.result = data
                     pending.signal.notify()
                     if pending.caller is None:
-                        session.cleanup.release_if_granted(pending.asked, data)
+                        self._cleanup.release_if_granted(pending.asked, data)
         except HoldfastError as error:
             session.scope.check()
             log.debug("the stream of a session has ended: %s", error)

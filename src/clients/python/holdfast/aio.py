@@ -20,8 +20,10 @@ from ._core import CoreOwner
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, Json, LeaseLost, LockBusy
-from ._lease import BaseLease, Hold
+from ._hold import Hold
+from ._lease import BaseLease
 from ._scope import Scope
+from ._session import SessionHold
 from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
@@ -55,7 +57,7 @@ class _Lost(asyncio.Event):
 class Lease(BaseLease):
     """A held lock. `async with` releases it, even if the task is cancelled."""
 
-    def __init__(self, source: Hold | BaseLease) -> None:
+    def __init__(self, source: SessionHold | BaseLease) -> None:
         super().__init__(source)
         self.lost: asyncio.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
 

@@ -99,7 +99,7 @@ class Faults(NodeTest):
             lease = self.client.acquire("a")
             lease._hold.deadline = _clock.now() + 0.01
             self.assertTrue(lease.lost.wait())
-            with mock.patch("holdfast._lease.Hold.unwatched_s", return_value=0.01):
+            with mock.patch("holdfast._hold.Hold.unwatched_s", return_value=0.01):
                 self.assertRaises(holdfast.LeaseLost, asyncio.run, work())
 
     def test_a_wait_blocks_if_its_stream_gets_no_thread(self):

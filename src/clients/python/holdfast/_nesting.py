@@ -1,0 +1,63 @@
+"""Knows inside which `with` blocks of leases the running code is.
+
+The thread alone does not tell. A generator can be suspended inside a block, and a pool's thread can
+enter a block for one request and then serve another. So a block encloses only code that runs in its
+task and context, below the frame that has its `with` statement. In doubt, a block is another's.
+"""
+
+import sys
+from os.path import commonprefix
+from types import FrameType
+
+from ._blocks import Block, begun
+from ._claims import Claims
+from ._errors import BadRequest, Json, SelfDeadlock
+from ._lease import BaseLease
+from ._scope import current_task
+
+
+def _open_blocks() -> list[tuple[Block, BaseLease]]:
+    pairs = [(block, block.lease) for block in begun() if block.is_open()]
+    return [(block, lease) for block, lease in pairs if isinstance(lease, BaseLease)]
+
+
+def _enclosing(claims: Claims, names: tuple[str, ...]) -> list[BaseLease]:
+    found = []
+    for block, lease in _open_blocks():
+        if lease._hold.claim.claims is claims and set(names) & set(lease.names):
+            frame: FrameType | None = sys._getframe()
+            while frame and frame is not block.frame:
+                frame = frame.f_back
+            if frame and block.task is current_task():
+                found.append(lease)
+    return found
+
+
+def closest_name(name: str) -> str:
+    """Return the lock of an open block that a move of `name` most likely pauses too, or ""."""
+    held = [each for _, lease in _open_blocks() for each in lease.names]
+    return max(held, key=lambda each: len(commonprefix([name, each])), default="")
+
+
+def reentered(claims: Claims, names: tuple[str, ...], body: Json) -> BaseLease | None:
+    """Return the lease of an enclosing block, if it has all that the acquire asks for."""
+    if (mode := body.get("mode", "exclusive")) == "semaphore":
+        raise BadRequest("a semaphore cannot be reentrant")
+    for lease in _enclosing(claims, names):
+        if set(names) <= set(lease.names) and lease.mode in (mode, "exclusive"):
+            return lease
+    return None
+
+
+def refuse_own_wait(claims: Claims, names: tuple[str, ...], body: Json) -> None:
+    """With an owner, the cluster reports the deadlock. A maximum hold would end it."""
+    for lease in () if "owner" in body else _enclosing(claims, names):
+        modes = {lease.mode, body.get("mode", "exclusive")}
+        is_in_the_way = "exclusive" in modes and "semaphore" not in modes
+        if is_in_the_way and lease.state == "held" and not lease._hold.grant["hold_ms_max"]:
+            name = min(set(names) & set(lease.names))
+            advice = (
+                "lock(..., reentrant=True) shares the outer lease, but only if that has all the "
+                "names, and is exclusive or the request is shared"
+            )
+            raise SelfDeadlock(f"this thread or task would wait for its own {name!r}; {advice}")

@@ -1,0 +1,74 @@
+"""What the renewals, waits and cleanup of a session share: its leases, acquires and requests."""
+
+import threading
+
+from . import _clock
+from ._errors import ClientClosed, Json, LeaseLost
+from ._hold import Hold
+from ._http import Reply, Request
+from ._mutex import Gate, exclusive
+from ._pending import Pending
+from ._scope import Scope
+from ._transport import Transport
+
+
+class SessionState:
+    def __init__(self, transport: Transport, parent: Scope, shard: str, opened: Json) -> None:
+        self.shard = shard
+        self.id: str = opened["session_id"]
+        self.lock = threading.RLock()
+        self.scope = Scope(parent)
+        self.fault = "no renewal was answered"
+        self.transport = transport
+        self._secret: str = opened["secret"]
+        self.holds: dict[str, Hold] = {}
+        self.pending: dict[str, Pending] = {}
+        self.wake = Gate()
+        self._ending: tuple[str, Json | None] | None = None
+        """Why the session has ended, unless it was idle."""
+        self.has_thread = False
+        """Without its thread a session is not renewed, so its leases last for one TTL."""
+        self.resend_before = 0.0
+        """The stream may lack the result of an acquire that was last sent before this time."""
+
+    def has_ended(self) -> bool:
+        return self.scope.is_cancelled
+
+    def request(
+        self, method: str, path: str, expects: str, body: Json | None = None, **query: object
+    ) -> Request:
+        request = Request(method, path, expects, body, query, self.shard, self._secret)
+        # What keeps or frees a lease goes before new acquires.
+        request.lane = "ordinary" if expects == "held" else "urgent"
+        return request
+
+    def resend(self) -> None:
+        self.resend_before = _clock.now()
+        for pending in list(self.pending.values()):
+            pending.signal.notify()
+
+    def end(self, reason: str, details: Json | None = None) -> None:
+        if not self.scope.process.is_inherited():
+            self._end(reason, details)
+
+    @exclusive
+    def _end(self, reason: str, details: Json | None) -> None:
+        self._ending = reason, details
+        self.scope.cancel()
+        self.resend()
+        for hold in list(self.holds.values()):
+            hold.lose(reason, details)
+            hold.announce_loss()
+        self.wake.open()
+
+    async def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
+        request = self.request("POST", f"/v1/leases/{lease_id}/renew", "fencing_token", body)
+        return await self.transport.call(scope, request)
+
+    async def verify(self, scope: Scope, hold: Hold, body: Json) -> None:
+        """Renew one lease, and mark it as lost if the cluster has ended it."""
+        try:
+            await self.renew_lease(scope, hold.id, body)
+        except (LeaseLost, ClientClosed) as error:
+            hold.lose(str(error), error.details)
+            raise hold.error() from None
