@@ -110,13 +110,21 @@ class Wrapping:
             return lease
 
         def plain(*args: Any, **kwargs: Any) -> Any:
-            with new_stack() as stack:
-                return self._finished(self._call(_enter(stack, args, kwargs), args, kwargs))
+            try:
+                with new_stack() as stack:
+                    return self._finished(self._call(_enter(stack, args, kwargs), args, kwargs))
+            finally:
+                # If a signal handler has skipped the exit, the lock is freed when the stack is
+                # collected. The open block refers to this frame, which must therefore let it go.
+                stack = None  # type: ignore[assignment]
 
         def generator(*args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
-            with new_stack() as stack:
-                items = self._call(_enter(stack, args, kwargs), args, kwargs)
-                return None if items is None else (yield from items)
+            try:
+                with new_stack() as stack:
+                    items = self._call(_enter(stack, args, kwargs), args, kwargs)
+                    return None if items is None else (yield from items)
+            finally:
+                stack = None  # type: ignore[assignment]
 
         return self._dressed(generator if self._is(inspect.isgeneratorfunction) else plain)
 

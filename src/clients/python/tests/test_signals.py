@@ -5,7 +5,7 @@ import gc
 import itertools
 import sys
 import threading
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from unittest import mock
 
 from fake_node import NodeTest, wait_for
@@ -117,6 +117,20 @@ class Signals(NodeTest):
             lease._hold.lose("it was taken away")
         self.assertEqual(raised, [0])
         wait_for(lambda: self.node.saw("DELETE /v1/leases/a"))
+
+    def test_a_locked_function_whose_exit_is_skipped_gives_its_lock_up(self):
+        def is_leaving(frame, event, function):
+            return event == "call" and frame.f_code is ExitStack.__exit__.__code__
+
+        def rows():
+            yield
+
+        for name, function in (("a", lambda: []), ("b", rows)):
+            with interrupted(is_leaving, 0) as raised:
+                list(self.client.locked(name)(function)())
+            gc.collect()
+            self.assertEqual(raised, [0])
+            wait_for(lambda name=name: self.node.saw(f"DELETE /v1/leases/{name}"))
 
     def test_a_second_close_completes_one_that_was_interrupted(self):
         def is_sending(frame, event, function):
