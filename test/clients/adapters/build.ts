@@ -14,6 +14,7 @@ export const CLIENTS = [
   ...LANGUAGES,
   'python-gevent',
   'python-eventlet',
+  'python-newest',
   'go-newest',
   'go-race',
 ] as const;
@@ -61,9 +62,11 @@ async function copyDirectory(from: string, to: string, commit?: string): Promise
 
 /** Every scenario starts Python anew, so this avoids a version manager's shim and a compilation. */
 async function pythonCommand(name: ClientName, directory: string, options: BuildOptions) {
-  const green = name.split('-').slice(1);
+  const isNewest = name === 'python-newest';
+  const green = isNewest ? [] : name.split('-').slice(1);
   const needsPackages = green.length > 0 || options.hasPostgres === true;
-  const found = await run('python3', ['-c', 'import sys; print(sys.executable)']);
+  const interpreter = isNewest ? toolPath('python3.14') : 'python3';
+  const found = await run(interpreter, ['-c', 'import sys; print(sys.executable)']);
   const python = needsPackages ? '/usr/bin/python3' : found.stdout.trim();
   await run(python, ['-m', 'compileall', '-q', '-x', '/tests/', directory]);
   const program = options.commit === undefined ? 'python_main.py' : 'python.py';

@@ -5,6 +5,7 @@ import type { Plants } from './omissions.js';
 const CLEANUP = 'holdfast/_cleanup.py';
 const CLOCK = 'holdfast/_clock.py';
 const CORE = 'holdfast/_core.py';
+const HOLD = 'holdfast/_hold.py';
 const LEASE = 'holdfast/_lease.py';
 const SESSION = 'holdfast/_session.py';
 const NO_CANCEL: Patch = [
@@ -16,7 +17,7 @@ const FROM_RECEIPT: Patch = [CORE, 'grant, latest, sent_at)', 'grant, latest, _c
 const RELEASE_LOST = 'self.release_later(hold.id, hold.asked, "unfinished")';
 
 export const PYTHON: Plants = {
-  'a new key for each acquire': [[CORE, 'uuid.uuid4().hex', 'name']],
+  'a new key for each acquire': [[CORE, 'new_id()', 'name']],
   'the same key on a retry': [
     ['holdfast/_transport.py', 'attempts += 1', 'attempts += 1; request.body["request_id"] += "x"'],
   ],
@@ -32,7 +33,7 @@ export const PYTHON: Plants = {
     [SESSION, 'extend(reply.body, reply.sent_at)', 'extend(reply.body, _clock.now())'],
   ],
   'the margin': [[CLOCK, 'MARGIN_SHARE = 0.025', 'MARGIN_SHARE = 0']],
-  'the maximum hold': [[LEASE, 'self.grant["hold_ms_max"]', '0']],
+  'the maximum hold': [[HOLD, 'self.grant["hold_ms_max"]', '0']],
   'one renewal for all leases': [
     [
       SESSION,
@@ -43,7 +44,7 @@ export const PYTHON: Plants = {
   'a state that reads the clock': [
     [LEASE, 'return self._hold.state()\n', 'return self._hold._state\n'],
   ],
-  'a clock that counts a suspend': [[CLOCK, 'time.CLOCK_BOOTTIME', 'time.CLOCK_MONOTONIC']],
+  'a clock that counts a suspend': [[CLOCK, '(_BOOTTIME)', '(time.CLOCK_MONOTONIC)']],
   'the release of a lost lease': [[CLEANUP, RELEASE_LOST, 'pass']],
   'marking that release as unfinished': [
     [CLEANUP, RELEASE_LOST, RELEASE_LOST.replace('unfinished', '')],

@@ -4,25 +4,20 @@ A session also keeps alive a lease that no caller knows of. So every lease that 
 acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from . import _clock
 from ._activity import Activity
 from ._config import log
 from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, error_of
-from ._lease import Hold, ReleaseKind
+from ._hold import Hold, ReleaseKind
 from ._scope import Scope, block
+from ._session_state import SessionState
 from ._threads import Callback, start_thread
 from ._transport import BACKOFF_MAX_S
-
-if TYPE_CHECKING:
-    from ._session import Session
 
 ORPHAN_AGE_MS = 30_000
 """An unknown lease is released only at this age, because its grant may still be on its way."""
@@ -42,9 +37,12 @@ def _has_delay(asked: Json) -> bool:
 
 
 class Cleanup:
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: SessionState) -> None:
         self.orphans: set[str] = set()
         self.is_closed = False
+        """True from the start of `close`."""
+        self.is_finished = False
+        """True from its end. A close that was interrupted can be repeated."""
         self._session = session
         self._chores: deque[Callback] = deque()
         self._unwanted: deque[Json] = deque()
@@ -67,17 +65,24 @@ class Cleanup:
                 raise
             # Below feature level 7, the client keeps the lease for the lock delay itself.
             delay = asked["lock_delay_ms"] / 1000 if kind == "unfinished" else 0
-            timer = threading.Timer(delay, self.release_later, (lease_id, asked, ""))
-            timer.daemon = True
-            timer.start()
+            if delay:
+                start_thread(partial(self._release_at, _clock.now() + delay, lease_id, asked))
+            else:
+                self.release_later(lease_id, asked, "")
         else:
             session.holds.pop(lease_id, None)
+
+    def _release_at(self, moment: float, lease_id: str, asked: Json) -> None:
+        with suppress(ClientClosed):
+            block(self._session.scope.sleep_until(moment))
+            self.release_later(lease_id, asked, "")
 
     def release_later(self, lease_id: str, asked: Json, kind: ReleaseKind) -> None:
         self.later(lambda: block(self.release(self._session.scope, lease_id, asked, kind)))
 
-    def give_up(self, hold: Hold, kind: ReleaseKind = "") -> None:
-        hold.stop(kind)
+    def give_up(self, hold: Hold) -> None:
+        if hold.state() != "lost":
+            hold.stop()
         self.release_later(hold.id, hold.asked, hold.kind)
         hold.caller = None
 
@@ -201,7 +206,7 @@ class Cleanup:
             if age_ms > ORPHAN_AGE_MS and not may_be_awaited:
                 self.orphans.add(lease_id)
                 self.release_later(lease_id, row, "unused")
-        session.waits.resend()
+        session.resend()
 
     def close(self) -> None:
         """Free the leases and waits of a session that has ended in this process."""
@@ -225,21 +230,29 @@ class Cleanup:
             block(session.transport.call(Scope(process, _clock.now() + CLOSE_S), request))
         except HoldfastError as error:
             log.info("the session was not closed, so it is left to expire: %s", error)
+        self.is_finished = True
 
     def later(self, chore: Callback) -> None:
         """Repeat a chore in the background until it succeeds or the session ends."""
         self._chores.append(chore)
         if not self._session.scope.process.is_inherited():
-            self._session.wake.set()
+            self._session.wake.open()
 
     def find_abandoned(self) -> None:
-        """A signal handler can raise at any point of a call, even inside its `finally`."""
+        """Find what no caller will clean up.
+
+        A signal handler can raise at any point of a call, even inside its `finally`. A task whose
+        event loop was closed never reaches the end of its block.
+        """
         for pending in list(self._session.pending.values()):
             if (caller := pending.caller) and not caller():
                 self.cancel_later(pending.asked)
         for hold in list(self._session.holds.values()):
             if (caller := hold.caller) and not caller() and hold.caller is caller:
                 self.give_up(hold)
+            if (blocks := hold.blocks.copy()) and all(each.is_stranded() for each in blocks):
+                hold.lose("the event loop of its task was closed")
+            hold.announce_loss()
 
     def resume(self) -> None:
         """Start the chores. The session's own thread calls this, and holds the session's lock."""

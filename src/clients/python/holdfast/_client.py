@@ -4,16 +4,16 @@ import inspect
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from types import TracebackType
-from typing import Any, NoReturn, Self, TypeVar, Unpack, cast
+from typing import Any, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
 from . import _clock
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Config, Endpoints
-from ._core import Core
+from ._core import CoreOwner
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
-from ._errors import BadRequest, HoldfastError, Json, LockBusy
+from ._errors import BadRequest, LockBusy
 from ._lease import Leadership, Lease
 from ._scope import Scope, block
 from ._transport import BACKOFF_MAX_S
@@ -49,7 +49,7 @@ class Lock(AbstractContextManager[Lease]):
         return cast(F, self._client._wrap(wrapping, self._terms))
 
 
-class Client:
+class Client(CoreOwner):
     """A client of one cluster. Threads may share it, and it works in a child after `fork`.
 
     `endpoints` are the HTTP addresses of the nodes, by default from the environment. The client
@@ -57,14 +57,7 @@ class Client:
     """
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
-        self._first = Core(Config(endpoints, options))
-
-    @property
-    def _core(self) -> Core:
-        return self._first.current()
-
-    def __reduce__(self) -> NoReturn:
-        raise TypeError("a Client cannot be pickled or copied; create one in each process")
+        super().__init__(Config(endpoints, options))
 
     def close(self) -> None:
         """End all calls and watches, and give up all locks. Leases still held become lost."""
@@ -128,7 +121,8 @@ class Client:
     ) -> Iterator[Lease]:
         core = self._core
         if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
-            with Lease(outer) as lease:
+            lease = Lease(outer)
+            with lease._sharing(), lease:
                 yield lease
             return
         scope = Scope(core.scope)
@@ -164,12 +158,18 @@ class Client:
         return self._lease(Leadership, check.label("name", name), wait, options)
 
     def lead(
-        self, name: str, value: str, work: Callable[[Leadership], T], **options: Unpack[LockOptions]
+        self,
+        name: str,
+        value: str,
+        work: Callable[[Leadership], T],
+        *,
+        wait: Duration | None = None,
+        **options: Unpack[LockOptions],
     ) -> T:
         """Run `work` whenever this caller leads, and stand again after a loss or an outage.
 
         The work must return soon after `leadership.lost` is set. If it returns while it leads, this
-        resigns and returns its result.
+        resigns and returns its result. `wait` limits each wait for the leadership.
         """
         if not callable(work) or is_async(work) or inspect.isgeneratorfunction(work):
             raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")
@@ -177,9 +177,9 @@ class Client:
         while True:
             leadership = None
             try:
-                with self.elect(name, value, wait=None, **options) as leadership:
+                with self.elect(name, value, wait=wait, **options) as leadership:
                     return work(leadership)
-            except HoldfastError as error:
+            except Exception as error:
                 if not stands_again(name, error, leadership):
                     raise
             block(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
@@ -189,14 +189,6 @@ class Client:
         lease = kind(block(core.acquire(scope, name, wait, options)))
         lease._hold.caller = None
         return lease
-
-    def _lose(self, lease_id: str, details: Json) -> None:
-        """Mark a lease as lost, without asking the cluster. The test double uses this."""
-        for session in self._core.sessions.all():
-            with session.lock:
-                session.cleanup.orphans.add(lease_id)
-                if hold := session.holds.get(lease_id):
-                    hold.lose(f"the cluster has ended it as {details.get('cause')}", details)
 
     def get(self, name: str) -> LockState:
         """Read a lock's holders and the length of its queue. The read is linearizable."""

@@ -1,12 +1,11 @@
 """Acquires locks. Each process has its own core."""
 
 import threading
-import uuid
 import weakref
 from functools import partial
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
-from . import _blocks, _clock
+from . import _clock, _nesting
 from ._activity import Activity
 from ._arguments import Duration, LockOptions, Names, acquire_body, names_of, segment, wait_of
 from ._claims import Claim, Claims
@@ -14,15 +13,18 @@ from ._cluster import Cluster
 from ._config import Config, log
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
-from ._lease import BaseLease, Hold
+from ._ids import new_id
+from ._lease import BaseLease
+from ._mutex import exclusive
+from ._pending import Pending
 from ._process import Process
 from ._scope import Scope, block
-from ._session import Session
+from ._session import Session, SessionHold
 from ._sessions import Sessions
 from ._standby import Standby
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._views import LockState, lock_of
-from ._waits import WAIT_UNLIMITED_MS, Pending
+from ._waits import WAIT_UNLIMITED_MS
 from ._watch import Plan, Watch
 
 T = TypeVar("T")
@@ -37,7 +39,7 @@ class Core:
         self.cluster = Cluster(self.transport, self.scope)
         self.sessions = Sessions(self.transport, self.scope)
         self.claims = Claims()
-        self._closing = threading.RLock()
+        self.lock = threading.RLock()
         self._is_closed = False
         self._successors: list[Core] = []
         """In a child, the first of these takes this core's place. Threads may race to add one."""
@@ -56,16 +58,16 @@ class Core:
             core = core._successors[0]
         return core
 
+    @exclusive
     def close(self) -> None:
-        with self._closing:
-            self._is_closed = True
-            self.scope.cancel()
-            sessions = [each for each in self.sessions.all() if not each.cleanup.is_closed]
-            for session in sessions:
-                session.end("the client was closed", {"code": "SHUTTING_DOWN"})
-            for session in sessions:
-                session.cleanup.close()
-            self.transport.close()
+        self._is_closed = True
+        self.scope.cancel()
+        sessions = [each for each in self.sessions.all() if not each.cleanup.is_finished]
+        for session in sessions:
+            session.end("the client was closed", {"code": "SHUTTING_DOWN"})
+        for session in sessions:
+            session.cleanup.close()
+        self.transport.close()
 
     async def get(self, scope: Scope, name: str) -> LockState:
         request = Request("GET", f"/v1/locks/{segment(name)}", "holders")
@@ -82,39 +84,48 @@ class Core:
 
     def reentered(self, name: Names, options: LockOptions) -> BaseLease | None:
         names = names_of(name)
-        return _blocks.reentered(self.claims, names, acquire_body(names, options))
+        return _nesting.reentered(self.claims, names, acquire_body(names, options))
 
     async def acquire(
         self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions
-    ) -> Hold:
+    ) -> SessionHold:
         """Acquire a lease that is given up when nothing refers to `scope` any more."""
         names = names_of(name)
         body = acquire_body(names, options)
         seconds, is_chosen = wait_of(wait)
-        claim, began = Claim(names, self.claims), _clock.now()
+        claim, began, hold = Claim(names, self.claims), _clock.now(), None
         try:
-            if seconds:
-                _blocks.refuse_own_wait(self.claims, names, body)
-            hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
+            try:
+                if seconds:
+                    _nesting.refuse_own_wait(self.claims, names, body)
+                hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
+            finally:
+                self._settle(claim, hold)
         except BaseException as error:
+            self._settle(claim, hold)  # A signal handler may have raised inside the `finally`.
             if not scope.process.is_inherited():
-                self.claims.remove(claim)
                 self.config.report(Activity("acquire_failed", names[0], _since(began), error))
             raise
-        finally:
-            claim.place()
-            self.transport.lanes.waiting.discard(claim)
         self.config.report(Activity("acquired", names[0], _since(began)))
         return hold
 
-    async def _acquire(self, scope: Scope, claim: Claim, body: Json, standby: Standby) -> Hold:
+    def _settle(self, claim: Claim, hold: SessionHold | None) -> None:
+        """Let the later acquires of its names go on, now that this one has ended."""
+        if hold is None and not self.scope.process.is_inherited():
+            self.claims.remove(claim)
+        claim.place()
+        self.transport.lanes.waiting.discard(claim)
+
+    async def _acquire(
+        self, scope: Scope, claim: Claim, body: Json, standby: Standby
+    ) -> SessionHold:
         name, restarts = claim.names[0], 0
         while True:
             session, pending = None, None
             try:
                 is_behind = await self._line_up(scope, claim, standby.wait > 0)
                 session = await self._session_for(scope, claim, body, is_behind)
-                asked = body | {"request_id": uuid.uuid4().hex, "session_id": session.id}
+                asked = body | {"request_id": new_id(), "session_id": session.id}
                 asked["wait_ms"] = wait_ms = standby.wait_ms(session)
                 pending = Pending(asked, claim, is_behind, _clock.now(), weakref.ref(scope))
                 return await self._attempt(scope, session, pending)
@@ -169,16 +180,15 @@ class Core:
             claim.default_ttl_ms = each.default_ttl_ms or claim.default_ttl_ms
         return True
 
-    async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> Hold:
+    async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> SessionHold:
         asked, sent_at = pending.asked, pending.since
         path = f"/v1/locks/{segment(pending.claim.names[0])}/acquire"
         request = session.request("POST", path, "held")
         is_unlimited = asked["wait_ms"] == WAIT_UNLIMITED_MS
         request.wait_until = sent_at + (CENTURY_S if is_unlimited else asked["wait_ms"] / 1000)
-        request.within = _blocks.closest_name(pending.claim.names[0])
-        with session.lock:
-            session.pending[asked["request_id"]] = pending
+        request.within = _nesting.closest_name(pending.claim.names[0])
         try:
+            session.expect(pending)
             latest = grant = await session.waits.decide(scope, request, pending)
             if "ttl_ms" not in asked:
                 pending.claim.default_ttl_ms = grant["ttl_ms"]
@@ -189,7 +199,7 @@ class Core:
             if grant["replay"] or is_old or outlives_session:
                 renewal = await session.renew_lease(scope, grant["lease_id"], {})
                 latest, sent_at = renewal.body, renewal.sent_at
-            hold = Hold(session, pending.claim, asked, grant, latest, sent_at)
+            hold = SessionHold(session, pending.claim, asked, grant, latest, sent_at)
             hold.caller = weakref.ref(scope)
             session.adopt(hold)
             return hold
@@ -199,6 +209,25 @@ class Core:
             else:
                 session.pending.pop(asked["request_id"], None)
             raise
+
+
+class CoreOwner:
+    """The part of a client that the blocking and the asyncio calls share."""
+
+    def __init__(self, config: Config) -> None:
+        self._first = Core(config)
+
+    @property
+    def _core(self) -> Core:
+        return self._first.current()
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a Client cannot be pickled or copied; create one in each process")
+
+    def _lose(self, lease_id: str, details: Json) -> None:
+        """Mark a lease as lost, without asking the cluster. The test double uses this."""
+        for session in self._core.sessions.all():
+            session.disown(lease_id, details)
 
 
 def _since(began: float) -> float:

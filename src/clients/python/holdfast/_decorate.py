@@ -4,6 +4,7 @@ import functools
 import inspect
 import re
 import string
+import sys
 from collections.abc import AsyncGenerator, Callable, Generator
 from contextlib import (
     AbstractAsyncContextManager,
@@ -12,30 +13,16 @@ from contextlib import (
     ExitStack,
 )
 from dataclasses import dataclass
+from types import FunctionType
 from typing import Any, TypeVar, cast
 
 from ._arguments import Names
 from ._errors import BadRequest, LockBusy
+from ._template import Template
 
 F = TypeVar("F", bound=Callable[..., Any])
 Function = Callable[..., Any]
 Naming = str | Callable[..., Names]
-
-
-class _Template(string.Formatter):
-    """Refuses a value that would give the same call another name in another process."""
-
-    def convert_field(self, value: Any, conversion: str | None) -> Any:
-        converted = super().convert_field(value, conversion)
-        has_address = not isinstance(value, str) and re.search(
-            " at 0x[0-9a-fA-F]+>", str(converted)
-        )
-        if has_address or isinstance(value, set | frozenset):
-            problem = f"a {type(value).__name__} does not print alike in every process"
-            raise BadRequest(
-                f"{problem}; name one of its attributes, or give a function as the name"
-            )
-        return converted
 
 
 def check_function(function: object) -> None:
@@ -65,19 +52,29 @@ def name_maker(name: Naming, function: Function) -> Callable[..., Names]:
     def make(*args: Any, **kwargs: Any) -> str:
         bound = signature.bind(*args, **kwargs)
         bound.apply_defaults()
-        return _Template().vformat(name, (), bound.arguments)
+        return Template().vformat(name, (), bound.arguments)
 
     return make
 
 
+def _signature(function: Function) -> inspect.Signature:
+    """From Python 3.14 on, an annotation may name a class that is not defined yet."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(function, annotation_format=Format.FORWARDREF)
+    else:
+        return inspect.signature(function)
+
+
 def _takes_lease(function: Function) -> bool:
-    parameter = inspect.signature(function).parameters.get("lease")
+    parameter = _signature(function).parameters.get("lease")
     return parameter is not None and parameter.kind is parameter.KEYWORD_ONLY
 
 
 def _outer_signature(function: Function) -> inspect.Signature:
     """Celery and web frameworks check a call against this, so it must lack the lease."""
-    signature = inspect.signature(function)
+    signature = _signature(function)
     given = "lease" if _takes_lease(function) else ""
     return signature.replace(
         parameters=[p for p in signature.parameters.values() if p.name != given]
@@ -98,8 +95,11 @@ class Wrapping:
 
     def __post_init__(self) -> None:
         check_function(self.function)
+        self.passes_lease = self.passes_lease and _takes_lease(self.function)
 
     def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
+        new_stack = ExitStack
+
         def _enter(stack: ExitStack, args: Any, kwargs: Any) -> object:
             try:
                 lease = stack.enter_context(lock(self.names(*args, **kwargs)))
@@ -110,19 +110,28 @@ class Wrapping:
             return lease
 
         def plain(*args: Any, **kwargs: Any) -> Any:
-            with ExitStack() as stack:
-                return self._finished(self._call(_enter(stack, args, kwargs), args, kwargs))
+            try:
+                with new_stack() as stack:
+                    return self._finished(self._call(_enter(stack, args, kwargs), args, kwargs))
+            finally:
+                # If a signal handler has skipped the exit, the lock is freed when the stack is
+                # collected. The open block refers to this frame, which must therefore let it go.
+                stack = None  # type: ignore[assignment]
 
         def generator(*args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
-            with ExitStack() as stack:
-                items = self._call(_enter(stack, args, kwargs), args, kwargs)
-                return None if items is None else (yield from items)
+            try:
+                with new_stack() as stack:
+                    items = self._call(_enter(stack, args, kwargs), args, kwargs)
+                    return None if items is None else (yield from items)
+            finally:
+                stack = None  # type: ignore[assignment]
 
         return self._dressed(generator if self._is(inspect.isgeneratorfunction) else plain)
 
     def in_task(self, lock: Callable[[Names], AbstractAsyncContextManager[object]]) -> Function:
         if self._is(inspect.isgeneratorfunction):
             raise TypeError("a plain generator cannot await a lock; use holdfast.Client for it")
+        new_stack, is_awaitable = AsyncExitStack, inspect.isawaitable
 
         async def _enter(stack: AsyncExitStack, args: Any, kwargs: Any) -> object:
             try:
@@ -134,12 +143,12 @@ class Wrapping:
             return lease
 
         async def coroutine(*args: Any, **kwargs: Any) -> Any:
-            async with AsyncExitStack() as stack:
+            async with new_stack() as stack:
                 result = self._call(await _enter(stack, args, kwargs), args, kwargs)
-                return await result if inspect.isawaitable(result) else self._finished(result)
+                return await result if is_awaitable(result) else self._finished(result)
 
         async def generator(*args: Any, **kwargs: Any) -> AsyncGenerator[Any, Any]:
-            async with AsyncExitStack() as stack:
+            async with new_stack() as stack:
                 items = self._call(await _enter(stack, args, kwargs), args, kwargs)
                 if items is None:
                     return
@@ -165,7 +174,7 @@ class Wrapping:
     def _call(self, lease: object, args: Any, kwargs: Any) -> Any:
         if lease is None:
             return None  # The call is skipped.
-        if self.passes_lease and _takes_lease(self.function):
+        if self.passes_lease:
             kwargs = kwargs | {"lease": lease}
         return self.function(*args, **kwargs)
 
@@ -180,11 +189,21 @@ class Wrapping:
         elif not (is_lazy and (is_unstarted or is_block)):
             return result
         name = getattr(body, "__qualname__", "the function")
-        advice = "put the lock's decorator directly on the function that has the body"
+        advice = (
+            "put the lock's decorator below the one that defers the body, but keep it above any "
+            "that commits a transaction, or take the lock with a `with` block in the body"
+        )
         raise TypeError(f"the body of {name} would run after its lock is released; {advice}")
 
     def _dressed(self, wrapper: Function) -> Function:
+        """Make the wrapper look like the function. It must use no global of this module.
+
+        It gets the function's globals, because that is where FastAPI 0.116 looks up the names in
+        annotations that are strings.
+        """
+        if (names := getattr(inspect.unwrap(self.function), "__globals__", None)) is not None:
+            wrapper = FunctionType(wrapper.__code__, names, closure=wrapper.__closure__)
         functools.update_wrapper(wrapper, self.function)
-        if self.passes_lease and _takes_lease(self.function):
+        if self.passes_lease:
             cast(Any, wrapper).__signature__ = _outer_signature(self.function)
         return wrapper

@@ -17,6 +17,7 @@ from ._config import Config, Endpoint
 from ._deployment import CLUSTER_HEADER, OTHER_CLUSTER, Deployment, clusters_of
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
+from ._mutex import exclusive
 from ._names import Address, Name, Names
 from ._scope import Scope
 from ._sockets import is_quiet, shut_down
@@ -98,18 +99,18 @@ class Connections:
         self._deployment = deployment
         self._busy: set[HTTPConnection] = set()
         self._idle: list[_Idle] = []
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()
         self._answered_at = 0.0
 
     def close(self) -> None:
         self._size = lambda: 0
         self.drop_idle()
 
+    @exclusive
     def drop_idle(self, keep: int = 0) -> None:
         """Close the idle connections. The fault of a silent connection may have hit them too."""
-        with self._lock:
-            while self._idle and len(self._idle) > keep:
-                self._idle.pop(0).connection.close()
+        while self._idle and len(self._idle) > keep:
+            self._idle.pop(0).connection.close()
 
     def send(self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float) -> Reply:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
@@ -227,11 +228,11 @@ class Connections:
             idle.connection.close()
         return None
 
+    @exclusive
     def _newest(self, to: Endpoint) -> _Idle | None:
-        with self._lock:
-            for at in reversed(range(len(self._idle))):
-                if self._idle[at].endpoint == to:
-                    return self._idle.pop(at)
+        for at in reversed(range(len(self._idle))):
+            if self._idle[at].endpoint == to:
+                return self._idle.pop(at)
         return None
 
 
@@ -292,17 +293,19 @@ def _exchange(
     plain = _plain_http.encode(request.method, target, all_headers, data or b"")
     request.is_in_doubt = request.method != "GET"
     sent_at = _clock.now()
-    if plain and request.expects != STREAM:
+    if plain:
         sock.sendall(plain)
-        answer = _plain_http.receive(sock)
     else:
         connection.request(request.method, target, data, headers)
-        response = connection.getresponse()
-        if _plain_http.media_type(found := _plain_http.headers_of(response)) == request.expects:
-            return Reply({}, sent_at, endpoint, found, response, sock)
-        with response:
-            answer = _plain_http.answer_of(response)
-    if answer.ends_connection:
+    seconds = sock.gettimeout() or math.inf
+    if request.expects == STREAM:
+        answer = _plain_http.receive_stream(sock, seconds, STREAM)
+    else:
+        answer = _plain_http.receive(sock, seconds)
+    if isinstance(answer, HTTPResponse):
+        return Reply({}, sent_at, endpoint, _plain_http.headers_of(answer), answer, sock)
+    # After its own request, `http.client` would refuse another one.
+    if answer.ends_connection or not plain:
         connection.close()
     body = json.loads(answer.data or "{}")
     if not _answers(body, request, "queued" if answer.status == QUEUED else request.expects):

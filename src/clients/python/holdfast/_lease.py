@@ -1,142 +1,61 @@
-"""A held lock. A lease that is lost or released never becomes held again."""
+"""A held lock, as its caller sees it."""
 
 from __future__ import annotations
 
+import math
 import sys
 import threading
 import warnings
-import weakref
-from collections.abc import Callable
-from functools import partial
-from typing import TYPE_CHECKING, Literal, Self
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Literal, Self
 
 from . import _blocks, _clock
 from ._activity import Activity
 from ._arguments import flag, plain_function, text
-from ._claims import Claim
 from ._config import log
-from ._errors import ClientClosed, HoldfastError, Json, LeaseLost
-from ._scope import Scope, block
-from ._threads import Callback
-
-if TYPE_CHECKING:
-    from ._session import Session
-
-State = Literal["held", "lost", "released"]
-ReleaseKind = Literal["", "unfinished", "unused"]
-
-
-class Hold:
-    """The state of a lease, which its session maintains. The session's lock protects it."""
-
-    def __init__(
-        self, session: Session, claim: Claim, asked: Json, grant: Json, latest: Json, sent_at: float
-    ) -> None:
-        """`latest` is the grant or a renewal of it, whose request was sent at `sent_at`."""
-        self.session, self.claim, self.asked, self.grant = session, claim, asked, grant
-        self.name, self.since = claim.names[0], _clock.now()
-        self.id: str = grant["lease_id"]
-        self.renewed_at = sent_at
-        """The acquire, or the newest renewal that succeeded, was sent at this local time."""
-        self.expires_at: int = latest["expires_at"]
-        """The cluster ends the lease at this cluster time, in ms."""
-        self.deadline = _clock.safe_deadline(sent_at, self.expires_at - latest["cluster_time"])
-        """The lease counts as lost from this local time, which precedes its expiry."""
-        self.blocks: list[_blocks.Block] = []
-        """The `with` blocks of the lease. The last to end releases it."""
-        self._on_lost: dict[Callback, None] = {}
-        self.kind: ReleaseKind = "unfinished"
-        self.was_taken = False
-        """True if the release has found that the cluster had ended the lease by force."""
-        self.caller: weakref.ref[Scope] | None = None
-        """The scope of a call that must pass the lease on or release it before it ends."""
-        self._state: State = "held"
-        self._reason = "it belongs to the parent process"
-        self._details: Json = {}
-
-    def state(self) -> State:
-        """Read the clock, so that a process that was paused never sees a stale "held"."""
-        if self.session.scope.process.is_inherited():
-            return "lost"
-        with self.session.lock:
-            if self._state == "held" and _clock.now() >= self.deadline:
-                late = f"it was not renewed in time ({self.session.fault})"
-                is_at_limit = self.expires_at == self._limited(self.expires_at + 1)
-                self.lose("it reached its maximum hold" if is_at_limit else late)
-            return self._state
-
-    def _limited(self, expires_at: int) -> int:
-        hold_ms: int = self.grant["hold_ms_max"]
-        return min(expires_at, self.grant["cluster_time"] + hold_ms) if hold_ms else expires_at
-
-    def extend(self, renewal: Json, sent_at: float) -> None:
-        """Apply a renewal of the session. It revives no lease, neither here nor in the cluster."""
-        at = renewal["cluster_time"]
-        expires_at = self._limited(min(renewal["expires_at"], at + self.grant["ttl_ms"]))
-        self.renewed_at = max(self.renewed_at, sent_at)
-        if self.state() == "held" and at < self.expires_at < expires_at:
-            self.expires_at = expires_at
-            self.deadline = max(self.deadline, _clock.safe_deadline(sent_at, expires_at - at))
-
-    def error(self) -> LeaseLost:
-        return LeaseLost(
-            f"the lease on {self.grant['name']!r} has ended: {self._reason}", self._details
-        )
-
-    def lose(self, reason: str, details: Json | None = None) -> None:
-        if self.session.scope.process.is_inherited():
-            return
-        with self.session.lock:
-            if self._state != "held":
-                return
-            self.claim.claims.remove(self.claim)
-            self._state, self._reason, self._details = "lost", reason, details or {}
-            for callback in list(self._on_lost):
-                callback()
-            self.session.cleanup.on_lost(self)
-
-    def when_lost(self, callback: Callback) -> Callback:
-        """Run the callback once, perhaps at once. It must not block. The result withdraws it."""
-        if self.session.scope.process.is_inherited():
-            callback()
-        else:
-            with self.session.lock:
-                self._on_lost[callback] = None
-                if self._state == "lost":
-                    callback()
-        return partial(self._on_lost.pop, callback, None)
-
-    def stop(self, kind: ReleaseKind) -> State:
-        """Stop relying on the lease, and return the state that it had."""
-        if (state := self.state()) != "held":
-            return state
-        with self.session.lock:
-            if (state := self._state) == "held":
-                self._state, self._reason, self.kind = "released", "it was released", kind
-                self.claim.claims.remove(self.claim)
-            return state
+from ._errors import ClientClosed, HoldfastError, LeaseLost, Unavailable
+from ._hold import Hold, State, lease_ended
+from ._mutex import Gate
+from ._scope import PAUSE_MAX_S, Scope, block
+from ._session import SessionHold
+from ._threads import Callback, Signal, listening
 
 
 class _Lost(threading.Event):
+    """It does not use the mutex of `Event`, which an interrupted `wait` could leave taken."""
+
     def __init__(self, hold: Hold) -> None:
         super().__init__()
-        self._hold = hold
+        self._hold, self._signal, self._was_set = hold, Signal(), False
         hold.when_lost(self.set)
 
     def is_set(self) -> bool:
         return self._hold.state() == "lost"
 
+    def set(self) -> None:
+        self._was_set = True
+        self._signal.notify()
+
+    def clear(self) -> None:
+        self._was_set = False
+
     def wait(self, timeout: float | None = None) -> bool:
-        return self.is_set() or super().wait(timeout) or self.is_set()
+        gate, left = Gate(), math.inf if timeout is None else timeout
+        with listening(gate.open, [self._signal]):
+            while left > 0 and not (self._was_set or self.is_set()):
+                gate.wait(step := min(left, self._hold.unwatched_s() or PAUSE_MAX_S))
+                left -= step
+        return self._was_set or self.is_set()
 
 
 class BaseLease:
     """The base class of the blocking and the asyncio lease."""
 
-    def __init__(self, source: Hold | BaseLease) -> None:
+    def __init__(self, source: SessionHold | BaseLease) -> None:
         """A lease that is made from another is a second view of it, for a reentrant block."""
         self._source = source
-        self._hold: Hold = source if isinstance(source, Hold) else source._hold
+        self._hold: SessionHold = source if isinstance(source, Hold) else source._hold
         hold = self._hold
         self.name: str = hold.grant["name"]
         self.names: tuple[str, ...] = tuple(hold.grant["names"])
@@ -145,12 +64,17 @@ class BaseLease:
         self.mode: Literal["exclusive", "shared", "semaphore"] = hold.grant["mode"]
         self.fencing: Literal["required", "best-effort"] = hold.grant["fencing"]
         self.shard = hold.session.shard
+        self._has_left = False
+        """True if this view was released while another block shared the lease."""
+        self._withdrawals: list[Callback] = []
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r} token={self.token}>"
 
     @property
     def state(self) -> State:
+        if self._has_left:
+            return "released"
         return self._hold.state()
 
     def remaining(self) -> float:
@@ -159,22 +83,39 @@ class BaseLease:
 
     def check(self) -> None:
         """Raise `LeaseLost` unless the lease is held. This reads the clock and sends nothing."""
+        if self._has_left:
+            raise lease_ended(self.name, "it was released")
         if self.state != "held":
             raise self._hold.error()
 
+    def _is_in_use(self) -> bool:
+        caller = self._hold.caller
+        return self.state != "released" and (caller is None or caller() is not None)
+
+    def _on_lost(self, callback: Callback) -> None:
+        if self.state != "released":
+            self._withdrawals.append(self._hold.when_lost(callback))
+
+    @contextmanager
+    def _sharing(self) -> Iterator[None]:
+        """Enclose the `with` statement of a reentrant block."""
+        # The block may outlast the outer one. Without this reference, it would look abandoned.
+        _outer_scope = self._hold.caller and self._hold.caller()
+        try:
+            yield
+        finally:
+            self._hold.leave(self)  # A signal handler may have raised inside `__exit__`.
+
     def _enter(self) -> Self:
         self.check()
-        self._hold.blocks.append(_blocks.begin(self))
+        self._hold.join(_blocks.begin(self))
         return self
 
     async def _exit(self, scope: Scope, error: BaseException | None) -> None:
-        blocks = self._hold.blocks
-        for each in [each for each in blocks if each.lease is self]:
-            blocks.remove(each)
-            each.end()
+        self._hold.leave(self)
         try:
-            if not blocks or self.state == "lost":
-                await self._release(scope, False)
+            if self._is_held():
+                await self._release_if_last(scope)
         except LeaseLost as lost:
             if error is None:
                 raise
@@ -183,29 +124,47 @@ class BaseLease:
         except HoldfastError as failure:
             log.warning("the release of %r is not confirmed yet: %s", self.name, failure)
 
+    def _is_held(self) -> bool:
+        """Return False after a release, and raise after a loss."""
+        if (state := self.state) == "lost":
+            raise self._hold.error()
+        return state == "held"
+
     async def _release(self, scope: Scope, unfinished: bool) -> None:
+        unfinished = flag("unfinished", unfinished)
+        if not self._is_held():
+            return
+        if unfinished:
+            self._hold.is_unfinished = True
+        self._hold.leave(self)
+        if not await self._release_if_last(scope):
+            self._has_left = True
+            for withdraw in self._withdrawals:
+                withdraw()
+
+    async def _release_if_last(self, scope: Scope) -> bool:
         hold, cleanup = self._hold, self._hold.session.cleanup
-        kind: ReleaseKind = "unfinished" if flag("unfinished", unfinished) else ""
-        if hold.state() == "held":
-            hold.caller = weakref.ref(scope)
-        if (state := hold.stop(kind)) == "lost":
-            raise hold.error()
+        if not hold.stop_unless_shared(scope):
+            return False
+        assert not hold.blocks, "a block has joined a released lease"
         try:
-            if state == "held":
-                activity = Activity("released", hold.name, _clock.now() - hold.since)
-                hold.session.transport.config.report(activity)
-                await cleanup.release(scope, hold.id, hold.asked, kind)
-                hold.caller = None
+            activity = Activity("released", hold.name, _clock.now() - hold.since)
+            hold.session.transport.config.report(activity)
+            await cleanup.release(scope, hold.id, hold.asked, hold.kind)
+            hold.caller = None
         except LeaseLost as error:
             # The work ended before the safe deadline, so an expiry since then did not affect it.
             if error.details.get("cause") not in ("expired", "session_expired", "max_hold"):
                 hold.was_taken = True
                 raise
+            hold.was_cut_off = True
         except ClientClosed:
             pass  # The lease ends with its session.
-        except BaseException:
+        except BaseException as error:
+            hold.was_cut_off = isinstance(error, Unavailable)
             cleanup.give_up(hold)
             raise
+        return True
 
     async def _proclaim(self, scope: Scope, value: str) -> None:
         body = {"metadata": text("value", value)}
@@ -218,7 +177,7 @@ class BaseLease:
             return
         hold = self.__dict__.get("_source")
         if (
-            isinstance(hold, Hold)
+            isinstance(hold, SessionHold)
             and hold._state == "held"
             and not hold.caller
             and not hold.session.has_ended()
@@ -230,7 +189,7 @@ class BaseLease:
 class Lease(BaseLease):
     """A held lock, which the client renews until it is released. `with` releases it."""
 
-    def __init__(self, source: Hold | BaseLease) -> None:
+    def __init__(self, source: SessionHold | BaseLease) -> None:
         super().__init__(source)
         self.lost: threading.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
         """This event is set when the lease is lost or the client closes, but not by a release."""
@@ -240,6 +199,7 @@ class Lease(BaseLease):
 
         With `unfinished`, the lock delay follows. If the cluster cannot be reached, this raises
         `Unavailable` and the release goes on in the background. A second release does nothing.
+        While another reentrant block shares the lease, this ends only the share of this one.
         """
         block(self._release(Scope(self._hold.session.scope), unfinished))
 
@@ -247,8 +207,7 @@ class Lease(BaseLease):
         """Call `callback` with the reason, in a thread of its own, if the lease is or gets lost."""
         plain_function("the callback", callback)
         hold = self._hold
-        hold.state()
-        hold.when_lost(lambda: hold.session.cleanup.notify(lambda: callback(hold.error())))
+        self._on_lost(lambda: hold.session.cleanup.notify(lambda: callback(hold.error())))
 
     def __enter__(self) -> Self:
         return self._enter()

@@ -11,13 +11,16 @@ from . import _clock
 from ._activity import Activity
 from ._cleanup import Cleanup
 from ._config import log
-from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, Unavailable
+from ._errors import BadRequest, HoldfastError, Json, LeaseLost, Unavailable
+from ._hold import Hold
 from ._http import RESEND_WAIT_S, Reply, Request
-from ._lease import Hold
+from ._mutex import exclusive
+from ._pending import Pending
 from ._scope import Scope, block
+from ._session_state import SessionState
 from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
-from ._waits import WAIT_UNLIMITED_MS, Pending, Waits
+from ._waits import WAIT_UNLIMITED_MS, Waits
 
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer than this."""
@@ -27,29 +30,20 @@ WAIT_MAX_S = 3600
 """A request with a limit waits at most this long. A longer wait queues again."""
 
 
-class Session:
+class Session(SessionState):
     def __init__(
         self, transport: Transport, parent: Scope, shard: str, opened: Json, sent_at: float
     ) -> None:
-        self.shard = shard
-        self.id: str = opened["session_id"]
+        super().__init__(transport, parent, shard, opened)
         self.ttl_ms: int = opened["ttl_ms"]
         self.first_ttl_ms = self.asked_ttl_ms = self.ttl_ms
-        """The TTL at the opening, and the longest to which an acquire may raise it."""
+        """The TTL at the opening, and the longest to which an acquire raises or has raised it."""
         self.wait_max: float = WAIT_MAX_S
         """The longest wait that the cluster is not known to refuse, in seconds."""
         self.takes_unlimited = True
         """False once the cluster has refused a wait without a limit, as older versions do."""
-        self.lock = threading.RLock()
-        self.scope = Scope(parent)
-        self.fault = "no renewal was answered"
-        self.transport = transport
-        self._secret: str = opened["secret"]
-        self.holds: dict[str, Hold] = {}
-        self.pending: dict[str, Pending] = {}
         self.cleanup = Cleanup(self)
-        self.waits = Waits(self)
-        self.wake = threading.Event()
+        self.waits = Waits(self, self.cleanup)
         self._renewed_at = sent_at
         """The newest renewal that succeeded, or else the opening, was sent at this time."""
         self._tried_at = sent_at
@@ -63,10 +57,15 @@ class Session:
         self._wake_at = 0.0
         """The session's thread next looks at all leases and acquires at this time."""
         self._failures = self._longest_ms = 0
-        start_thread(self._supervise)
+        self._supervising = threading.Lock()
+        self._start_thread()
+        if not self.has_thread:
+            log.warning("no thread can be started, so leases are not renewed for now")
 
-    def has_ended(self) -> bool:
-        return self.scope.is_cancelled
+    def _start_thread(self) -> None:
+        with suppress(RuntimeError):
+            start_thread(self._supervise)
+            self.has_thread = True
 
     def has(self, pending: Pending) -> bool:
         """Return whether the acquire may yet be granted."""
@@ -77,38 +76,42 @@ class Session:
         self.takes_unlimited &= refused_ms != WAIT_UNLIMITED_MS
         self.wait_max = min(self.wait_max, refused_ms // 2 / 1000)
 
-    def request(
-        self, method: str, path: str, expects: str, body: Json | None = None, **query: object
-    ) -> Request:
-        request = Request(method, path, expects, body, query, self.shard, self._secret)
-        # What keeps or frees a lease goes before new acquires.
-        request.lane = "ordinary" if expects == "held" else "urgent"
-        return request
-
+    @exclusive
     def use(self) -> bool:
         """Keep the session from being closed as idle. Return whether it is still usable."""
-        with self.lock:
-            self._used_at = _clock.now()
-            return not self.scope.is_cancelled
+        self._used_at = _clock.now()
+        if not self.has_thread:
+            self._start_thread()
+        return not self.scope.is_cancelled
 
+    @exclusive
+    def expect(self, pending: Pending) -> None:
+        self.pending[pending.asked["request_id"]] = pending
+
+    @exclusive
     def adopt(self, hold: Hold) -> None:
-        with self.lock:
-            if (
-                self.scope.is_cancelled
-                or hold.id in self.cleanup.orphans
-                or hold.deadline <= _clock.now()
-            ):
-                raise LeaseLost(
-                    f"the lease on {hold.grant['name']!r} ended before it could be used"
-                )
-            self.holds[hold.id] = hold
-            del self.pending[hold.asked["request_id"]]
-            if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
-                self._tick_soon()
+        is_over = self.scope.is_cancelled or hold.deadline <= _clock.now()
+        if is_over or hold.id in self.cleanup.orphans:
+            raise LeaseLost(f"the lease on {hold.grant['name']!r} ended before it could be used")
+        self.holds[hold.id] = hold
+        del self.pending[hold.asked["request_id"]]
+        if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
+            self._tick_soon()
+
+    @exclusive
+    def disown(self, lease_id: str, details: Json) -> None:
+        """Mark a lease as lost, also if its grant is still on its way."""
+        self.cleanup.orphans.add(lease_id)
+        if hold := self.holds.get(lease_id):
+            hold.lose(f"the cluster has ended it as {details.get('cause')}", details)
+
+    def on_lost(self, hold: Hold) -> None:
+        self.cleanup.on_lost(hold)
 
     async def lengthen(self, scope: Scope, ttl_ms: int) -> None:
         """Raise the TTL if the cluster allows it, because no lease outlives its session."""
         self._longest_ms = max(self._longest_ms, ttl_ms)
+        self.asked_ttl_ms = max(self.asked_ttl_ms, ttl_ms)
         try:
             request = self._renewal({"ttl_ms": self._longest_ms})
             self._on_renewed(await self.transport.call(scope, request))
@@ -116,20 +119,11 @@ class Session:
             self._longest_ms = 0
             log.warning("a lease is limited to the TTL of its session: %s", error)
 
-    def end(self, reason: str, details: Json | None = None) -> None:
-        if self.scope.process.is_inherited():
-            return
-        with self.lock:
-            self.scope.cancel()
-            self.waits.resend()
-            for hold in list(self.holds.values()):
-                hold.lose(reason, details)
-            self.wake.set()
-
     def _supervise(self) -> None:
+        if not self._supervising.acquire(blocking=False):
+            return  # An interrupted start was repeated.
         while not self.scope.is_cancelled:
             with self.lock:
-                self.wake.clear()
                 now = _clock.now()
                 if self.holds or self.pending:
                     self._used_at = now
@@ -146,12 +140,14 @@ class Session:
             self.wake.wait(self._wake_at - _clock.now())
         if not self.scope.process.is_inherited():
             with self.lock:
+                if self._ending:
+                    self._end(*self._ending)  # The caller's thread may have been interrupted.
                 self.cleanup.resume()
 
+    @exclusive
     def _tick_soon(self) -> None:
-        with self.lock:
-            self._wake_at = 0
-            self.wake.set()
+        self._wake_at = 0
+        self.wake.open()
 
     def _tick(self, now: float) -> float:
         """Start a renewal if one is due, and return when to look again."""
@@ -210,22 +206,16 @@ class Session:
         log.log(level, "a renewal in the shard %s failed, and is repeated: %s", self.shard, error)
         self.transport.config.report(Activity("renewal_failed", "", seconds, error))
 
+    @exclusive
     def _on_renewed(self, reply: Reply) -> None:
-        with self.lock:
-            self.ttl_ms, self._failures = reply.body["ttl_ms"], 0
-            self.fault = "no renewal was answered"
-            self._renewed_at = max(self._renewed_at, reply.sent_at)
-            for hold in list(self.holds.values()):
-                hold.extend(reply.body, reply.sent_at)
+        self.ttl_ms, self._failures = reply.body["ttl_ms"], 0
+        self.fault = "no renewal was answered"
+        self._renewed_at = max(self._renewed_at, reply.sent_at)
+        for hold in list(self.holds.values()):
+            hold.extend(reply.body, reply.sent_at)
 
-    async def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
-        request = self.request("POST", f"/v1/leases/{lease_id}/renew", "fencing_token", body)
-        return await self.transport.call(scope, request)
 
-    async def verify(self, scope: Scope, hold: Hold, body: Json) -> None:
-        """Renew one lease, and mark it as lost if the cluster has ended it."""
-        try:
-            await self.renew_lease(scope, hold.id, body)
-        except (LeaseLost, ClientClosed) as error:
-            hold.lose(str(error), error.details)
-            raise hold.error() from None
+class SessionHold(Hold):
+    """A lease whose session is known in full, so that its holder can release it."""
+
+    session: Session

@@ -13,14 +13,17 @@ from types import TracebackType
 from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
-from . import _client, _clock, _watch
+from . import _clock, _watch
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
-from ._config import ClientOptions, Endpoints
+from ._config import ClientOptions, Config, Endpoints
+from ._core import CoreOwner
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
-from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
-from ._lease import BaseLease, Hold
+from ._errors import BadRequest, Json, LeaseLost, LockBusy
+from ._hold import Hold
+from ._lease import BaseLease
 from ._scope import Scope
+from ._session import SessionHold
 from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
@@ -38,6 +41,11 @@ class _Lost(asyncio.Event):
         self._hold = hold
         loop = asyncio.get_running_loop()
         hold.when_lost(lambda: in_loop(loop, self.set))
+        self._watch_deadline()
+
+    def _watch_deadline(self) -> None:
+        if (seconds := self._hold.unwatched_s()) and not self.is_set():
+            asyncio.get_running_loop().call_later(seconds, self._watch_deadline)
 
     def is_set(self) -> bool:
         return self._hold.state() == "lost"
@@ -49,33 +57,36 @@ class _Lost(asyncio.Event):
 class Lease(BaseLease):
     """A held lock. `async with` releases it, even if the task is cancelled."""
 
-    def __init__(self, source: Hold | BaseLease) -> None:
+    def __init__(self, source: SessionHold | BaseLease) -> None:
         super().__init__(source)
         self.lost: asyncio.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
 
-    def _scope(self) -> Scope:
+    def _scope(self) -> TaskScope:
         session = self._hold.session
         return TaskScope(session.scope, session.transport.workers)
 
     async def release(self, *, unfinished: bool = False) -> None:
-        await self._release(self._scope(), unfinished)
+        scope = self._scope()
+        await scope.call(self._release(scope, unfinished))
 
     def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
         """Call `callback` with the reason, in this event loop, if the lease is or gets lost."""
         check.plain_function("the callback", callback)
         hold, loop = self._hold, asyncio.get_running_loop()
-        hold.when_lost(lambda: in_loop(loop, lambda: callback(hold.error())))
+        self._on_lost(lambda: in_loop(loop, lambda: callback(hold.error())))
 
     async def __aenter__(self) -> Self:
         return self._enter()
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        await self._exit(self._scope(), error)
+        scope = self._scope()
+        await scope.call(self._exit(scope, error))
 
 
 class Leadership(Lease):
     async def proclaim(self, value: str) -> None:
-        await self._proclaim(self._scope(), value)
+        scope = self._scope()
+        await scope.call(self._proclaim(scope, value))
 
 
 class Watch(Generic[T]):
@@ -160,15 +171,15 @@ class Client:
     """The asyncio client. A cancelled acquire leaves the queue, or releases a late grant."""
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
-        self._client = _client.Client(endpoints, **options)
+        self._client = CoreOwner(Config(endpoints, options))
 
     @classmethod
-    def _over(cls, blocking: _client.Client) -> Self:
+    def _over(cls, blocking: CoreOwner) -> Self:
         client = object.__new__(cls)
         client._client = blocking
         return client
 
-    def _scope(self) -> Scope:
+    def _scope(self) -> TaskScope:
         core = self._client._core
         return TaskScope(core.scope, core.transport.workers)
 
@@ -176,7 +187,7 @@ class Client:
         self._client._lose(lease_id, details)
 
     async def close(self) -> None:
-        await in_thread(self._client.close)
+        await in_thread(lambda: self._client._core.close())
 
     async def __aenter__(self) -> Self:
         return self
@@ -233,17 +244,17 @@ class Client:
     ) -> AsyncIterator[Lease]:
         core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
         outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
-        async with (
-            Lease(outer) if outer else await self._lease(Lease, name, wait, options) as lease
-        ):
-            with cancelling_on_loss(lease._hold) if cancels else nullcontext():
-                yield lease
+        lease = Lease(outer) if outer else await self._lease(Lease, name, wait, options)
+        with lease._sharing() if outer else nullcontext():
+            async with lease:
+                with cancelling_on_loss(lease._hold) if cancels else nullcontext():
+                    yield lease
 
     async def _lease(
         self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
     ) -> L:
         scope = self._scope()
-        lease = kind(await self._client._core.acquire(scope, name, wait, options))
+        lease = kind(await scope.call(self._client._core.acquire(scope, name, wait, options)))
         lease._hold.caller = None
         return lease
 
@@ -274,6 +285,8 @@ class Client:
         name: str,
         value: str,
         work: Callable[[Leadership], Awaitable[T]],
+        *,
+        wait: Duration | None = None,
         **options: Unpack[LockOptions],
     ) -> T:
         """Await `work` whenever this caller leads. A loss cancels it, and the caller stands again.
@@ -286,19 +299,21 @@ class Client:
         while True:
             leadership = None
             try:
-                async with await self.elect(name, value, wait=None, **options) as leadership:
+                async with await self.elect(name, value, wait=wait, **options) as leadership:
                     with cancelling_on_loss(leadership._hold):
                         return await work(leadership)
-            except HoldfastError as error:
+            except Exception as error:
                 if not stands_again(name, error, leadership):
                     raise
-            await scope.sleep_until(_clock.now() + BACKOFF_MAX_S)
+            await scope.call(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
 
     async def get(self, name: str) -> LockState:
-        return await self._client._core.get(self._scope(), name)
+        scope = self._scope()
+        return await scope.call(self._client._core.get(scope, name))
 
     async def shards(self) -> list[str]:
-        return await self._client._core.shards(self._scope())
+        scope = self._scope()
+        return await scope.call(self._client._core.shards(scope))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
