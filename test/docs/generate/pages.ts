@@ -30,7 +30,7 @@ export async function generatedPages(): Promise<Map<string, string>> {
     pages.set(`docs/reference/${name}.md`, `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`);
   }
   const blocks = [
-    ['docs/operations/monitoring.md', 'degradation', degradationTable()],
+    ['docs/reference/dependencies.md', 'degradation', degradationTable()],
     ['docs/operations/runbooks.md', 'faults', faultTable()],
   ] as const;
   for (const [file, name, text] of blocks) {
