@@ -68,6 +68,8 @@ def _parts(value: object) -> Iterator[object]:
         inner = gc.get_referents(part)
         with suppress(AttributeError):
             inner.append(object.__getattribute__(part, "__dict__"))
+        if len(inner) > PARTS_MAX // 4:
+            continue  # It is too long to be printed in a name, and would use up the search.
         for each in inner:
             if len(found) >= PARTS_MAX:
                 break
@@ -81,7 +83,9 @@ def _unordered_keys(part: Any, may_be_printed: bool) -> Collection[object] | Non
     kind = type(part)
     keys: Collection[object] = ()
     if issubclass(kind, set | frozenset):
-        return list(part)
+        # These print with braces or their name. Otherwise no `__repr__` of an item need run.
+        is_hidden = kind in (set, frozenset) and not may_be_printed
+        return None if is_hidden else list(part)
     if issubclass(kind, SimpleNamespace) or _is_parsed_arguments(kind):
         keys = vars(part)
     elif may_be_printed and issubclass(kind, Mapping | Set | MappingView):

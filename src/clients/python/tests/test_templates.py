@@ -97,6 +97,11 @@ class Templates(unittest.TestCase):
             with self.subTest(value=value):
                 self.assertEqual(name_of(value), format(value))
 
+    def test_what_is_not_printed_is_neither_evaluated_nor_hides_a_printed_set(self):
+        self.assertEqual(name_of(Numbered({Lazy()})), "job(1)")
+        with self.assertRaises(holdfast.BadRequest):
+            name_of(Job([[{0, 8}]], hidden=[[row] for row in range(5000)]))
+
     def test_only_the_field_that_the_template_names_counts(self):
         self.assertEqual(name_of(TWO, "{value[shop]}-{value[day]}"), "1-2")
         self.assertRaises(holdfast.BadRequest, name_of, Job(TWO), "{value.ids}")
