@@ -13,7 +13,7 @@ from ._config import ClientOptions, Config, Endpoints
 from ._core import CoreOwner
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
-from ._errors import BadRequest, LockBusy
+from ._errors import BadRequest, HoldfastError, LockBusy
 from ._lease import Leadership, Lease
 from ._scope import Scope, block
 from ._transport import BACKOFF_MAX_S
@@ -179,7 +179,7 @@ class Client(CoreOwner):
             try:
                 with self.elect(name, value, wait=wait, **options) as leadership:
                     return work(leadership)
-            except Exception as error:
+            except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
             block(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))

@@ -5,7 +5,7 @@ from ._errors import HoldfastError, LeaseLost, TLSError, Unavailable
 from ._lease import BaseLease
 
 
-def stands_again(name: str, error: Exception, leadership: BaseLease | None) -> bool:
+def stands_again(name: str, error: HoldfastError, leadership: BaseLease | None) -> bool:
     """`leadership` is None if the error came from the election itself, and not from the work."""
     is_outage = isinstance(error, Unavailable) and not isinstance(error, TLSError)
     if leadership is None:
@@ -15,8 +15,6 @@ def stands_again(name: str, error: Exception, leadership: BaseLease | None) -> b
         is_passing = (
             leadership.state == "lost" or hold.was_taken or (is_outage and hold.was_cut_off)
         )
-    if is_passing and isinstance(error, HoldfastError):
+    if is_passing:
         log.info("standing again in the election %r: %s", name, error)
-    elif is_passing:
-        log.warning("the work of %r failed after a loss; standing again", name, exc_info=error)
     return is_passing

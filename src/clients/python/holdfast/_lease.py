@@ -98,7 +98,7 @@ class BaseLease:
 
     @contextmanager
     def _sharing(self) -> Iterator[None]:
-        """Enclose the `with` statement of a reentrant block."""
+        """Enclose the `with` statement of a reentrant block, or of a task's block."""
         # The block may outlast the outer one. Without this reference, it would look abandoned.
         _outer_scope = self._hold.caller and self._hold.caller()
         try:

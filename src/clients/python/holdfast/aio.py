@@ -19,7 +19,7 @@ from ._config import ClientOptions, Config, Endpoints
 from ._core import CoreOwner
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
-from ._errors import BadRequest, Json, LeaseLost, LockBusy
+from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
 from ._hold import Hold
 from ._lease import BaseLease
 from ._scope import Scope
@@ -244,8 +244,9 @@ class Client:
     ) -> AsyncIterator[Lease]:
         core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
         outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
-        lease = Lease(outer) if outer else await self._lease(Lease, name, wait, options)
-        with lease._sharing() if outer else nullcontext():
+        scope = self._scope()  # The lease is given up when nothing refers to this any more.
+        lease = Lease(outer or await scope.call(core.acquire(scope, name, wait, options)))
+        with lease._sharing():
             async with lease:
                 with cancelling_on_loss(lease._hold) if cancels else nullcontext():
                     yield lease
@@ -302,7 +303,7 @@ class Client:
                 async with await self.elect(name, value, wait=wait, **options) as leadership:
                     with cancelling_on_loss(leadership._hold):
                         return await work(leadership)
-            except Exception as error:
+            except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
             await scope.call(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))

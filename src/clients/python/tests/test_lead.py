@@ -28,8 +28,8 @@ class Lead(NodeTest):
 
         return self.lead(work)
 
-    def test_it_stands_again_after_any_error_once_the_lease_is_lost(self):
-        for error in (holdfast.Unavailable("no node"), ConnectionError("no database")):
+    def test_it_stands_again_after_an_error_of_the_client_once_the_lease_is_lost(self):
+        for error in (holdfast.Unavailable("no node"), holdfast.LockBusy("another lock")):
 
             def fail(leadership, error=error):
                 leadership._hold.lose("it was not renewed in time")
@@ -59,6 +59,13 @@ class Lead(NodeTest):
 
         self.assertRaises(holdfast.Unavailable, self.terms_with, fail)
         self.assertRaises(SystemExit, self.terms_with, leave)
+
+    def test_an_exception_of_the_program_ends_it_after_a_loss_too(self):
+        def fail(leadership):
+            leadership._hold.lose("it was taken away")
+            raise ConnectionError("no database")
+
+        self.assertRaises(ConnectionError, self.terms_with, fail)
 
     def test_it_takes_a_wait(self):
         self.assertEqual(self.lead(lambda _: "done", wait=5000), "done")

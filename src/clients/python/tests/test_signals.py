@@ -1,6 +1,7 @@
 """An exception from a signal handler, at each point at which a call has just taken a mutex."""
 
 import _thread
+import asyncio
 import gc
 import itertools
 import sys
@@ -11,6 +12,7 @@ from unittest import mock
 from fake_node import NodeTest, wait_for
 
 import holdfast
+import holdfast.aio
 
 MUTEXES = (_thread.LockType, _thread.RLock)
 
@@ -128,6 +130,23 @@ class Signals(NodeTest):
         for name, function in (("a", lambda: []), ("b", rows)):
             with interrupted(is_leaving, 0) as raised:
                 list(self.client.locked(name)(function)())
+            gc.collect()
+            self.assertEqual(raised, [0])
+            wait_for(lambda name=name: self.node.saw(f"DELETE /v1/leases/{name}"))
+
+    def test_a_block_of_a_task_whose_exit_is_skipped_gives_its_lock_up(self):
+        def is_leaving(frame, event, function):
+            return event == "call" and frame.f_code is holdfast.aio.Lease.__aexit__.__code__
+
+        tasks = holdfast.aio.Client._over(self.client)
+
+        async def block():
+            async with tasks.lock("a"):
+                pass
+
+        for name, work in (("a", block), ("b", tasks.locked("b")(lambda: None))):
+            with interrupted(is_leaving, 0) as raised:
+                asyncio.run(work())
             gc.collect()
             self.assertEqual(raised, [0])
             wait_for(lambda name=name: self.node.saw(f"DELETE /v1/leases/{name}"))
