@@ -195,14 +195,18 @@ function locate({ option, reason, item, message }: OptionError, given: GivenValu
   return problemOf(name, source, meant === undefined ? reason : advice);
 }
 
-/** @param place stands in for this machine, and for the directory that has the file */
+/**
+ * @param place stands in for this machine, and for the directory that has the file. With `only`,
+ *   all flags whose names do not match are left at their defaults.
+ */
 export async function configure(
   input: FlagInput,
   environment: NodeJS.ProcessEnv,
-  place: { machine?: Machine; directory?: string } = {},
+  place: { machine?: Machine; directory?: string; only?: RegExp } = {},
 ): Promise<Configuration> {
   const sources = await readSources(input, environment, place.directory);
   const { values, problems, warnings, isUnknown } = sources;
+  for (const name of values.keys()) if (place.only?.test(name) === false) values.delete(name);
   const given = fillPaths(values, place.machine);
   const errors = new OptionErrors();
   const keySources = errors.check(() => keySourcesOf(given)) ?? null;

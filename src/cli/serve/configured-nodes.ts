@@ -27,6 +27,9 @@ export interface ConfiguredNodes {
   readonly problems: readonly Problem[];
 }
 
+/** Any other option may be valid only together with a machine's own flags and variables. */
+const PLACE_FLAGS = /^(config|data|node-id|peers?|clients?|http)$/;
+
 /** The flags `--config FILE --node-id N`. */
 export function flagsFor(file: string, nodeId?: number): FlagInput {
   const texts = new Map([
@@ -55,7 +58,7 @@ export async function readConfiguredNodes(
   directory: string,
 ): Promise<ConfiguredNodes> {
   const read = (nodeId?: number): Promise<Configuration> =>
-    configure(flagsFor(file, nodeId), {}, { directory });
+    configure(flagsFor(file, nodeId), {}, { directory, only: PLACE_FLAGS });
   const common = await read();
   const ids = peerIdsIn(common.given.text('peers') ?? '');
   if (ids.length === 0) return { nodes: [], problems: problemsWithoutPeers(file, common) };

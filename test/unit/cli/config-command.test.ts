@@ -13,6 +13,8 @@ const FORMS: Readonly<Record<string, string | Buffer>> = {
   'one text': '  DATA: >-\n    /srv/d\n  peers: 1=a, 2=b',
   'a list of members': 'data: /srv/d\npeers:\n- {id: 1, address: a}\n- {id: 2, address: b}',
   'the id of one node': `${PLAIN}node-id: 2`,
+  'a TLS key that is left to a variable': `${PLAIN}tls-cert: c.crt\ntls-ca: ca.crt`,
+  'a log tail that needs a flag': `${PLAIN}log-tail-entries: 900000`,
   'a relative path': PLAIN.replace('/srv', '../../srv'),
 };
 
