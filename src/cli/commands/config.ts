@@ -1,6 +1,6 @@
 /** `holdfast config`: tells a script what a node makes of a configuration file. */
 
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 import { readNodeId } from '../../ops/cluster/cluster-options.js';
 import type { ArgumentSpec, CommandInput, CommandSpec } from '../../ops/terminal/command.js';
@@ -61,7 +61,9 @@ async function showData(input: CommandInput): Promise<number> {
     const message = `${directory} is not the data directory of node ${nodeId}: it ${why}`;
     throw new CliError('FOLDER_UNUSABLE', message, { folder: directory });
   }
-  input.output.result({ data: directory }, [directory]);
+  // Deleting a symbolic link would leave the data.
+  const data = realpathSync(directory);
+  input.output.result({ data }, [data]);
   return ExitCode.Ok;
 }
 

@@ -2,14 +2,14 @@
  * The calls that acquire locks or open sessions. They check their arguments and handle reentrancy.
  * An acquire then passes through three nested loops, each of which handles one kind of failure:
  *
- *   loop             repeats after                        request id
- *   Standby          a request that ends before its       a new one, after the old one is cancelled;
- *   (standby.ts)     wait: a lost session, an outage,     it never repeats the caller's own id
- *                    the cluster's limit on waits
- *   RoutedAcquire    WRONG_SHARD or SHARD_MOVING          a sequence is new on each hop; a free-form
- *   (routed-…)                                            id stays the same
- *   Call             a lost connection or leader, or      the same, so that the cluster replays
- *   (connection/)    OVERLOADED                           its result
+ *   loop            repeats after                       request id
+ *   Standby         a request that ends before its      a new one, once the old one is cancelled;
+ *                   wait: a lost session, an outage,    it never repeats the caller's own id
+ *                   the cluster's limit on waits
+ *   RoutedAcquire   WRONG_SHARD or SHARD_MOVING         a sequence is new on each hop, and a
+ *                                                       free-form id stays the same
+ *   Call            a lost connection or leader, or     the same, so that the cluster replays
+ *                   OVERLOADED                          its result
  *
  * Between the first two, Attempts chooses the session and the shard. It leaves RoutedAcquire out
  * if both are at hand. Acquisition owns one Call, and turns its grant into a lease.

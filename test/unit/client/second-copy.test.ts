@@ -1,4 +1,4 @@
-/** A second copy of the package in one process, as a bundler makes, knows the first one's objects. */
+/** A second copy of the package, as a bundler makes, knows the first one's objects. */
 import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';

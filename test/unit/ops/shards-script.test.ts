@@ -112,6 +112,16 @@ t.test('retiring a machine deletes only the data directory of its node', async (
   t.equal(fs.readFileSync(at('systemctl.log'), 'utf8'), 'disable --now holdfast\n');
 });
 
+t.test('retiring a machine deletes the directory that a link leads to', async (t) => {
+  const directory = deployment(t);
+  const at = (...names: string[]): string => path.join(directory, ...names);
+  await makeDataDirectory(at('disk'), 3);
+  fs.mkdirSync(at(PLACE), { recursive: true });
+  fs.symlinkSync(at('disk'), at(PLACE, '3'));
+  t.equal(runScript(directory, blocksOf('maintenance.md', 'Retire').join(''), MOCKS).status, 0);
+  t.equal(fs.existsSync(at('disk')), false);
+});
+
 t.test('a rolling restart asks each node at the HTTP address that it has', async (t) => {
   const directory = t.testdir({});
   const script = 'bash rolling-restart.sh holdfast-1 holdfast-2 fd00::4 >&2 && cat urls';

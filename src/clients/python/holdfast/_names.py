@@ -7,6 +7,7 @@ An address that DNS has not confirmed may be another cluster's by now. It is use
 that can check whether the node belongs to its deployment.
 """
 
+import codecs
 import ipaddress
 import socket
 from typing import Any
@@ -16,6 +17,9 @@ from ._config import Endpoint
 from ._errors import Unavailable
 from ._scope import Job, Scope, block
 from ._threads import start_thread
+
+# A lookup needs this codec, and a finalizer at the exit can no longer import it.
+codecs.lookup("idna")
 
 LOOKUP_SLOW_S = 0.3
 """After this time the last good answer is used."""

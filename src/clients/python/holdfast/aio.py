@@ -245,7 +245,8 @@ class Client:
         core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
         outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
         scope = self._scope()  # The lease is given up when nothing refers to this any more.
-        lease = Lease(outer or await scope.call(core.acquire(scope, name, wait, options)))
+        acquired = outer if outer else await scope.call(core.acquire(scope, name, wait, options))
+        lease = Lease(acquired)
         with lease._sharing():
             async with lease:
                 with cancelling_on_loss(lease._hold) if cancels else nullcontext():

@@ -30,6 +30,14 @@ try:
 except KeyboardInterrupt:
     print(input())
 """
+FIRST_IN_FINALIZER = """
+import os
+class Job:
+    def __del__(self, client=client, write=os.write):
+        with client.lock("a") as lease:
+            write(1, lease.state.encode())
+job = Job()
+"""
 FINALIZER = """
 class Service:
     def __init__(self):
@@ -75,6 +83,9 @@ class Processes(NodeTest):
         self.assertEqual(
             (child.returncode, self.node.saw("DELETE")), (0, ["DELETE /v1/sessions/s1"])
         )
+
+    def test_the_first_call_may_come_from_a_finalizer_at_the_exit(self):
+        self.assertEqual(self.start(FIRST_IN_FINALIZER).communicate(timeout=120)[0], "held")
 
     def test_the_test_double_can_be_closed_there_too(self):
         self.assertEqual(self.start(DOUBLE_IN_FINALIZER).communicate(timeout=120)[0], "closed")
