@@ -157,7 +157,7 @@ t.test('commands reach the client, HTTP and peer ports', async (t) => {
   });
   matchExactly(t, await holdfast('verify', '--http', http, '--scrub'), {
     status: 0,
-    out: /segments/,
+    out: /\d segments?,/,
   });
   matchExactly(t, await holdfast('backup', '--to', path.join(cluster.directory, 'backup')), {
     status: 0,
