@@ -16,8 +16,10 @@ export function brand(branded: Class, name: string): void {
   function hasInstance(this: Class, value: unknown): boolean {
     if (typeof value !== 'object' || value === null) return false;
     // A subclass inherits this function, but not every marked object is one of its instances.
-    if (this === branded) return mark in value;
-    return Object.prototype.isPrototypeOf.call(this.prototype, value);
+    if (this !== branded) return Object.prototype.isPrototypeOf.call(this.prototype, value);
+    // Like the ordinary instanceof, this asks a proxy only for its prototype.
+    const prototype: object | null = Object.getPrototypeOf(value);
+    return prototype !== null && mark in prototype;
   }
   Object.defineProperty(branded.prototype, mark, { value: true });
   Object.defineProperty(branded, Symbol.hasInstance, { value: hasInstance });
