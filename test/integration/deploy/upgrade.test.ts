@@ -126,7 +126,10 @@ async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
   await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
 
   await site.shell(`printf '#!/bin/sh\\nexit 70' | ssh holdfast-3 'cat > holdfast-new.tgz'`);
-  const down = /on holdfast-3 started, but is NOT READY.*Not touched: holdfast-1\n.*rescue HOST/s;
+  // With Type=notify, systemd itself sees that the start has failed.
+  const unit = await site.shell('ssh holdfast-3 cat /etc/holdfast/holdfast.service');
+  const how = /^Type=notify/m.test(unit) ? 'did not start' : 'started, but is NOT READY';
+  const down = new RegExp(`on holdfast-3 ${how}.*Not touched: holdfast-1\n.*rescue HOST`, 's');
   await t.rejects(site.shell('WAIT_S=0 bash upgrade.sh install holdfast-3 holdfast-1'), down);
   await upgrade.follow('If a step fails');
   await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
