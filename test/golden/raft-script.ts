@@ -1,6 +1,7 @@
 /** Runs Raft scripts, in which messages, disks and time advance on command. See README.md. */
 import { type Effects, Role } from '../../src/core/raft/effects.js';
 import { type Message, MessageKind } from '../../src/core/raft/message.js';
+import { Raft } from '../../src/core/raft/raft.js';
 import { ELECTION_TICKS_MIN } from '../../src/limits.js';
 import { Cluster, type Observer, type TestNode } from '../paper/cluster.js';
 import {
@@ -30,6 +31,9 @@ export class RaftScript implements Interpreter {
   private output: string[] = [];
   private readonly roles = new Map<number, string>();
   private readonly commits = new Map<number, number>();
+
+  /** `raftClass` may have a planted bug. */
+  constructor(private readonly raftClass: typeof Raft = Raft) {}
 
   /** Carries out one command and returns its output. */
   run(line: string): string[] {
@@ -79,7 +83,8 @@ export class RaftScript implements Interpreter {
   private createCluster(voters: number, learners: number): void {
     this.roles.clear();
     this.commits.clear();
-    this.cluster = new Cluster({ voters, learners, observer: this.observer });
+    const { observer, raftClass } = this;
+    this.cluster = new Cluster({ voters, learners, observer, raftClass });
   }
 
   private cut(link: string): void {
