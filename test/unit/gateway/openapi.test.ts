@@ -84,3 +84,22 @@ t.test('only the tests reject an undeclared member or value', async (t) => {
   t.strictSame(verdicts(document), [true, true, true, true, false]);
   t.strictSame(verdicts(withExactSchemas(document)), [true, false, false, false, false]);
 });
+
+type Operation = { operationId: string; parameters: Schema[]; responses: Record<string, Schema> };
+const operations = Object.values(document['paths'] as object).flatMap<Operation>(Object.values);
+
+t.test('a route that takes a parameter or a header can refuse it, or fail', async (t) => {
+  const lacking = operations.filter(({ parameters, responses }) => {
+    return parameters.length > 0 && !('400' in responses && '500' in responses);
+  });
+  t.strictSame(
+    lacking.map(({ operationId }) => operationId),
+    [],
+  );
+});
+
+t.test('no JSON response is described as a string', async (t) => {
+  const isText = (each: Schema) =>
+    (each['application/json'] as { schema: Schema } | undefined)?.schema['type'] === 'string';
+  t.strictSame(find(document['paths'], isText), []);
+});

@@ -6,7 +6,7 @@ import { HTTP_SCHEMAS } from './json-schemas.js';
 import { HttpHeader, type Parameter, pathParameter, type Route } from './route.js';
 import { SCOPE_MEANINGS, scopeOf } from './route-scopes.js';
 import { ROUTES } from './routes.js';
-import { shardParametersOf, takesShard } from './shard-parameters.js';
+import { shardParametersOf } from './shard-parameters.js';
 
 const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
   text: { type: 'string' },
@@ -96,20 +96,22 @@ function bodyOf(route: Route): Schema {
   return json({ type: 'object', properties, required, additionalProperties: false });
 }
 
+/** The body of a route's successful response. */
+function successOf({ answer, media = 'text/plain' }: Route): Schema {
+  if (answer !== '') return json(ref(answer));
+  const type = media === 'application/json' ? 'object' : 'string';
+  return { content: { [media]: { schema: { type } } } };
+}
+
 function answersOf(route: Route): Schema {
-  const good =
-    route.answer === ''
-      ? { content: { [route.media ?? 'text/plain']: { schema: { type: 'string' } } } }
-      : json(ref(route.answer));
+  const good = successOf(route);
   const answers: { [status: string]: Schema } = { 200: { description: route.meaning, ...good } };
   if (route.id === 'readyz') answers['503'] = { description: 'not ready', ...json(ref('Ready')) };
   if (route.body.some(({ name }) => name === 'answer_queued')) {
     answers['202'] = { description: 'queued; only with answer_queued', ...json(ref('Queued')) };
   }
   if (route.verb === null) return answers;
-  const isNodeRead = route.kind === 'own' && route.method === 'GET';
-  const ofNodeRead = [401, 403, 429, 503, ...(takesShard(route) ? [400, 421] : [])];
-  for (const status of isNodeRead ? ofNodeRead : ERROR_STATUSES) {
+  for (const status of ERROR_STATUSES) {
     answers[status] = { description: 'refused', ...json(ref('Error')) };
   }
   return answers;
