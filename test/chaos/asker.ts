@@ -1,13 +1,18 @@
 /**
  * Retries one operation with the same request id, on any node and sometimes twice at once, until
- * the cluster decides it. Every decided reply is recorded, including that of a duplicate.
+ * one cluster decides it. Every decided reply is recorded, including that of a duplicate, and so
+ * is the number of requests whose outcome nobody learned.
  */
 import type { Prng } from '../../src/collections/prng.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
-import type { Reply } from '../../src/wire/client/reply-decoder.js';
+import { Reply } from '../../src/wire/client/reply-decoder.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
-import { RawConnection, type RawRequest } from '../cluster/acceptance/raw-connection.js';
+import {
+  type Login,
+  RawConnection,
+  type RawRequest,
+} from '../cluster/acceptance/raw-connection.js';
 import type { Operation } from '../sim/history.js';
 import { answerOf, type SessionKey } from '../sim/sim-call.js';
 import type { Reply as WireReply } from '../sim/sim-client.js';
@@ -37,7 +42,21 @@ export interface Question {
   readonly operation: Operation;
   /** The session that it names: it is attached wherever this is sent. */
   readonly session: SessionKey | null;
+  /** The shard of its session or lease. Null: whichever owns the name. */
+  readonly shard: number | null;
+  /** True: the caller abandons it at the first unknown outcome. */
+  readonly isImpatient: boolean;
 }
+
+/** One cluster. */
+export interface Destination {
+  readonly shard: number;
+  readonly endpoints: readonly string[];
+  readonly login: Login | undefined;
+}
+
+/** What an impatient caller is left with. */
+const UNKNOWN = new Reply(0, ErrorCode.UnknownOutcome, -1, false, [], '', -1);
 
 /** The form in which the simulated clients read replies. */
 function wireForm(reply: Reply): WireReply {
@@ -59,12 +78,14 @@ export class Asker {
   private endpoint: number;
   /** The sessions attached to the connection. */
   private readonly attached = new Set<SessionKey>();
+  private readonly endpoints: readonly string[];
 
   constructor(
-    private readonly endpoints: readonly string[],
+    private readonly destination: Destination,
     private readonly prng: Prng,
   ) {
-    this.endpoint = prng.below(endpoints.length);
+    this.endpoints = destination.endpoints;
+    this.endpoint = prng.below(this.endpoints.length);
   }
 
   /** Asks until it is decided; for ever undecided behind giveUp(). */
@@ -72,6 +93,10 @@ export class Asker {
     while (!this.isGivenUp) {
       const reply = await this.attempt(question);
       if (reply !== null) return reply;
+      if (question.isImpatient && (question.operation.unanswered ?? 0) > 0) {
+        question.operation.isAbandoned = true;
+        return UNKNOWN;
+      }
       await pause(RETRY_MS);
     }
     return new Promise(() => undefined);
@@ -128,18 +153,29 @@ export class Asker {
     }
   }
 
-  private send(connection: RawConnection, { command, sent, operation }: Question): RawRequest {
+  private send(connection: RawConnection, question: Question): RawRequest {
+    const { command, sent, operation } = question;
+    const { shard } = this.destination;
     let noted: Reply | null = null;
     const note = (reply: Reply): void => {
       const isNews = reply !== noted; // a final reply is the first one too where nobody waits
       noted = reply;
       if (!isNews || reply.clusterTimeMs < 0) return;
-      operation.answers.push(answerOf(command, wireForm(reply), nowUs()));
+      // A redirection is no result, unless it is stored under a sequence.
+      if (reply.code === OutcomeCode.WrongShard && question.shard === null) return;
+      operation.answers.push({ ...answerOf(command, wireForm(reply), nowUs()), shard });
     };
+    const countOpen = (change: number): void => {
+      operation.unanswered = (operation.unanswered ?? 0) + change;
+    };
+    countOpen(1);
     const request = connection.request(sent, TRY_MS);
     const isLost = (): void => undefined; // whoever awaits it asks again
     request.first.then(note, isLost);
-    request.final.then(note, isLost);
+    request.final.then((reply) => {
+      note(reply);
+      if (reply.code !== ErrorCode.UnknownOutcome) countOpen(-1);
+    }, isLost);
     return request;
   }
 
@@ -158,7 +194,7 @@ export class Asker {
   }
 
   private judged(reply: Reply, connection: RawConnection): Reply | null {
-    if (reply.clusterTimeMs >= 0) return reply;
+    if (reply.clusterTimeMs >= 0 || reply.code === OutcomeCode.WrongShard) return reply;
     if (reply.code === OutcomeCode.Forbidden) this.attached.clear();
     if (reply.code === ErrorCode.NotLeader && connection === this.connection) {
       const at = this.endpoints.indexOf(String(reply.fields[1]));
@@ -183,7 +219,11 @@ export class Asker {
   private async open(): Promise<RawConnection> {
     this.connection = null;
     const endpoint = this.endpoints[this.endpoint] as string;
-    const connection = await withTimeout(RawConnection.open(endpoint), CONNECT_MS);
+    const opening = RawConnection.open(endpoint, this.destination.login);
+    const connection = await withTimeout(opening, CONNECT_MS).catch((error: unknown) => {
+      opening.then((late) => late.close()).catch(() => undefined);
+      throw error;
+    });
     this.attached.clear();
     this.connection = connection;
     return connection;

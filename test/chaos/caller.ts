@@ -1,24 +1,32 @@
 /**
  * Assigns ids to one client's requests and records them. One answered request in ten is repeated on
- * a second connection: at once, seconds later, or after a leader kill.
+ * a second connection: at once, seconds later, or after a leader kill. Reads go to any node.
  */
 import { Prng } from '../../src/collections/prng.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import type { Reply } from '../../src/wire/client/reply-decoder.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
+import type { Login } from '../cluster/acceptance/raw-connection.js';
 import type { History, Operation } from '../sim/history.js';
 import { KIND_NAMES, type SessionKey } from '../sim/sim-call.js';
-import { Asker, nowUs, pause, type Question } from './asker.js';
+import { type Asker, nowUs, pause, type Question } from './asker.js';
 import type { LeaderDeaths } from './leader-deaths.js';
+import { Router } from './router.js';
 
 const AGAIN_IN = 10;
+/** One request in so many is abandoned if its outcome is unknown. That of a session never is. */
+const IMPATIENT_IN = 3;
+/** After one read in so many, the reader turns to another node. */
+const HOP_IN = 20;
 const LATER_MS_MAX = 5_000;
 const DEATH_MS_MAX = 20_000;
 const LOOK_MS = 50;
 
 export interface CallerOptions {
-  readonly endpoints: readonly string[];
+  /** The endpoints of each shard. */
+  readonly shards: readonly (readonly string[])[];
+  readonly login: Login | undefined;
   readonly deaths: LeaderDeaths;
   readonly seed: number;
 }
@@ -30,12 +38,16 @@ export interface About {
   readonly waitMs?: number;
   readonly aboutToken?: number;
   readonly target?: string;
+  readonly isShared?: boolean;
+  /** The shard of the lease, or the one in which to open a session. */
+  readonly shard?: number | undefined;
 }
 
 /** By what an operation of a session is named. */
 export interface Naming {
   readonly session: SessionKey;
   readonly sessionHex: string;
+  readonly shard: number;
   readonly sequence: number;
   readonly acknowledged: PackValue;
 }
@@ -47,8 +59,9 @@ export class Caller {
   onDone: (sequence: number, session: SessionKey) => void = () => undefined;
   /** Repeats that were answered: at once, later, behind the death of a leader. */
   readonly repeats = [0, 0, 0];
-  private readonly own: Asker;
-  private readonly others: Asker;
+  private readonly own: Router;
+  private readonly others: Router;
+  private readonly reader: Router;
   private readonly prng: Prng;
   private readonly repeating = new Set<Promise<void>>();
   private lastRequest = 0;
@@ -59,20 +72,21 @@ export class Caller {
     private readonly history: History,
     private readonly options: CallerOptions,
   ) {
-    const { endpoints, seed } = options;
+    const { shards, login, seed } = options;
     this.prng = new Prng(seed + 7);
-    this.own = new Asker(endpoints, this.prng);
-    this.others = new Asker(endpoints, this.prng);
+    this.own = new Router(shards, login, this.prng);
+    this.others = new Router(shards, login, this.prng);
+    this.reader = new Router(shards, login, this.prng);
   }
 
   /** Requests that were sent twice at once. */
   get twice(): number {
-    return this.own.twice + this.others.twice;
+    return this.askers.reduce((sum, { twice }) => sum + twice, 0);
   }
 
   /** Requests that were cut within their frame. */
   get cut(): number {
-    return this.own.cut + this.others.cut;
+    return this.askers.reduce((sum, { cut }) => sum + cut, 0);
   }
 
   /** Resolves when every repeat is answered. */
@@ -85,13 +99,11 @@ export class Caller {
   /** The cluster is gone: what is under way stays undecided. */
   giveUp(): void {
     this.isStopping = true;
-    this.own.giveUp();
-    this.others.giveUp();
+    for (const asker of this.askers) asker.giveUp();
   }
 
   breakConnections(): void {
-    this.own.breakConnection();
-    this.others.breakConnection();
+    for (const asker of this.askers) asker.breakConnection();
   }
 
   /** A new operation, recorded from now on. */
@@ -117,6 +129,7 @@ export class Caller {
       waitMs: about.waitMs ?? 0,
       aboutToken: about.aboutToken ?? 0,
       target: about.target ?? '',
+      ...(about.isShared && { isShared: true }),
       sentUs: nowUs(),
       answers: [],
       isAbandoned: false,
@@ -124,14 +137,19 @@ export class Caller {
     this.history.operations.push(operation);
     const { acknowledged = null } = naming ?? {};
     const head = isRead ? [command] : [command, request, session?.id ?? null, acknowledged, null];
-    return { command, sent: [...head, ...fields], operation, session };
+    const shard = naming?.shard ?? about.shard ?? null;
+    const isImpatient = naming === null && !isRead && this.prng.below(IMPATIENT_IN) === 0;
+    return { command, sent: [...head, ...fields], operation, session, shard, isImpatient };
   }
 
   /** Asks until it is decided, and maybe once more behind that. */
   async ask(question: Question): Promise<Reply> {
-    const reply = await this.own.ask(question);
+    const isRead = question.command < CommandKind.SessionOpen;
+    if (isRead && this.prng.below(HOP_IN) === 0) turnAway(this.reader, this.reader);
+    const reply = await (isRead ? this.reader : this.own).ask(question);
+    const { id, isAbandoned } = question.operation;
+    if (isAbandoned) return reply;
     this.onAcknowledged();
-    const { id } = question.operation;
     const isAgain = id !== '' && !this.isStopping && this.prng.below(AGAIN_IN) === 0;
     if (isAgain) {
       const again = this.again(question);
@@ -150,6 +168,10 @@ export class Caller {
     return this.ask(this.question(command, fields, about, naming));
   }
 
+  private get askers(): Asker[] {
+    return [this.own, this.others, this.reader].flatMap(({ askers }) => askers);
+  }
+
   private async again(question: Question): Promise<void> {
     let when = this.prng.below(3);
     if (when === 1) await this.rest(LATER_MS_MAX / 5 + this.prng.below((LATER_MS_MAX * 4) / 5));
@@ -160,9 +182,9 @@ export class Caller {
       if (deaths.count === count) when = 1; // no leader has died: it is only late
     }
     // A session answers on one connection at a time, so its repeats go by the user's own.
-    const asker = question.session === null ? this.others : this.own;
-    if (asker === this.others) asker.turnAwayFrom(this.own);
-    await asker.ask(question);
+    const router = question.session === null ? this.others : this.own;
+    if (router === this.others) turnAway(router, this.own);
+    await router.ask({ ...question, isImpatient: false });
     this.repeats[when] = (this.repeats[when] ?? 0) + 1;
     this.done(question);
   }
@@ -176,6 +198,11 @@ export class Caller {
     const request = sent[1];
     if (session !== null && typeof request === 'number') this.onDone(request, session);
   }
+}
+
+/** The next connections of `router` lead to other nodes than those of `other` do. */
+function turnAway(router: Router, other: Router): void {
+  for (const [shard, asker] of router.askers.entries()) asker.turnAwayFrom(other.askers[shard]!);
 }
 
 /** True when it stood in the queue before it was decided. */

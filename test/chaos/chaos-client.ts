@@ -14,18 +14,12 @@ import { WorkerBeliefs } from '../sim/worker-beliefs.js';
 import { WorkerSession } from '../sim/worker-session.js';
 import { nowUs, pause } from './asker.js';
 import { type About, Caller, type CallerOptions, type Naming, wasQueued } from './caller.js';
+import { drawLock, mayBeShared } from './lock-names.js';
 
 const THINK_MS_MAX = 40;
-/** Locks get new names this often, so that each has a history that can be searched. */
-const EPOCH_MS = 5_000;
-
-/** A lock of this moment. */
-export function lockOf(prng: Prng, locks: number): string {
-  return `chaos/${Math.floor(performance.now() / EPOCH_MS)}/${prng.below(locks)}`;
-}
+const SHARED_MODE = 1;
 
 export interface ChaosClientOptions extends CallerOptions {
-  readonly locks: number;
   readonly usesSessions: boolean;
 }
 
@@ -33,6 +27,8 @@ export class ChaosClient {
   readonly caller: Caller;
   private isStopping = false;
   private readonly session = new WorkerSession();
+  /** A session stays in its shard, which answers WRONG_SHARD for the names of the other. */
+  private sessionShard = 0;
   private readonly beliefs: WorkerBeliefs;
   /** The moment that a belief begins or ends at, µs: that of an answer, or the present one. */
   private momentUs = 0;
@@ -68,7 +64,7 @@ export class ChaosClient {
   private async turn(): Promise<void> {
     const { prng } = this;
     if (this.options.usesSessions) await this.sessionTurn();
-    const lock = lockOf(prng, this.options.locks);
+    const lock = drawLock(prng);
     if (prng.below(5) === 0) await this.call(CommandKind.Get, [lock], { lock });
     else await this.acquire(lock);
   }
@@ -87,8 +83,10 @@ export class ChaosClient {
     } else if (session.isOpen && roll === 11) this.endSession();
     if (session.isOpen) return;
     const ttlMs = 2_000 + prng.below(4_000);
-    const { code, fields } = await this.caller.call(CommandKind.SessionOpen, [ttlMs], { ttlMs });
+    const about = { ttlMs, shard: prng.below(this.options.shards.length) };
+    const { code, fields } = await this.caller.call(CommandKind.SessionOpen, [ttlMs], about);
     if (code !== OutcomeCode.Ok) return;
+    this.sessionShard = about.shard;
     session.onOpened(fields[0] as Uint8Array, fields[1] as Uint8Array);
   }
 
@@ -102,9 +100,11 @@ export class ChaosClient {
     const ttlMs = 200 + prng.below(2_800);
     const waitMs = prng.below(2) === 0 ? 0 : 1 + prng.below(2_000);
     const command = CommandKind.Acquire;
-    const about = { lock, ttlMs, waitMs };
+    const isShared = mayBeShared(lock) && prng.below(3) > 0;
+    const about = { lock, ttlMs, waitMs, isShared };
+    const fields = [lock, ttlMs, waitMs, ...(isShared ? [SHARED_MODE] : [])];
     const naming = this.naming(command);
-    const question = caller.question(command, [lock, ttlMs, waitMs], about, naming);
+    const question = caller.question(command, fields, about, naming);
     const { operation, sent } = question;
     const isCancelled = waitMs > 0 && prng.below(6) === 0;
     const [reply] = await Promise.all([
@@ -126,7 +126,9 @@ export class ChaosClient {
     if (prng.below(4) > 0) await pause(prng.below(waitMs));
     // Its session may be over: then it has no wait any more.
     const isSame = naming === null || naming.session === this.session.key;
-    if (isSame) await this.call(CommandKind.Cancel, [request], { lock, target });
+    const isRouted = naming === null && this.options.shards.length > 1;
+    const fields = isRouted ? [request, lock] : [request];
+    if (isSame) await this.call(CommandKind.Cancel, fields, { lock, target });
   }
 
   private async hold(operation: Operation, reply: Reply): Promise<void> {
@@ -134,7 +136,7 @@ export class ChaosClient {
     const { lock, ttlMs } = operation;
     const lease = reply.fields[0] as Uint8Array;
     const token = reply.fields[1] as number;
-    const about = { lock, aboutToken: token };
+    const about = { lock, aboutToken: token, shard: finalAnswer(operation)?.shard };
     const isSample = !wasQueued(operation) && !reply.isReplay;
     if (isSample) this.believe(operation, token);
     if (!isSample || prng.below(4) === 0) {
@@ -176,7 +178,7 @@ export class ChaosClient {
     const sequence = session.nextSequence();
     const chances = { chance: (share: number) => prng.below(1_000) < share * 1_000 };
     const acknowledged = session.acknowledgements(sequence, chances) as PackValue;
-    return { session: owner, sessionHex: hex, sequence, acknowledged };
+    return { session: owner, sessionHex: hex, shard: this.sessionShard, sequence, acknowledged };
   }
 
   private async call(

@@ -8,7 +8,7 @@ import { OutcomeCode } from '../../src/schema/errors.js';
 import { finalAnswer, type History } from '../sim/history.js';
 import { pause } from './asker.js';
 import { Caller, type CallerOptions } from './caller.js';
-import { lockOf } from './chaos-client.js';
+import { drawLock } from './lock-names.js';
 
 const PACE_MS = 600;
 const SAID = ['ops', 'it hangs'] as const;
@@ -19,10 +19,7 @@ export class ChaosOperator {
   private readonly loop: Promise<void>;
   private isStopping = false;
 
-  constructor(
-    history: History,
-    private readonly options: CallerOptions & { readonly locks: number },
-  ) {
+  constructor(history: History, options: CallerOptions) {
     this.prng = new Prng(options.seed);
     this.caller = new Caller('operator', history, options);
     this.loop = this.run();
@@ -37,7 +34,7 @@ export class ChaosOperator {
   private async run(): Promise<void> {
     while (!this.isStopping) {
       await pause(PACE_MS / 2 + this.prng.below(PACE_MS));
-      if (!this.isStopping) await this.force(lockOf(this.prng, this.options.locks));
+      if (!this.isStopping) await this.force(drawLock(this.prng));
     }
   }
 

@@ -3,6 +3,7 @@
  * the simulator's checkers hold (I1, I2, I4, I7, I8, I9, I10), and no request took effect twice.
  */
 
+import type { CommandCredentials } from '../../src/ops/cluster/credentials.js';
 import { Findings } from '../../src/ops/verify/finding.js';
 import {
   checkStream,
@@ -23,6 +24,7 @@ import { checkDeadlines } from '../sim/checkers/lease-bounds.js';
 import { Verdict } from '../sim/checkers/verdict.js';
 import type { History } from '../sim/history.js';
 import type { SeenEvent } from '../sim/ledger.js';
+import { mayBeShared } from './lock-names.js';
 
 const TIMEOUT_MS = 20_000;
 
@@ -61,8 +63,12 @@ class KeepingNode implements StreamNode {
 }
 
 /** Reads the stream of the node at `endpoint`, and lets `holdfast verify` judge it. */
-export async function readStream(nodeId: number, endpoint: string): Promise<ToldStream> {
-  const remote = new RemoteStreamNode(endpointOf(endpoint), TIMEOUT_MS);
+export async function readStream(
+  nodeId: number,
+  endpoint: string,
+  credentials?: CommandCredentials,
+): Promise<ToldStream> {
+  const remote = new RemoteStreamNode(endpointOf(endpoint), TIMEOUT_MS, undefined, credentials);
   try {
     const node = new KeepingNode(remote);
     const findings = new Findings();
@@ -128,13 +134,14 @@ const ACTIONS = new Map(
 );
 const CAUSES = new Map<number, ReadonlyMap<string, number>>([
   [EventKind.Ended, ENDS],
+  [EventKind.ShareEnded, ENDS],
   [EventKind.Expelled, ENDS],
   [EventKind.Members, ACTIONS],
 ]);
 
 /** An event as the simulator's checkers take it. */
 export function seenEvent(row: Json): SeenEvent {
-  const kind = KINDS.get(String(row['type'])) ?? -1;
+  const kind = KINDS.get(String(row['type']).replaceAll('_', '')) ?? -1;
   const words = CAUSES.get(kind) ?? CODES;
   const cause = row['cause'] === null ? 0 : (words.get(String(row['cause'])) ?? -1);
   return {
@@ -184,14 +191,22 @@ function checkOnce(rows: readonly Json[], history: History): Verdict {
   return verdict;
 }
 
-/** The committed events against each other, and against what clients were told. */
-export function checkEvents(rows: readonly Json[], history: History): Verdict[] {
+/**
+ * The committed events against each other, and against what clients were told. `exclusive` is the
+ * part of the history on names that nobody takes in shared mode.
+ */
+export function checkEvents(
+  rows: readonly Json[],
+  history: History,
+  exclusive = history,
+): Verdict[] {
   const events = rows.map(seenEvent);
+  const exclusiveEvents = events.filter(({ lock }) => !mayBeShared(lock));
   return [
     checkEventStream(events),
-    checkExclusion(events),
-    checkQueues(events),
-    checkDurability(events, history),
+    checkExclusion(exclusiveEvents),
+    checkQueues(exclusiveEvents),
+    checkDurability(events, exclusive),
     checkDeadlines(events, history),
     checkOnce(rows, history),
   ];

@@ -2,16 +2,14 @@
  * `npm run chaos -- --log-life`: constant snapshots, transfers, and replacement of every node.
  * Reads a disk before it is wiped, and checks that the run exercised all of these.
  */
-import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
-import { promisify } from 'node:util';
 import type { Json } from '../../src/views/event-json.js';
 import type { Cluster } from '../cluster/harness/cluster.js';
 import { joiningWords } from '../cluster/harness/member-cli.js';
 import { Hopeless, waitFor } from '../cluster/harness/wait-for.js';
-import { compiledFile } from '../repo/paths.js';
 import { Verdict } from '../sim/checkers/verdict.js';
 import { pause } from './asker.js';
+import { failureOf } from './command.js';
 import { readStream, type ToldStream } from './delivered-stream.js';
 import { DiskTimeline } from './disk-timeline.js';
 import { GatheredStream, isPassing } from './gathered-stream.js';
@@ -24,6 +22,8 @@ const COMPLETE_MS_MIN = 300_000;
 const REPLACING_SHARE = 0.7;
 const PATIENCE_MS = 60_000;
 const TRANSFER_MS = 5_000;
+/** Faults that overlap with a replacement may interrupt it several times. */
+const REPLACE_ATTEMPTS_MAX = 10;
 const LOOK_MS = 200;
 
 /** What a run has done to logs and members. */
@@ -118,7 +118,10 @@ export class LogLife {
     const words = ['member', 'replace', String(nodeId), ...joining, ...more];
     // Run again it goes on where it was, or changes nothing.
     await this.tryCommand(words, PATIENCE_MS);
-    if (!(await this.tryCommand(words, PATIENCE_MS))) throw new Error(`replace node ${nodeId}`);
+    for (let attempt = 2; !(await this.tryCommand(words, PATIENCE_MS)); attempt += 1) {
+      if (attempt === REPLACE_ATTEMPTS_MAX) throw new Error(`node ${nodeId} cannot be replaced`);
+      await pause(TRANSFER_MS);
+    }
     this.replacedIds.push(nodeId);
   }
 
@@ -155,14 +158,9 @@ export class LogLife {
   /** Runs `holdfast`. False, and says why, when it ends with another status than 0. */
   private async tryCommand(words: readonly string[], timeoutMs: number): Promise<boolean> {
     const where = ['--timeout', `${timeoutMs}ms`, '--endpoints', this.cluster.endpointList];
-    const program = compiledFile('src/cli/main.ts');
-    try {
-      await promisify(execFile)(process.execPath, [program, ...words, ...where]);
-      return true;
-    } catch (error) {
-      this.say(`    ${String((error as { stderr?: string }).stderr || error).trim()}`);
-      return false;
-    }
+    const failure = await failureOf([...words, ...where]);
+    if (failure !== null) this.say(`    ${failure}`);
+    return failure === null;
   }
 }
 

@@ -1,34 +1,24 @@
-/**
- * `npm run chaos -- --minutes M [--seed S] [--paused-clients | --log-life]`: injects faults into
- * real processes. Exits with 0 only if nothing was violated.
- */
-import { parseArgs } from 'node:util';
+/** `npm run chaos`: injects faults into real processes. Exits with 0 only if nothing was violated. */
 import { runChaos } from './chaos-run.js';
+import { failUsage, parseFlags } from './flags.js';
 import { runPausedClients } from './paused-clients.js';
 
-const { values } = parseArgs({
-  options: {
-    minutes: { type: 'string', default: '1' },
-    seed: { type: 'string', default: String(Date.now() % 1_000_000) },
-    'paused-clients': { type: 'boolean', default: false },
-    'log-life': { type: 'boolean', default: false },
-    'io-threads': { type: 'string', default: 'auto' },
-  },
-});
-const minutes = Number(values.minutes);
-const seed = Number(values.seed);
-if (!(minutes > 0) || !Number.isSafeInteger(seed) || seed < 0) {
-  process.stderr.write('chaos: --minutes takes a number above 0, --seed a whole one from 0\n');
-  process.exit(64);
+const USAGE = `usage: npm run chaos -- [OPTION…]
+  --minutes M       how long faults are injected (default: 1)
+  --seed S          chooses the faults, but not their timing (default: random)
+  --overlap N       up to N faults at once, from 1 to 3 (default: 1)
+  --io-threads N    the I/O threads of each node (default: auto)
+and at most one of:
+  --log-life        frequent snapshots and transfers of leadership; every node is replaced
+  --shards          two shards with TLS and authentication, between which names move
+  --paused-clients  clients are paused beyond their TTL while they update a guarded counter`;
+
+const FORMS = ['log-life', 'shards', 'paused-clients'];
+const { plan, switches } = parseFlags(USAGE, FORMS, 1);
+if (switches.size > 1) failUsage(`give only one of --${[...switches].join(' and --')}`, USAGE);
+if (switches.has('paused-clients') && plan.overlap > 1) {
+  failUsage('--paused-clients has no faults that overlap', USAGE);
 }
-process.env['HOLDFAST_TEST_IO_THREADS'] = values['io-threads'];
-const hasLogLife = values['log-life'];
-if (hasLogLife && values['paused-clients']) {
-  process.stderr.write('chaos: give --log-life or --paused-clients, not both\n');
-  process.exit(64);
-}
-const say = (line: string): void => {
-  process.stdout.write(`${line}\n`);
-};
-const run = values['paused-clients'] ? runPausedClients : runChaos;
-process.exitCode = await run({ minutes, seed, say, hasLogLife });
+const run = switches.has('paused-clients') ? runPausedClients : runChaos;
+const form = { hasLogLife: switches.has('log-life'), hasShards: switches.has('shards') };
+process.exitCode = await run({ ...plan, ...form });

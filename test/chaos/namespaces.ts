@@ -46,8 +46,8 @@ function isOrphan(bridge: string): boolean {
 }
 
 export class Namespaces {
-  /** Links that are cut, `from to`. */
-  private readonly cuts = new Set<string>();
+  /** The links that are cut, as `from to`, and how many cuts each has. */
+  private readonly cuts = new Map<string, number>();
 
   private constructor(
     private readonly nodes: readonly number[],
@@ -90,20 +90,25 @@ export class Namespaces {
     return ['ip', 'netns', 'exec', this.name(nodeId)];
   }
 
-  /** What `from` sends to `to` is lost from now on. Throws when that cannot be done. */
-  cut(from: number, to: number): void {
+  /**
+   * What `from` sends to `to` is lost from now on. Throws when that cannot be done. Returns what
+   * ends this cut; the link works again when its last cut has ended.
+   */
+  cut(from: number, to: number): () => void {
     const { name } = this;
     must('ip', '-n', name(from), 'route', 'replace', 'blackhole', `${this.host(to)}/32`);
-    this.cuts.add(`${from} ${to}`);
+    const link = `${from} ${to}`;
+    this.cuts.set(link, (this.cuts.get(link) ?? 0) + 1);
+    return () => {
+      const cuts = this.cuts.get(link) ?? 0;
+      if (cuts === 1) this.restore(link);
+      else if (cuts > 1) this.cuts.set(link, cuts - 1);
+    };
   }
 
   /** Every node reaches every other. Throws when that cannot be done. */
   heal(): void {
-    for (const link of this.cuts) {
-      const [from, to] = link.split(' ').map(Number) as [number, number];
-      must('ip', '-n', this.name(from), 'route', 'del', 'blackhole', `${this.host(to)}/32`);
-      this.cuts.delete(link);
-    }
+    for (const link of this.cuts.keys()) this.restore(link);
   }
 
   close(): void {
@@ -113,6 +118,12 @@ export class Namespaces {
       run('ip', 'netns', 'del', this.name(nodeId));
     }
     run('ip', 'link', 'del', this.bridge);
+  }
+
+  private restore(link: string): void {
+    const [from, to] = link.split(' ').map(Number) as [number, number];
+    must('ip', '-n', this.name(from), 'route', 'del', 'blackhole', `${this.host(to)}/32`);
+    this.cuts.delete(link);
   }
 
   /** One run at a time, by a name that only one can make: a second would clear the first's own. */

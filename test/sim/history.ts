@@ -22,6 +22,8 @@ export interface Answer {
   readonly cause: number;
   /** Every other field, as text, so that two answers can be compared. */
   readonly rest: string;
+  /** Real runs: the number of the shard that answered, 0 without shards. */
+  readonly shard?: number;
 }
 
 /** One operation: one request id, however often it was sent. */
@@ -49,6 +51,10 @@ export interface Operation {
   readonly target: string;
   /** Acquire: cluster time from which a first arrival has no effect; absent without one. */
   readonly notAfter?: number;
+  /** Acquire: true in shared mode. */
+  readonly isShared?: boolean;
+  /** Real runs: how often it was sent without a final reply that tells its outcome. */
+  unanswered?: number;
   /** Who asked, where there are several. */
   readonly principal?: number;
   /** When it was first sent, µs. */

@@ -94,12 +94,10 @@ function grantAt(reply: Reply, at: number): Fields {
   };
 }
 
-/** The holder in a lock row: [name, revision, holder | nil, …], the holder's token first. */
-function holderIn(row: unknown): number {
-  if (!Array.isArray(row)) return 0;
-  const holder: unknown = row[2];
-  if (!Array.isArray(holder)) return 0;
-  return typeof holder[0] === 'number' ? holder[0] : 0;
+/** The oldest holder in a lock row: [name, revision, [token, since, deadline, …] | nil, …]. */
+function holderIn(row: unknown): Fields {
+  const holder: unknown = Array.isArray(row) ? row[2] : null;
+  return Array.isArray(holder) ? { token: Number(holder[0]), deadline: Number(holder[2]) } : {};
 }
 
 function fieldsOf(command: number, reply: Reply): Fields {
@@ -138,7 +136,7 @@ function fieldsOf(command: number, reply: Reply): Fields {
     case CommandKind.SessionRenew:
       return { deadline: numberAt(reply, 4), ttlMs: numberAt(reply, 5) };
     case CommandKind.Get:
-      return { token: holderIn(reply[4]), revision: numberAt(reply, 5) };
+      return { ...holderIn(reply[4]), revision: numberAt(reply, 5) };
     case CommandKind.ForceRelease:
       return {
         revision: numberAt(reply, 4),

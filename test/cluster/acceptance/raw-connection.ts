@@ -3,6 +3,7 @@
  * does not retry, because the client library's retries would hide what the node answered.
  */
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import {
@@ -33,7 +34,14 @@ interface Waiting {
   onEnd(error: Error): void;
 }
 
+/** For a cluster with TLS and authentication. The caller also says that it can follow shards. */
+export interface Login {
+  readonly ca: string;
+  readonly token: string;
+}
+
 const DEADLINE_DEFAULT_MS = 30_000;
+const VERSION_WITH_SHARDS = 2;
 
 /** Reads `host:port`. */
 export function endpointOf(text: string): Endpoint {
@@ -51,19 +59,22 @@ export class RawConnection {
   private correlation = 0;
   private endedBy: Error | null = null;
 
-  private constructor(endpoint: Endpoint) {
-    this.socket = connect({ ...endpoint, noDelay: true });
+  private constructor(endpoint: Endpoint, login: Login | undefined) {
+    this.socket = login ? connectTls({ ...endpoint, ca: login.ca }) : connect(endpoint);
+    this.socket.setNoDelay();
     this.socket.on('data', (bytes: Buffer) => this.onBytes(bytes));
     this.socket.on('error', (error) => this.end(error));
     this.socket.on('close', () => this.end(new Error('the connection was closed')));
   }
 
   /** Connects to `host:port` and says hello. Rejects when the node is not reached. */
-  static async open(endpoint: string): Promise<RawConnection> {
-    const connection = new RawConnection(endpointOf(endpoint));
-    const hello = await connection.call([CommandKind.Hello, FRAME_VERSION, 'acceptance', null]);
-    if (hello.code !== ErrorCode.Ok) throw new Error(`hello was answered ${hello.code}`);
-    return connection;
+  static async open(endpoint: string, login?: Login): Promise<RawConnection> {
+    const connection = new RawConnection(endpointOf(endpoint), login);
+    const [version, token] = login ? [VERSION_WITH_SHARDS, login.token] : [FRAME_VERSION, null];
+    const hello = await connection.call([CommandKind.Hello, version, 'acceptance', token]);
+    if (hello.code === ErrorCode.Ok) return connection;
+    connection.close();
+    throw new Error(`hello was answered ${hello.code}`);
   }
 
   /** Sends one operation. `deadlineMs` is the time that the node is told it has. */

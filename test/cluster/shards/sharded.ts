@@ -131,6 +131,9 @@ export class Sharded {
 
   private async enableAuth(): Promise<void> {
     const { endpoints, credentials, directory } = this.main;
+    // Authentication beyond loopback needs the setting, and not only the nodes' flag.
+    if (this.options.nodeHost)
+      await this.json('settings', 'set', 'tls=required', '--reason', 'test');
     const token = (await setUpAdministrator({ endpoints, tls: credentials.tls, actor: 'test' }))!;
     const file = path.join(directory, 'admin.token');
     writeFileSync(file, token);

@@ -60,7 +60,7 @@ t.test('a link that cannot be cut is an error, and no fault', async (t) => {
 
 t.test('a link that is not cut, though nothing failed, is found before the run', async (t) => {
   const { cut } = Namespaces.prototype;
-  Namespaces.prototype.cut = () => undefined;
+  Namespaces.prototype.cut = () => () => undefined;
   t.teardown(() => {
     Namespaces.prototype.cut = cut;
   });
