@@ -69,6 +69,14 @@ export class DiskModel {
     return inode.path;
   }
 
+  /** Makes everything so far durable. */
+  flushAll(): void {
+    for (const inode of [this.root, ...this.inodes.values()]) {
+      if (inode instanceof DirectoryModel) this.flushNames(inode);
+      else inode.flush();
+    }
+  }
+
   /** What a cut leaves of one disk. The result is valid until the next record. */
   cut(disk: string, survival: Survival): Tree {
     const changed = new Map<DirectoryModel, Map<string, Inode>>();

@@ -59,7 +59,9 @@ function print(report: Report): boolean {
   row("another node's work", openedBy.get(null), startedBy.get(null));
   row('total', report.opened, report.started);
   say(`${report.encrypted} states had a key; ${report.clusterCuts} cuts hit three nodes at once`);
-  const lacking = WHOLE.topics.filter((topic) => !openedBy.has(topic));
+  say(`${report.cutTwice} states were cut again during their recovery`);
+  const lacking: string[] = WHOLE.topics.filter((topic) => !openedBy.has(topic));
+  if (report.cutTwice === 0) lacking.push('a second cut');
   if (faults.length > 0) say(`${faults.length} states failed: see the lines with FAULT above`);
   if (lacking.length > 0) say(`not covered: ${lacking.join(', ')}`);
   return faults.length === 0 && lacking.length === 0;

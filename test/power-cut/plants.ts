@@ -1,6 +1,7 @@
 /** Wrong writes and missing flushes that the check must notice, each in a patched product. */
 import fs from 'node:fs';
 import path from 'node:path';
+import { compiledFile } from '../repo/paths.js';
 import { buildImage, type Patch } from '../sim/planted/image.js';
 import { makeScratch, type RunOptions, run } from './run.js';
 import { ALONE, OVERFLOWING, type Scenario, TRUNCATING, WITHOUT_TAIL } from './scenario.js';
@@ -10,6 +11,8 @@ export interface Plant extends Patch {
   readonly also?: Patch;
   /** What is recorded; ALONE by default. */
   readonly scenario?: Scenario;
+  /** True: the error is in the program that opens the states, and not in the recorded one. */
+  readonly isInRecovery?: boolean;
   /** What the check must report. Any other fault does not count. */
   readonly finding: RegExp;
 }
@@ -97,19 +100,37 @@ export const PLANTS: readonly Plant[] = [
     scenario: OVERFLOWING,
     finding: /is missing before the tail|: lost entry/,
   },
+  {
+    name: 'a recovery empties the tail before LMDB has its records',
+    file: 'storage/log/verify.ts',
+    find: 'recoverRecords(directory, tail, { segments, verifier });',
+    replace: `if (tail) new WriteAheadTail(directory, owner.diskId, tail).endLap();
+      recoverRecords(directory, tail, { segments, verifier });`,
+    isInRecovery: true,
+    finding: /after a second cut during recovery: lost entry/,
+  },
 ];
+
+/** The parts of the tests that open a state. In an image, they use its patched product. */
+const OPENER = ['test/power-cut', 'test/shim', 'test/repo/paths.js'];
+
+function programIn(image: string, plant: Plant): Pick<RunOptions, 'program' | 'opener'> {
+  if (!plant.isInRecovery) return { program: path.join(image, 'src/cli/main.js') };
+  for (const part of OPENER)
+    fs.cpSync(compiledFile(part), path.join(image, part), { recursive: true });
+  return { opener: path.join(image, 'test/power-cut/storage-process.js') };
+}
 
 /** Resolves with the first fault that shows the plant, or null if there is none. */
 export async function hunt(plant: Plant, options: RunOptions): Promise<string | null> {
   const image = buildImage(`power-cut-${process.pid}`, plant.also ? [plant, plant.also] : [plant]);
   const recording = makeScratch();
   try {
-    const program = path.join(image, 'src/cli/main.js');
     const isEnough = (faults: readonly string[]) => faults.some((each) => plant.finding.test(each));
     const quiet = {
       scenario: plant.scenario ?? ALONE,
       real: 0,
-      program,
+      ...programIn(image, plant),
       isEnough,
       say: () => undefined,
     };

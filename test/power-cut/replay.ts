@@ -74,6 +74,12 @@ export class Replay {
     this.advanceTo(position);
     const prng = new Prng(seed);
     const tree = this.model.cut(disk, survivalOf(prng));
+    this.writeTree(tree, directory, prng);
+    return tree;
+  }
+
+  /** Replaces `directory`. `prng` decides which of LMDB's lock files are left from a process. */
+  writeTree(tree: Tree, directory: string, prng: Prng): void {
     fs.rmSync(directory, { recursive: true, force: true });
     fs.mkdirSync(directory, { recursive: true });
     const written = new Map<object, string>();
@@ -88,7 +94,6 @@ export class Replay {
         written.set(file, location);
       }
     }
-    return tree;
   }
 }
 

@@ -9,7 +9,7 @@ import { type PlannedCut, planCuts, type Topic } from './plan.js';
 import { proveComplete, Replay } from './replay.js';
 import { Rig } from './rig.js';
 import type { Scenario } from './scenario.js';
-import { checkStates } from './storage-process.js';
+import { checkStates, type Verdict } from './storage-process.js';
 
 export interface RunOptions {
   readonly scenario: Scenario;
@@ -18,6 +18,8 @@ export interface RunOptions {
   readonly real: number;
   /** The compiled command that is recorded; by default the product's. */
   readonly program?: string;
+  /** The compiled storage-process.ts that opens the states; by default the product's. */
+  readonly opener?: string;
   /** True ends the run early. */
   readonly isEnough: (faults: readonly string[]) => boolean;
   readonly say: (line: string) => void;
@@ -28,6 +30,8 @@ export class Report {
   opened = 0;
   started = 0;
   encrypted = 0;
+  /** States that also held after a second cut during their recovery. */
+  cutTwice = 0;
   /** Cuts of several nodes at once that held. */
   clusterCuts = 0;
   readonly openedBy = new Map<Topic | null, number>();
@@ -89,16 +93,18 @@ export async function openStates(
   report: Report,
 ): Promise<void> {
   const startMs = performance.now();
-  await checkStates(recording, cuts, (cut, { fault, isEncrypted }) => {
+  const onVerdict = (cut: PlannedCut, { fault, isEncrypted, isCutTwice }: Verdict): boolean => {
     if (fault !== null) report.addFault(cut, fault);
     else {
       report.opened += 1;
       report.encrypted += Number(isEncrypted);
+      report.cutTwice += Number(isCutTwice);
       count(report.openedBy, cut);
       if (report.opened % 500 === 0) options.say(`${report.opened} of ${cuts.length} states held`);
     }
     return !options.isEnough(report.faults);
-  });
+  };
+  await checkStates(recording, cuts, onVerdict, options.opener);
   options.say(`opened ${report.opened} states in ${secondsSince(startMs)}`);
 }
 

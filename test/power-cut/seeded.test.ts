@@ -15,6 +15,7 @@ t.test('every state holds what was acknowledged', async (t) => {
   const report = await run(recording, { ...options, isEnough: () => false, say: () => undefined });
   t.strictSame(report.faults, []);
   t.strictSame([report.opened, report.started, report.clusterCuts], [STATES, 3, 1]);
+  t.ok(report.cutTwice > 0, 'some were cut again during their recovery');
   for (const topic of BRIEF.topics) t.ok(report.openedBy.has(topic), topic);
 
   // The real nodes have since changed the disks without the recorder.

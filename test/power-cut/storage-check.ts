@@ -4,6 +4,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { hexOf } from '../../src/collections/bytes.js';
+import { messageOf } from '../../src/collections/error-message.js';
+import { Prng } from '../../src/collections/prng.js';
 import { openRedactionKey } from '../../src/server/disk/redaction-key.js';
 import { restoreStart } from '../../src/server/disk/start-state.js';
 import { checkBackup, isBackup } from '../../src/storage/backup/backup-directory.js';
@@ -21,6 +23,7 @@ import { checkDirectory } from '../../src/storage/scrub/directory-check.js';
 import type { Tree } from './disk-model.js';
 import type { Promises } from './promises.js';
 import { ALL_SURVIVES, type Cut, type Replay } from './replay.js';
+import { Recovery } from './second-cut.js';
 import { RESTORED, siteOf } from './sites.js';
 import type { KeyFiles } from './trace.js';
 
@@ -119,14 +122,32 @@ function isPublished(directory: string, disk: string, promised: Promises): boole
   return isThere;
 }
 
-/** Rejects with what is wrong with the state, which it builds in `scratch`. */
-export async function checkState(replay: Replay, cut: Cut, scratch: string): Promise<void> {
-  const tree = replay.write(cut, scratch);
+/**
+ * Rejects with what is wrong with the state, or with what a second cut during its recovery leaves.
+ * Both are built below `recording`. Resolves with true if there was a second cut.
+ */
+export async function checkState(replay: Replay, cut: Cut, recording: string): Promise<boolean> {
+  const recovery = new Recovery(recording);
+  const tree = replay.write(cut, recovery.directory);
+  recovery.begin();
   const site = siteOf(cut.disk);
-  const directory = path.join(scratch, site.path);
+  const directory = path.join(recovery.directory, site.path);
   const promised = replay.promises(cut.disk);
-  if (!isPublished(directory, cut.disk, promised)) return;
-  if (site.nodeId === 0) return checkSaved(directory, promised);
+  if (!isPublished(directory, cut.disk, promised)) return false;
+  if (site.nodeId === 0) return checkSaved(directory, promised).then(() => false);
   await checkNode(directory, site.nodeId, promised);
   checkHistoryKept(replay.model.cut(cut.disk, ALL_SURVIVES), tree);
+
+  const prng = new Prng(cut.seed + 1);
+  const second = recovery.cut(prng);
+  if (second === null) return false;
+  const scratch = path.join(recording, 'cut-twice');
+  replay.writeTree(second, scratch, prng);
+  try {
+    await checkNode(path.join(scratch, site.path), site.nodeId, promised);
+    checkHistoryKept(tree, second);
+  } catch (error) {
+    throw new Error(`after a second cut during recovery: ${messageOf(error)}`);
+  }
+  return true;
 }
