@@ -124,8 +124,8 @@ export async function languagesRound(
 ): Promise<Judged> {
   const versions = requirePrograms();
   if (round.index === 0) {
-    buildGoWorker('holdfast');
-    buildGoWorker('etcd');
+    await buildGoWorker('holdfast');
+    await buildGoWorker('etcd');
   }
   const state = new LanguagesRound(options.durationS, round);
   if (round.index % 2 === 1) await state.onEtcd();

@@ -5,10 +5,15 @@
  */
 import { spawn } from 'node:child_process';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
+import { projectFile } from '../../test/repo/paths.js';
 import type { Meter } from '../meters/meter.js';
 import { GrpcLane } from './grpc-lane.js';
 import { firstLine, LOOPBACK, MEMBERS, Members, type OwnLoader, type Peer } from './peer.js';
 import { PeerLoop, type PeerVirtualClient } from './virtual-clients.js';
+
+/** Where `npm run bench:etcd` puts the server. */
+export const ETCD_PROGRAM = projectFile('dist-test/bench/etcd/etcd');
+export const ETCD_ADVICE = 'run npm run bench:etcd';
 
 const CONNECTIONS = 8;
 const LEASE_TTL_S = 600;
@@ -112,7 +117,7 @@ export class Etcd implements Peer {
   }
 
   version(): string | null {
-    const line = firstLine('etcd', '--version');
+    const line = firstLine(ETCD_PROGRAM, '--version');
     return line === null ? null : line.replace(' Version:', '');
   }
 
@@ -130,7 +135,7 @@ export class Etcd implements Peer {
       words.push('--initial-advertise-peer-urls', String(peers[at]));
       words.push('--initial-cluster', cluster, '--initial-cluster-state', 'new');
       words.push('--logger', 'zap', '--log-level', 'error');
-      this.members.spawn(at, 'etcd', words);
+      this.members.spawn(at, ETCD_PROGRAM, words);
     }
     const leader = await this.leader();
     const onCall = this.onCall.bind(this);

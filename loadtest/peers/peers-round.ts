@@ -17,9 +17,9 @@ import { inTurn, plain, type Round, type Run, type Runner } from '../profiles/ru
 import { closedLoop, warmNodes } from '../profiles/run-closed.js';
 import { format } from '../reports/spread.js';
 import type { PeerSample } from './compare.js';
-import { Etcd } from './etcd.js';
+import { ETCD_ADVICE, Etcd } from './etcd.js';
 import type { OwnLoader, Peer } from './peer.js';
-import { Redlock } from './redlock.js';
+import { Redlock, VALKEY_ADVICE } from './redlock.js';
 import {
   FEW_IN_FLIGHT,
   type Service,
@@ -37,12 +37,12 @@ const SHORT_LOADER_S = 5;
 /** A load of a few thousand operations a second needs longer to get its code compiled. */
 const SLOW_WARM_UP_MS = 4_000;
 
-/** Each other service, and the Debian package that has it. */
+/** Each other service, and how to get it. */
 const PEERS = {
-  etcd: { create: (): Peer => new Etcd(), debian: 'etcd-server' },
-  Redis: { create: (): Peer => new Redlock(), debian: 'redis-server' },
-  'Redis without fsync': { create: (): Peer => new Redlock(false), debian: 'redis-server' },
-  ZooKeeper: { create: (): Peer => new ZooKeeper(), debian: 'zookeeper' },
+  etcd: { create: (): Peer => new Etcd(), advice: ETCD_ADVICE },
+  Redis: { create: (): Peer => new Redlock(), advice: VALKEY_ADVICE },
+  'Redis without fsync': { create: (): Peer => new Redlock(false), advice: VALKEY_ADVICE },
+  ZooKeeper: { create: (): Peer => new ZooKeeper(), advice: 'Debian has it as zookeeper' },
 };
 
 type Description = Pick<PeerSample, 'version' | 'durability' | 'settings'>;
@@ -116,7 +116,7 @@ class PeersRound {
     const peer = PEERS[service].create();
     const version = peer.version();
     if (version === null) {
-      const detail = `SKIPPED: it is not installed; Debian has it as ${PEERS[service].debian}`;
+      const detail = `SKIPPED: it is not installed; ${PEERS[service].advice}`;
       say(`${service}: ${detail}`);
       this.checks.push({ name: service, isKept: null, detail });
       return;

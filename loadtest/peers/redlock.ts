@@ -1,16 +1,22 @@
 /**
- * Redlock over five Redis servers: SET NX PX on all five, granted by three, and released by a
+ * Redlock over five Valkey servers: SET NX PX on all five, granted by three, and released by a
  * compare-and-delete script. It checks no clock and never retries, which favours Redlock. There is
  * no fencing token.
  */
 import { spawn } from 'node:child_process';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
 import type { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
+import { toolPath } from '../../test/integration/cluster/programs.js';
 import type { Meter } from '../meters/meter.js';
 import { firstLine, LOOPBACK, MEMBERS, Members, type OwnLoader, type Peer } from './peer.js';
 import { Pipe } from './pipe.js';
 import { PeerLoop, type PeerVirtualClient } from './virtual-clients.js';
 
+export const VALKEY_ADVICE =
+  'install valkey-server from conda-forge, on PATH or in HOLDFAST_TEST_TOOLS_BIN';
+
+const SERVER = toolPath('valkey-server');
+const OWN_LOADER = toolPath('valkey-benchmark');
 const DURABLE = {
   name: 'Redlock',
   durability: 'fsync on three of five',
@@ -85,7 +91,7 @@ class Due {
     this.virtualClients[at] = virtualClient;
     this.rounds[at] = round;
     this.tail = (this.tail + 1) | 0;
-    if (((this.tail - this.head) | 0) > DUE_MAX) throw new Error('a Redis is too far behind');
+    if (((this.tail - this.head) | 0) > DUE_MAX) throw new Error('a server is too far behind');
   }
 
   take(): void {
@@ -111,12 +117,12 @@ export class Redlock implements Peer {
   private goods = new Uint8Array(0);
   private bads = new Uint8Array(0);
 
-  /** @param isDurable flush every write, instead of running with Redis's defaults */
+  /** @param isDurable flush every write, instead of running with Valkey's defaults */
   constructor(private readonly isDurable = true) {
     const own = isDurable ? DURABLE : VOLATILE;
     this.name = own.name;
     this.durability = `${own.durability}; no consensus, no token`;
-    this.settings = `five Redis, ${own.settings}`;
+    this.settings = `five Valkey servers, ${own.settings}`;
   }
 
   get endpoints(): string[] {
@@ -124,8 +130,8 @@ export class Redlock implements Peer {
   }
 
   version(): string | null {
-    const line = firstLine('redis-server', '--version');
-    return line === null ? null : `Redis ${/v=(\S+)/.exec(line)?.[1] ?? line}`;
+    const line = firstLine(SERVER, '--version');
+    return line === null ? null : `Valkey ${/v=(\S+)/.exec(line)?.[1] ?? line}`;
   }
 
   async start(): Promise<void> {
@@ -136,7 +142,7 @@ export class Redlock implements Peer {
       if (this.isDurable)
         words.push('--save', '', '--appendonly', 'yes', '--appendfsync', 'always');
       words.push('--dir', this.members.directoryOf(at));
-      this.members.spawn(at, 'redis-server', words);
+      this.members.spawn(at, SERVER, words);
     }
     this.dues = this.ports.map(() => new Due());
     const opened = this.ports.map((port, at) =>
@@ -159,8 +165,8 @@ export class Redlock implements Peer {
 
   /** The server's own loader, on all five at once: what three of five could at most be told. */
   async runOwnLoader(seconds: number): Promise<OwnLoader> {
-    if (firstLine('redis-benchmark', '--version') === null) {
-      return { perSecond: null, note: 'SKIPPED: redis-benchmark is not installed' };
+    if (firstLine(OWN_LOADER, '--version') === null) {
+      return { perSecond: null, note: 'SKIPPED: valkey-benchmark is not installed' };
     }
     const requests = String(Math.round(seconds * 12_000));
     const runs = this.ports.map((port) => benchmark(port, requests));
@@ -168,7 +174,7 @@ export class Redlock implements Peer {
     const sum = rates.reduce((total, rate) => total + rate, 0);
     return {
       perSecond: Math.round(sum / rates.length),
-      note: `redis-benchmark SET NX PX, ${OWN_CLIENTS} clients × 16 pipelined, five at once, mean`,
+      note: `valkey-benchmark SET NX PX, ${OWN_CLIENTS} clients × 16 pipelined, five at once, mean`,
     };
   }
 
@@ -215,7 +221,7 @@ export class Redlock implements Peer {
 async function benchmark(port: number, requests: string): Promise<number> {
   const words = ['-p', String(port), '-n', requests, '-c', String(OWN_CLIENTS), '-P', '16', '-q'];
   words.push('-r', '100000', 'SET', 'lock/__rand_int__', 'value', 'NX', 'PX', TTL_MS);
-  const child = spawn('redis-benchmark', words, { stdio: ['ignore', 'pipe', 'ignore'] });
+  const child = spawn(OWN_LOADER, words, { stdio: ['ignore', 'pipe', 'ignore'] });
   let text = '';
   child.stdout.on('data', (chunk: Buffer) => {
     text += chunk.toString('latin1');

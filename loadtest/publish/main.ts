@@ -13,7 +13,7 @@ import { hasShim } from '../../test/shim/fsync-shim.js';
 import { requirePrograms } from '../languages/programs.js';
 import { readCommit } from '../meters/machine.js';
 import { say } from '../meters/window.js';
-import { Redlock } from '../peers/redlock.js';
+import { Redlock, VALKEY_ADVICE } from '../peers/redlock.js';
 import { isSound } from '../reports/report.js';
 import { buildCommit } from '../rounds/other-build.js';
 import type { Summary } from '../rounds/rounds.js';
@@ -43,7 +43,7 @@ function checkMachine(commit: string): void {
     !process.versions.node.startsWith(`${NODE_MAJOR}.`) &&
       `The figures are measured on Node ${NODE_MAJOR}, but this is Node ${process.versions.node}.`,
     !CLEAN_COMMIT.test(commit) && 'The figures must name a commit. Commit your changes first.',
-    new Redlock().version() === null && 'Redis is missing. Debian has it as redis-server.',
+    new Redlock().version() === null && `Valkey is missing: ${VALKEY_ADVICE}.`,
     !hasShim() && 'The runs with a slow disk need Linux and a C compiler named cc.',
   ].filter(Boolean);
   if (problems.length > 0) throw new UsageError(problems.join('\n'), EXIT_UNAVAILABLE);

@@ -78,7 +78,7 @@ function methodSection({ runs, machine }: Results): string[] {
   return [
     '## Measure it yourself',
     `\`npm run bench:publish\` measures everything above and rewrites this page. It takes most of an
-hour, and names the Debian packages that it needs. It runs these commands, each of which also works
+hour, and names the programs that it needs. It runs these commands, each of which also works
 alone. [Performance](internals/performance.md#benchmark-method) describes their method.`,
     ['```', ...commands, `npm run bench -- ${sustainedFlags('RATE')}`, '```'].join('\n'),
     `The machine was ${machine.cpu} with ${machine.memory_gib} GiB and Linux ${machine.kernel}. Its

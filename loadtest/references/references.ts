@@ -12,7 +12,7 @@ import type { Load } from '../loads/load.js';
 import { type Sample, sampleOutside } from '../meters/sample.js';
 import { say } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import { Etcd } from '../peers/etcd.js';
+import { ETCD_ADVICE, Etcd } from '../peers/etcd.js';
 import { LOOPBACK } from '../peers/peer.js';
 import { connectionCounts } from '../profiles/run-connections.js';
 import { format } from '../reports/spread.js';
@@ -70,7 +70,7 @@ export class References {
     const etcd = new Etcd();
     const version = etcd.version();
     if (version === null) {
-      const detail = 'SKIPPED: it is not installed; Debian has it as etcd-server';
+      const detail = `SKIPPED: it is not installed; ${ETCD_ADVICE}`;
       this.checks.push({ name: 'etcd', isKept: null, detail });
       return null;
     }

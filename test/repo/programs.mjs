@@ -2,7 +2,7 @@
  * The programs that a row of test/tiers.txt can need: how to find each, and which packages have it.
  *
  * Most come from Debian. Those from conda-forge stay off PATH, in HOLDFAST_TEST_TOOLS_BIN, because
- * the benchmarks' tests would find that etcd. `go` is the oldest Go that the client supports.
+ * their Go would hide Debian's. `go` is the oldest Go that the client supports.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -86,7 +86,6 @@ export const PROGRAMS = {
     isThere: () => goVersionIn(withOldestGo(process.env)) !== undefined,
     isRightVersion: () => goVersionIn(withOldestGo(process.env)) === OLDEST_GO,
   },
-  'go-etcd': goLibrary('golang-etcd-server-dev', 'go.etcd.io/etcd/clientv3'),
   'go-newest': conda('go-nocgo=1.26.3', 'go'),
   'go-pgx': goLibrary('golang-github-jackc-pgx-v4-dev', 'github.com/jackc/pgx/v4'),
   'go-pq': goLibrary('golang-github-lib-pq-dev', 'github.com/lib/pq'),
@@ -127,6 +126,7 @@ export const PROGRAMS = {
   systemd: debian('systemd', 'systemd-analyze'),
   tini: debian('tini', 'tini'),
   uwsgi: debian('uwsgi-core uwsgi-plugin-python3', 'uwsgi-core', 'uwsgi_python3'),
+  valkey: condaApart('valkey-server=9.1.0', 'valkey-server'),
   venv: debianPython('python3-venv', 'ensurepip'),
 };
 

@@ -1,5 +1,5 @@
 // Command worker takes locks through Holdfast's client, or through etcd's if it is built with the
-// tag etcd. ../worker-load.ts describes the arguments and the output.
+// tag etcd and etcd.mod. ../worker-load.ts describes the arguments and the output.
 package main
 
 import (

@@ -44,5 +44,4 @@ t.test('go vet and go test of the client', async (t) => {
   t.match(await run(projectFile(GO), ['go', 'test', '-count=1', './...'], GO_ENVIRONMENT), /^ok/m);
 });
 
-// The benchmark of etcd compiles about 200 libraries, so go-race.test.ts vets that one.
-t.test('go vet of the other programs', (t) => vetOtherPrograms(t, (tag) => tag !== 'etcd'));
+t.test('go vet of the other programs', vetOtherPrograms);

@@ -12,8 +12,11 @@ export const otherGoFiles = sources.filter(
   (file) => file.endsWith('.go') && !file.startsWith(`${GO}/`),
 );
 
-/** Vets each of their directories with each of its build tags that `isWanted`. */
-export async function vetOtherPrograms(t: Test, isWanted: (tag: string) => boolean): Promise<void> {
+/**
+ * Vets each of their directories with each of its build tags. Programs with libraries from the
+ * module proxy need a newer Go, so their own tests vet them.
+ */
+export async function vetOtherPrograms(t: Test): Promise<void> {
   // Debian installs Go libraries as a GOPATH, not as modules.
   const top = scratchDirectory(t);
   fs.cpSync(projectFile(GO), path.join(top, 'src/holdfast'), { recursive: true });
@@ -22,10 +25,11 @@ export async function vetOtherPrograms(t: Test, isWanted: (tag: string) => boole
   for (const file of otherGoFiles) {
     const tag = /^\/\/go:build (\w+)$/m.exec(fs.readFileSync(projectFile(file), 'utf8'))?.[1] ?? '';
     const directory = path.dirname(file);
+    if (tag === 'etcd' || fs.existsSync(projectFile(`${directory}/go.sum`))) continue;
     tagsByDirectory.set(directory, (tagsByDirectory.get(directory) ?? new Set<string>()).add(tag));
   }
   for (const [directory, tags] of tagsByDirectory) {
-    for (const tag of [...tags].filter(isWanted)) {
+    for (const tag of tags) {
       const vetted = run(projectFile(directory), ['go', 'vet', `-tags=${tag}`], environment);
       await t.resolves(vetted, `${directory} ${tag}`);
     }

@@ -1,10 +1,10 @@
-/** The slow checks of Go: the race detector, the newest Go, and the benchmark of etcd. */
+/** The slow checks of Go: the race detector and the newest Go. */
 import t from 'tap';
 import { projectFile, projectRoot } from '../../repo/paths.js';
 import { programsNamed, toolPath } from '../cluster/programs.js';
 import { run } from '../package/project.js';
 import { GO_ENVIRONMENT } from './go-environment.js';
-import { GO, otherGoFiles, vetOtherPrograms } from './go-programs.js';
+import { GO, otherGoFiles } from './go-programs.js';
 
 t.test('gofmt of the newest Go', async (t) => {
   t.equal(await run(projectRoot, [toolPath('gofmt'), '-d', GO, ...otherGoFiles]), '');
@@ -22,5 +22,3 @@ for (const go of new Set([...programsNamed('go').slice(0, 1), toolPath('go')])) 
     );
   });
 }
-
-t.test('go vet of the benchmark of etcd', (t) => vetOtherPrograms(t, (tag) => tag === 'etcd'));

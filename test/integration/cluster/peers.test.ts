@@ -1,5 +1,6 @@
-/** The other lock services of the comparison, where they are installed: driven, checked, ended. */
+/** The other lock services of the comparison: driven, checked, ended. */
 import t from 'tap';
+import { ETCD_FLAGS, WORKER_MODULE } from '../../../loadtest/languages/programs.js';
 import { LibraryLoad } from '../../../loadtest/library/library-load.js';
 import { Meter } from '../../../loadtest/meters/meter.js';
 import { Etcd } from '../../../loadtest/peers/etcd.js';
@@ -7,12 +8,21 @@ import type { Peer } from '../../../loadtest/peers/peer.js';
 import { Redlock } from '../../../loadtest/peers/redlock.js';
 import { ZooKeeper } from '../../../loadtest/peers/zookeeper.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { runGo } from '../../repo/go-module.js';
+import { compiledFile, projectRoot } from '../../repo/paths.js';
+import { run } from '../package/project.js';
 
 const OPERATIONS = 60;
 
+await t.test('etcd and its Go worker build, and the servers are current', async (t) => {
+  await run(projectRoot, [process.execPath, compiledFile('loadtest/peers/build-etcd.ts')]);
+  await t.resolves(runGo(WORKER_MODULE, 'vet', ...ETCD_FLAGS));
+  t.match(new Etcd().version(), /^etcd 3\.7\./);
+  t.match(new Redlock().version(), /^Valkey 9\./);
+});
+
 for (const peer of [new Etcd(), new ZooKeeper(), new Redlock()] satisfies Peer[]) {
-  // Redis is required by the other integration tests; etcd and ZooKeeper are optional.
-  const isMissing = !(peer instanceof Redlock) && peer.version() === null;
+  const isMissing = peer instanceof ZooKeeper && peer.version() === null;
   const skip = isMissing ? `${peer.name} is not installed here` : false;
   t.test(
     `${peer.name}: acquires and releases are answered, and all are good`,

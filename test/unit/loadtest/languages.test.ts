@@ -6,9 +6,12 @@ import { WorkerLoad } from '../../../loadtest/languages/worker-load.js';
 import { parseBench } from '../../../loadtest/options.js';
 import { LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
 
-t.test('missing programs are named by their Debian packages', async (t) => {
-  const installed = { 'etcd-server': null, python3: 'Python 3', 'golang-go': null };
-  t.throws(() => requirePrograms(installed), /apt-get install etcd-server golang-go$/);
+t.test('missing programs are named with the advice on how to get them', async (t) => {
+  const installed = { 'etcd: build it': null, python3: 'Python 3', 'Go: install it': null };
+  t.throws(
+    () => requirePrograms(installed),
+    /installed\.\n {2}etcd: build it\n {2}Go: install it$/,
+  );
   t.strictSame(requirePrograms({ python3: 'Python 3' }), ['Python 3']);
 });
 
