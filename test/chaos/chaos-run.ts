@@ -1,5 +1,6 @@
 /** One chaos run: real nodes under injected faults, with clients that record a history. */
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { constants } from 'node:os';
 import path from 'node:path';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { projectFile, projectRoot } from '../repo/paths.js';
@@ -11,6 +12,7 @@ import { Site, type SitePlan } from './site.js';
 import { Users } from './users.js';
 
 const MINUTE_MS = 60_000;
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 export interface ChaosPlan extends SitePlan {
   readonly minutes: number;
@@ -42,11 +44,18 @@ export async function runChaos(plan: ChaosPlan): Promise<number> {
 export async function endureChaos(plan: ChaosPlan): Promise<Experience> {
   plan.say(`chaos for ${plan.minutes} minutes, seed ${plan.seed}`);
   const site = new Site(plan);
+  // Namespaces and mounts would outlive the process.
+  const interrupt = (signal: NodeJS.Signals): void => {
+    plan.say(`${signal}: ending the nodes, and removing their disks and namespaces`);
+    void site.close().finally(() => process.exit(128 + constants.signals[signal]));
+  };
+  for (const signal of SIGNALS) process.on(signal, interrupt);
   try {
     await site.start();
     return await underFire(plan, site);
   } finally {
     await site.close();
+    for (const signal of SIGNALS) process.off(signal, interrupt);
   }
 }
 
@@ -71,6 +80,7 @@ async function underFire(plan: ChaosPlan, site: Site): Promise<Experience> {
     await waitFor('requests to be repeated and cut', () => users.hasRepeatedAndCut);
     await users.stop();
     await faults.revive(); // the last fault may have ended its node late
+    if (faults.total === 0) problems.push('the run was too short for any fault');
     problems.push(...(await judge({ site, history, watcher, logLife, say })));
   } finally {
     clearTimeout(timer);

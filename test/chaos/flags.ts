@@ -1,6 +1,7 @@
 /** The flags that `npm run chaos` and `npm run linearizability` have in common. */
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { messageOf } from '../../src/collections/error-message.js';
+import { IO_THREADS_MAX } from '../../src/net/limits.js';
 import type { ChaosPlan } from './chaos-run.js';
 import { LANES_MAX } from './real-faults.js';
 
@@ -53,6 +54,10 @@ export function parseFlags(usage: string, own: readonly string[], defaultOverlap
   const minutes = numberOf('minutes', isDuration, `above 0, and at most ${MINUTES_MAX}`);
   const seed = numberOf('seed', isWhole, 'a whole number from 0');
   const overlap = numberOf('overlap', isOverlap, `a whole number from 1 to ${LANES_MAX}`);
+  const isThreads = (value: number): boolean => isWhole(value) && value <= IO_THREADS_MAX;
+  if (values['io-threads'] !== 'auto') {
+    numberOf('io-threads', isThreads, `auto, or a whole number from 0 to ${IO_THREADS_MAX}`);
+  }
   process.env['HOLDFAST_TEST_IO_THREADS'] = String(values['io-threads']);
   const switches = new Set(own.filter((name) => values[name]));
   return { plan: { minutes, seed, overlap, say }, switches };

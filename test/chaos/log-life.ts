@@ -45,6 +45,7 @@ export class LogLife {
   private readonly outputOffsets = new Map<number, number>();
   private readonly replacedIds: number[] = [];
   private readonly transfers = { asked: 0, done: 0 };
+  private isGivenUp = false;
   private readonly startedMs = performance.now();
 
   constructor(
@@ -119,10 +120,16 @@ export class LogLife {
     // Run again it goes on where it was, or changes nothing.
     await this.tryCommand(words, PATIENCE_MS);
     for (let attempt = 2; !(await this.tryCommand(words, PATIENCE_MS)); attempt += 1) {
-      if (attempt === REPLACE_ATTEMPTS_MAX) throw new Error(`node ${nodeId} cannot be replaced`);
+      const isLast = attempt === REPLACE_ATTEMPTS_MAX || this.isGivenUp;
+      if (isLast) throw new Error(`node ${nodeId} cannot be replaced`);
       await pause(TRANSFER_MS);
     }
     this.replacedIds.push(nodeId);
+  }
+
+  /** The run has broken off, so a replacement that fails is not tried again. */
+  giveUp(): void {
+    this.isGivenUp = true;
   }
 
   /** Asks that another node leads. One that the last fault has left behind may not take over. */

@@ -37,7 +37,8 @@ export class RealFaults {
   private joiningId = 0;
   private isHeldBack = false;
   private isOver = false;
-  private lanes: Promise<unknown> | null = null;
+  private isAborted = false;
+  private lanes: Promise<void>[] = [];
 
   constructor(
     { clusters, devices }: Site,
@@ -57,21 +58,23 @@ export class RealFaults {
 
   /** Resolves when stopped. Rejects when a fault could not be brought about or taken back. */
   start(): Promise<unknown> {
-    this.lanes = Promise.all(Array.from({ length: this.plan.lanes }, (_, at) => this.run(at)));
-    return this.lanes;
+    this.lanes = Array.from({ length: this.plan.lanes }, (_, at) => this.run(at));
+    return Promise.all(this.lanes);
   }
 
   /** Resolves when every fault is reverted, and every node runs. */
   async stop(): Promise<void> {
     this.isOver = true;
-    await this.lanes;
+    await Promise.all(this.lanes);
     await this.revive();
   }
 
   /** Ends the lanes of a run that broke off, so that none starts a node afterwards. */
   async abort(): Promise<void> {
     this.isOver = true;
-    while (this.busy > 0) await pause(LOOK_MS);
+    this.isAborted = true;
+    this.logLife?.giveUp();
+    await Promise.allSettled(this.lanes);
   }
 
   async revive(): Promise<void> {
@@ -97,7 +100,7 @@ export class RealFaults {
       } finally {
         this.busy -= 1;
       }
-      if (logLife !== null && logLife.dueIds.length > 0) await this.replace(logLife);
+      if (logLife?.dueIds.length && !this.isAborted) await this.replace(logLife);
     }
   }
 

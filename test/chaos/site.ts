@@ -27,6 +27,8 @@ export interface SitePlan {
   readonly hasLogLife?: boolean;
   /** True: two shards of three nodes, with TLS and authentication, between which names move. */
   readonly hasShards?: boolean;
+  /** True: a fault that this machine does not permit is an error, and is not skipped. */
+  readonly needsEveryFault?: boolean;
 }
 
 /** What can be made to fail in one cluster. */
@@ -45,6 +47,7 @@ export class Site {
   sharded: Sharded | null = null;
   private readonly namespaces: Namespaces | null;
   private readonly nodes: number;
+  private closing: Promise<void> | null = null;
   private readonly closers: (() => Promise<void>)[] = [];
 
   constructor(private readonly plan: SitePlan) {
@@ -52,11 +55,11 @@ export class Site {
     const hosts = this.nodes * (plan.hasShards ? SHARD_NAMES.length : 1);
     const opened = Namespaces.open(Array.from({ length: hosts }, (_, at) => at + 1));
     this.namespaces = typeof opened === 'string' ? null : opened;
-    if (typeof opened === 'string') plan.say(`SKIPPED: cut links, not permitted here: ${opened}`);
-    if (!hasShim()) plan.say('SKIPPED: held and failing disks, there is no C compiler');
+    if (typeof opened === 'string') this.skip(`cut links, which need root and ip: ${opened}`);
   }
 
   async start(): Promise<void> {
+    if (!hasShim()) this.skip('held and failing disks, there is no C compiler');
     if (!this.plan.hasShards) {
       const cluster = await Cluster.start(this.optionsOf(0));
       this.closers.push(() => cluster.close());
@@ -72,11 +75,22 @@ export class Site {
     this.clusters.push(...this.sharded.clusters.values());
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    this.closing ??= this.closeAll();
+    return this.closing;
+  }
+
+  private async closeAll(): Promise<void> {
     // A mount point cannot be removed with the nodes' directories.
     for (const { smallDisk } of this.devices) smallDisk?.disk.unmount();
     for (const close of this.closers) await close();
     this.namespaces?.close();
+  }
+
+  private skip(what: string): void {
+    if (this.plan.needsEveryFault)
+      throw new Error(`it needs every kind of fault, but lacks ${what}`);
+    this.plan.say(`SKIPPED: ${what}`);
   }
 
   private optionsOf(shard: number): ClusterOptions {
@@ -112,7 +126,7 @@ export class Site {
     if (nodeId === this.nodes) {
       const disk = SmallDisk.mount(directory);
       if (typeof disk !== 'string') devices.smallDisk = { nodeId, disk };
-      else this.plan.say(`SKIPPED: full disk, not permitted here: ${disk}`);
+      else this.skip(`full disk, not permitted here: ${disk}`);
     }
     if (hasShim()) devices.shims.set(nodeId, new Shim(directory));
   }

@@ -64,13 +64,18 @@ export async function runLinearizability(plan: ChaosPlan): Promise<string[]> {
   const directory = mkdtempSync(path.join(parent, `seed-${plan.seed}-`));
   const checker = path.join(directory, 'checker');
   const historyFile = path.join(directory, 'history.jsonl');
-  await runGo(CHECKER_MODULE, 'build', '-o', checker);
+  await runGo(CHECKER_MODULE, 'build', '-o', checker).catch((error: unknown) => {
+    rmSync(directory, { recursive: true });
+    throw error;
+  });
   const problems: string[] = [];
   // A run that breaks off is judged too, because its history may show why.
-  const experience = await endureChaos({ ...plan, historyFile }).catch((error: unknown) => {
-    problems.push(`the chaos run broke off: ${messageOf(error)}`);
-    return null;
-  });
+  const experience = await endureChaos({ ...plan, historyFile, needsEveryFault: true }).catch(
+    (error: unknown) => {
+      problems.push(`the chaos run broke off: ${messageOf(error)}`);
+      return null;
+    },
+  );
   if (!existsSync(historyFile)) return problems;
   if (experience?.violations) problems.push("Holdfast's own checkers found violations; see above");
   const judgement = await check(checker, historyFile);

@@ -458,6 +458,7 @@ export class Cluster {
 
   private launch(node: HarnessNode, isBootstrap: boolean, more: readonly string[] = []): void {
     if (node.isRunning) throw new Error(`node ${node.place.nodeId} runs already`);
+    if (this.isClosed) throw new Error('the cluster is closed');
     const isQuick = this.options.test !== undefined && !isFull;
     const {
       hasSourceMaps = !isQuick,

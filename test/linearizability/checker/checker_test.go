@@ -13,10 +13,15 @@ import (
 
 func answered(kind string, now int64, code int, token, deadline int64) operation {
 	reply := answer{ClusterTime: now, Code: code, Token: token, Deadline: deadline}
-	return operation{Kind: kind, Lock: "a", TTLMs: 1000, AboutToken: token, Answers: []answer{reply}}
+	o := lost(kind, token)
+	o.Unanswered, o.Answers = 0, []answer{reply}
+	return o
 }
 
-func acquire(now, token int64) operation { return answered("acquire", now, codeOK, token, now+1000) }
+func acquire(now, token int64) operation {
+	return answered("acquire", now, codeOK, token, now+1000)
+}
+
 func renew(now, token int64) operation   { return answered("renew", now, codeOK, token, now+1000) }
 func release(now, token int64) operation { return answered("release", now, codeOK, token, 0) }
 
@@ -35,6 +40,28 @@ func shared(o operation) operation {
 
 func named(name string, o operation) operation {
 	o.Lock = name
+	return o
+}
+
+func withID(id string, o operation) operation {
+	o.ID = id
+	return o
+}
+
+func cancel(target string, now, token, deadline int64) operation {
+	o := answered("cancel", now, codeOK, token, deadline)
+	o.Target = target
+	return o
+}
+
+// both gives one request the answers of two.
+func both(first, second operation) operation {
+	first.Answers = append(first.Answers, second.Answers...)
+	return about(0, withID("r", first))
+}
+
+func about(token int64, o operation) operation {
+	o.AboutToken = token
 	return o
 }
 
@@ -103,9 +130,11 @@ func TestImpossibleHistoriesAreRejectedWithAPicture(t *testing.T) {
 		"one lost acquire holds twice":   {lost("acquire", 0), get(5, 7, 1002), get(2000, 9, 2500)},
 		"a renewal after the deadline":   {acquire(0, 1), renew(1000, 1)},
 		"a release after the deadline":   {acquire(0, 1), release(1000, 1)},
-		"a live lease is stale":          {acquire(0, 1), answered("renew", 5, codeStaleLease, 1, 0)},
-		"a free lock is busy":            {answered("acquire", 5, codeLockBusy, 0, 0)},
-		"a deadline beyond the TTL":      {answered("acquire", 0, codeOK, 1, 1001)},
+		"a live lease is stale": {
+			acquire(0, 1), answered("renew", 5, codeStaleLease, 1, 0),
+		},
+		"a free lock is busy":       {answered("acquire", 5, codeLockBusy, 0, 0)},
+		"a deadline beyond the TTL": {answered("acquire", 0, codeOK, 1, 1001)},
 		"a session's lease ends early": {
 			inSession(acquire(0, 1)), ofSession("session-renew", 900), acquire(1500, 3),
 		},
@@ -115,7 +144,20 @@ func TestImpossibleHistoriesAreRejectedWithAPicture(t *testing.T) {
 		"a move beside a silent holder": {
 			acquire(0, 1), inOtherShard(acquire(7000, 9)), named("b", get(999, 0, 0)),
 		},
-		"a token falls in a move": {acquire(0, 5), release(1, 5), inOtherShard(acquire(7, 2))},
+		"a lost acquire does not end a lease early": {
+			acquire(0, 1), lost("acquire", 0), inOtherShard(acquire(7, 9)),
+			named("b", get(5, 0, 0)),
+		},
+		"a read is older than another name's reply": {
+			acquire(0, 1), named("b", acquire(5000, 2)), get(500, 1, 1000),
+		},
+		"a grant beside one that a cancel showed": {
+			withID("w", lost("acquire", 0)), cancel("w", 5, 1, 1000), acquire(6, 3),
+		},
+		"a lost acquire outlasts its TTL": {lost("acquire", 0), get(5, 7, 9999)},
+		"a token falls in a move": {
+			acquire(0, 5), release(1, 5), inOtherShard(acquire(7, 2)),
+		},
 	} {
 		result, directory := judge(t, operations, time.Minute)
 		if len(result.Problems) != 1 || !strings.Contains(result.Problems[0], "not linearizable") {
@@ -127,10 +169,21 @@ func TestImpossibleHistoriesAreRejectedWithAPicture(t *testing.T) {
 	}
 }
 
-func TestTokensAreCheckedAcrossNames(t *testing.T) {
+func TestTokensAndRequestIDsAreCheckedAcrossNames(t *testing.T) {
 	for wanted, operations := range map[string][]operation{
 		"token 4 was granted twice":               {acquire(0, 4), named("b", acquire(0, 4))},
 		"token 3 for b was granted after token 4": {acquire(0, 4), named("b", acquire(0, 3))},
+		"token 7 was granted twice": {
+			named("b", acquire(0, 7)), lost("acquire", 0), get(5, 7, 1002),
+		},
+		"token 2 for a was granted after token 7": {
+			named("b", acquire(0, 7)), lost("acquire", 0), get(5, 2, 1002),
+		},
+		"request r had two results": {both(shared(acquire(0, 1)), acquire(1, 2))},
+		"r had two results": {
+			acquire(0, 1), both(answered("acquire", 5, codeLockBusy, 1, 1000), acquire(1000, 3)),
+		},
+		"of token 1 was answered for token 2": {acquire(0, 1), about(1, renew(5, 2))},
 	} {
 		result, _ := judge(t, operations, time.Minute)
 		if !strings.Contains(strings.Join(result.Problems, "\n"), wanted) {
@@ -148,5 +201,24 @@ func TestAnUndecidedSearchIsAProblem(t *testing.T) {
 	result, _ := judge(t, append(operations, get(5, 7, 1002)), time.Millisecond)
 	if len(result.Problems) != 1 || !strings.Contains(result.Problems[0], "undecided") {
 		t.Errorf("%+v", result)
+	}
+}
+
+func TestALineThatIsNotUnderstoodIsRefused(t *testing.T) {
+	const good = `{"operation":{"kind":"get","lock":"a","sentUs":5,"unanswered":0,` +
+		`"answers":[{"atUs":6,"code":0}]}}`
+	if _, err := readOperations(strings.NewReader(good + "\n{\"belief\":{}}\n")); err != nil {
+		t.Error(err)
+	}
+	for right, wrong := range map[string]string{
+		`"operation"`: `"operaton"`, `"get"`: `"read"`, `"a"`: `""`, `"sentUs":5`: `"sentUs":0`,
+		`"unanswered":0`: `"unanswered":-1`, `"atUs":6`: `"atUs":4`, `"code":0`: `"code":999`,
+		`]}}`: ``,
+	} {
+		text := good + "\n" + strings.Replace(good, right, wrong, 1)
+		_, err := readOperations(strings.NewReader(text))
+		if err == nil || !strings.HasPrefix(err.Error(), "line 2: ") {
+			t.Errorf("%s: %v", wrong, err)
+		}
 	}
 }

@@ -1,40 +1,12 @@
 package main
 
-// Reads the history of a chaos run (test/sim/history.ts), and turns its replies into the steps of
-// the model. The recorder's clock only says which request came before which.
+// Turns the replies of a history into the steps of the model. The recorder's clock only says which
+// request came before which.
 
 import (
-	"encoding/json"
-	"fmt"
-	"io"
+	"cmp"
 	"slices"
-	"sort"
 )
-
-// The codes of docs/reference/errors.md.
-const (
-	codeOK          = 0
-	codeLockBusy    = 10
-	codeWaitTimeout = 11
-	codeCancelled   = 12
-	codeStaleLease  = 17
-	codeConflict    = 20
-)
-
-type answer struct {
-	AtUs, ClusterTime, Token, Deadline int64
-	Code, Shard                        int
-	IsReplay                           bool
-}
-
-// operation is one request id, however often it was sent.
-type operation struct {
-	Client, ID, Kind, Lock, Session string
-	SentUs, TTLMs, AboutToken       int64
-	IsShared                        bool
-	Unanswered                      int
-	Answers                         []answer
-}
 
 // call is a step with the interval in which it took effect.
 type call struct {
@@ -43,31 +15,9 @@ type call struct {
 	sentUs, answerUs int64
 }
 
-func readOperations(input io.Reader) ([]operation, error) {
-	var operations []operation
-	for decoder := json.NewDecoder(input); ; {
-		var line struct{ Operation *operation }
-		err := decoder.Decode(&line)
-		if err == io.EOF {
-			return operations, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("after %d operations: %w", len(operations), err)
-		}
-		if line.Operation == nil {
-			continue
-		}
-		for _, each := range line.Operation.Answers {
-			if each.Shard < 0 || each.Shard >= shardsMax {
-				return nil, fmt.Errorf("%s was answered by shard %d", line.Operation.ID, each.Shard)
-			}
-		}
-		operations = append(operations, *line.Operation)
-	}
-}
-
 // callsByName partitions the history. A session's calls count for each name that it acquired.
 func callsByName(operations []operation) map[string][]call {
+	addCancelledGrants(operations)
 	bounds := newTimeBounds(operations)
 	namesOf := map[string][]string{}
 	for _, each := range operations {
@@ -93,16 +43,20 @@ func callsByName(operations []operation) map[string][]call {
 func callsOf(o operation, bounds timeBounds) []call {
 	isRenewal := o.Kind == "renew" || o.Kind == "session-renew"
 	var calls []call
+	// The first answer ends the interval of a call.
+	slices.SortStableFunc(o.Answers, func(a, b answer) int { return cmp.Compare(a.AtUs, b.AtUs) })
 	isDecided := false
 	for _, a := range o.Answers {
 		steps := stepsOf(o, a)
-		isDecided = isDecided || len(steps) > 0 || a.Code == codeWaitTimeout || a.Code == codeCancelled
+		hasLeft := a.Code == codeWaitTimeout || a.Code == codeCancelled
+		isDecided = isDecided || len(steps) > 0 || hasLeft
 		for _, s := range steps {
-			s.session, s.shard, s.atMost = o.Session, a.Shard, bounds.at(a.AtUs)
+			s.session, s.shard, s.atMost = o.Session, a.Shard, bounds.atMost(a.AtUs)
+			s.atLeast = bounds.atLeast(o.SentUs)
 			s.atMost[a.Shard] = a.ClusterTime
 			// A repeated release or close may be answered with the time of the repetition.
 			s.isExact = !a.IsReplay || (o.Kind != "release" && o.Kind != "close")
-			// A request id has one effect (I6), so only an answer that differs is another step.
+			// A request id has one effect, which checkRequests verifies.
 			isRepeat := slices.ContainsFunc(calls, func(c call) bool {
 				return c.kind == s.kind && c.token == s.token && c.shard == s.shard
 			})
@@ -172,31 +126,22 @@ func unknownStepOf(o operation) (step, bool) {
 	}, hasEffect
 }
 
-// timeBounds relates the clocks of different shards. If a request was sent after some moment, its
-// reply has a time at least as late as its shard had at that moment.
-type timeBounds struct {
-	sentUs []int64
-	// least[i] has the earliest times in the replies to the requests from i on.
-	least []clocks
-}
-
-func newTimeBounds(operations []operation) timeBounds {
-	sorted := slices.Clone(operations)
-	sort.SliceStable(sorted, func(i, j int) bool { return sorted[i].SentUs < sorted[j].SentUs })
-	bounds := timeBounds{make([]int64, len(sorted)), make([]clocks, len(sorted)+1)}
-	least := clocks{never, never}
-	bounds.least[len(sorted)] = least
-	for at, each := range slices.Backward(sorted) {
-		for _, a := range each.Answers {
-			least[a.Shard] = min(least[a.Shard], a.ClusterTime)
+// addCancelledGrants gives an abandoned acquire the grant that its cancel reported. Without a
+// session, that grant was made one TTL before its deadline.
+func addCancelledGrants(operations []operation) {
+	shown := map[string]answer{}
+	for _, o := range operations {
+		for _, a := range o.Answers {
+			if o.Kind == "cancel" && a.Code == codeOK && a.Token != 0 {
+				shown[o.Target] = a
+			}
 		}
-		bounds.sentUs[at], bounds.least[at] = each.SentUs, least
 	}
-	return bounds
-}
-
-// at returns an upper bound of each shard's time at a moment of the recorder's clock.
-func (b timeBounds) at(momentUs int64) clocks {
-	later, _ := slices.BinarySearch(b.sentUs, momentUs+1)
-	return b.least[later]
+	for at, o := range operations {
+		a, isShown := shown[o.ID]
+		if isShown && o.Session == "" {
+			a.ClusterTime = a.Deadline - o.TTLMs
+			operations[at].Answers = append(o.Answers, a)
+		}
+	}
 }

@@ -44,11 +44,7 @@ func check(operations []operation, directory string, timeout time.Duration) repo
 	var grants []grant
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		calls := byName[name]
-		for _, each := range calls {
-			if each.kind == granted && !each.isUnknown {
-				grants = append(grants, grant{name, each})
-			}
-		}
+		grants = append(grants, grantsOf(name, calls)...)
 		if len(result.Problems) >= failuresMax || len(calls) == 0 {
 			continue
 		}
@@ -60,6 +56,7 @@ func check(operations []operation, directory string, timeout time.Duration) repo
 		}
 	}
 	result.Problems = append(result.Problems, checkTokens(grants)...)
+	result.Problems = append(result.Problems, checkRequests(operations)...)
 	return result
 }
 
@@ -79,7 +76,7 @@ func (r *report) count(calls []call) {
 }
 
 func describe(name string, found finding, directory string) string {
-	problem := fmt.Sprintf("%s is not linearizable: no order explains %q", name, found.stuckAt)
+	problem := fmt.Sprintf("%s is not linearizable: no order explains %s", name, found.stuckAt)
 	if found.result == porcupine.Unknown {
 		problem = name + " is undecided: the search ran out of time"
 	}
@@ -91,7 +88,7 @@ func describe(name string, found finding, directory string) string {
 }
 
 func run(arguments []string) (report, error) {
-	if len(arguments) != 1 {
+	if len(arguments) != 1 || arguments[0] == "--help" {
 		return report{}, fmt.Errorf("usage: checker HISTORY")
 	}
 	file, err := os.Open(arguments[0])
@@ -104,8 +101,8 @@ func run(arguments []string) (report, error) {
 		return report{}, fmt.Errorf("%s: %w", arguments[0], err)
 	}
 	result := check(operations, filepath.Dir(arguments[0]), searchTimeout)
-	if result.Locks == 0 && len(result.Problems) == 0 {
-		return report{}, fmt.Errorf("%s has no call on a lock", arguments[0])
+	if result.Grants == 0 && len(result.Problems) == 0 {
+		return report{}, fmt.Errorf("%s has no grant, so it shows nothing", arguments[0])
 	}
 	return result, json.NewEncoder(os.Stdout).Encode(result)
 }

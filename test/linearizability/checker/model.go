@@ -73,9 +73,9 @@ type step struct {
 	isShared             bool
 	session              string
 	shard                int
-	// atMost bounds each shard's time when the step took effect.
-	atMost clocks
-	// isExact says that the time of the step's own shard was exactly that bound.
+	// These bound each shard's time when the step took effect.
+	atLeast, atMost clocks
+	// isExact says that the time of the step's own shard was exactly its upper bound.
 	isExact bool
 }
 
@@ -85,8 +85,11 @@ func (l lock) apply(s step) []lock {
 	if s.isUnknown {
 		return l.applyUnknown(s)
 	}
-	if s.atMost[s.shard] < l.now[s.shard] {
-		return nil // Timestamps never decrease.
+	for shard := range shardsMax {
+		l.now[shard] = max(l.now[shard], s.atLeast[shard])
+		if s.atMost[shard] < l.now[shard] {
+			return nil // Timestamps never decrease.
+		}
 	}
 	if s.isExact {
 		l.now[s.shard] = s.atMost[s.shard]
@@ -177,9 +180,9 @@ func (l *lock) expire(s step, isGone func(lease) bool) bool {
 
 // renew applies an answered renewal. A deadline never moves back.
 func (l *lock) renew(h *lease, s step) bool {
-	isLegal := h.shard == s.shard && s.deadline >= h.earliest && isDeadlineRight(s, h.ttl, h.session)
+	isLegal := h.shard == s.shard && s.deadline >= h.earliest
 	h.earliest, h.latest = s.deadline, s.deadline
-	return isLegal
+	return isLegal && isDeadlineRight(s, h.ttl, h.session)
 }
 
 // renewSession extends the session's live leases. It does not bring back one that has expired.
@@ -204,7 +207,8 @@ func (l lock) observe(s step) []lock {
 	}
 	var states []lock
 	for at, h := range l.holders {
-		isInRange := max(h.earliest, l.now[s.shard]+1) <= s.deadline && s.deadline <= h.latest
+		now := l.now[s.shard]
+		isInRange := max(h.earliest, now+1) <= s.deadline && s.deadline <= min(h.latest, now+h.ttl)
 		if !l.canHaveToken(at, s.token) || h.shard != s.shard || !isInRange {
 			continue
 		}

@@ -48,7 +48,8 @@ func (s step) String() string {
 func (l lock) String() string {
 	holders := []string{fmt.Sprintf("time %v", l.now)}
 	for _, h := range l.holders {
-		holders = append(holders, fmt.Sprintf("token %d until %d…%d", h.token, h.earliest, h.latest))
+		text := fmt.Sprintf("token %d until %d…%d", h.token, h.earliest, h.latest)
+		holders = append(holders, text)
 	}
 	return strings.Join(holders, ", ")
 }
@@ -57,7 +58,8 @@ func (l lock) String() string {
 type finding struct {
 	result porcupine.CheckResult
 	info   porcupine.LinearizationInfo
-	// stuckAt is the first answered call that the longest order leaves out.
+	// stuckAt is the first answered call that the longest order leaves out. The wrong reply may
+	// be an earlier one.
 	stuckAt string
 }
 
@@ -101,5 +103,5 @@ func firstLeftOut(calls []call, info porcupine.LinearizationInfo) string {
 			first = each
 		}
 	}
-	return first.step.String()
+	return fmt.Sprintf("%q of client %s, with sentUs %d", first.step, first.client, first.sentUs)
 }
