@@ -1,4 +1,4 @@
-/** `npm run chaos`: injects faults into real processes. Exits with 0 only if nothing was violated. */
+/** `npm run chaos`: injects faults into real nodes. Exits with 0 only if nothing was violated. */
 import { runChaos } from './chaos-run.js';
 import { failUsage, parseFlags } from './flags.js';
 import { runPausedClients } from './paused-clients.js';

@@ -3,6 +3,7 @@
  * it and pauses, so up to as many faults overlap as there are lanes. The first lane also runs the
  * outages, transfers and replacements of log-life.ts, while the others go on.
  */
+import { messageOf } from '../../src/collections/error-message.js';
 import { Prng } from '../../src/collections/prng.js';
 import { pause } from './asker.js';
 import { ClusterFaults, type Fault, noNode, nothing, theVictim } from './cluster-faults.js';
@@ -108,7 +109,7 @@ export class RealFaults {
     const { prng, targets } = this;
     const shard = prng.below(targets.length);
     const target = targets[shard]!;
-    const faults = [...(logLife ? faultsOfLog(target, logLife) : []), ...target.faults];
+    const faults = [...(logLife ? this.faultsOfLog(target, logLife) : []), ...target.faults];
     // With log life the outage comes first: that a node installs is not left to the draw.
     const isOpening = logLife !== null && !this.counts.has(faults[0]!.name);
     let fault = faults[isOpening ? 0 : prng.below(faults.length)]!;
@@ -176,18 +177,39 @@ export class RealFaults {
     while (this.busy > 0) await pause(LOOK_MS);
     await logLife.caughtUp(() => this.revive());
   }
-}
 
-function faultsOfLog(target: ClusterFaults, logLife: LogLife): Fault[] {
-  // A leader that has served a snapshot keeps its log for SNAPSHOT_PINNED_MS, beyond other faults.
-  const outlast: Fault['inject'] = async (victim) => {
-    const undo = await target.takeAway(victim);
-    await logLife.outrun();
-    return undo;
-  };
-  const transfer: Fault['inject'] = (victim) => logLife.transfer(victim).then(() => nothing);
-  return [
-    { name: 'outage longer than the log', claims: theVictim, inject: outlast },
-    { name: 'transfer', claims: noNode, inject: transfer },
-  ];
+  private faultsOfLog(target: ClusterFaults, logLife: LogLife): Fault[] {
+    const outlast: Fault['inject'] = async (victim) => {
+      const undo = await target.takeAway(victim);
+      await this.withService(() => logLife.outrun());
+      return undo;
+    };
+    const transfer: Fault['inject'] = async (victim) => {
+      await this.withService(() => logLife.transfer(victim));
+      return nothing;
+    };
+    return [
+      // A leader that has served a snapshot keeps its log for SNAPSHOT_PINNED_MS.
+      { name: 'outage longer than the log', claims: theVictim, inject: outlast },
+      { name: 'transfer', claims: noNode, inject: transfer },
+    ];
+  }
+
+  /**
+   * Runs a step of the first lane that needs a majority. The other lanes may deny it one for any
+   * length of time, so only a failure while they rest says something about the cluster.
+   */
+  private async withService(step: () => Promise<void>): Promise<void> {
+    try {
+      await step();
+    } catch (error) {
+      if (this.plan.lanes === 1 || this.isAborted) throw error;
+      this.plan.say(`  the other faults rest, after this: ${messageOf(error)}`);
+      this.isHeldBack = true;
+      while (this.busy > 1) await pause(LOOK_MS);
+      await this.revive();
+      await step();
+      this.isHeldBack = false;
+    }
+  }
 }

@@ -9,7 +9,7 @@ import { projectFile } from '../repo/paths.js';
 
 export const CHECKER_MODULE = 'test/linearizability/checker';
 const EXIT_REJECTED = 1;
-/** A run with less than this in each minute shows too little. A usual one has several times more. */
+/** A run with less than this in each minute shows too little. A quiet machine does far more. */
 const GRANTS_PER_MINUTE = 200;
 const FAULTS_PER_MINUTE = 5;
 
@@ -33,7 +33,7 @@ function check(checker: string, historyFile: string): Promise<Judgement> {
   });
 }
 
-/** What a run lacks to count as evidence. Even the shortest must have what a minute should bring. */
+/** What a run lacks to count as evidence. Even the shortest needs a whole minute's worth. */
 export function findShortfalls(
   plan: Pick<ChaosPlan, 'minutes' | 'overlap' | 'hasShards'>,
   experience: Experience,
