@@ -67,6 +67,8 @@ export class RealFaults {
   async stop(): Promise<void> {
     this.isOver = true;
     await Promise.all(this.lanes);
+    // On a slow machine, replacements fall behind their schedule.
+    while (this.logLife?.dueIds.length) await this.replace(this.logLife);
     await this.revive();
   }
 
