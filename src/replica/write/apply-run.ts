@@ -14,12 +14,18 @@ import { finishReply } from '../connections/replies.js';
 import { decodeLogged } from '../snapshot/replay.js';
 import type { ApplyContext } from './context.js';
 
-/** Refills the empty queue from the open entry. Returns false if that has no operation left. */
+/**
+ * Refills the empty queue from the open entry. Returns false if that has no operation left. It
+ * stops after a command of the general path, which gains nothing from being decoded early, so a
+ * load of such commands keeps few records in the CPU cache.
+ */
 export function decodeAhead({ applying, runs }: ApplyContext, data: Uint8Array): boolean {
   const { reader, queue } = applying;
   queue.clear();
   while (queue.count < RUN_OPERATIONS_MAX && reader.next()) {
-    decodeLogged(reader, data, queue.add(), runs.isOn);
+    const command = queue.add();
+    decodeLogged(reader, data, command, runs.isOn);
+    if (!command.isOrdinary) break;
   }
   return queue.count > 0;
 }

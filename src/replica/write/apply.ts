@@ -161,7 +161,7 @@ function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   state.meters.onEntry(tookUs / US_PER_MS);
   if (callers !== null) state.pending.give(callers);
   applying.entry = null;
-  applying.queue.release(applying.position);
+  applying.queue.release();
   applying.endedAtUs = state.nowUs;
   state.appliedIndex = entry.index;
   state.compaction.onApplied(entry.data.length);

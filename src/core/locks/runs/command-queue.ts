@@ -16,6 +16,8 @@ export class CommandQueue {
   /** The lock table's hash of each ordinary acquire's name, once `isHashed`. */
   readonly nameHashes = new Int32Array(RUN_OPERATIONS_MAX);
   isHashed = false;
+  /** The greatest count that the queue had before, in this entry. */
+  private used = 0;
   private readonly viewer = new Viewer();
 
   get isEmpty(): boolean {
@@ -28,6 +30,7 @@ export class CommandQueue {
   }
 
   clear(): void {
+    this.used = Math.max(this.used, this.count);
     this.next = this.count = 0;
     this.isHashed = false;
   }
@@ -39,9 +42,10 @@ export class CommandQueue {
     return this.commands[this.count - 1] as Command;
   }
 
-  /** Lets go of the bytes of an entry that had `operations`. */
-  release(operations: number): void {
-    const used = Math.min(operations, this.commands.length);
+  /** Lets go of the bytes of the entry. */
+  release(): void {
+    const used = Math.max(this.used, this.count);
     for (let at = 0; at < used; at += 1) (this.commands[at] as Command).reset();
+    this.used = this.next = this.count = 0;
   }
 }
