@@ -112,13 +112,15 @@ class Acquisition implements CallListener, SessionRequest {
   #send(fields: AcquirePlan['fields']): Call {
     const plan = this.#plan;
     const sessionCore = this.#sessionCore;
+    const startMs = this.#shard.context.clock.nowMs();
     return this.#shard.leader.call({
       operation: operationOf(Commands.Acquire, fields, {
         request: this.#request,
         session: sessionCore?.idBytes ?? null,
         trace: plan.traceId,
       }),
-      deadlineMs: this.#timeLeft.ms,
+      deadlineMs: this.#timeLeft.msAt(startMs),
+      startMs,
       waitMs: plan.extensionMs,
       isLogged: true,
       request: this.#ownRequest,

@@ -33,8 +33,9 @@ export class Attempts {
     this.withoutSession = whole ? whole.withoutSession : new Set();
   }
 
-  start(session: AskedSession, plan: OwnedPlan, given: Resolver<OwnedLease>): void {
-    const timeLeft = this.#router.timeLeft(plan.deadlineMs);
+  /** `nowMs` saves a reading of the clock. */
+  start(session: AskedSession, plan: OwnedPlan, given: Resolver<OwnedLease>, nowMs?: number): void {
+    const timeLeft = this.#router.timeLeft(plan.deadlineMs, nowMs);
     const shard = this.#router.ownerOf(plan.name);
     const isCounted = session === 'shared' && shard.sessions.isShort(plan.ttlMs);
     const result = isCounted ? new LocalAcquire(this.#localAcquires, plan, given) : given;

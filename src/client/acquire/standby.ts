@@ -40,7 +40,7 @@ export class Standby implements Resolver<OwnedLease> {
   }
 
   start(): void {
-    this.attempts.start(this.session, this.plan, this);
+    this.attempts.start(this.session, this.plan, this, this.#startMs);
   }
 
   resolve(ownedLease: OwnedLease): void {

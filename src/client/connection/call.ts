@@ -59,6 +59,8 @@ export interface CallSpec {
   readonly operation: PackValue[];
   /** Time from now until the call fails. */
   readonly deadlineMs: number;
+  /** What "now" is, if the caller has just read the clock. */
+  readonly startMs?: number;
   /**
    * True when the operation is written to the log, so an unanswered attempt may have taken effect.
    */
@@ -158,7 +160,7 @@ export class Call {
   constructor(context: ClientContext, spec: CallSpec) {
     this.spec = new KeptSpec(spec);
     this.#context = context;
-    const nowMs = context.clock.nowMs();
+    const nowMs = spec.startMs ?? context.clock.nowMs();
     this.#deadlineAtMs = nowMs + spec.deadlineMs;
     this.#alarm = new Alarm(context.alarms, () => this.#wake());
     this.#alarm.wakeWithin(spec.deadlineMs, nowMs);

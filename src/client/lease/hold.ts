@@ -196,8 +196,9 @@ export class Hold implements Reviewable {
    * The caller gives it up: not a loss. With an `error` the signal fires, for work that still runs.
    * Returns false if the hold is lost.
    */
-  release(error?: HoldfastError): boolean {
-    if (this.isLive) this.#end('released', error);
+  release(error?: HoldfastError, now?: Instant): boolean {
+    this.review(now);
+    if (!this.hasEnded) this.#end('released', error);
     return this.#state === 'released';
   }
 

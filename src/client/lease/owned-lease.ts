@@ -298,11 +298,12 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
 
   #releaseOnce(deadlineMs: number, reason?: HoldfastError): Release {
     const { hold } = this;
-    if (!hold.release(reason)) return new Release().settle(hold.error as HoldfastError);
+    const now = this.#shard.context.clock.read();
+    if (!hold.release(reason, now)) return new Release().settle(hold.error as HoldfastError);
     this.#end();
     // The lease belongs to the successor now.
     if (this.#leaseSession?.isLeft === true) return new Release().settle({ revision: 0 });
-    return this.#shard.releases.release(this, deadlineMs);
+    return this.#shard.releases.release(this, deadlineMs, now.awakeMs);
   }
 
   #startLoop(startedAtMs: number): void {

@@ -103,7 +103,7 @@ export class Releases {
   }
 
   /** An unanswered release goes to the cleanup queue. */
-  release(lease: LeaseRef, deadlineMs: number): Release {
+  release(lease: LeaseRef, deadlineMs: number, startMs = this.#context.clock.nowMs()): Release {
     const result = new Release();
     const onResult = (reply: Reply): void => {
       let revision: number;
@@ -130,6 +130,7 @@ export class Releases {
     const call = this.#leader.call({
       operation,
       deadlineMs,
+      startMs,
       isLogged: true,
       isEssential: true,
       listener: new CallCallbacks(onResult, onFailure),

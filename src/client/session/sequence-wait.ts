@@ -22,7 +22,9 @@ export function takeSequence(
   timeLeft: TimeLeft,
   result: Resolver<number>,
 ): void {
-  if (!sessionCore.isLive) result.reject(sessionOver());
+  // Whoever chose the shared session has just compared it with the clock.
+  const isLive = sessionCore.isShared ? !sessionCore.hold.hasEnded : sessionCore.isLive;
+  if (!isLive) result.reject(sessionOver());
   else if (sessionCore.sequences.hasCapacity) result.resolve(sessionCore.sequences.take());
   else new SequenceWait(shard, plan, sessionCore, timeLeft, result);
 }

@@ -43,8 +43,8 @@ export class Router implements RouteSource {
     return this.isPinned ? [this.home] : this.mapCache.ownersUnder(prefix);
   }
 
-  timeLeft(ms: number): TimeLeft {
-    return new TimeLeft(this.mapCache.context.clock, ms);
+  timeLeft(ms: number, startMs?: number): TimeLeft {
+    return new TimeLeft(this.mapCache.context.clock, ms, startMs);
   }
 
   /** Resolves with the shard whose number an id ends in. Rejects BAD_REQUEST `field`. */

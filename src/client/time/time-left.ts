@@ -9,16 +9,21 @@ export class TimeLeft {
   readonly #clock: Clock;
   #untilMs: number;
 
-  /** `ms` from now on. */
-  constructor(clock: Clock, ms: number) {
+  /** `ms` from `startMs` on. */
+  constructor(clock: Clock, ms: number, startMs = clock.nowMs()) {
     this.#clock = clock;
-    this.startMs = clock.nowMs();
+    this.startMs = startMs;
     this.#untilMs = this.startMs + ms;
   }
 
   /** Milliseconds for the next step, at least 1. */
   get ms(): number {
-    return Math.max(STEP_MS_MIN, this.#untilMs - this.#clock.nowMs());
+    return this.msAt(this.#clock.nowMs());
+  }
+
+  /** As `ms`, for a caller that has just read the clock. */
+  msAt(nowMs: number): number {
+    return Math.max(STEP_MS_MIN, this.#untilMs - nowMs);
   }
 
   /** True when no time is left for another step. */

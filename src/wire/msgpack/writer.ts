@@ -208,14 +208,26 @@ export function writeValue(out: OutBuffer, value: PackValue): void {
     out.length =
       value === null ? putNil(out.bytes, out.length) : putBoolean(out.bytes, out.length, value);
   } else if (isArray(value)) {
-    out.reserve(HEADER_BYTES_MAX);
-    out.length = putArrayHeader(out.bytes, out.length, value.length);
-    for (let at = 0; at < value.length; at += 1) writeValue(out, value[at] as PackValue);
+    writeArray(out, value);
   } else if (value instanceof Uint8Array) {
     out.reserve(HEADER_BYTES_MAX + value.length);
     out.length = putBinary(out.bytes, out.length, value);
   } else {
     writeMap(out, value);
+  }
+}
+
+/** Most elements of an operation are nil or numbers, which need no recursion. */
+function writeArray(out: OutBuffer, values: readonly PackValue[]): void {
+  out.reserve(HEADER_BYTES_MAX);
+  out.length = putArrayHeader(out.bytes, out.length, values.length);
+  for (let at = 0; at < values.length; at += 1) {
+    const value = values[at] as PackValue;
+    if (value === null) {
+      out.reserve(1);
+      out.length = putNil(out.bytes, out.length);
+    } else if (typeof value === 'number') writeNumber(out, value);
+    else writeValue(out, value);
   }
 }
 
