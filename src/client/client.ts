@@ -9,42 +9,23 @@ import { Policies } from './access/policies.js';
 import { Quotas } from './access/quotas.js';
 import { AccessRequests } from './access/requests.js';
 import { ClusterSettings } from './access/settings.js';
-import { Locking, type TakenOver, type Work } from './acquire/locking.js';
+import { Locking, type TakenOver } from './acquire/locking.js';
 import { Admin } from './admin.js';
-import { checkOptions, checkSignal } from './arguments.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from './bounds.js';
 import { brand } from './brand.js';
 import { type CallOptions, checkEndDeadline } from './call-options.js';
 import type { Counters } from './counters.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
-import type { InOrderOptions } from './lease/in-order.js';
-import type { Lease, SemaphoreLease } from './lease/lease.js';
-import type { LeaseSet } from './lease/lease-set.js';
-import type { LockView, LookupView } from './lock-view.js';
+import type { LookupView } from './lock-view.js';
 import { checked, markHandled } from './mark-handled.js';
-import { type AcquireOptions, checkName, checkPrefix, type SemaphoreOptions } from './options.js';
-import {
-  type GetOptions,
-  type ListOptions,
-  type LookupOptions,
-  Reads,
-  type RequestName,
-  type TokenCheck,
-} from './reads.js';
-import type { LockSummary } from './row-views.js';
+import { Namespace } from './namespace.js';
+import { type LookupOptions, Reads, type RequestName } from './reads.js';
 import type { Session, SessionCredentials, SessionOptions } from './session/session.js';
 import { findOwner, listShards, type ShardView, shardNamed } from './shards/placement.js';
 import { needsOneShard, Router } from './shards/router.js';
 import { soleShardCheck } from './shards/sole-shard.js';
 import { Watches } from './shards/watches.js';
 import { type AuditOptions, type AuditPage, checkAudit } from './streams/audit.js';
-import {
-  type Leadership,
-  type LeaderView,
-  observe,
-  readUntilAnswered,
-} from './streams/election.js';
-import { checkWatch, type WatchItem, type WatchOptions } from './streams/watch.js';
 
 /** How to release what a client holds when it is closed. */
 export interface CloseOptions {
@@ -66,7 +47,7 @@ export interface CloseOptions {
  * });
  * await client.close();
  */
-export class Client implements AsyncDisposable {
+export class Client extends Namespace implements AsyncDisposable {
   /** Operator commands: forced release, disable and enable, session expiry. */
   readonly admin: Admin;
   /** Authentication: who this client is; principals, tokens and roles. */
@@ -87,6 +68,9 @@ export class Client implements AsyncDisposable {
 
   /** Programs call connect. */
   constructor(router: Router, whole?: Client) {
+    const locking = new Locking(router, whole ? whole.#locking : undefined);
+    const watches = whole ? whole.#watches : new Watches();
+    super(router, locking, watches);
     this.#router = router;
     this.#whole = whole;
     this.admin = new Admin(router);
@@ -95,9 +79,9 @@ export class Client implements AsyncDisposable {
     this.quotas = new Quotas(access);
     this.policies = new Policies(access);
     this.settings = new ClusterSettings(access);
-    this.#locking = new Locking(router, whole ? whole.#locking : undefined);
+    this.#locking = locking;
     this.#reads = new Reads(router);
-    this.#watches = whole ? whole.#watches : new Watches();
+    this.#watches = watches;
   }
 
   /** @internal */
@@ -139,120 +123,6 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Acquires a lock, waiting up to `waitMs` (default 10,000) in the order of the queue.
-   * The lease is kept alive until it is released or lost.
-   * Rejects LOCK_BUSY (waitMs 0; `details.holder`), WAIT_TIMEOUT, CANCELLED, CONFLICT, DISABLED
-   * (`details.revision`), DEADLOCK (`details.cycle`), MODE_MISMATCH (`details.capacity`), LIMIT,
-   * BAD_REQUEST, SESSION_EXPIRED, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
-   *
-   * @example
-   * await using lease = await client.acquire('shards/7', { ttlMs: 10_000, waitMs: 60_000 });
-   */
-  acquire(name: string, options: SemaphoreOptions): Promise<SemaphoreLease>;
-  /** Acquires a lock, waiting up to `waitMs` (default 10,000). It is kept alive until released. */
-  acquire(name: string, options?: AcquireOptions): Promise<Lease>;
-  acquire(name: string, options: AcquireOptions = {}): Promise<Lease> {
-    return this.#locking.acquire(name, options);
-  }
-
-  /**
-   * Acquires up to 64 locks at once, all or none: one lease with one token. A repeated name counts
-   * once. Rejects as acquire does; LOCK_BUSY has the busy lock in `details.name`.
-   *
-   * @example
-   * await using both = await client.acquireAll(['accounts/7', 'accounts/3']);
-   */
-  acquireAll(names: readonly string[], options: AcquireOptions = {}): Promise<Lease> {
-    return this.#locking.acquire(names, options, true);
-  }
-
-  /**
-   * Tries once. Resolves with null if the lock is held or has waiters; otherwise behaves as
-   * acquire.
-   */
-  tryAcquire(name: string, options: SemaphoreOptions): Promise<SemaphoreLease | null>;
-  /** Tries once. Resolves with null if the lock is busy. */
-  tryAcquire(name: string, options?: AcquireOptions): Promise<Lease | null>;
-  tryAcquire(name: string, options: AcquireOptions = {}): Promise<Lease | null> {
-    return markHandled(this.#locking.tryAcquire(name, options));
-  }
-
-  /**
-   * Runs `work` under a lock and gives the lock back, whatever happens. An error of the work is
-   * thrown as it is; a failed release is added to its `suppressed` and counted. When the lease was
-   * lost before the work ended, rejects LEASE_EXPIRED (or why it was lost) with the work's result
-   * in `details.value`, also if only the release finds that out. When the release is not answered,
-   * the result stands, and the release is repeated in the background and counted. Rejects before
-   * the work as acquire does.
-   *
-   * @example
-   * const rows = await client.withLock('tables/users', (lease) => migrate(lease.token));
-   */
-  withLock<Result>(name: string, work: Work<Result>): Promise<Result>;
-  withLock<Result>(
-    name: string,
-    options: SemaphoreOptions,
-    work: Work<Result, SemaphoreLease>,
-  ): Promise<Result>;
-  withLock<Result>(
-    name: string,
-    options: AcquireOptions | undefined,
-    work: Work<Result>,
-  ): Promise<Result>;
-  withLock<Result>(
-    name: string,
-    options: AcquireOptions | Work<Result> | undefined,
-    work?: Work<Result, SemaphoreLease>,
-  ): Promise<Result> {
-    if (typeof options === 'function' && work === undefined) {
-      return this.#locking.withLock(name, undefined, options);
-    }
-    return this.#locking.withLock(name, options as AcquireOptions, work as Work<Result>);
-  }
-
-  /** Runs `work` under a set of locks: withLock, for what acquireAll acquires. */
-  withLocks<Result>(names: readonly string[], work: Work<Result>): Promise<Result>;
-  withLocks<Result>(
-    names: readonly string[],
-    options: AcquireOptions | undefined,
-    work: Work<Result>,
-  ): Promise<Result>;
-  withLocks<Result>(
-    names: readonly string[],
-    options: AcquireOptions | Work<Result> | undefined,
-    work?: Work<Result>,
-  ): Promise<Result> {
-    if (typeof options === 'function' && work === undefined) {
-      return this.#locking.withLock(names, undefined, options, true);
-    }
-    return this.#locking.withLock(names, options as AcquireOptions, work as Work<Result>, true);
-  }
-
-  /**
-   * Runs `work`, whose acquires inherit `owner`. A cycle of owners is refused with DEADLOCK.
-   * Give each concurrent task an owner of its own. Rejects BAD_REQUEST `owner`.
-   *
-   * @example
-   * await client.withOwner(`order-${id}`, () => fulfil(id));
-   */
-  withOwner<Result>(owner: string, work: () => Result | Promise<Result>): Promise<Result> {
-    return markHandled(this.#locking.withOwner(owner, work));
-  }
-
-  /**
-   * Acquires several locks one after the other, in the order of the names' bytes, so that no two
-   * callers wait for each other in a circle. `deadlineMs` (1 … 3,600,000, default 10,000) bounds it
-   * all. When one cannot be had or is lost meanwhile, the others are given back and its error is
-   * thrown.
-   *
-   * @example
-   * await using both = await client.acquireInOrder(['accounts/7', 'accounts/3'], {});
-   */
-  acquireInOrder(names: readonly string[], options: InOrderOptions = {}): Promise<LeaseSet> {
-    return markHandled(this.#locking.acquireInOrder(names, options));
-  }
-
-  /**
    * Opens a session of its own: for leases that shall live and end together, or to signal liveness.
    * Rejects BAD_REQUEST `ttl_ms`, LIMIT, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME, DEADLINE_PASSED.
    *
@@ -277,30 +147,9 @@ export class Client implements AsyncDisposable {
     return markHandled(this.#locking.takeOverSession(credentials, options));
   }
 
-  /** Reads one lock: holders, queue, revision. Linearizable unless `stale`. */
-  get(name: string, options: GetOptions = {}): Promise<LockView> {
-    return checked(() => markHandled(this.#reads.get(name, options)));
-  }
-
-  /**
-   * Lists the locks under `prefix` that are held, delayed or waited for, in byte order.
-   * Each page is linearizable by itself. `deadlineMs` bounds each page.
-   *
-   * @example
-   * for await (const lock of client.list('shards/')) console.log(lock.name, lock.holder?.token);
-   */
-  list(prefix = '', options: ListOptions = {}): AsyncIterable<LockSummary> {
-    return this.#reads.list(prefix, options);
-  }
-
   /** The state of a request id: done (with its result), queued, unknown or forgotten. */
   lookup(request: RequestName, options: LookupOptions = {}): Promise<LookupView> {
     return markHandled(this.#reads.lookup(request, options));
-  }
-
-  /** Whether `token` is that of a present holder of the lock. Linearizable. */
-  check(name: string, token: number, options: CallOptions = {}): Promise<TokenCheck> {
-    return checked(() => markHandled(this.#reads.check(name, token, options)));
   }
 
   /**
@@ -313,33 +162,6 @@ export class Client implements AsyncDisposable {
    */
   explain(question: ExplainQuestion): Promise<Explanation> {
     return markHandled(explain(question, this.#router));
-  }
-
-  /**
-   * Follows one lock: every event once, in order, over lost connections and changes of leader.
-   * Throws COMPACTED when what comes next is no longer kept, unless `recovers`; BAD_REQUEST.
-   *
-   * @example
-   * for await (const item of client.watch('reports/daily')) console.log(item.type);
-   */
-  watch(name: string, options: WatchOptions = {}): AsyncIterable<WatchItem> {
-    return this.#watches.watch(this.#router, [checkName(name), null], checkWatch('watch', options));
-  }
-
-  /**
-   * Follows every lock whose name starts with `prefix`; see watch().
-   *
-   * @example
-   * for await (const item of client.watchPrefix('shards/', { snapshot: true, recovers: true })) {
-   *   if (item.type === 'granted') console.log(item.name, item.token);
-   * }
-   */
-  watchPrefix(prefix: string, options: WatchOptions = {}): AsyncIterable<WatchItem> {
-    return this.#watches.watch(
-      this.#router,
-      [null, checkPrefix(prefix)],
-      checkWatch('watchPrefix', options),
-    );
   }
 
   /**
@@ -358,30 +180,6 @@ export class Client implements AsyncDisposable {
     const router = this.#router;
     if (router.live.length > 1) throw needsOneShard('audit');
     return router.home.audits.audit(checkAudit(options), soleShardCheck(router));
-  }
-
-  /**
-   * Stands for election and resolves when it is won: an acquire of the lock `name`, with a value
-   * that observers see. Rejects as acquire does.
-   *
-   * @example
-   * await using leadership = await client.elect('primary', '10.0.0.7:5432', { waitMs: 60_000 });
-   */
-  elect(name: string, value: string, options: AcquireOptions = {}): Promise<Leadership> {
-    return markHandled(this.#locking.elect(name, value, options));
-  }
-
-  /**
-   * Who leads an election, now and at every change, the times without a leader included.
-   *
-   * @example
-   * for await (const view of client.observe('primary')) console.log(view);
-   */
-  observe(name: string, options: Pick<WatchOptions, 'signal'> = {}): AsyncIterable<LeaderView> {
-    const signal = checkSignal(checkOptions('observe', options, ['signal']).signal);
-    const items = this.watch(name, { signal, snapshot: true, recovers: true });
-    const get = (): Promise<LockView> => this.get(name);
-    return observe(items, () => readUntilAnswered(this.#router.mapCache.context, get, signal));
   }
 
   /** The status of one node of the home shard: role, term, leader, indexes and counts. */
@@ -433,8 +231,9 @@ export class Client implements AsyncDisposable {
     mapCache.stop();
     this.#locking.stop();
     this.#watches.close();
-    for (const { audits, leader } of opened) {
+    for (const { audits, parking, leader } of opened) {
       audits.close();
+      parking.close();
       leader.failAll();
     }
     const endings = this.#locking.endAll(deadlineMs);

@@ -5,6 +5,7 @@
 import { hostname } from 'node:os';
 import { CLIENT_NAME_BYTES_MAX } from '../limits.js';
 import type { Dial } from '../wire/client/transport.js';
+import { type Activity, reportTo } from './activity.js';
 import { checkOptions, propertyOf, shown } from './arguments.js';
 import { checkDeadline } from './call-options.js';
 import { Client } from './client.js';
@@ -56,6 +57,8 @@ export interface ConnectOptions extends Credentials {
    * OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_TRACES_EXPORTER enables traces, otherwise none.
    */
   readonly tracerProvider?: TracerProvider;
+  /** Is told of each acquire, release, loss and renewal, for metrics. Its errors are ignored. */
+  readonly onActivity?: (activity: Activity) => void;
 }
 
 /** The clock and the network of a client. */
@@ -81,6 +84,7 @@ const CONNECT_OPTIONS: readonly (keyof ConnectOptions)[] = [
   'deadlineMs',
   'needs',
   'tracerProvider',
+  'onActivity',
   'tls',
   'authToken',
   'allowPlainTextToken',
@@ -173,6 +177,7 @@ export async function connectWith(
   const dial = environment.dial ?? dialWith({ ...options, authToken });
   const tracing = tracingOf(options.tracerProvider);
   const context = new ClientContext(environment.clock);
+  context.report = reportTo(options.onActivity, context.counters);
   const metShard = new Deferred<boolean>();
   const first = { endpoints, clusterId, onShard: () => metShard.resolve(true) };
   const { leaseUsers } = environment;

@@ -4,6 +4,7 @@
  */
 
 import { type Link, LinkedList } from '../collections/linked-list.js';
+import type { Report } from './activity.js';
 import type { Sample } from './connection/time-sample.js';
 import { Counters } from './counters.js';
 import { AbortWatch } from './time/abort-watch.js';
@@ -24,6 +25,8 @@ export class ClientContext {
   readonly loopDelay: LoopDelay;
   /** When the token that a node accepted last expires, on `clock.nowMs()`. */
   readonly token: { expiryMs: number };
+  /** Undefined without an `onActivity` hook. */
+  report: Report | undefined;
   readonly #holds = new LinkedList<Reviewable>();
   readonly #timers = new Set<Timer>();
   #sample: Sample | undefined;
@@ -35,6 +38,7 @@ export class ClientContext {
     client?: ClientContext,
   ) {
     this.counters = client?.counters ?? new Counters();
+    this.report = client?.report;
     this.aborts = client?.aborts ?? new AbortWatch();
     this.token = client?.token ?? { expiryMs: Number.POSITIVE_INFINITY };
     this.alarms = new Alarms(clock);

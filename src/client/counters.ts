@@ -47,4 +47,6 @@ export class Counters {
   watchesCompacted = 0;
   /** Background releases and cancels dropped: their session ended, or the queue was full. */
   debtsDropped = 0;
+  /** Calls of `onActivity` that threw or rejected. */
+  hookFailures = 0;
 }

@@ -33,6 +33,7 @@ export type {
   ListedIssuer,
 } from './access/workloads.js';
 export type { TakenOver, Work } from './acquire/locking.js';
+export type { Activity } from './activity.js';
 export type {
   Admin,
   AdminCallOptions,
@@ -72,6 +73,7 @@ export type {
   LockView,
   LookupView,
 } from './lock-view.js';
+export { Namespace } from './namespace.js';
 export type { AcquireOptions, SemaphoreOptions } from './options.js';
 export type { GetOptions, ListOptions, LookupOptions, RequestName, TokenCheck } from './reads.js';
 export type {

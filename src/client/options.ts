@@ -82,6 +82,11 @@ export interface AcquireOptions {
    * Absent or false: another acquire of the same name waits for the first, also in one process.
    */
   readonly reentrant?: boolean;
+  /**
+   * True: `lease.detach()` can pass the lease to another process. It takes a session of its own,
+   * and so excludes `session`, and also `owner` and `reentrant`.
+   */
+  readonly detachable?: boolean;
   /** Cancels the acquire. Exactly one of granted or cancelled: a grant that won is given back. */
   readonly signal?: AbortSignal | null | undefined;
 }
@@ -153,7 +158,7 @@ const FIELD_BY_OPTION = new Map(OPTION_FIELDS.map((field) => [field.option, fiel
 /** The names of AcquireOptions. */
 export const ACQUIRE_OPTIONS: readonly string[] = [
   ...OPTION_FIELDS.map(({ option }) => option),
-  ...['deadlineMs', 'session', 'requestId', 'traceId', 'reentrant', 'signal'],
+  ...['deadlineMs', 'session', 'requestId', 'traceId', 'reentrant', 'detachable', 'signal'],
 ];
 
 /** The client also rejects a zero here, which could never be right. */
@@ -288,6 +293,12 @@ function checkTrace(value: Uint8Array | undefined): Uint8Array | null {
   throw badRequest('trace', `traceId has ${value.length} bytes, wanted ${TRACE_ID_BYTES}`);
 }
 
+/** The cluster would take the sender's later wait under the same owner for a deadlock. */
+function checkDetachable({ session, owner, reentrant }: AcquireOptions): void {
+  if (session === undefined && owner == null && !reentrant) return;
+  throw badRequest('detachable', 'detachable cannot be combined with session, owner or reentrant');
+}
+
 /**
  * Checks an acquire whose options checkOptions has copied. Throws BAD_REQUEST that names the
  * option; nothing was sent.
@@ -311,6 +322,7 @@ export function planAcquire(
     const field = requestId === null ? 'not_after' : 'request';
     throw badRequest(field, 'requestId and notAfterMs go with `session: null` only');
   }
+  if (checkFlag('detachable', options.detachable)) checkDetachable(options);
   const waitMs = options.waitMs ?? (expectedRevision === null ? WAIT_DEFAULT_MS : 0);
   given['waitMs'] ??= waitMs;
   if (expectedRevision !== null && waitMs > 0) {

@@ -17,6 +17,7 @@ import { membersAt, resultOf } from './connection/reply.js';
 import { badRequest, isRedirect } from './errors.js';
 import { type LockView, type LookupView, lockViewOf } from './lock-view.js';
 import { checkName, checkPrefix, checkRequestId } from './options.js';
+import { fullName } from './relative-names.js';
 import type { LockSummary } from './row-views.js';
 import { findRequest } from './shards/find-request.js';
 import { checkPlacedId, type PlacedId } from './shards/ids.js';
@@ -82,17 +83,22 @@ export class Reads {
     return this.#readLock(name, operation, options, markedLockOf);
   }
 
-  /** Each page is linearizable by itself. */
-  async *list(prefix: string, given: ListOptions): AsyncGenerator<LockSummary, void, undefined> {
+  /** Each page is linearizable by itself. The arguments are relative to `namespace`. */
+  async *list(
+    prefix: string,
+    given: ListOptions,
+    namespace = '',
+  ): AsyncGenerator<LockSummary, void, undefined> {
     const options = checkOptions('list', given, ['deadlineMs', 'stale', 'after', 'pageSize']);
     const { pageSize } = options;
     const stale = checkFlag('stale', options.stale);
     if (pageSize !== undefined) checkInteger('limit', pageSize, 1, PAGE_MAX);
-    checkPrefix(prefix ?? '');
+    const full = checkPrefix(namespace + checkPrefix(prefix ?? ''));
     const limit = pageSize === undefined ? null : Math.min(pageSize, LIST_ROWS_MAX);
-    const after = options.after === undefined ? null : checkName(options.after);
+    const after =
+      options.after === undefined ? null : checkName(fullName(namespace, options.after));
     const plan = {
-      prefix: prefix ?? '',
+      prefix: full,
       limit,
       stale,
       deadlineMs: checkDeadline(options.deadlineMs),

@@ -5,6 +5,7 @@
 
 import type { CleanupQueue } from './connection/cleanup-queue.js';
 import type { Leader } from './connection/leader.js';
+import type { Parking } from './connection/parking.js';
 import type { ClientContext } from './context.js';
 import type { Releases } from './lease/releases.js';
 import type { YieldRequests } from './streams/yield-requests.js';
@@ -16,6 +17,7 @@ export interface ShardServices {
   readonly context: ClientContext;
   readonly leader: Leader;
   readonly cleanup: CleanupQueue;
+  readonly parking: Parking;
   readonly releases: Releases;
   readonly yields: YieldRequests;
 }

@@ -162,7 +162,7 @@ const MACHINE_ERRORS = {
   ]),
 };
 
-/** Decided by a node without the log. LEASE_EXPIRED is decided by the client and never sent. */
+/** Decided by a node without the log. Those from 60 on are decided by a client and never sent. */
 const OTHER_ERRORS = {
   Unauthenticated: error(
     40,
@@ -246,6 +246,13 @@ const OTHER_ERRORS = {
     'unknown',
     410,
     'The lease may have ended: its safe deadline passed without a renewal that was answered.',
+  ),
+  StaleTicket: error(
+    61,
+    'final',
+    'none',
+    410,
+    'The ticket was already resumed, or its lease has expired or was released by force.',
   ),
 };
 

@@ -11,7 +11,13 @@ import { isAlive } from '../cluster/harness/process-state.js';
 
 export type Protocol = 'http' | 'binary';
 /** What an adapter may offer beyond the operations that all have. */
-export type Feature = 'fork' | 'fork_from_c' | 'tasks';
+export type Feature =
+  | 'fork'
+  | 'fork_from_c'
+  | 'tasks'
+  | 'namespaces'
+  | 'prefix_watches'
+  | 'tickets';
 
 /** The members of all results and stream items. Each operation sets only its own. */
 export interface Result {
@@ -28,6 +34,10 @@ export interface Result {
   readonly type: string;
   readonly revision: number;
   readonly value: string;
+  readonly name: string;
+  readonly names: string[];
+  readonly relative_names: string[];
+  readonly ticket: string;
 }
 
 export interface Operation {

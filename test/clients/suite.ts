@@ -8,10 +8,12 @@ import { DEADLINES } from './scenarios/deadlines.js';
 import { FAILURES } from './scenarios/failures.js';
 import { FEATURES } from './scenarios/features.js';
 import { LEASES } from './scenarios/leases.js';
+import { NAMESPACES } from './scenarios/namespaces.js';
 import { PROCESSES } from './scenarios/processes.js';
 import { REQUESTS } from './scenarios/requests.js';
 import { SECURED } from './scenarios/secured.js';
 import { STREAMS } from './scenarios/streams.js';
+import { TICKETS } from './scenarios/tickets.js';
 import { WAITS } from './scenarios/waits.js';
 import { LONG_MS, NotApplicable, type Scenario, Scene, type Subject } from './scene.js';
 import type { Teardown } from './teardown.js';
@@ -25,6 +27,8 @@ export const SCENARIOS = [
   LEASES,
   FEATURES,
   STREAMS,
+  NAMESPACES,
+  TICKETS,
   CROWDS,
   PROCESSES,
   SECURED,

@@ -23,6 +23,7 @@ export async function createTenant({ main }: Sharded, { auth }: Client, prefix: 
   };
   const first = await writeToken();
   return {
+    principal,
     withToken: { ca_file: pem.ca, token_file: tokenFile },
     withCertificate: { ca_file: pem.ca, cert_file: pem.cert, key_file: pem.key },
     writeToken,

@@ -6,11 +6,12 @@ import type { OwnedLease } from '../lease/owned-lease.js';
 import type { OwnerEntry } from '../lease/owners.js';
 import type { AcquirePlan } from '../options.js';
 import type { Resolver } from '../results.js';
+import type { OwnSessions } from '../session/own-session.js';
 import type { SessionParts } from '../shards/session-parts.js';
 import type { Shard } from '../shards/shard.js';
 
-/** The session that a caller asks for: one that it opened, the client's shared one, or none. */
-export type AskedSession = SessionParts | 'shared' | 'none';
+/** A session that the caller opened, one for this lease alone, the client's shared one, or none. */
+export type AskedSession = SessionParts | OwnSessions | 'shared' | 'none';
 
 /** The client moves a wait from its shared session to one of its ShortSessions if it contends. */
 export type SessionChoice = AskedSession | 'short';

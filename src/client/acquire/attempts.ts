@@ -2,6 +2,7 @@
 import { clientClosed, ErrorCode, HoldfastError } from '../errors.js';
 import type { OwnedLease } from '../lease/owned-lease.js';
 import { Callbacks, type Resolver } from '../results.js';
+import { OwnSessions } from '../session/own-session.js';
 import type { SessionCore } from '../session/session-core.js';
 import type { ShardMapCache } from '../shards/map-cache.js';
 import type { Router } from '../shards/router.js';
@@ -41,6 +42,10 @@ export class Attempts {
     const result = isCounted ? new LocalAcquire(this.#localAcquires, plan, given) : given;
     if (isCounted && this.#localAcquires.add(plan) && plan.waitMs > 0) {
       this.#route('short', plan, timeLeft, result);
+      return;
+    }
+    if (session instanceof OwnSessions) {
+      this.#route(session, plan, timeLeft, result);
       return;
     }
     const sessionCore = openSessionAt(shard, session, plan);
@@ -119,7 +124,7 @@ export class Attempts {
 /** Null for an acquire without a session, and undefined if its session is not open at `shard`. */
 function openSessionAt(
   shard: Shard,
-  session: AskedSession,
+  session: Exclude<AskedSession, OwnSessions>,
   plan: OwnedPlan,
 ): SessionCore | null | undefined {
   if (session === 'shared') return shard.sessions.sharedNow(plan.ttlMs);

@@ -16,6 +16,7 @@
  */
 import { checkInteger, checkOptions, checkWork, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
+import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, ErrorCode, HoldfastError } from '../errors.js';
 import { Handle } from '../lease/handle.js';
 import {
@@ -41,9 +42,12 @@ import {
   checkValue,
   planAcquire,
 } from '../options.js';
+import { fullName, fullNames } from '../relative-names.js';
 import { Callbacks, Deferred, type Resolver } from '../results.js';
+import { OwnSessions } from '../session/own-session.js';
 import { Session, type SessionCredentials, type SessionOptions } from '../session/session.js';
 import { checkCredentials, TakeOvers } from '../session/take-over.js';
+import { resumeLease } from '../session/tickets.js';
 import type { ShardMapCache } from '../shards/map-cache.js';
 import type { Router } from '../shards/router.js';
 import { SessionParts } from '../shards/session-parts.js';
@@ -70,9 +74,11 @@ export class Locking {
   readonly #owners: Owners;
   readonly #attempts: Attempts;
   readonly #takeOvers: TakeOvers;
+  readonly #prefix: string;
 
-  /** A client of one shard has the leases and owners of the `whole` client. */
-  constructor(router: Router, whole?: Locking) {
+  /** A namespace, or a client of one shard, has the leases and owners of the `whole` client. */
+  constructor(router: Router, whole?: Locking, prefix = '') {
+    this.#prefix = prefix;
     this.#router = router;
     this.#mapCache = router.mapCache;
     this.#reentrancy = whole ? whole.#reentrancy : new Reentrancy();
@@ -102,7 +108,7 @@ export class Locking {
     try {
       const call = isSet ? 'acquireAll' : 'acquire';
       const options = this.#checkAcquire(call, given, ACQUIRE_OPTIONS);
-      const plan = planOf(call, target, options, isSet);
+      const plan = planOf(call, this.#prefix, target, options, isSet);
       const reject = (error: unknown): void => result.reject(error);
       const resolve = (owned: OwnedLease): void =>
         result.resolve(this.#lease(firstHandle(owned), plan));
@@ -166,7 +172,7 @@ export class Locking {
       const call = isSet ? 'withLocks(names, options, work)' : 'withLock(name, options, work)';
       const options = this.#checkAcquire(call, given, ACQUIRE_OPTIONS);
       checkWork(call, work);
-      const plan = planOf(call, target, options, isSet);
+      const plan = planOf(call, this.#prefix, target, options, isSet);
       const scope = this.#owners.scopeFor(options.owner);
       const run = (handle: Handle): void => {
         const lease = this.#lease(handle, plan);
@@ -198,7 +204,7 @@ export class Locking {
       ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
       isClosed: () => this.#mapCache.isClosed,
     };
-    return acquireInOrder(acquirer, names, options);
+    return acquireInOrder(acquirer, fullNames(this.#prefix, names), options);
   }
 
   async openSession(given: SessionOptions): Promise<Session> {
@@ -222,7 +228,16 @@ export class Locking {
     const options = checkOptions('takeOverSession', given, CALL_OPTIONS);
     const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
     const { session, leases } = await this.#takeOvers.run(this.#router, named, timeLeft);
+    for (const owned of leases) owned.reportAcquired(timeLeft.startMs);
     return { session, leases: leases.map((owned) => this.#lease(firstHandle(owned), owned)) };
+  }
+
+  async resume(ticket: string, given: CallOptions): Promise<Lease> {
+    const options = checkOptions('resume', given, CALL_OPTIONS);
+    const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
+    const owned = await resumeLease(this.#router, ticket, timeLeft);
+    owned.reportAcquired(timeLeft.startMs);
+    return this.#lease(firstHandle(owned), owned);
   }
 
   async withOwner<Result>(owner: string, work: () => Result | Promise<Result>): Promise<Result> {
@@ -242,11 +257,17 @@ export class Locking {
     given: AcquirePlan,
     options: AcquireOptions,
     workScope: OwnerScope | undefined,
-    result: Resolver<OwnedLease>,
+    caller: Resolver<OwnedLease>,
   ): void {
     this.#mapCache.checkOpen();
     const plan = this.#reentrancy.withEnclosing(given);
     checkNotAfter(this.#router, plan);
+    const result = reported(this.#mapCache.context, plan, caller);
+    if (options.detachable === true) {
+      const own = new OwnSessions(plan, result);
+      new Standby(this.#router, this.#attempts, own, plan, own).start();
+      return;
+    }
     const session = askedSessionOf(options);
     const ownerEntry = this.#owners.enter(plan, options.owner, workScope);
     if (ownerEntry === undefined) {
@@ -270,8 +291,8 @@ export class Locking {
   #lease(handle: Handle, plan: Asked & CallOptions): Lease {
     const { counters } = this.#mapCache.context;
     return handle.ownedLease.mode === 'semaphore'
-      ? new SemaphoreLease(handle, counters, plan.deadlineMs, plan)
-      : new Lease(handle, counters, plan.deadlineMs, plan);
+      ? new SemaphoreLease(handle, counters, plan.deadlineMs, plan, this.#prefix)
+      : new Lease(handle, counters, plan.deadlineMs, plan, this.#prefix);
   }
 
   /** A further handle to the lease that a reentrant acquire enters, if its context has one. */
@@ -282,6 +303,27 @@ export class Locking {
     checkReentry(enclosing.ownedLease.shard.context, enclosing.ownedLease, plan);
     return new Handle(enclosing.ownedLease, plan.keptOptions.mode === 'exclusive', enclosing);
   }
+}
+
+/** Passes the result of an acquire on, and tells the program's hook of it. */
+function reported(
+  { report, clock }: ClientContext,
+  { name }: AcquirePlan,
+  result: Resolver<OwnedLease>,
+): Resolver<OwnedLease> {
+  if (report === undefined) return result;
+  const beganMs = clock.nowMs();
+  return new Callbacks(
+    (ownedLease: OwnedLease) => {
+      ownedLease.reportAcquired(beganMs);
+      result.resolve(ownedLease);
+    },
+    (error: unknown) => {
+      const durationMs = clock.nowMs() - beganMs;
+      report({ kind: 'acquire_failed', name, durationMs, error: error as Error });
+      result.reject(error);
+    },
+  );
 }
 
 function askedSessionOf({ session }: AcquireOptions): AskedSession {
@@ -297,11 +339,12 @@ type Target = string | readonly string[];
 
 function planOf(
   call: string,
+  prefix: string,
   target: Target,
   options: AcquireOptions,
   isSet: boolean,
 ): AcquirePlan {
-  if (!isSet) return planAcquire(target as string, options);
-  const names = checkDistinctNames(call, target as readonly string[]);
+  if (!isSet) return planAcquire(fullName(prefix, target as string), options);
+  const names = checkDistinctNames(call, fullNames(prefix, target as readonly string[]));
   return planAcquire(names[0] as string, options, names);
 }

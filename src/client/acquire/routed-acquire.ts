@@ -11,6 +11,7 @@ import { ErrorReason } from '../../schema/reasons.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { ErrorCode, isHoldfastError, isRedirect } from '../errors.js';
 import type { OwnedLease } from '../lease/owned-lease.js';
+import { OwnSessions } from '../session/own-session.js';
 import type { SessionCore } from '../session/session-core.js';
 import { closestName } from '../shards/enclosing-lock.js';
 import { Route } from '../shards/route.js';
@@ -150,6 +151,10 @@ export class RoutedAcquire {
     if (session === 'none' || shard !== this.#route.shard) return null;
     if (session === 'shared') return shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal);
     if (session === 'short') return shard.sessions.short(plan.ttlMs, timeLeft, plan.signal);
+    if (session instanceof OwnSessions) {
+      const opening = session.at(shard, plan.ttlMs, timeLeft);
+      return within('the request for a session', opening, timeLeft.ms);
+    }
     return (
       session.partAt(shard) ??
       within('the extension of the session', session.open(shard, timeLeft.ms), timeLeft.ms)

@@ -13,6 +13,7 @@ import { ErrorCode, HoldfastError } from '../errors.js';
 import type { OwnedLease } from '../lease/owned-lease.js';
 import type { Resolver } from '../results.js';
 import type { Router } from '../shards/router.js';
+import { SessionParts } from '../shards/session-parts.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import { type AskedSession, cancelled, type OwnedPlan } from './acquire-plan.js';
 import type { Attempts } from './attempts.js';
@@ -72,7 +73,7 @@ export class Standby implements Resolver<OwnedLease> {
     const { field } = error.details;
     switch (error.number) {
       case ErrorCode.SessionExpired:
-        return this.session === 'shared' || this.session === 'none';
+        return !(this.session instanceof SessionParts);
       case ErrorCode.StaleLease:
       case ErrorCode.LeaseExpired:
         // The lock was granted while this process was paused or cut off.

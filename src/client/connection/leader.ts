@@ -9,7 +9,12 @@ import { LinkedList } from '../../collections/linked-list.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ERROR_CODE_MIN } from '../../schema/errors.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { type Dial, parseEndpoint } from '../../wire/client/transport.js';
+import {
+  type Dial,
+  type Endpoint,
+  parseEndpoint,
+  splitAddress,
+} from '../../wire/client/transport.js';
 
 import {
   IN_FLIGHT_MAX,
@@ -82,6 +87,12 @@ export class Leader implements ConnectionListener {
 
   get dial(): Dial {
     return this.#plan.dial;
+  }
+
+  /** All known addresses, that of the leader first. */
+  get candidates(): Endpoint[] {
+    const { leader } = this.#tracker;
+    return [...(leader ? [splitAddress(leader.address)] : []), ...this.addresses.all];
   }
 
   get hasLeader(): boolean {

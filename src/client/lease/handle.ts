@@ -46,6 +46,11 @@ export class Handle {
     else if (!isWriter) this.#isOvertaken = this.#beside().some((other) => other.#hasUpgraded);
   }
 
+  /** True unless the lease has another unreleased handle. */
+  get isAlone(): boolean {
+    return (this.#open?.size ?? 1) === 1;
+  }
+
   /** True if another handle relies on exclusivity, or is about to. */
   get hasOtherWriter(): boolean {
     const isWriting = (other: Handle): boolean =>

@@ -25,10 +25,17 @@ import type { OwnedLease } from './owned-lease.js';
 /** How to acquire several locks one after the other. */
 export type InOrderOptions = Omit<
   AcquireOptions,
-  'waitMs' | 'requestId' | 'expectedRevision' | 'notAfterMs' | 'reentrant'
+  'waitMs' | 'requestId' | 'expectedRevision' | 'notAfterMs' | 'reentrant' | 'detachable'
 >;
 
-const NOT_IN_ORDER = ['waitMs', 'requestId', 'expectedRevision', 'notAfterMs', 'reentrant'];
+const NOT_IN_ORDER = [
+  'waitMs',
+  'requestId',
+  'expectedRevision',
+  'notAfterMs',
+  'reentrant',
+  'detachable',
+];
 export const IN_ORDER_OPTIONS = ACQUIRE_OPTIONS.filter((name) => !NOT_IN_ORDER.includes(name));
 
 /** The most that the call may take altogether: the longest wait that a lock allows. */

@@ -41,9 +41,11 @@ export class LeaseSet implements AsyncDisposable {
     return markHandled(this.#ready());
   }
 
-  /** The lease of `name`. Throws BAD_REQUEST `name` when it is not among them. */
+  /** The lease of a relative or full name. Throws BAD_REQUEST `name` if there is none. */
   get(name: string): Lease {
-    const found = this.leases.find((lease) => lease.name === name);
+    const found =
+      this.leases.find((lease) => lease.relativeName === name) ??
+      this.leases.find((lease) => lease.name === name);
     if (found === undefined) throw badRequest('name', `${shown(name)} is not in this set`);
     return found;
   }

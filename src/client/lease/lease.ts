@@ -16,7 +16,9 @@ import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import { showInLogs } from '../inspect.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
+import { relativeName } from '../relative-names.js';
 import type { LockMode } from '../row-views.js';
+import { TimeLeft } from '../time/time-left.js';
 import type { Handle } from './handle.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';
@@ -44,6 +46,7 @@ export class Lease implements AsyncDisposable {
   readonly #counters: Counters;
   readonly #deadlineMs: number;
   readonly #name: string;
+  readonly #prefix: string;
   #names: readonly string[] | undefined;
   #release: Release | undefined;
   /** Set by the release. The lease itself may live on, for its other handles. */
@@ -55,7 +58,9 @@ export class Lease implements AsyncDisposable {
     counters: Counters,
     deadlineMs = REQUEST_DEADLINE_DEFAULT_MS,
     asked: Asked = handle.ownedLease,
+    prefix = '',
   ) {
+    this.#prefix = prefix;
     this.#handle = handle;
     this.#ownedLease = handle.ownedLease;
     this.#counters = counters;
@@ -64,7 +69,7 @@ export class Lease implements AsyncDisposable {
     this.#names = asked.names;
   }
 
-  /** Name of the lock; of a set, its first name. */
+  /** The full name of the lock; of a set, its first name. */
   get name(): string {
     return this.#name;
   }
@@ -73,6 +78,16 @@ export class Lease implements AsyncDisposable {
   get names(): readonly string[] {
     this.#names ??= [this.#name];
     return Object.freeze(this.#names);
+  }
+
+  /** `name` without the prefix of the namespace that returned this lease. */
+  get relativeName(): string {
+    return relativeName(this.#prefix, this.#name);
+  }
+
+  /** `names` without that prefix. */
+  get relativeNames(): readonly string[] {
+    return this.names.map((name) => relativeName(this.#prefix, name));
   }
 
   /** `shared` from the call of downgrade() on, and `exclusive` once upgrade() has succeeded. */
@@ -222,6 +237,19 @@ export class Lease implements AsyncDisposable {
     });
   }
 
+  /**
+   * Renews a `detachable` lease and leaves it to another process. Resolves with the ticket for
+   * `client.resume`, which is a secret. The lease then counts as released here, but keeps its lock
+   * for one TTL. Rejects as renew does, and then passes nothing on.
+   *
+   * @example
+   * const lease = await client.acquire('orders/7', { detachable: true, ttlMs: 600_000 });
+   * await queue.add({ order: 7, ticket: await lease.detach() });
+   */
+  detach(options: CallOptions = {}): Promise<string> {
+    return markHandled(this.#detach(options));
+  }
+
   /** release() for `await using`: a lease that is over already is counted, not thrown. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.dispose();
@@ -276,6 +304,27 @@ export class Lease implements AsyncDisposable {
     const deadlineMs = checkDeadline(options.deadlineMs);
     if (this.#release !== undefined || !this.#ownedLease.hold.isLive) throw this.#overError();
     await this.#ownedLease.renewAsked(ttlMs, metadata, deadlineMs);
+  }
+
+  async #detach(given: CallOptions): Promise<string> {
+    const deadlineMs = checkDeadline(checkOptions('detach', given, CALL_OPTIONS).deadlineMs);
+    const { ownSession, hold, shard } = this.#ownedLease;
+    if (ownSession === undefined) {
+      throw badRequest('detachable', `detach: acquire ${this.name} with { detachable: true }`);
+    }
+    const check = (): void => {
+      if (this.#release !== undefined || !hold.isLive) throw this.#overError();
+      if (this.#handle.isAlone) return;
+      throw badRequest('reentrant', `detach: a reentrant call shares the lease of ${this.name}`);
+    };
+    const timeLeft = new TimeLeft(shard.context.clock, deadlineMs);
+    check();
+    // Only the lease's own renewal reports a forced release.
+    await Promise.all([ownSession.renew(deadlineMs), this.#ownedLease.renew(-1, null, deadlineMs)]);
+    check();
+    const ticket = ownSession.leave(timeLeft);
+    this.#release = this.#releaseOnce(deadlineMs);
+    return ticket;
   }
 
   async #upgrade(options: CallOptions): Promise<number> {
@@ -343,8 +392,14 @@ export class SemaphoreLease extends Lease {
   readonly #capacity: number;
 
   /** Programs call client.acquire. */
-  constructor(handle: Handle, counters: Counters, deadlineMs?: number, asked?: Asked) {
-    super(handle, counters, deadlineMs, asked);
+  constructor(
+    handle: Handle,
+    counters: Counters,
+    deadlineMs?: number,
+    asked?: Asked,
+    prefix?: string,
+  ) {
+    super(handle, counters, deadlineMs, asked, prefix);
     this.#capacity = handle.ownedLease.keptOptions.capacity;
   }
 

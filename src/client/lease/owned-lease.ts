@@ -46,6 +46,13 @@ export interface LeaseSession {
   markUnfinished(): void;
 }
 
+/** The session of a detachable lease. */
+export interface OwnSession {
+  renew(deadlineMs: number): Promise<void>;
+  /** Ends the lease in this process at once, and resolves with its ticket. */
+  leave(timeLeft: TimeLeft): Promise<string>;
+}
+
 /** What a lease is made of. */
 export interface OwnedLeaseInit {
   readonly name: string;
@@ -95,6 +102,8 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   /** Kept by SessionLeases: the lease's place there, and the TTL under which it is counted. */
   sessionLink: Link<OwnedLease> | undefined = undefined;
   countedTtlMs = 0;
+  /** Set if the lease is detachable. That session has no other lease. */
+  ownSession: OwnSession | undefined = undefined;
 
   readonly #shard: ShardServices;
   readonly #leaseSession: LeaseSession | null;
@@ -109,6 +118,8 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   #lostTtlMs = Number.POSITIVE_INFINITY;
   #release: Release | undefined;
   #onEnd: (() => void) | undefined;
+  /** When the hook was told of the lease, until it is told of its end. */
+  #reportedAtMs: number | undefined;
 
   constructor(shard: ShardServices, init: OwnedLeaseInit) {
     const { grant, leaseSession } = init;
@@ -179,6 +190,31 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
 
   get isSessionClosedHere(): boolean {
     return this.#leaseSession?.isClosedHere === true;
+  }
+
+  get askedRelease(): Release | undefined {
+    return this.#release;
+  }
+
+  isIn(session: LeaseSession): boolean {
+    return this.#leaseSession === session;
+  }
+
+  /** Tells the hook that a call, which began at `beganMs`, has got this lease. */
+  reportAcquired(beganMs: number): void {
+    const { report, clock } = this.#shard.context;
+    this.#reportedAtMs = clock.nowMs();
+    report?.({ kind: 'acquired', name: this.name, durationMs: this.#reportedAtMs - beganMs });
+    if (this.#isStopped) this.#reportEnd();
+  }
+
+  #reportEnd(): void {
+    if (this.#reportedAtMs === undefined) return;
+    const { report, clock } = this.#shard.context;
+    const held = { name: this.name, durationMs: clock.nowMs() - this.#reportedAtMs };
+    const { error } = this.hold;
+    this.#reportedAtMs = undefined;
+    report?.(error ? { kind: 'lost', ...held, error } : { kind: 'released', ...held });
   }
 
   /** `onEnd` is called once the lease is lost, released or abandoned. One listener. */
@@ -344,6 +380,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
       this.ownerEntry.drop();
     }
     this.#isStopped = true;
+    this.#reportEnd();
     this.#yieldSignal?.stop();
     this.#loop?.stop();
     if (this.#loop !== undefined) this.#shard.leader.unwatch(this);

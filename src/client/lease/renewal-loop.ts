@@ -11,6 +11,7 @@ import {
   RENEWAL_TTL_SHARE,
 } from '../bounds.js';
 import type { ClientContext } from '../context.js';
+import { ErrorCode, HoldfastError } from '../errors.js';
 import { Alarm } from '../time/alarm.js';
 
 /** What a loop renews. */
@@ -94,9 +95,10 @@ export class RenewalLoop {
     this.#startedAtMs = this.#context.clock.nowMs();
     this.#share = this.#draw();
     this.#lateAlarm.wakeWithin(renewalTimeoutMs(this.#renewable.shortestTtlMs));
+    const startedAtMs = this.#startedAtMs;
     this.#renewable.renew().then(
-      () => this.#onDone(renewal, false),
-      () => this.#onDone(renewal, true),
+      () => this.#onDone(renewal, startedAtMs),
+      (error: Error) => this.#onDone(renewal, startedAtMs, error),
     );
   }
 
@@ -104,13 +106,23 @@ export class RenewalLoop {
     if (this.#isStopped || !this.#isRenewing) return Number.POSITIVE_INFINITY;
     const timeoutMs = renewalTimeoutMs(this.#renewable.shortestTtlMs);
     this.#renewable.onUnanswered(timeoutMs);
+    const message = 'no answer to a renewal has come yet';
+    this.#report(this.#startedAtMs, new HoldfastError(ErrorCode.NoQuorum, { message }));
     return timeoutMs;
   }
 
-  #onDone(renewal: number, hasFailed: boolean): void {
+  #report(startedAtMs: number, error: Error | undefined): void {
+    const { report, clock } = this.#context;
+    if (report === undefined || this.#isStopped) return;
+    const took = { name: '', durationMs: clock.nowMs() - startedAtMs };
+    report(error ? { kind: 'renewal_failed', ...took, error } : { kind: 'renewed', ...took });
+  }
+
+  #onDone(renewal: number, startedAtMs: number, error?: Error): void {
+    this.#report(startedAtMs, error);
     if (renewal !== this.#started) return;
     this.#isRenewing = false;
     this.#lateAlarm.cancel();
-    if (hasFailed && !this.#isStopped) this.#renewable.onFailed();
+    if (error !== undefined && !this.#isStopped) this.#renewable.onFailed();
   }
 }

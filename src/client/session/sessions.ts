@@ -35,7 +35,7 @@ export class Sessions {
     this.#label = label;
     this.#shard = shard;
     this.#short = new ShortSessions(shard.context, (ttlMs) =>
-      this.#openOwn(ttlMs, REQUEST_DEADLINE_DEFAULT_MS),
+      this.openOwn(ttlMs, REQUEST_DEADLINE_DEFAULT_MS),
     );
   }
 
@@ -193,14 +193,15 @@ export class Sessions {
 
   async #openShared(ttlMs: number | null, deadlineMs: number): Promise<SessionCore> {
     try {
-      this.#shared = await this.#openOwn(ttlMs, deadlineMs);
+      this.#shared = await this.openOwn(ttlMs, deadlineMs);
       return this.#shared;
     } finally {
       this.#opening = undefined;
     }
   }
 
-  async #openOwn(ttlMs: number | null, deadlineMs: number): Promise<SessionCore> {
+  /** Opens a session that the program does not see. */
+  async openOwn(ttlMs: number | null, deadlineMs: number): Promise<SessionCore> {
     const label = this.#label === undefined ? {} : { metadata: this.#label };
     const opened = await this.open({ ...label, ...(ttlMs !== null && { ttlMs }), deadlineMs });
     opened.isShared = true;

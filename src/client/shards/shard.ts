@@ -9,6 +9,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CleanupQueue } from '../connection/cleanup-queue.js';
 import { type AddressPlan, ClusterAddresses } from '../connection/cluster-addresses.js';
 import { Leader, type LeaderPlan } from '../connection/leader.js';
+import { Parking } from '../connection/parking.js';
 import { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { type LeaseUsers, Releases } from '../lease/releases.js';
@@ -30,6 +31,7 @@ export class Shard implements ShardServices {
   readonly context: ClientContext;
   readonly leader: Leader;
   readonly cleanup: CleanupQueue;
+  readonly parking: Parking;
   readonly releases: Releases;
   readonly yields: YieldRequests;
   readonly sessions: Sessions;
@@ -42,6 +44,7 @@ export class Shard implements ShardServices {
     this.context = context;
     this.leader = new Leader(context, { dial, addresses, clientName, tracing });
     this.cleanup = new CleanupQueue(context, this.leader);
+    this.parking = new Parking(context, { dial, addresses, clientName }, this.leader);
     this.releases = new Releases(context, this.leader, this.cleanup, plan.leaseUsers);
     this.yields = new YieldRequests(context, this.leader);
     this.sessions = new Sessions(this, plan.sessionLabel);

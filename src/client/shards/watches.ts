@@ -13,7 +13,7 @@ import { movingBackoffMs } from './route.js';
 import { needsOneShard, type Router } from './router.js';
 import type { Shard } from './shard.js';
 
-type Target = readonly [name: string, prefix: null] | readonly [name: null, prefix: string];
+export type Target = readonly [name: string, prefix: null] | readonly [name: null, prefix: string];
 
 /** The shards of a watch are not, or not certainly, the owners of its names. */
 class Misplaced extends HoldfastError {

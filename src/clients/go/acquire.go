@@ -28,7 +28,9 @@ func newKey() string {
 func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, error) {
 	own := &claim{names: append([]string{name}, t.MoreNames...), placed: make(chan struct{})}
 	began := now()
-	t.MoreNames = own.names[1:]
+	if t.own != "" {
+		defer c.letGo(t.own)
+	}
 	lease, err := c.acquireAs(ctx, own, t)
 	own.place()
 	own.setWaiting(&c.lanes, false)
@@ -133,7 +135,12 @@ func (c *Client) sessionFor(ctx context.Context, p *pending) (*session, error) {
 	if ttlMs == 0 && p.isBehind {
 		ttlMs = p.claim.defaultTTLMs.Load()
 	}
-	s, err := c.chooseSession(ctx, shard, ttlMs, p.isBehind)
+	var s *session
+	if p.own != "" {
+		s, err = c.ownSession(ctx, shard, p.terms)
+	} else {
+		s, err = c.chooseSession(ctx, shard, ttlMs, p.isBehind)
+	}
 	if errors.Is(err, ErrBadRequest) {
 		c.noteShard(p.claim.names[0], "") // The shard was removed.
 	}

@@ -47,6 +47,9 @@ func (s *session) release(ctx context.Context, id string, t terms, kind releaseK
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.leases, id)
+		if s.own != "" {
+			notify(s.wake)
+		}
 	}
 	return err
 }
@@ -70,6 +73,10 @@ func (s *session) close() error {
 	var acquires []terms
 	var leases []*Lease
 	s.mu.Lock()
+	if s.isDetached {
+		s.mu.Unlock()
+		return nil
+	}
 	for _, p := range s.pending {
 		if p.LockDelayMs+p.HoldMsMin > 0 {
 			acquires = append(acquires, p.terms)
@@ -137,7 +144,8 @@ func (s *session) compare() {
 	for _, row := range page.Leases {
 		isUnknown := known[row.ID] == nil && s.leases[row.ID] == nil
 		ageMs := page.ClusterTime - row.Since
-		if isUnknown && ageMs > orphanAgeMs &&
+		// A lease that is being resumed is as old as its first grant.
+		if isUnknown && ageMs > orphanAgeMs && s.own == "" &&
 			!s.mayBeAwaited(now()-time.Duration(ageMs)*time.Millisecond) {
 			s.orphans[row.ID] = true
 			s.releaseLater(row.ID, row.terms, unused)

@@ -13,8 +13,9 @@ import (
 )
 
 // Client is a client of one cluster. Goroutines may share it, and they exclude each other as
-// separate processes do.
+// separate processes do. It has the methods of a Namespace, for all names.
 type Client struct {
+	view
 	transport
 	stop       func()
 	closeOnce  sync.Once
@@ -35,6 +36,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 	c := &Client{
 		sessions: map[sessionKey]*opening{}, claims: claims{byName: map[string]*list.List{}},
 	}
+	c.view.client = c
 	if err := c.transport.start(config); err != nil {
 		return nil, err
 	}
@@ -97,75 +99,6 @@ func (c *Client) spawnLocked(work func()) {
 			work()
 		}()
 	}
-}
-
-// Acquire takes a lock. It waits in the lock's queue until ctx ends, or for the time of WithWait.
-// ctx limits only this call: the lease lasts until it is released or lost.
-func (c *Client) Acquire(ctx context.Context, name string, options ...Option) (*Lease, error) {
-	return c.AcquireAll(ctx, []string{name}, options...)
-}
-
-// TryAcquire takes a lock, or fails with ErrLockBusy if that would mean waiting.
-func (c *Client) TryAcquire(ctx context.Context, name string, options ...Option) (*Lease, error) {
-	return c.Acquire(ctx, name, append(append([]Option{}, options...), WithWait(0))...)
-}
-
-// AcquireAll takes up to 64 locks of one shard at once, under one lease.
-func (c *Client) AcquireAll(
-	ctx context.Context, names []string, options ...Option,
-) (*Lease, error) {
-	t, err := termsOf(names, options)
-	if err != nil {
-		return nil, err
-	}
-	return c.acquire(ctx, names[0], t)
-}
-
-// WithLock runs work under a lock, with a context that is cancelled if the lease is lost. It
-// releases the lock afterwards, even after a panic or when ctx has ended. It returns the error of
-// work. If the lease was lost, the result also matches ErrLeaseLost.
-func (c *Client) WithLock(
-	ctx context.Context, name string, work func(context.Context, *Lease) error, options ...Option,
-) error {
-	return c.WithLocks(ctx, []string{name}, work, options...)
-}
-
-// WithLocks is WithLock for a set of locks.
-func (c *Client) WithLocks(
-	ctx context.Context, names []string, work func(context.Context, *Lease) error,
-	options ...Option,
-) error {
-	if work == nil {
-		return badRequest("the work is nil")
-	}
-	lease, err := c.AcquireAll(ctx, names, options...)
-	if err != nil {
-		return err
-	}
-	return lease.run(ctx, work)
-}
-
-// Holder is a lease as readers of the lock see it.
-type Holder struct {
-	Token    int64 `json:"fencing_token"`
-	Metadata string
-}
-
-// LockState is a lock at the time of a read.
-type LockState struct {
-	Name    string
-	Mode    Mode     // Mode is empty for a free lock.
-	Holder  *Holder  // Holder is the oldest holder, or nil.
-	Holders []Holder // Holders has at most 100, and none in the snapshot of a prefix.
-	Waiters int
-}
-
-// Get reads a lock's holders and the length of its queue. The read is linearizable.
-func (c *Client) Get(ctx context.Context, name string) (state LockState, err error) {
-	if err = checkName(name); err == nil {
-		err = c.read(ctx, "/v1/locks/"+segment(name), nil, "holders", &state)
-	}
-	return state, err
 }
 
 func (c *Client) read(

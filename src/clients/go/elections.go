@@ -19,16 +19,17 @@ func (l *Leadership) Proclaim(ctx context.Context, value string) error {
 }
 
 // Elect waits until this caller leads the election. Observers then see the value.
-func (c *Client) Elect(
+func (v *view) Elect(
 	ctx context.Context, name, value string, options ...Option,
 ) (*Leadership, error) {
-	t, err := termsOf([]string{name}, append([]Option{WithMetadata(value)}, options...))
+	options = append([]Option{WithMetadata(value)}, options...)
+	t, err := termsOf(v.prefix, []string{name}, options)
 	if err != nil {
 		return nil, err
 	} else if t.Mode != "" || t.Metadata != value {
 		return nil, badRequest("an election is exclusive, and its value is its metadata")
 	}
-	lease, err := c.acquire(ctx, name, t)
+	lease, err := v.client.acquire(ctx, v.prefix+name, t)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +39,7 @@ func (c *Client) Elect(
 // Lead runs work whenever this caller leads the election, with a context that is cancelled if the
 // leadership is lost. After a loss, or an outage, it stands again once the work has returned. It
 // returns when ctx ends, or resigns and returns the error of work that ends while it leads.
-func (c *Client) Lead(
+func (v *view) Lead(
 	ctx context.Context, name, value string, work func(context.Context, *Leadership) error,
 	options ...Option,
 ) error {
@@ -46,7 +47,7 @@ func (c *Client) Lead(
 		return badRequest("the work is nil")
 	}
 	for {
-		leadership, err := c.Elect(ctx, name, value, options...)
+		leadership, err := v.Elect(ctx, name, value, options...)
 		isOutage := errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS)
 		isPassing := errors.Is(err, ErrLeaseLost) || isOutage
 		if err == nil {
@@ -58,7 +59,7 @@ func (c *Client) Lead(
 		if !isPassing {
 			return err
 		}
-		c.config.debug("standing again", "election", name, "error", err)
+		v.client.config.debug("standing again", "election", v.prefix+name, "error", err)
 		sleep(ctx, backoffMax)
 		if ctx.Err() != nil {
 			return ctx.Err()

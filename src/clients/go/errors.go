@@ -22,7 +22,9 @@ var (
 	ErrLeaseLost = errors.New("holdfast: the lease is lost")
 	// ErrStaleToken means that a guard has seen a newer token. It also matches ErrLeaseLost.
 	ErrStaleToken = fmt.Errorf("%w: its token is stale", ErrLeaseLost)
-	// ErrReleased is what Lease.Err returns after a release.
+	// ErrStaleTicket means that a ticket was already resumed, or that its lease has ended.
+	ErrStaleTicket = errors.New("holdfast: the ticket is stale")
+	// ErrReleased is what Lease.Err returns after a release, and after Lease.Detach.
 	ErrReleased = errors.New("holdfast: the lease was released")
 	// ErrUnavailable means that no node decided the request in time.
 	ErrUnavailable = errors.New("holdfast: the cluster is unavailable")
@@ -45,7 +47,7 @@ var kinds = map[string]error{
 	"LOCK_BUSY": ErrLockBusy, "WAIT_TIMEOUT": ErrWaitTimeout, "DEADLOCK": ErrDeadlock,
 	"STALE_LEASE": ErrLeaseLost, "SESSION_EXPIRED": ErrLeaseLost, "LEASE_EXPIRED": ErrLeaseLost,
 	"STALE_TOKEN": ErrStaleToken, "UNAUTHENTICATED": ErrUnauthenticated, "FORBIDDEN": ErrForbidden,
-	"LIMIT": ErrLimit, "COMPACTED": ErrCompacted,
+	"STALE_TICKET": ErrStaleTicket, "LIMIT": ErrLimit, "COMPACTED": ErrCompacted,
 	"NOT_LEADER": ErrUnavailable, "NO_QUORUM": ErrUnavailable, "NO_SPACE": ErrUnavailable,
 	"OVERLOADED": ErrUnavailable, "UNKNOWN_OUTCOME": ErrUnavailable, "WRONG_SHARD": ErrUnavailable,
 	"DEADLINE_PASSED": ErrUnavailable, "SHUTTING_DOWN": ErrUnavailable,

@@ -59,11 +59,23 @@ type Lease struct {
 // Token returns the fencing token. Pass it to the guard of whatever you write to.
 func (l *Lease) Token() int64 { return l.grant.Token }
 
-// Name returns the name of the lock, or the first name of a set.
+// Name returns the full name of the lock, or the first name of a set.
 func (l *Lease) Name() string { return l.grant.Names[0] }
 
 // Names returns the names of all locks of the lease.
 func (l *Lease) Names() []string { return append([]string(nil), l.grant.Names...) }
+
+// RelativeName returns Name without the prefix of the namespace that returned this lease.
+func (l *Lease) RelativeName() string { return l.RelativeNames()[0] }
+
+// RelativeNames returns Names without that prefix.
+func (l *Lease) RelativeNames() []string {
+	names := l.Names()
+	for at, name := range names {
+		names[at], _ = relative(l.terms.prefix, name)
+	}
+	return names
+}
 
 // Mode returns the way in which the lock is held.
 func (l *Lease) Mode() Mode { return l.grant.Mode }

@@ -38,7 +38,9 @@ type terms struct {
 	MoreNames      []string `json:"more_names,omitempty"`
 	Within         string   `json:"within,omitempty"`
 
-	outlastsOutages bool // The caller has asked for Forever.
+	outlastsOutages bool   // The caller has asked for Forever.
+	prefix          string // This is that of the caller's namespace.
+	own             string // For a detachable lease, this is the key of the sessions that it has to itself.
 }
 
 // Option changes an acquire.
@@ -91,6 +93,15 @@ func WithOwner(owner string) Option {
 	}
 }
 
+// WithDetachable lets Lease.Detach pass the lease to another process. It takes a session of its
+// own.
+func WithDetachable() Option {
+	return func(t *terms) error {
+		t.own = newKey()
+		return nil
+	}
+}
+
 // WithShared holds the lock together with other readers.
 func WithShared() Option {
 	return func(t *terms) error {
@@ -112,19 +123,21 @@ func WithPermits(permits, capacity int) Option {
 	}
 }
 
-func termsOf(names []string, options []Option) (terms, error) {
-	t := terms{AcceptsHoldMax: true, WaitMs: toMs(forever)}
+func termsOf(prefix string, names []string, options []Option) (terms, error) {
+	t := terms{AcceptsHoldMax: true, WaitMs: toMs(forever), prefix: prefix}
 	distinct, size := map[string]bool{}, 0
 	for _, name := range names {
-		if err := checkName(name); err != nil {
+		if err := checkName(prefix, name); err != nil {
 			return t, err
 		}
-		distinct[name], size = true, size+len(name)
+		distinct[name], size = true, size+len(prefix)+len(name)
 	}
 	if len(names) == 0 || len(names) > 64 || len(distinct) < len(names) || size > 30_000 {
 		return t, badRequest("a set needs 1 to 64 distinct names, of at most 30,000 bytes in all")
 	}
-	t.MoreNames = names[1:]
+	for _, name := range names[1:] {
+		t.MoreNames = append(t.MoreNames, prefix+name)
+	}
 	for _, option := range options {
 		if option == nil {
 			return t, badRequest("an option is nil")
@@ -135,6 +148,9 @@ func termsOf(names []string, options []Option) (terms, error) {
 	}
 	if t.HoldMsMax > 0 && t.HoldMsMin > t.HoldMsMax {
 		return t, badRequest("the minimum hold must not be longer than the maximum hold")
+	}
+	if t.own != "" && t.Owner != "" {
+		return t, badRequest("a detachable lease cannot have an owner")
 	}
 	if t.Capacity > 0 {
 		if t.Mode != "" || len(names) > 1 {
@@ -172,7 +188,13 @@ func checkLabel(what, text string, bytesMax int) error {
 	return checkText(what, text, bytesMax)
 }
 
-func checkName(name string) error { return checkLabel("the name", name, 512) }
+// checkName also checks the relative name by itself, so that no prefix can make a bad one valid.
+func checkName(prefix, name string) error {
+	if err := checkLabel("the name", name, 512); err != nil || prefix == "" {
+		return err
+	}
+	return checkLabel("the name with its prefix", prefix+name, 512)
+}
 
 // segment encodes a lock's name for a path, where the bare names . and .. would be directories.
 func segment(name string) string { return strings.ReplaceAll(url.PathEscape(name), ".", "%2E") }

@@ -33,6 +33,11 @@ type session struct {
 	// Writers hold mu.
 	askedTTLMs atomic.Int64
 
+	// own is the key of the one call that uses the session, if its lease is detachable. That call
+	// sets isLetGo at its end, and the session sets isOver at its own.
+	own             string
+	isLetGo, isOver atomic.Bool
+
 	comparing  sync.Mutex
 	afterToken int64
 
@@ -45,9 +50,10 @@ type session struct {
 	waitMax     time.Duration
 	limitsWaits bool // The cluster has refused a wait without a limit.
 	// A background renewal has begun, and none has been answered or has failed since.
-	isAwaited bool
-	failures  int
-	fault     string
+	isAwaited  bool
+	isDetached bool // It belongs to the holder of its ticket, so nothing here may close it.
+	failures   int
+	fault      string
 	waits
 
 	// renewedAt is when the newest renewal that succeeded, or else the opening, was sent.
@@ -142,7 +148,11 @@ func (s *session) lengthen(ctx context.Context, ttlMs int64) (isRaised bool, err
 	s.mu.Unlock()
 	if isShorter {
 		err = s.renew(ctx, object{"ttl_ms": longestMs}, false)
-		if errors.Is(err, ErrBadRequest) {
+		if errors.Is(err, ErrBadRequest) && s.own != "" {
+			return false, badRequest(
+				"a detachable lease needs a session with its TTL of %d ms: %v", ttlMs, err,
+			)
+		} else if errors.Is(err, ErrBadRequest) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.longestMs = 0
@@ -163,13 +173,14 @@ func (s *session) end(reason string) {
 }
 
 func (s *session) supervise() {
+	defer func() { s.isOver.Store(s.client.closed.Err() == nil) }()
 	for s.ctx.Err() == nil {
 		s.mu.Lock()
-		t := now()
+		t, isSpent := now(), s.isLetGo.Load()
 		if len(s.leases) > 0 || len(s.pending) > 0 {
-			s.usedAt = t
+			s.usedAt, isSpent = t, false
 		}
-		if t-s.usedAt > lesser(idleTime, 3*fromMs(s.ttlMs)) {
+		if isSpent || t-s.usedAt > lesser(idleTime, 3*fromMs(s.ttlMs)) {
 			s.cancel()
 			s.mu.Unlock()
 			_ = s.close() // Otherwise it expires.
@@ -272,14 +283,20 @@ func (s *session) reportFailure(err error, took time.Duration) {
 }
 
 func (s *session) renew(ctx context.Context, body object, once bool) error {
-	var renewal period
+	_, _, err := s.renewed(ctx, body, once)
+	return err
+}
+
+func (s *session) renewed(
+	ctx context.Context, body object, once bool,
+) (renewal period, sentAt instant, _ error) {
 	r := s.request("POST", "/v1/sessions/"+s.id+"/renew", "ttl_ms", body, &renewal)
 	r.once = once
 	if once {
 		r.timeout, r.priority = 10*time.Second, laneless
 	}
 	if err := s.client.call(ctx, r); err != nil {
-		return err
+		return renewal, 0, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -288,7 +305,7 @@ func (s *session) renew(ctx context.Context, body object, once bool) error {
 	for _, l := range s.leases {
 		l.extendLocked(renewal, r.sentAt)
 	}
-	return nil
+	return renewal, r.sentAt, nil
 }
 
 func (s *session) renewLease(

@@ -22,8 +22,9 @@ const (
 
 type sessionKey struct {
 	shard  string
-	ttlMs  int64 // The session was opened with this TTL. It is 0 for the shared session.
-	serial int   // This tells a session from earlier ones whose TTL a grant has raised.
+	ttlMs  int64  // The session was opened with this TTL. It is 0 for the shared session.
+	serial int    // This tells a session from earlier ones whose TTL a grant has raised.
+	own    string // This is the key of the one call that uses the session, if it is detachable.
 }
 
 // opening is a session, or the attempt to open one. The client's mutex protects its fields.
@@ -84,7 +85,7 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 	count, isThere := 0, false
 	for key, o := range c.sessions {
 		isRefused := isRefusal(o.err) && now()-o.endedAt < refusedTime
-		if key.shard != shard || key.ttlMs == 0 || c.closed.Err() != nil {
+		if key.shard != shard || key.ttlMs == 0 || key.own != "" || c.closed.Err() != nil {
 			continue
 		} else if (o.err != nil && !isRefused) || (o.session != nil && o.session.ctx.Err() != nil) {
 			delete(c.sessions, key)
@@ -160,17 +161,23 @@ func (c *Client) openLocked(key sessionKey, timeout time.Duration) *opening {
 	return o
 }
 
-func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*session, error) {
-	var opened struct {
-		period
-		ID     string `json:"session_id"`
-		Secret string
-	}
-	s := &session{
-		client: c, shard: key.shard, wake: make(chan struct{}, 1),
+type openedSession struct {
+	period
+	ID            string `json:"session_id"`
+	Secret, Shard string
+}
+
+func (c *Client) newSession(key sessionKey) *session {
+	return &session{
+		client: c, shard: key.shard, own: key.own, wake: make(chan struct{}, 1),
 		fault: unanswered, waitMax: waitMax, renewedAt: now(),
 		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]*pending{},
 	}
+}
+
+func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*session, error) {
+	var opened openedSession
+	s := c.newSession(key)
 	host, _ := os.Hostname()
 	r := s.request("POST", "/v1/sessions", "secret", nil, &opened)
 	r.key, r.timeout = newKey(), timeout
@@ -188,9 +195,13 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 	if err := c.call(c.closed, r); err != nil {
 		return nil, err
 	}
+	s.begin(opened)
+	return s, nil
+}
+
+func (s *session) begin(opened openedSession) {
 	s.id, s.secret, s.usedAt = opened.ID, opened.Secret, now()
 	s.ttlMs, s.firstTTLMs = opened.TTLMs, opened.TTLMs
 	s.askedTTLMs.Store(opened.TTLMs)
-	s.ctx, s.cancel = context.WithCancel(c.closed)
-	return s, nil
+	s.ctx, s.cancel = context.WithCancel(s.client.closed)
 }

@@ -51,6 +51,7 @@ type Watcher struct {
 	path        string
 	options     WatchOptions
 	prefix      string
+	namespace   string
 
 	mu       sync.Mutex
 	open     *stream
@@ -60,27 +61,37 @@ type Watcher struct {
 }
 
 // Watch follows a lock or a prefix. No change after it returns is missed.
-func (c *Client) Watch(ctx context.Context, name string, options WatchOptions) (*Watcher, error) {
-	switch err := checkName(name); {
-	case err != nil && (name != "" || !options.Prefix):
+func (v *view) Watch(ctx context.Context, name string, options WatchOptions) (*Watcher, error) {
+	full, err := v.prefix+name, checkName(v.prefix, name)
+	if name == "" && options.Prefix {
+		if err = nil; full != "" {
+			err = checkName("", full)
+		}
+	}
+	w := &Watcher{path: "/v1/watch", options: options, namespace: v.prefix}
+	switch {
+	case err != nil:
 		return nil, err
 	case options.Revision < 0 || (options.Revision > 0 && options.Snapshot):
 		return nil, badRequest("give either a positive Revision or Snapshot")
 	case options.Prefix:
-		return c.start(ctx, &Watcher{path: "/v1/watch", options: options, prefix: name})
+		w.prefix = full
 	case options.Shard != "":
 		return nil, badRequest("Shard needs Prefix")
+	default:
+		w.path = "/v1/locks/" + segment(full) + "/watch"
 	}
-	return c.start(ctx, &Watcher{path: "/v1/locks/" + segment(name) + "/watch", options: options})
+	return v.client.start(ctx, w)
 }
 
 // Observe reports the leader of an election, and then each change, in Event.Leader.
-func (c *Client) Observe(ctx context.Context, name string) (*Watcher, error) {
-	if err := checkName(name); err != nil {
+func (v *view) Observe(ctx context.Context, name string) (*Watcher, error) {
+	if err := checkName(v.prefix, name); err != nil {
 		return nil, err
 	}
-	return c.start(ctx, &Watcher{
-		path: "/v1/elections/" + segment(name) + "/observe", options: WatchOptions{Snapshot: true},
+	return v.client.start(ctx, &Watcher{
+		path:    "/v1/elections/" + segment(v.prefix+name) + "/observe",
+		options: WatchOptions{Snapshot: true}, namespace: v.prefix,
 	})
 }
 
@@ -107,12 +118,25 @@ func (w *Watcher) Next() (_ Event, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	event := w.unread
-	for w.unread = nil; event == nil || event.Type == "progress"; {
+	for w.unread = nil; event == nil || event.Type == "progress" || !w.localize(event); {
 		if event, err = w.receive(forever); err != nil {
 			return Event{}, err
 		}
 	}
 	return *event, nil
+}
+
+// localize gives an event relative names, and says whether it belongs to the namespace.
+func (w *Watcher) localize(event *Event) (isInside bool) {
+	locks := event.Locks[:0]
+	for _, lock := range event.Locks {
+		if lock.Name, isInside = relative(w.namespace, lock.Name); isInside {
+			locks = append(locks, lock)
+		}
+	}
+	event.Locks = locks
+	event.Name, isInside = relative(w.namespace, event.Name)
+	return isInside || event.Name == ""
 }
 
 // Close ends the watch. A Next that is waiting returns ErrClosed.

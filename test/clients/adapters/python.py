@@ -10,6 +10,7 @@ import sys
 import threading
 import time
 from contextlib import closing, contextmanager
+from functools import reduce
 
 import holdfast
 import holdfast._clock
@@ -31,7 +32,7 @@ def send(request, **message):
 
 def options_of(request):
     options = {name: request[key] / 1000 for key, name in DURATIONS.items() if key in request}
-    options |= {key: request.get(key) for key in ("metadata", "permits", "capacity")}
+    options |= {key: request.get(key) for key in ("metadata", "permits", "capacity", "detachable")}
     return options | {"shared": request.get("mode") == "shared"}
 
 
@@ -97,7 +98,7 @@ class Adapter:
             send(request, result=getattr(self, request["op"])(request) or {})
 
     def hello(self, _):
-        return {"protocol": "http"}
+        return {"protocol": "http", "features": ["namespaces", "prefix_watches", "tickets"]}
 
     def clock(self, _):
         return {"clock_ms": holdfast._clock.now() * 1000}
@@ -108,12 +109,17 @@ class Adapter:
         self.client = holdfast.Client(request["endpoints"], **options)
         self.arguments = request["endpoints"], options
 
+    def view(self, request):
+        return reduce(holdfast.Namespace.namespace, request.get("namespace", []), self.client)
+
     def keep(self, request, lease):
         self.leases[request["id"]] = lease
-        return {"token": lease.token}
+        return {"token": lease.token, "names": lease.names, "relative_names": lease.relative_names}
 
     def acquire(self, request):
-        return self.keep(request, self.client.acquire(request["names"], **options_of(request)))
+        return self.keep(
+            request, self.view(request).acquire(request["names"], **options_of(request))
+        )
 
     async def acquire_in_task(self, request):
         with reporting_errors(request):
@@ -127,7 +133,7 @@ class Adapter:
         self.aborts[request["target"]].cancel()
 
     def elect(self, request):
-        lease = self.client.elect(request["name"], request["value"], **options_of(request))
+        lease = self.view(request).elect(request["name"], request["value"], **options_of(request))
         return self.keep(request, lease)
 
     def state(self, request):
@@ -152,15 +158,27 @@ class Adapter:
             self.tasks.start(released).result()
 
     def get(self, request):
-        lock = self.client.get(request["name"])
-        return {"tokens": [holder.token for holder in lock.holders], "waiters": lock.waiters}
+        lock = self.view(request).get(request["name"])
+        tokens = [holder.token for holder in lock.holders]
+        return {"name": lock.name, "tokens": tokens, "waiters": lock.waiters}
 
     def watch(self, request):
-        for event in self.client.watch(request["name"], revision=request["revision"]):
-            send(request, item={"type": event.type, "token": event.token})
+        for event in self.view(request).watch(request["name"], revision=request["revision"]):
+            send(request, item={"type": event.type, "token": event.token, "name": event.name})
+
+    def watch_prefix(self, request):
+        for event in self.view(request).watch_prefix(request["name"], snapshot=True):
+            names = [lock.name for lock in event.locks]
+            send(request, item={"type": event.type, "name": event.name, "names": names})
+
+    def detach(self, request):
+        return {"ticket": self.leases[request["lease"]].detach()}
+
+    def resume(self, request):
+        return self.keep(request, self.view(request).resume(request["ticket"]))
 
     def observe(self, request):
-        for leader in self.client.observe(request["name"]):
+        for leader in self.view(request).observe(request["name"]):
             token, value = (leader.token, leader.value) if leader else (0, "")
             send(request, item={"token": token, "value": value})
 

@@ -34,8 +34,9 @@ import python as plain  # noqa: E402
 
 class Adapter(plain.Adapter):
     def hello(self, request):
-        features = ["fork"] if GREEN else ["fork", "fork_from_c", "tasks"]
-        return super().hello(request) | {"features": features}
+        hello = super().hello(request)
+        hello["features"] += ["fork"] if GREEN else ["fork", "fork_from_c", "tasks"]
+        return hello
 
     def start(self, request):
         if request["op"] == "fork":

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type pg from 'pg';
 import { optionOfField } from '../../../src/client/field-options.js';
-import { type Client, connect, type Lease } from '../../../src/client/index.js';
+import { type Client, connect, type Lease, type Namespace } from '../../../src/client/index.js';
 import { SystemClock } from '../../../src/client/time/clock.js';
 
 interface Request {
@@ -24,9 +24,11 @@ interface Request {
   readonly revision: number;
   readonly database: string;
   readonly sql: string;
+  readonly namespace?: string[];
+  readonly ticket: string;
 }
 
-const OPTION_FIELDS = /^(.*_ms.*|mode|permits|capacity|metadata)$/;
+const OPTION_FIELDS = /^(.*_ms.*|mode|permits|capacity|metadata|detachable)$/;
 const leases = new Map<number, Lease>();
 const aborts = new Map<number, AbortController>();
 let client: Client;
@@ -37,6 +39,10 @@ const send = (message: object) => console.log(JSON.stringify(message));
 const read = (file?: string) => file && readFileSync(file, 'utf8').trim();
 const isHeld = ({ state }: Lease) => state !== 'lost' && state !== 'released';
 
+function viewOf({ namespace = [] }: Request) {
+  return namespace.reduce((view: Namespace, prefix) => view.namespace(prefix), client);
+}
+
 function optionsOf(request: Request) {
   const fields = Object.entries(request).filter(([field]) => OPTION_FIELDS.test(field));
   const options = fields.map(([field, value]) => [optionOfField(field), value]);
@@ -45,11 +51,11 @@ function optionsOf(request: Request) {
 
 function keep({ id }: Request, lease: Lease) {
   leases.set(id, lease);
-  return { token: lease.token };
+  return { token: lease.token, names: lease.names, relative_names: lease.relativeNames };
 }
 
-const OPERATIONS: Record<string, (request: Request, lease: Lease) => unknown> = {
-  hello: () => ({ protocol: 'binary' }),
+const OPERATIONS: Record<string, (request: Request, lease: Lease, view: Namespace) => unknown> = {
+  hello: () => ({ protocol: 'binary', features: ['namespaces', 'prefix_watches', 'tickets'] }),
   clock: () => ({ clock_ms: new SystemClock().read().uptimeMs }),
   async connect({ endpoints, deadline_ms, ca_file, cert_file, key_file, token_file }) {
     deadlineMs = deadline_ms;
@@ -57,14 +63,13 @@ const OPERATIONS: Record<string, (request: Request, lease: Lease) => unknown> = 
     const authToken = token_file && (() => read(token_file)!);
     client = await connect({ endpoints, deadlineMs, tls, authToken });
   },
-  async acquire(request) {
+  async acquire(request, _, view) {
     const { names } = request;
-    if (names.length === 1)
-      return keep(request, await client.acquire(names[0]!, optionsOf(request)));
-    return keep(request, await client.acquireAll(names, optionsOf(request)));
+    if (names.length === 1) return keep(request, await view.acquire(names[0]!, optionsOf(request)));
+    return keep(request, await view.acquireAll(names, optionsOf(request)));
   },
-  async elect(request) {
-    const { lease } = await client.elect(request.name, request.value, optionsOf(request));
+  async elect(request, _, view) {
+    const { lease } = await view.elect(request.name, request.value, optionsOf(request));
     return keep(request, lease);
   },
   abort: ({ target }) => aborts.get(target)?.abort(),
@@ -83,17 +88,27 @@ const OPERATIONS: Record<string, (request: Request, lease: Lease) => unknown> = 
   async release(_, lease) {
     await lease.release({ deadlineMs });
   },
-  async get({ name }) {
-    const { holders, waiters } = await client.get(name, { deadlineMs });
-    return { tokens: holders.map(({ token }) => token), waiters };
+  async get(request, _, view) {
+    const { name, holders, waiters } = await view.get(request.name, { deadlineMs });
+    return { name, tokens: holders.map(({ token }) => token), waiters };
   },
-  async watch({ id, name, revision }) {
-    for await (const item of client.watch(name, { fromRevision: revision })) {
-      if ('token' in item) send({ id, item: { type: item.type, token: item.token } });
+  async watch({ id, name, revision }, _, view) {
+    for await (const item of view.watch(name, { fromRevision: revision })) {
+      if ('token' in item) send({ id, item });
     }
   },
-  async observe({ id, name }) {
-    for await (const view of client.observe(name)) {
+  async watch_prefix({ id, name }, _, view) {
+    for await (const item of view.watchPrefix(name, { snapshot: true })) {
+      const names = item.type === 'snapshot' ? item.locks.map((lock) => lock.name) : [];
+      if (item.type !== 'progress') send({ id, item: { ...item, names } });
+    }
+  },
+  detach: async (_, lease) => ({ ticket: await lease.detach({ deadlineMs }) }),
+  async resume(request, _, view) {
+    return keep(request, await view.resume(request.ticket, { deadlineMs }));
+  },
+  async observe({ id, name }, _, locks) {
+    for await (const view of locks.observe(name)) {
       send({ id, item: view.type === 'leader' ? view : { token: 0, value: '' } });
     }
   },
@@ -113,7 +128,8 @@ async function serve(request: Request): Promise<void> {
   const { id, op } = request;
   aborts.set(id, new AbortController());
   try {
-    send({ id, result: (await OPERATIONS[op]!(request, leases.get(request.lease)!)) ?? {} });
+    const result = await OPERATIONS[op]!(request, leases.get(request.lease)!, viewOf(request));
+    send({ id, result: result ?? {} });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     send({ id, error: { code, message } });

@@ -17,6 +17,7 @@ const LEFT_OUT: Record<string, string> = {
   'many-aborts': 'a double has no bulk cancel',
   'many-waiters': 'a double answers each wait on its own connection',
   'many-tasks': 'a double answers each wait on its own connection',
+  'ticket-failover': 'a double is one node',
   failover: 'a double is one node',
   'policy-hold': 'a double has no policies',
   'session-ended': "a double has no administrator's calls besides the forced release",

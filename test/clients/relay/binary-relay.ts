@@ -16,6 +16,7 @@ const KINDS = new Map<unknown, Kind>([
   [Commands.Cancel.number, 'cancel'],
   [Commands.Watch.number, 'watch'],
   [Commands.SessionLeases.number, 'leases'],
+  [Commands.SessionTakeOver.number, 'take-over'],
 ]);
 /** The code of the interim reply to a waiting acquire. */
 const QUEUED = 1;

@@ -11,6 +11,7 @@ const ROUTES: readonly [RegExp, Kind][] = [
   [/^GET \/v1\/sessions\/.*\/watch$/, 'results'],
   [/^GET .*\/(watch|observe)$/, 'watch'],
   [/^GET \/v1\/sessions\/.*\/leases$/, 'leases'],
+  [/^POST .*\/take-over$/, 'take-over'],
 ];
 /** The status of the answer to an acquire that waits, and whose result comes on a stream. */
 const QUEUED = 202;

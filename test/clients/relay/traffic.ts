@@ -9,6 +9,7 @@ export type Kind =
   | 'watch'
   | 'results'
   | 'leases'
+  | 'take-over'
   | 'other';
 /** `interim` is an answer that decides nothing: "queued", or any message of a `results` stream. */
 export type Stage = 'request' | 'interim' | 'reply';

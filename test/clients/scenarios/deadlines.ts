@@ -107,6 +107,8 @@ export const DEADLINES: readonly Scenario[] = [
       for (let round = 0; round < 3; round += 1) await scene.renewed(other);
       await rival.release(PATIENT);
       await assert.doesNotReject(request.result, 'expected a lease after the wait');
+      const keys = new Set(scene.traffic.of('acquire').map(({ key }) => key));
+      assert.equal(keys.size, 2, 'expected a lease after the wait, but it queued again');
       const grant = await scene.granted(client, request);
       assert.ok(await checkDeadline(scene, grant, scene.shortMs), 'the lease cannot be used');
     },

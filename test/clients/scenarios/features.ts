@@ -28,7 +28,10 @@ export const FEATURES: readonly Scenario[] = [
     rule: 'a try fails on a busy lock, a wait times out or is granted, and get shows the queue',
     async run(scene) {
       const client = await scene.connect();
-      const get = () => client.call('get', { name: scene.name });
+      const get = async () => {
+        const { tokens, waiters } = await client.call('get', { name: scene.name });
+        return { tokens, waiters };
+      };
       assert.deepEqual(await get(), { tokens: [], waiters: 0 });
       const rival = await scene.rival();
       await assert.rejects(scene.acquire(client), BUSY);

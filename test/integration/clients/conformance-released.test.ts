@@ -2,7 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { testConformance } from '../../clients/as-test.js';
+import { LANGUAGES } from '../../clients/adapters/build.js';
+import { type Run, testConformance } from '../../clients/as-test.js';
 import {
   buildOldCommit,
   LAST_RELEASE_COMMIT,
@@ -18,6 +19,7 @@ const WAITING = [
   ...['silent-wait', 'broken-wait', 'released-nodes', 'dead-process', 'paused-waits', 'close'],
   ...['failover', 'shards-token'],
 ];
+const PASSING = ['namespace', 'namespace-prefix', 'ticket', 'ticket-replay', 'ticket-refusals'];
 
 t.setTimeout(0);
 
@@ -34,12 +36,15 @@ async function runOlderClients(t: Test, commit: string): Promise<void> {
 
 async function waitAtOlderNodes(t: Test, commit: string): Promise<void> {
   const program = path.join(buildOldCommit('whole', commit), 'src/cli/main.js');
-  const runs = CLIENTS.map((client) => ({ client, only: WAITING }));
+  const runs: Run[] = CLIENTS.map((client) => ({ client, only: WAITING }));
+  if (commit === LAST_RELEASE_COMMIT) {
+    runs.push(...LANGUAGES.map((client) => ({ client, only: [...PASSING, 'ticket-shards'] })));
+  }
   await testConformance(t, runs, { nodeProgram: () => program, hasSteadyLeader: false });
 }
 
 for (const commit of [LEVEL_9_COMMIT, LAST_RELEASE_COMMIT]) {
   const name = commit.slice(0, 7);
   testWithOldBuild(t, `clients of ${name} pass their scenarios`, (t) => runOlderClients(t, commit));
-  testWithOldBuild(t, `current clients wait at ${name}`, (t) => waitAtOlderNodes(t, commit));
+  testWithOldBuild(t, `current clients work with ${name}`, (t) => waitAtOlderNodes(t, commit));
 }

@@ -54,6 +54,7 @@ func checkRange(field string, value, least, most int64) refusal {
 type session struct {
 	ttlMs, deadline int64
 	isClosed        bool
+	secret          string
 }
 
 // body has the members of all requests that the node implements.
@@ -68,6 +69,7 @@ type body struct {
 	AcceptsHoldMax bool     `json:"accepts_hold_max"`
 	LockDelayMs    int64    `json:"lock_delay_ms"`
 	Mode, Owner    string
+	Secret         string
 	Permits        int
 	Capacity       int
 	Metadata       *string
@@ -248,7 +250,20 @@ func (m *machine) acquire(name string, asked body, s *session) (*claim, refusal)
 }
 
 func (m *machine) grant(c *claim) {
-	c.state, c.token, c.since = held, int64(len(m.events)+1), m.now
+	c.since = m.now
+	m.issue(c)
+}
+
+// move gives a lease to another session, under a new id and token.
+func (m *machine) move(c *claim, to *session) {
+	moved := *c
+	c.state, c.cause, moved.session = ended, "taken_over", to
+	m.claims = append(m.claims, &moved)
+	m.issue(&moved)
+}
+
+func (m *machine) issue(c *claim) {
+	c.state, c.token = held, int64(len(m.events)+1)
 	m.renew(c)
 	id := newID()
 	c.grant = merge(m.period(c.deadline, c.TTLMs), object{

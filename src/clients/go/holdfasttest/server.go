@@ -21,7 +21,7 @@ const tickTime = 10 * time.Millisecond
 
 var statuses = map[any]int{
 	"BAD_REQUEST": 400, "NOT_FOUND": 404, "METHOD_NOT_ALLOWED": 405, "WAIT_TIMEOUT": 408,
-	"STALE_LEASE": 410, "SESSION_EXPIRED": 410, "SHUTTING_DOWN": 503,
+	"STALE_LEASE": 410, "SESSION_EXPIRED": 410, "SHUTTING_DOWN": 503, "FORBIDDEN": 403,
 }
 
 type request struct {
@@ -55,18 +55,19 @@ var routes = map[string]func(*server, request) any{
 	"GET /v1/shards": func(*server, request) any {
 		return object{"shards": []any{}, "lock": object{"shard": "main"}}
 	},
-	"POST /v1/sessions":           (*server).open,
-	"POST /v1/sessions/*/renew":   (*server).renewSession,
-	"GET /v1/sessions/*/leases":   (*server).listLeases,
-	"DELETE /v1/sessions/*":       (*server).closeSession,
-	"POST /v1/locks/*/acquire":    (*server).acquireOnce,
-	"DELETE /v1/requests/*":       (*server).cancel,
-	"POST /v1/leases/*/renew":     (*server).renewLease,
-	"DELETE /v1/leases/*":         (*server).release,
-	"GET /v1/locks/*":             func(s *server, r request) any { return s.lock(r.target) },
-	"GET /v1/locks/*/watch":       func(s *server, r request) any { return s.watch(r, false) },
-	"GET /v1/watch":               func(s *server, r request) any { return s.watch(r, false) },
-	"GET /v1/elections/*/observe": func(s *server, r request) any { return s.watch(r, true) },
+	"POST /v1/sessions":             (*server).open,
+	"POST /v1/sessions/*/renew":     (*server).renewSession,
+	"POST /v1/sessions/*/take-over": (*server).takeOver,
+	"GET /v1/sessions/*/leases":     (*server).listLeases,
+	"DELETE /v1/sessions/*":         (*server).closeSession,
+	"POST /v1/locks/*/acquire":      (*server).acquireOnce,
+	"DELETE /v1/requests/*":         (*server).cancel,
+	"POST /v1/leases/*/renew":       (*server).renewLease,
+	"DELETE /v1/leases/*":           (*server).release,
+	"GET /v1/locks/*":               func(s *server, r request) any { return s.lock(r.target) },
+	"GET /v1/locks/*/watch":         func(s *server, r request) any { return s.watch(r, false) },
+	"GET /v1/watch":                 func(s *server, r request) any { return s.watch(r, false) },
+	"GET /v1/elections/*/observe":   func(s *server, r request) any { return s.watch(r, true) },
 }
 
 func newServer() *server {
@@ -227,15 +228,37 @@ func (s *server) extend(owner *session, ttlMs int64) refusal {
 
 func (s *server) open(r request) any {
 	if s.opened[r.RequestID] == nil {
-		id, opened := newID(), &session{ttlMs: sessionTTLMs}
+		id, opened := newID(), &session{ttlMs: sessionTTLMs, secret: newID()}
 		if refused := s.extend(opened, r.TTLMs); refused != nil {
 			return refused
 		}
-		ids := object{"session_id": id, "secret": newID(), "request_id": r.RequestID}
+		ids := object{"session_id": id, "secret": opened.secret, "request_id": r.RequestID}
 		s.sessions[id] = opened
 		s.opened[r.RequestID] = merge(ids, s.period(opened.deadline, opened.ttlMs))
 	}
 	return s.opened[r.RequestID]
+}
+
+func (s *server) takeOver(r request) any {
+	if s.opened[r.RequestID] == nil {
+		old, refused := s.liveSession(r.target)
+		if refused != nil {
+			return refused
+		} else if r.Secret != old.secret {
+			return refuse("FORBIDDEN", "the secret of the session is wrong")
+		}
+		r.TTLMs, old.deadline = old.ttlMs, s.now
+		successor := s.sessions[s.open(r).(object)["session_id"].(string)]
+		for _, c := range s.claimsOf(old, held) {
+			s.move(c, successor)
+		}
+	}
+	opened := s.opened[r.RequestID]
+	page, isLive := s.listLeases(request{target: opened["session_id"].(string)}).(object)
+	if !isLive {
+		page = object{"leases": []object{}, "next_token": nil}
+	}
+	return merge(page, opened)
 }
 
 func (s *server) renewSession(r request) any {

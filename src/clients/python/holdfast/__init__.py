@@ -7,7 +7,7 @@ with holdfast.Client(["http://10.0.0.1:7501"]) as client:
 
 from ._activity import Activity
 from ._arguments import Duration, LockOptions
-from ._client import Client
+from ._client import Client, Namespace
 from ._config import ClientOptions
 from ._errors import (
     BadRequest,
@@ -20,6 +20,7 @@ from ._errors import (
     LimitExceeded,
     LockBusy,
     SelfDeadlock,
+    StaleTicket,
     StaleToken,
     TLSError,
     Unauthenticated,
@@ -51,7 +52,9 @@ __all__ = [
     "LockBusy",
     "LockOptions",
     "LockState",
+    "Namespace",
     "SelfDeadlock",
+    "StaleTicket",
     "StaleToken",
     "TLSError",
     "Unauthenticated",

@@ -47,6 +47,8 @@ class LockOptions(TypedDict, total=False):
     """Keep the lock unavailable this long after the lease is lost."""
     owner: str | None
     """The sequential task that acquires, for deadlock detection."""
+    detachable: bool | None
+    """Let `lease.detach()` pass the lease to another process. It takes a session of its own."""
 
 
 _DURATIONS = {
@@ -139,6 +141,12 @@ def names_of(given: Names) -> tuple[str, ...]:
     return names
 
 
+def prefixed(prefix: str, more: object) -> str:
+    """Join two prefixes, either of which may be empty."""
+    full = prefix + text("prefix", more, 512)
+    return full and label("prefix", full)
+
+
 def election_options(value: str, options: LockOptions) -> LockOptions:
     if any(options.get(key) for key in ("shared", "capacity", "metadata")):
         raise BadRequest("an election is exclusive, and its value is its metadata")
@@ -162,6 +170,8 @@ def acquire_body(names: tuple[str, ...], options: LockOptions) -> Json:
         body["metadata"] = text("metadata", given["metadata"])
     if "owner" in given:
         body["owner"] = label("owner", given["owner"], 128)
+    if flag("detachable", given.get("detachable")) and "owner" in given:
+        raise BadRequest("a detachable lease cannot have an owner")
     if flag("shared", given.get("shared")):
         body["mode"] = "shared"
     if "capacity" in given or "permits" in given:

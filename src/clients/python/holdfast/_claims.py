@@ -19,6 +19,8 @@ class Claim:
     """True once the cluster has put it in order with other claims, or will not."""
     default_ttl_ms: int = 0
     """The TTL that the cluster gives to these names by default, or 0 if that is unknown."""
+    own_session: str = ""
+    """For a detachable lease, the key of the sessions that it has to itself."""
     signal: Signal = field(default_factory=Signal)
 
     def place(self) -> None:

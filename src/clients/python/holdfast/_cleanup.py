@@ -71,6 +71,8 @@ class Cleanup:
                 self.release_later(lease_id, asked, "")
         else:
             session.holds.pop(lease_id, None)
+            if session.is_own:
+                session.wake.open()
 
     def _release_at(self, moment: float, lease_id: str, asked: Json) -> None:
         with suppress(ClientClosed):
@@ -203,7 +205,8 @@ class Cleanup:
                 return
             # After a pause of this process, an acquire may not have heard of an old grant yet.
             may_be_awaited = any(max(each.since, each.waiting_at) < granted_at for each in wanted)
-            if age_ms > ORPHAN_AGE_MS and not may_be_awaited:
+            # A lease that is being resumed is as old as its first grant.
+            if age_ms > ORPHAN_AGE_MS and not may_be_awaited and not session.is_own:
                 self.orphans.add(lease_id)
                 self.release_later(lease_id, row, "unused")
         session.resend()
@@ -211,6 +214,8 @@ class Cleanup:
     def close(self) -> None:
         """Free the leases and waits of a session that has ended in this process."""
         session = self._session
+        if session.is_detached:
+            return
         holds, process, self.is_closed = list(session.holds.values()), session.scope.process, True
         # Closing the session would treat each grant as unfinished work, and apply its delays.
         scope = Scope(process, _clock.now() + CLOSE_S)

@@ -7,10 +7,10 @@ from types import TracebackType
 from typing import Any, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
-from . import _clock
+from . import _clock, _tickets
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Config, Endpoints
-from ._core import CoreOwner
+from ._core import Core, CoreOwner
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, LockBusy
@@ -27,7 +27,7 @@ L = TypeVar("L", bound=Lease)
 class Lock(AbstractContextManager[Lease]):
     """What `Client.lock` returns: a context manager, which can also decorate a function."""
 
-    def __init__(self, client: "Client", name: Names, terms: dict[str, Any]) -> None:
+    def __init__(self, client: "Namespace", name: Names, terms: dict[str, Any]) -> None:
         self._client, self._name, self._terms = client, name, terms
 
     def __enter__(self) -> Lease:
@@ -49,25 +49,21 @@ class Lock(AbstractContextManager[Lease]):
         return cast(F, self._client._wrap(wrapping, self._terms))
 
 
-class Client(CoreOwner):
-    """A client of one cluster. Threads may share it, and it works in a child after `fork`.
+class Namespace(CoreOwner):
+    """The locks under a prefix. It ends with its client, and it is not access control.
 
-    `endpoints` are the HTTP addresses of the nodes, by default from the environment. The client
-    connects at the first call.
+    Arguments, reads and events have relative names. `lease.name`, errors and `details` have the
+    full ones.
     """
 
-    def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
-        super().__init__(Config(endpoints, options))
+    @property
+    def prefix(self) -> str:
+        """What is put before every name. It is empty for a client."""
+        return self._prefix
 
-    def close(self) -> None:
-        """End all calls and watches, and give up all locks. Leases still held become lost."""
-        self._core.close()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self.close()
+    def namespace(self, prefix: str) -> "Namespace":
+        """Return a view that puts `prefix` before every name, with no separator."""
+        return Namespace(self._first, check.prefixed(self._prefix, prefix))
 
     def lock(
         self,
@@ -112,21 +108,21 @@ class Client(CoreOwner):
             return wrapping.blocking(lambda name: self._block(name, **terms))
         from . import aio  # Only such a function needs asyncio.
 
-        client = aio.Client._over(self)
+        client = aio.Namespace._over(self)
         return wrapping.in_task(lambda name: client._block(name, **terms))
 
     @contextmanager
     def _block(
         self, name: Names, wait: Duration | None, reentrant: bool, options: LockOptions
     ) -> Iterator[Lease]:
-        core = self._core
+        core, name = self._core, self._full(name)
         if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
-            lease = Lease(outer)
+            lease = Lease(outer, self._prefix)
             with lease._sharing(), lease:
                 yield lease
             return
         scope = Scope(core.scope)
-        with Lease(block(core.acquire(scope, name, wait, options))) as lease:
+        with Lease(block(core.acquire(scope, name, wait, options)), self._prefix) as lease:
             yield lease
 
     def acquire(
@@ -144,6 +140,16 @@ class Client(CoreOwner):
             return self._lease(Lease, name, 0, options)
         except LockBusy:
             return None
+
+    def resume(self, ticket: str) -> Lease:
+        """Take over the lease that `Lease.detach` has left, with a new token.
+
+        A ticket works once. This raises `StaleTicket` if it was used or its lease has ended.
+        """
+        scope = Scope((core := self._core).scope)
+        lease = Lease(block(_tickets.resume(core, scope, ticket)), self._prefix)
+        lease._hold.caller = None
+        return lease
 
     def elect(
         self,
@@ -186,25 +192,20 @@ class Client(CoreOwner):
 
     def _lease(self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions) -> L:
         scope = Scope((core := self._core).scope)
-        lease = kind(block(core.acquire(scope, name, wait, options)))
+        lease = kind(block(core.acquire(scope, self._full(name), wait, options)), self._prefix)
         lease._hold.caller = None
         return lease
 
     def get(self, name: str) -> LockState:
         """Read a lock's holders and the length of its queue. The read is linearizable."""
         core = self._core
-        return block(core.get(Scope(core.scope), name))
-
-    def shards(self) -> list[str]:
-        """Return the names of all shards. A call about a lock goes to the one that owns it."""
-        core = self._core
-        return block(core.shards(Scope(core.scope)))
+        return block(core.get(Scope(core.scope), self._prefix, name))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> Watch[Event]:
         """Follow a lock from now on, from a revision, or from a snapshot of its state."""
-        return self._watch(lock_watch(name, revision, snapshot))
+        return self._watch(lock_watch(self._prefix, name, revision, snapshot))
 
     def watch_prefix(
         self,
@@ -215,12 +216,38 @@ class Client(CoreOwner):
         shard: str | None = None,
     ) -> Watch[Event]:
         """Follow the locks under a prefix. It covers all shards, unless you give a `shard`."""
-        return self._watch(prefix_watch(prefix, revision, snapshot, shard))
+        return self._watch(prefix_watch(self._prefix, prefix, revision, snapshot, shard))
 
     def observe(self, name: str) -> Watch[Leader | None]:
         """Yield the leader of an election and then each change, with None for no leader."""
-        return self._watch(election_watch(name))
+        return self._watch(election_watch(self._prefix, name))
 
     def _watch(self, plan: Plan[T]) -> Watch[T]:
         core = self._core
         return core.watch(Scope(core.scope), plan)
+
+
+class Client(Namespace):
+    """A client of one cluster. Threads may share it, and it works in a child after `fork`.
+
+    `endpoints` are the HTTP addresses of the nodes, by default from the environment. The client
+    connects at the first call.
+    """
+
+    def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
+        super().__init__(Core(Config(endpoints, options)))
+
+    def close(self) -> None:
+        """End all calls and watches, and give up all locks. Leases still held become lost."""
+        self._core.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def shards(self) -> list[str]:
+        """Return the names of all shards. A call about a lock goes to the one that owns it."""
+        core = self._core
+        return block(core.shards(Scope(core.scope)))

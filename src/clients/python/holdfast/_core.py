@@ -7,7 +7,16 @@ from typing import NoReturn, TypeVar
 
 from . import _clock, _nesting
 from ._activity import Activity
-from ._arguments import Duration, LockOptions, Names, acquire_body, names_of, segment, wait_of
+from ._arguments import (
+    Duration,
+    LockOptions,
+    Names,
+    acquire_body,
+    label,
+    names_of,
+    segment,
+    wait_of,
+)
 from ._claims import Claim, Claims
 from ._cluster import Cluster
 from ._config import Config, log
@@ -69,10 +78,10 @@ class Core:
             session.cleanup.close()
         self.transport.close()
 
-    async def get(self, scope: Scope, name: str) -> LockState:
-        request = Request("GET", f"/v1/locks/{segment(name)}", "holders")
+    async def get(self, scope: Scope, prefix: str, name: str) -> LockState:
+        request = Request("GET", f"/v1/locks/{segment(prefix + label('name', name))}", "holders")
         await self.cluster.check(scope)
-        return lock_of((await self.transport.call(scope, request)).body)
+        return lock_of((await self.transport.call(scope, request)).body, prefix)
 
     async def shards(self, scope: Scope) -> list[str]:
         found = await self.cluster.shard_map(scope)
@@ -84,6 +93,8 @@ class Core:
 
     def reentered(self, name: Names, options: LockOptions) -> BaseLease | None:
         names = names_of(name)
+        if options.get("detachable"):
+            raise BadRequest("a detachable lease cannot be reentrant")
         return _nesting.reentered(self.claims, names, acquire_body(names, options))
 
     async def acquire(
@@ -94,6 +105,7 @@ class Core:
         body = acquire_body(names, options)
         seconds, is_chosen = wait_of(wait)
         claim, began, hold = Claim(names, self.claims), _clock.now(), None
+        claim.own_session = new_id() if options.get("detachable") else ""
         try:
             try:
                 if seconds:
@@ -113,6 +125,8 @@ class Core:
         """Let the later acquires of its names go on, now that this one has ended."""
         if hold is None and not self.scope.process.is_inherited():
             self.claims.remove(claim)
+        if claim.own_session:
+            self.sessions.let_go(claim.own_session)
         claim.place()
         self.transport.lanes.waiting.discard(claim)
 
@@ -162,6 +176,8 @@ class Core:
     ) -> Session:
         shard = await self.cluster.shard_of(scope, claim.names[0])
         try:
+            if claim.own_session:
+                return await self.sessions.own(scope, shard, body.get("ttl_ms", 0), claim)
             ttl_ms = body.get("ttl_ms", claim.default_ttl_ms if is_behind else 0)
             return await self.sessions.choose(scope, shard, ttl_ms, is_behind)
         except BadRequest:
@@ -214,8 +230,12 @@ class Core:
 class CoreOwner:
     """The part of a client that the blocking and the asyncio calls share."""
 
-    def __init__(self, config: Config) -> None:
-        self._first = Core(config)
+    def __init__(self, first: Core, prefix: str = "") -> None:
+        self._first, self._prefix = first, prefix
+
+    def _full(self, name: Names) -> Names:
+        """A relative name is checked by itself, so that no prefix can make a bad one valid."""
+        return [self._prefix + each for each in names_of(name)] if self._prefix else name
 
     @property
     def _core(self) -> Core:

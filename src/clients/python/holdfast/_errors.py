@@ -54,6 +54,12 @@ class StaleToken(LeaseLost):
     code = "STALE_TOKEN"
 
 
+class StaleTicket(HoldfastError):
+    """The ticket was already resumed, or its lease has expired or was released by force."""
+
+    code = "STALE_TICKET"
+
+
 class Unavailable(HoldfastError, ConnectionError):
     """No node decided the request in time."""
 

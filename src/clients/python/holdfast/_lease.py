@@ -7,19 +7,20 @@ import sys
 import threading
 import warnings
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Literal, Self
 
 from . import _blocks, _clock
 from ._activity import Activity
 from ._arguments import flag, plain_function, text
 from ._config import log
-from ._errors import ClientClosed, HoldfastError, LeaseLost, Unavailable
+from ._errors import BadRequest, ClientClosed, HoldfastError, LeaseLost, Unavailable
 from ._hold import Hold, State, lease_ended
 from ._mutex import Gate
 from ._scope import PAUSE_MAX_S, Scope, block
 from ._session import SessionHold
 from ._threads import Callback, Signal, listening
+from ._views import relative
 
 
 class _Lost(threading.Event):
@@ -52,13 +53,16 @@ class _Lost(threading.Event):
 class BaseLease:
     """The base class of the blocking and the asyncio lease."""
 
-    def __init__(self, source: SessionHold | BaseLease) -> None:
+    def __init__(self, source: SessionHold | BaseLease, prefix: str = "") -> None:
         """A lease that is made from another is a second view of it, for a reentrant block."""
         self._source = source
         self._hold: SessionHold = source if isinstance(source, Hold) else source._hold
         hold = self._hold
         self.name: str = hold.grant["name"]
         self.names: tuple[str, ...] = tuple(hold.grant["names"])
+        self.relative_names = tuple(relative(prefix, each) for each in self.names)
+        self.relative_name = self.relative_names[0]
+        """`name` without the prefix of the namespace that returned this lease."""
         self.token: int = hold.grant["fencing_token"]
         """The fencing token. Pass it to the guard of whatever you write to."""
         self.mode: Literal["exclusive", "shared", "semaphore"] = hold.grant["mode"]
@@ -166,6 +170,19 @@ class BaseLease:
             raise
         return True
 
+    async def _detach(self, scope: Scope) -> str:
+        hold, session = self._hold, self._hold.session
+        if not session.is_own:
+            raise BadRequest(f"to detach the lease on {self.name!r}, acquire it as detachable")
+        self.check()
+        # Only the lease's own renewal reports a forced release.
+        with suppress(LeaseLost, ClientClosed):
+            await session.renew_now(scope)
+        await session.verify(scope, hold, {})
+        ticket = session.detach(hold, self)
+        session.transport.config.report(Activity("released", hold.name, _clock.now() - hold.since))
+        return ticket
+
     async def _proclaim(self, scope: Scope, value: str) -> None:
         body = {"metadata": text("value", value)}
         self.check()
@@ -189,8 +206,8 @@ class BaseLease:
 class Lease(BaseLease):
     """A held lock, which the client renews until it is released. `with` releases it."""
 
-    def __init__(self, source: SessionHold | BaseLease) -> None:
-        super().__init__(source)
+    def __init__(self, source: SessionHold | BaseLease, prefix: str = "") -> None:
+        super().__init__(source, prefix)
         self.lost: threading.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
         """This event is set when the lease is lost or the client closes, but not by a release."""
 
@@ -202,6 +219,14 @@ class Lease(BaseLease):
         While another reentrant block shares the lease, this ends only the share of this one.
         """
         block(self._release(Scope(self._hold.session.scope), unfinished))
+
+    def detach(self) -> str:
+        """Renew a `detachable` lease, and leave it to another process.
+
+        This returns the ticket for `Client.resume`, which is a secret. The lease then counts as
+        released here, but keeps its lock for one TTL. After an error, nothing was passed on.
+        """
+        return block(self._detach(Scope(self._hold.session.scope)))
 
     def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
         """Call `callback` with the reason, in a thread of its own, if the lease is or gets lost."""

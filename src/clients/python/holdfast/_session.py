@@ -94,7 +94,7 @@ class Session(SessionState):
         if is_over or hold.id in self.cleanup.orphans:
             raise LeaseLost(f"the lease on {hold.grant['name']!r} ended before it could be used")
         self.holds[hold.id] = hold
-        del self.pending[hold.asked["request_id"]]
+        self.pending.pop(hold.asked["request_id"], None)
         if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
             self._tick_soon()
 
@@ -113,11 +113,18 @@ class Session(SessionState):
         self._longest_ms = max(self._longest_ms, ttl_ms)
         self.asked_ttl_ms = max(self.asked_ttl_ms, ttl_ms)
         try:
-            request = self._renewal({"ttl_ms": self._longest_ms})
-            self._on_renewed(await self.transport.call(scope, request))
+            await self.renew_now(scope, {"ttl_ms": self._longest_ms})
         except BadRequest as error:
             self._longest_ms = 0
+            if self.is_own:
+                needs = f"a detachable lease needs a session with its TTL of {ttl_ms} ms"
+                raise BadRequest(f"{needs}: {error}", error.details) from None
             log.warning("a lease is limited to the TTL of its session: %s", error)
+
+    async def renew_now(self, scope: Scope, body: Json | None = None) -> Reply:
+        reply = await self.transport.call(scope, self._renewal(body or {}))
+        self._on_renewed(reply)
+        return reply
 
     def _supervise(self) -> None:
         if not self._supervising.acquire(blocking=False):
@@ -125,9 +132,10 @@ class Session(SessionState):
         while not self.scope.is_cancelled:
             with self.lock:
                 now = _clock.now()
+                is_spent = self.is_let_go  # A lease is adopted before this is set.
                 if self.holds or self.pending:
-                    self._used_at = now
-                if is_idle := now - self._used_at > min(IDLE_S, 3 * self.ttl_ms / 1000):
+                    self._used_at, is_spent = now, False
+                if is_idle := is_spent or now - self._used_at > min(IDLE_S, 3 * self.ttl_ms / 1000):
                     self.scope.cancel()
                 else:
                     if now >= self._wake_at:

@@ -3,7 +3,7 @@
 import threading
 
 from . import _clock
-from ._errors import ClientClosed, Json, LeaseLost
+from ._errors import BadRequest, ClientClosed, Json, LeaseLost
 from ._hold import Hold
 from ._http import Reply, Request
 from ._mutex import Gate, exclusive
@@ -28,6 +28,12 @@ class SessionState:
         """Why the session has ended, unless it was idle."""
         self.has_thread = False
         """Without its thread a session is not renewed, so its leases last for one TTL."""
+        self.is_own = False
+        """True if it serves one detachable lease."""
+        self.is_let_go = False
+        """True once no call will use such a session, which is then closed as soon as it is idle."""
+        self.is_detached = False
+        """True once it belongs to the holder of its ticket, so that nothing here may close it."""
         self.resend_before = 0.0
         """The stream may lack the result of an acquire that was last sent before this time."""
 
@@ -60,6 +66,22 @@ class SessionState:
             hold.lose(reason, details)
             hold.announce_loss()
         self.wake.open()
+
+    @exclusive
+    def detach(self, hold: Hold, lease: object) -> str:
+        """End the only lease in this process, and return its ticket. See _tickets.py."""
+        assert self.is_own and len(self.holds) <= 1, "a ticket passes on exactly one lease"
+        if hold.state() != "held":
+            raise hold.error()
+        if any(each.lease is not lease for each in hold.blocks.copy()):
+            raise BadRequest(f"a reentrant block shares the lease on {hold.name!r}")
+        self.scope.check()
+        # If a signal handler raises between these steps, the lease expires or is released.
+        self.is_detached = True
+        self.scope.cancel()
+        hold.stop()
+        self.wake.open()
+        return f"hft1.{self.id}.{self._secret}"
 
     async def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
         request = self.request("POST", f"/v1/leases/{lease_id}/renew", "fencing_token", body)

@@ -7,11 +7,13 @@ its own TTL, which ends together with the lease ahead of it.
 
 import os
 import socket
+from contextlib import suppress
 from typing import NamedTuple
 
 from . import _clock
+from ._claims import Claim
 from ._config import log
-from ._errors import BadRequest, LimitExceeded, Unavailable
+from ._errors import BadRequest, Json, LimitExceeded, Unavailable
 from ._http import Request
 from ._ids import new_id
 from ._mutex import exclusive
@@ -32,6 +34,8 @@ class Key(NamedTuple):
     """The TTL with which the session is opened, or 0 for the shared session."""
     number: int = 0
     """This tells a session from an earlier one with that TTL, which a grant has raised since."""
+    own: str = ""
+    """The key of the one call that uses the session, if its lease is detachable."""
 
 
 class Sessions:
@@ -69,6 +73,27 @@ class Sessions:
             self._refused_until = recent | {Key(shard, key.ttl_ms): now + REFUSED_S}
             return await self._get(scope, Key(shard))
 
+    async def own(self, scope: Scope, shard: str, ttl_ms: int, claim: Claim) -> Session:
+        """Where a session cannot have the lease's TTL, it starts with the default."""
+        fallback = Key(shard, 0, 0, claim.own_session)
+        if ttl_ms and fallback not in self._open:
+            with suppress(BadRequest):
+                return await self._get(scope, fallback._replace(ttl_ms=ttl_ms))
+        return await self._get(scope, fallback)
+
+    def add_own(self, own: str, taken: Json, sent_at: float) -> Session:
+        """Keep the session that a take-over has opened."""
+        shard = taken.get("shard", "main")
+        session = Session(self._transport, self._scope, shard, taken, sent_at)
+        self._store(Key(shard, own=own), session)
+        return session
+
+    def let_go(self, own: str) -> None:
+        for key, session in self._open.copy().items():
+            if session and key.own == own:
+                session.is_let_go = True
+                session.wake.open()
+
     @exclusive
     def _further(self, shard: str, ttl_ms: int) -> Key:
         """Return that session if there may be one, or else the nearest longer one, or the longest.
@@ -76,9 +101,9 @@ class Sessions:
         A grant raises the TTL of a session that is too short for it.
         """
         for key, session in list(self._open.items()):
-            if session and session.has_ended():
+            if session and session.has_ended() and not key.own:
                 del self._open[key]
-        keys = [key for key in self._open if key.shard == shard and key.ttl_ms]
+        keys = [key for key in self._open if key.shard == shard and key.ttl_ms and not key.own]
         by_ttl = {self._present_ttl_ms(key): key for key in keys}
         wanted = Key(shard, ttl_ms)
         has_room = len(keys) < FURTHER_MAX and self._refused_until.get(wanted, 0) < _clock.now()
@@ -114,7 +139,7 @@ class Sessions:
         return session
 
     def _start(self, key: Key, timeout: float) -> None:
-        shard, ttl_ms, _ = key
+        shard, ttl_ms = key.shard, key.ttl_ms
         metadata = f"{socket.gethostname()} {os.getpid()}"
         body = {"request_id": new_id(), "metadata": metadata, "ttl_ms": ttl_ms or None}
         request = Request("POST", "/v1/sessions", "secret", body, {"shard": shard}, shard)
@@ -129,7 +154,11 @@ class Sessions:
 
     @exclusive
     def _store(self, key: Key, session: Session | None) -> None:
+        for each, old in list(self._open.items()):
+            if each.own and old and (old.is_detached or old.cleanup.is_finished):
+                del self._open[each]
         if session:
+            session.is_own = bool(key.own)
             self._open[key] = session
         else:
             self._open.pop(key, None)

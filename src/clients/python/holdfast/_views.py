@@ -48,15 +48,26 @@ class Leader:
     value: str | None
 
 
-def lock_of(data: Json) -> LockState:
+def is_inside(prefix: str, name: str) -> bool:
+    """The lock whose name is the prefix itself has no relative name, and so is outside."""
+    return not prefix or (name.startswith(prefix) and name != prefix)
+
+
+def relative(prefix: str, name: str) -> str:
+    return name.removeprefix(prefix) if is_inside(prefix, name) else name
+
+
+def lock_of(data: Json, prefix: str = "") -> LockState:
     rows = data.get("holders") or filter(None, [data["holder"]])
     holders = (Holder(r["fencing_token"], r["metadata"], r["expires_in_ms"] / 1000) for r in rows)
-    return LockState(data["name"], data["mode"], tuple(holders), data["waiters"], data)
+    name = relative(prefix, data["name"])
+    return LockState(name, data["mode"], tuple(holders), data["waiters"], data)
 
 
-def event_of(kind: str, data: Json) -> Event:
+def event_of(prefix: str, kind: str, data: Json) -> Event:
     name, token, cause = data.get("name", ""), data.get("fencing_token", 0), data.get("cause")
-    locks = tuple(map(lock_of, data.get("locks", ())))
+    inside = (each for each in data.get("locks", ()) if is_inside(prefix, each["name"]))
+    name, locks = relative(prefix, name), tuple(lock_of(each, prefix) for each in inside)
     return Event(kind, data["revision"], name, token, cause, locks, data.get("first", False), data)
 
 

@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Generic, Self, TypeVar
 
 from . import _arguments as check
@@ -22,7 +23,7 @@ from ._http import STREAM, Request
 from ._scope import Scope, block
 from ._stream import Message, read_events
 from ._transport import Transport, backoff
-from ._views import Event, Leader, event_of, leader_of
+from ._views import Event, Leader, event_of, is_inside, leader_of
 
 T = TypeVar("T")
 
@@ -35,25 +36,28 @@ class Plan(Generic[T]):
     path: str
     query: Json
     convert: Callable[[str, Json], T]
+    namespace: str = ""
 
 
-def lock_watch(name: str, revision: int | None, snapshot: bool) -> Plan[Event]:
-    return Plan(f"/v1/locks/{check.segment(name)}/watch", _start(revision, snapshot), event_of)
+def lock_watch(namespace: str, name: str, revision: int | None, snapshot: bool) -> Plan[Event]:
+    path = f"/v1/locks/{check.segment(namespace + check.label('name', name))}/watch"
+    return Plan(path, _start(revision, snapshot), partial(event_of, namespace))
 
 
 def prefix_watch(
-    prefix: str, revision: int | None, snapshot: bool, shard: str | None
+    namespace: str, prefix: str, revision: int | None, snapshot: bool, shard: str | None
 ) -> Plan[Event]:
     query = _start(revision, snapshot)
-    if prefix != "":
-        query["prefix"] = check.label("prefix", prefix)
+    if full := check.prefixed(namespace, prefix):
+        query["prefix"] = full
     if shard is not None:
         query["shard"] = check.label("shard", shard)
-    return Plan("/v1/watch", query, event_of)
+    return Plan("/v1/watch", query, partial(event_of, namespace), namespace)
 
 
-def election_watch(name: str) -> Plan[Leader | None]:
-    return Plan(f"/v1/elections/{check.segment(name)}/observe", _start(None, True), leader_of)
+def election_watch(namespace: str, name: str) -> Plan[Leader | None]:
+    path = f"/v1/elections/{check.segment(namespace + check.label('name', name))}/observe"
+    return Plan(path, _start(None, True), leader_of)
 
 
 def _start(revision: int | None, snapshot: bool) -> Json:
@@ -69,7 +73,7 @@ class Watch(Generic[T]):
 
     def __init__(self, transport: Transport, scope: Scope, plan: Plan[T]) -> None:
         self._transport, self._scope, self._convert = transport, scope, plan.convert
-        self._path, self._query = plan.path, plan.query
+        self._path, self._query, self._namespace = plan.path, plan.query, plan.namespace
         self._resume: Json = {}
         self._spread: HoldfastError | None = None
         self._messages = self._connect()
@@ -83,7 +87,8 @@ class Watch(Generic[T]):
         with suppress(ClientClosed):
             while not self._scope.is_cancelled:
                 kind, data = self._unread.pop() if self._unread else self._receive(math.inf)
-                if kind != "progress":
+                is_shown = "name" not in data or is_inside(self._namespace, data["name"])
+                if kind != "progress" and is_shown:
                     return self._convert(kind, data)
         if self._scope.process.is_inherited():
             raise ClientClosed("the watch belongs to the parent process")

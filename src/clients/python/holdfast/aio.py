@@ -13,10 +13,10 @@ from types import TracebackType
 from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
 
 from . import _arguments as check
-from . import _clock, _watch
+from . import _clock, _tickets, _watch
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
 from ._config import ClientOptions, Config, Endpoints
-from ._core import CoreOwner
+from ._core import Core, CoreOwner
 from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
@@ -29,7 +29,7 @@ from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
 from ._watch import Plan, election_watch, lock_watch, prefix_watch
 
-__all__ = ["Client", "Leadership", "Lease", "Watch"]
+__all__ = ["Client", "Leadership", "Lease", "Namespace", "Watch"]
 
 T = TypeVar("T")
 L = TypeVar("L", bound="Lease")
@@ -57,8 +57,8 @@ class _Lost(asyncio.Event):
 class Lease(BaseLease):
     """A held lock. `async with` releases it, even if the task is cancelled."""
 
-    def __init__(self, source: SessionHold | BaseLease) -> None:
-        super().__init__(source)
+    def __init__(self, source: SessionHold | BaseLease, prefix: str = "") -> None:
+        super().__init__(source, prefix)
         self.lost: asyncio.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
 
     def _scope(self) -> TaskScope:
@@ -68,6 +68,10 @@ class Lease(BaseLease):
     async def release(self, *, unfinished: bool = False) -> None:
         scope = self._scope()
         await scope.call(self._release(scope, unfinished))
+
+    async def detach(self) -> str:
+        scope = self._scope()
+        return await scope.call(self._detach(scope))
 
     def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
         """Call `callback` with the reason, in this event loop, if the lease is or gets lost."""
@@ -122,7 +126,7 @@ class Watch(Generic[T]):
 class _Opening(Generic[T]):
     """A watch that starts when you await it, or enter it with `async with`."""
 
-    def __init__(self, client: "Client", plan: Callable[[], Plan[T]]) -> None:
+    def __init__(self, client: "Namespace", plan: Callable[[], Plan[T]]) -> None:
         self._client, self._plan = client, plan
 
     def __await__(self) -> Generator[object, None, Watch[T]]:
@@ -145,7 +149,7 @@ class _Opening(Generic[T]):
 class Lock(AbstractAsyncContextManager[Lease]):
     """What `Client.lock` returns: a context manager, which can also decorate a function."""
 
-    def __init__(self, client: "Client", name: Names, terms: dict[str, Any]) -> None:
+    def __init__(self, client: "Namespace", name: Names, terms: dict[str, Any]) -> None:
         self._client, self._name, self._terms = client, name, terms
 
     async def __aenter__(self) -> Lease:
@@ -167,11 +171,10 @@ class Lock(AbstractAsyncContextManager[Lease]):
         return cast(F, self._client._wrap(wrapping, self._terms))
 
 
-class Client:
-    """The asyncio client. A cancelled acquire leaves the queue, or releases a late grant."""
+class Namespace:
+    """The locks under a prefix. See `holdfast.Namespace`."""
 
-    def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
-        self._client = CoreOwner(Config(endpoints, options))
+    _client: CoreOwner
 
     @classmethod
     def _over(cls, blocking: CoreOwner) -> Self:
@@ -183,17 +186,12 @@ class Client:
         core = self._client._core
         return TaskScope(core.scope, core.transport.workers)
 
-    def _lose(self, lease_id: str, details: Json) -> None:
-        self._client._lose(lease_id, details)
+    @property
+    def prefix(self) -> str:
+        return self._client._prefix
 
-    async def close(self) -> None:
-        await in_thread(lambda: self._client._core.close())
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *exception: object) -> None:
-        await self.close()
+    def namespace(self, prefix: str) -> "Namespace":
+        return Namespace._over(CoreOwner(self._client._first, check.prefixed(self.prefix, prefix)))
 
     def lock(
         self,
@@ -243,10 +241,11 @@ class Client:
         cancel_on_loss: bool = False,
     ) -> AsyncIterator[Lease]:
         core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
+        name = self._client._full(name)
         outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
         scope = self._scope()  # The lease is given up when nothing refers to this any more.
         acquired = outer if outer else await scope.call(core.acquire(scope, name, wait, options))
-        lease = Lease(acquired)
+        lease = Lease(acquired, self.prefix)
         with lease._sharing():
             async with lease:
                 with cancelling_on_loss(lease._hold) if cancels else nullcontext():
@@ -255,8 +254,8 @@ class Client:
     async def _lease(
         self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
     ) -> L:
-        scope = self._scope()
-        lease = kind(await scope.call(self._client._core.acquire(scope, name, wait, options)))
+        scope, core, name = self._scope(), self._client._core, self._client._full(name)
+        lease = kind(await scope.call(core.acquire(scope, name, wait, options)), self.prefix)
         lease._hold.caller = None
         return lease
 
@@ -270,6 +269,12 @@ class Client:
             return await self._lease(Lease, name, 0, options)
         except LockBusy:
             return None
+
+    async def resume(self, ticket: str) -> Lease:
+        scope, core = self._scope(), self._client._core
+        lease = Lease(await scope.call(_tickets.resume(core, scope, ticket)), self.prefix)
+        lease._hold.caller = None
+        return lease
 
     async def elect(
         self,
@@ -311,16 +316,12 @@ class Client:
 
     async def get(self, name: str) -> LockState:
         scope = self._scope()
-        return await scope.call(self._client._core.get(scope, name))
-
-    async def shards(self) -> list[str]:
-        scope = self._scope()
-        return await scope.call(self._client._core.shards(scope))
+        return await scope.call(self._client._core.get(scope, self.prefix, name))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> _Opening[Event]:
-        return _Opening(self, lambda: lock_watch(name, revision, snapshot))
+        return _Opening(self, lambda: lock_watch(self.prefix, name, revision, snapshot))
 
     def watch_prefix(
         self,
@@ -330,7 +331,30 @@ class Client:
         snapshot: bool = False,
         shard: str | None = None,
     ) -> _Opening[Event]:
-        return _Opening(self, lambda: prefix_watch(prefix, revision, snapshot, shard))
+        return _Opening(self, lambda: prefix_watch(self.prefix, prefix, revision, snapshot, shard))
 
     def observe(self, name: str) -> _Opening[Leader | None]:
-        return _Opening(self, lambda: election_watch(name))
+        return _Opening(self, lambda: election_watch(self.prefix, name))
+
+
+class Client(Namespace):
+    """The asyncio client. A cancelled acquire leaves the queue, or releases a late grant."""
+
+    def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
+        self._client = CoreOwner(Core(Config(endpoints, options)))
+
+    def _lose(self, lease_id: str, details: Json) -> None:
+        self._client._lose(lease_id, details)
+
+    async def close(self) -> None:
+        await in_thread(lambda: self._client._core.close())
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+    async def shards(self) -> list[str]:
+        scope = self._scope()
+        return await scope.call(self._client._core.shards(scope))

@@ -19,8 +19,9 @@ type object = map[string]any
 type request struct {
 	ID, Lease, Target, Permits, Capacity int
 	Op, Name, Value, Mode, Metadata      string
-	Database, SQL                        string
-	Endpoints, Names                     []string
+	Database, SQL, Ticket                string
+	Detachable                           bool
+	Endpoints, Names, Namespace          []string
 	Revision                             int64
 
 	CAFile      string `json:"ca_file"`
@@ -63,6 +64,14 @@ func (r request) lease() *holdfast.Lease {
 	return lease.(*holdfast.Lease)
 }
 
+func (r request) view() *holdfast.Namespace {
+	view := client.Namespace("")
+	for _, prefix := range r.Namespace {
+		view = view.Namespace(prefix)
+	}
+	return view
+}
+
 func (r request) options() []holdfast.Option {
 	options := []holdfast.Option{
 		holdfast.WithTTL(ms(r.TTLMs)), holdfast.WithWait(ms(r.WaitMs)),
@@ -73,6 +82,9 @@ func (r request) options() []holdfast.Option {
 	}
 	if r.Metadata != "" {
 		options = append(options, holdfast.WithMetadata(r.Metadata))
+	}
+	if r.Detachable {
+		options = append(options, holdfast.WithDetachable())
 	}
 	switch r.Mode {
 	case "shared":
@@ -88,7 +100,9 @@ func (r request) keep(lease *holdfast.Lease, err error) (object, error) {
 		return nil, err
 	}
 	leases.Store(r.ID, lease)
-	return object{"token": lease.Token()}, nil
+	return object{
+		"token": lease.Token(), "names": lease.Names(), "relative_names": lease.RelativeNames(),
+	}, nil
 }
 
 func (r request) follow(watcher *holdfast.Watcher, err error) error {
@@ -98,7 +112,14 @@ func (r request) follow(watcher *holdfast.Watcher, err error) error {
 		if event.Leader != nil {
 			r.send("item", object{"token": event.Leader.Token, "value": event.Leader.Value})
 		} else if err == nil {
-			r.send("item", object{"type": event.Type, "token": event.Token, "value": ""})
+			names := []string{}
+			for _, lock := range event.Locks {
+				names = append(names, lock.Name)
+			}
+			r.send("item", object{
+				"type": event.Type, "token": event.Token, "value": "", "name": event.Name,
+				"names": names,
+			})
 		}
 	}
 	return err
@@ -124,7 +145,8 @@ func (r request) spin() object {
 func (r request) run(ctx context.Context) (_ object, err error) {
 	switch r.Op {
 	case "hello":
-		return object{"protocol": "http"}, nil
+		features := []string{"namespaces", "prefix_watches", "tickets"}
+		return object{"protocol": "http", "features": features}, nil
 	case "clock":
 		return object{"clock_ms": clientClock().Milliseconds()}, nil
 	case "connect":
@@ -133,10 +155,10 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 			CAFile: r.CAFile, CertFile: r.CertFile, KeyFile: r.KeyFile,
 		})
 	case "acquire":
-		return r.keep(client.AcquireAll(ctx, r.Names, r.options()...))
+		return r.keep(r.view().AcquireAll(ctx, r.Names, r.options()...))
 	case "elect":
 		var leadership *holdfast.Leadership
-		if leadership, err = client.Elect(ctx, r.Name, r.Value, r.options()...); err == nil {
+		if leadership, err = r.view().Elect(ctx, r.Name, r.Value, r.options()...); err == nil {
 			return r.keep(leadership.Lease, nil)
 		}
 	case "abort":
@@ -156,16 +178,24 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 	case "release":
 		err = r.lease().Release(ctx)
 	case "get":
-		lock, err := client.Get(ctx, r.Name)
+		lock, err := r.view().Get(ctx, r.Name)
 		tokens := []int64{}
 		for _, holder := range lock.Holders {
 			tokens = append(tokens, holder.Token)
 		}
-		return object{"tokens": tokens, "waiters": lock.Waiters}, err
+		return object{"name": lock.Name, "tokens": tokens, "waiters": lock.Waiters}, err
 	case "watch":
-		err = r.follow(client.Watch(ctx, r.Name, holdfast.WatchOptions{Revision: r.Revision}))
+		err = r.follow(r.view().Watch(ctx, r.Name, holdfast.WatchOptions{Revision: r.Revision}))
+	case "watch_prefix":
+		options := holdfast.WatchOptions{Prefix: true, Snapshot: true}
+		err = r.follow(r.view().Watch(ctx, r.Name, options))
+	case "detach":
+		ticket, err := r.lease().Detach(ctx)
+		return object{"ticket": ticket}, err
+	case "resume":
+		return r.keep(r.view().Resume(ctx, r.Ticket))
 	case "observe":
-		err = r.follow(client.Observe(ctx, r.Name))
+		err = r.follow(r.view().Observe(ctx, r.Name))
 	case "guarded":
 		return guarded(ctx, r)
 	case "close":

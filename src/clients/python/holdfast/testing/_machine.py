@@ -39,6 +39,7 @@ def in_range(body: Json, field: str, default: int, least: int = 1000, most: int 
 class Session:
     ttl_ms: int
     deadline: int
+    secret: str = dataclasses.field(default_factory=new_id)
     is_closed: bool = False
     ended_waits: list["Claim"] = dataclasses.field(default_factory=list)
     """Its waits that were granted or have left their queue, in that order."""
@@ -150,7 +151,18 @@ class Machine:
         return claim
 
     def _grant(self, claim: Claim) -> None:
-        claim.state, claim.token, claim.since = "held", len(self.events) + 1, self.now
+        claim.since = self.now
+        self._issue(claim)
+
+    def move(self, claim: Claim, session: Session) -> None:
+        """Give a lease to another session, under a new id and token."""
+        self._remove(claim)
+        claim.cause = "taken_over"
+        self.claims.append(moved := dataclasses.replace(claim, session=session, cause=""))
+        self._issue(moved)
+
+    def _issue(self, claim: Claim) -> None:
+        claim.state, claim.token = "held", len(self.events) + 1
         self.renew(claim)
         claim.grant = self.period(claim.deadline, claim.ttl_ms) | {
             "name": claim.names[0],

@@ -3,7 +3,7 @@
 import re
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -41,6 +41,7 @@ class Routes:
             "GET /v1/shards": self._shards,
             "POST /v1/sessions": self._open,
             "POST /v1/sessions/*/renew": self._renew_session,
+            "POST /v1/sessions/*/take-over": self._take_over,
             "GET /v1/sessions/*/leases": self._leases,
             "GET /v1/sessions/*/watch": self._follow_session,
             "DELETE /v1/sessions/*": self._close_session,
@@ -101,12 +102,30 @@ class Routes:
 
     def _open(self, request: Request) -> Json:
         if (key := request.body["request_id"]) not in self._opened:
-            ttl_ms = in_range(request.body, "ttl_ms", _machine.SESSION_TTL_MS)
-            session_id = new_id()
-            session = self._sessions[session_id] = Session(ttl_ms, self._machine.now + ttl_ms)
-            ids = {"session_id": session_id, "secret": new_id(), "request_id": key}
-            self._opened[key] = ids | self._machine.period(session.deadline, ttl_ms)
+            self._begin(key, in_range(request.body, "ttl_ms", _machine.SESSION_TTL_MS))
         return self._opened[key]
+
+    def _begin(self, key: str, ttl_ms: int) -> Session:
+        session_id = new_id()
+        session = self._sessions[session_id] = Session(ttl_ms, self._machine.now + ttl_ms)
+        ids = {"session_id": session_id, "secret": session.secret, "request_id": key}
+        self._opened[key] = ids | self._machine.period(session.deadline, ttl_ms)
+        return session
+
+    def _take_over(self, request: Request) -> Json:
+        machine = self._machine
+        if (key := request.body["request_id"]) not in self._opened:
+            old = self._session(request.target)
+            if request.body["secret"] != old.secret:
+                raise Refusal("FORBIDDEN", "the secret of the session is wrong")
+            session, old.deadline = self._begin(key, old.ttl_ms), machine.now
+            for claim in [each for each in machine.claims if each.session is old]:
+                if claim.state == "held":
+                    machine.move(claim, session)
+        opened = self._opened[key]
+        with suppress(Refusal):
+            return self._leases(Request(opened["session_id"], {}, {})) | opened
+        return opened | {"leases": [], "next_token": None}
 
     def _renew_session(self, request: Request) -> Json:
         machine, session = self._machine, self._session(request.target)

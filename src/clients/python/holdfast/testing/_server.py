@@ -17,6 +17,7 @@ TICK_S = 0.01
 """The node looks for expired leases, waits and delays this often."""
 STATUSES = {
     "BAD_REQUEST": 400,
+    "FORBIDDEN": 403,
     "NOT_FOUND": 404,
     "METHOD_NOT_ALLOWED": 405,
     "WAIT_TIMEOUT": 408,
