@@ -51,7 +51,7 @@ export class Namespace {
     return this.#prefix;
   }
 
-  /** A view that puts `prefix` before every name, with no separator. Throws BAD_REQUEST `prefix`. */
+  /** A view that puts `prefix` before every name, as it is. Throws BAD_REQUEST `prefix`. */
   namespace(prefix: string): Namespace {
     const full = checkPrefix(this.#prefix + checkPrefix(prefix));
     const locking = new Locking(this.#router, this.#locking, full);

@@ -59,6 +59,7 @@ t.test('the table of options names each option of the client, and no other', asy
     'clientName',
     'needs',
     'tracerProvider',
+    'onActivity',
     'tls',
     'authToken',
     'allowPlainTextToken',

@@ -40,7 +40,7 @@ type terms struct {
 
 	outlastsOutages bool   // The caller has asked for Forever.
 	prefix          string // This is that of the caller's namespace.
-	own             string // For a detachable lease, this is the key of the sessions that it has to itself.
+	own             string // A detachable lease has the sessions with this key to itself.
 }
 
 // Option changes an acquire.

@@ -29,13 +29,17 @@ func (l *Lease) Detach(ctx context.Context) (ticket string, err error) {
 		return "", badRequest("to detach the %v, acquire it with WithDetachable", l)
 	} else if err = l.Err(); err != nil {
 		return "", err
-	} else if err = s.renew(ctx, object{}, false); err != nil && !errors.Is(err, ErrLeaseLost) {
-		return "", err
-	} else if err = l.Verify(ctx); err != nil { // Only this renewal reports a forced release.
+	}
+	err = s.renew(ctx, object{}, false)
+	if err == nil || errors.Is(err, ErrLeaseLost) {
+		err = l.Verify(ctx) // Only this renewal reports a forced release.
+	}
+	if err != nil {
 		return "", err
 	}
 	s.mu.Lock()
-	if err = l.checkLocked(); err == nil {
+	err = l.checkLocked()
+	if err == nil {
 		if len(s.leases) != 1 {
 			panic("holdfast: a ticket passes on exactly one lease")
 		}

@@ -63,10 +63,10 @@ type Watcher struct {
 // Watch follows a lock or a prefix. No change after it returns is missed.
 func (v *view) Watch(ctx context.Context, name string, options WatchOptions) (*Watcher, error) {
 	full, err := v.prefix+name, checkName(v.prefix, name)
-	if name == "" && options.Prefix {
-		if err = nil; full != "" {
-			err = checkName("", full)
-		}
+	if options.Prefix && full == "" {
+		err = nil
+	} else if options.Prefix && name == "" {
+		err = checkName("", full)
 	}
 	w := &Watcher{path: "/v1/watch", options: options, namespace: v.prefix}
 	switch {
@@ -130,7 +130,8 @@ func (w *Watcher) Next() (_ Event, err error) {
 func (w *Watcher) localize(event *Event) (isInside bool) {
 	locks := event.Locks[:0]
 	for _, lock := range event.Locks {
-		if lock.Name, isInside = relative(w.namespace, lock.Name); isInside {
+		lock.Name, isInside = relative(w.namespace, lock.Name)
+		if isInside {
 			locks = append(locks, lock)
 		}
 	}

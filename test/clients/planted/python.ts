@@ -17,7 +17,7 @@ const FROM_RECEIPT: Patch = [CORE, 'grant, latest, sent_at)', 'grant, latest, _c
 const RELEASE_LOST = 'self.release_later(hold.id, hold.asked, "unfinished")';
 
 export const PYTHON: Plants = {
-  'a new key for each acquire': [[CORE, 'new_id()', 'name']],
+  'a new key for each acquire': [[CORE, '"request_id": new_id()', '"request_id": name']],
   'the same key on a retry': [
     ['holdfast/_transport.py', 'attempts += 1', 'attempts += 1; request.body["request_id"] += "x"'],
   ],

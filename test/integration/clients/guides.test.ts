@@ -80,6 +80,8 @@ for (const [language, execute, programs] of [
     t.match(output, /sending the invoices/);
     t.match(output, /the leader is 10\.0\.0\.7:8080.*scheduling turn 2/s);
     t.match(output, /the watch saw granted/);
+    t.match(output, /reports\/daily is staging\/reports\/daily/);
+    if (language === 'Go') t.match(output, /exporting under token \d+/);
     if (language === 'Python') {
       t.match(output, /importing feed 7 under token \d+\na second import returns None/);
       t.match(output, /the inner block has the same token: True/);

@@ -9,6 +9,7 @@ import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
 import { LONG, Sharded } from '../../cluster/shards/sharded.js';
 import { projectFile } from '../../repo/paths.js';
 import { run, scratchDirectory } from '../package/project.js';
+import { examples } from './guide-examples.js';
 
 const PYTHON = '/usr/bin/python3';
 const PROGRAMS = 'test/integration/clients/python-servers';
@@ -49,8 +50,9 @@ function get(directory: string): Promise<void> {
 }
 
 /** Starts a server in a process group of its own, which ends with the test. */
-function start(t: Test, command: string) {
+function start(t: Test, command: string, files: Record<string, string> = {}) {
   const cwd = scratchDirectory(t);
+  for (const [file, text] of Object.entries(files)) writeFileSync(path.join(cwd, file), text);
   mkdirSync(path.join(cwd, 'queue'));
   writeFileSync(path.join(cwd, 'counter'), '0');
   writeFileSync(path.join(cwd, 'writes'), '');
@@ -82,7 +84,7 @@ function start(t: Test, command: string) {
     };
     return waitFor(what, unlessFailed, PATIENCE_MS);
   };
-  return { cwd, environment, until };
+  return { cwd, environment, until, output: () => output };
 }
 
 for (const [name, command] of Object.entries(SERVERS)) {
@@ -129,3 +131,34 @@ for (const [name, command] of Object.entries(SERVERS)) {
     t.equal((await holderOf('master'))?.token, master.token, 'the master has its lease');
   });
 }
+
+t.test("the guide's Celery task resumes a lock, and skips a second delivery", async (t) => {
+  const example = examples('python').find((text) => text.includes('def start_export'))!;
+  const folders = '{"data_folder_in": "queue", "data_folder_out": "queue"}';
+  const text = example
+    .replace('http://127.0.0.1:7501', shards.main.httpUrl(1))
+    .replace('"redis://localhost"', `"filesystem://", broker_transport_options=${folders}`);
+  const worker = `${PYTHON} -m celery --app exports worker --concurrency 2 --loglevel INFO
+    --without-gossip --without-mingle --without-heartbeat`;
+  const { cwd, environment, until, output } = start(t, worker, { 'exports.py': text });
+  const caller = `import exports
+send = exports.export.apply_async
+exports.export.apply_async = lambda *given, **named: [send(*given, **named) for _ in "12"]
+exports.start_export(7)
+exports.client.close()`;
+  await run(cwd, [PYTHON, '-c', caller], environment);
+  await until('both deliveries', () => output().match(/succeeded in/g)?.length === 2);
+  t.strictSame(
+    output()
+      .match(/(exporting|skipping) order 7/g)
+      ?.sort(),
+    ['exporting order 7', 'skipping order 7'],
+  );
+  t.notMatch(output(), /hft1/, 'the log does not have the ticket');
+  const direct = await shards.connect();
+  t.equal(
+    (await direct.get('exports/7', PATIENT)).holder,
+    null,
+    'the worker has released the lock',
+  );
+});

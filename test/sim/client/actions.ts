@@ -31,6 +31,7 @@ import {
 import { branchAndUpgrade, enterWithOptions, outliveContext } from './reentrant-workload.js';
 import { holdLongLease, holdShortLease } from './slow-link-workload.js';
 import { abandonWork, forceDuringWork, overstay } from './stale-workload.js';
+import { resumeTicket, sendTicket } from './ticket-workload.js';
 
 export type Action = (caller: Caller) => Promise<unknown>;
 type Weighted = readonly (readonly [number, Action])[];
@@ -57,10 +58,12 @@ const PRIMITIVES: Weighted = [
   [25, riskDeadlock],
   [8, offerSession],
   [30, takeOver],
+  [10, sendTicket],
+  [14, resumeTicket],
   [4, changePolicy],
   [2, forceRelease],
 ];
-/** The weights of PRIMITIVES add up to about 150. */
+/** The weights of PRIMITIVES add up to about 175. */
 const THEMED: Readonly<Record<Theme, Weighted>> = {
   mixed: PRIMITIVES,
   recoveries: [

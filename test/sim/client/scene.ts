@@ -30,6 +30,8 @@ export class Scene {
   readonly notes: TraceNote[] = [];
   /** Sessions that any process may take over, and the tags of their acquires. */
   readonly offeredSessions: SessionCredentials[] = [];
+  /** The queue of jobs, each with a ticket and the acquire of its lease. */
+  readonly tickets: { readonly ticket: string; readonly tag: string; readonly name: string }[] = [];
   readonly abandonedTags = new Set<string>();
   /** False once callers are to begin no new work. */
   isWorkloadOn = true;

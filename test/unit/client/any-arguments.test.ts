@@ -28,28 +28,32 @@ const work = (): string => 'done';
 
 /** A valid call of each method; the property replaces one argument or one option of it. */
 const CALLS: Record<string, Record<string, unknown[]>> = {
-  Client: {
+  Namespace: {
     acquire: ['a', ACQUIRE],
     tryAcquire: ['a', { ...ACQUIRE, session: null }],
     withLock: ['a', ACQUIRE, work],
     acquireAll: [['a', 'b'], ACQUIRE],
     withLocks: [['a', 'b'], ACQUIRE, work],
     withOwner: ['me', work],
-    takeOverSession: [{ id: ID, secret: ID }, CALL],
     acquireInOrder: [['a', 'b'], { ttlMs: 5_000, session: undefined, signal: undefined, ...CALL }],
-    openSession: [{ ttlMs: 5_000, metadata: 'm', ...CALL }],
     get: ['a', { stale: true, atLeastRevision: 1, ...CALL }],
     list: ['a', { stale: true, after: 'a', ...PAGES }],
-    lookup: [{ session: ID, sequence: 1 }, CALL],
     check: ['a', 1, CALL],
-    explain: [{ name: 'a', request: 'r', lease: undefined, session: undefined, ...CALL }],
     watch: ['a', WATCH],
     watchPrefix: ['a', WATCH],
+    elect: ['a', 'me', ACQUIRE],
+    observe: ['a', { signal: undefined }],
+    namespace: ['a/'],
+    resume: [`hft1.${ID}.${ID}`, CALL],
+  },
+  Client: {
+    takeOverSession: [{ id: ID, secret: ID }, CALL],
+    openSession: [{ ttlMs: 5_000, metadata: 'm', ...CALL }],
+    lookup: [{ session: ID, sequence: 1 }, CALL],
+    explain: [{ name: 'a', request: 'r', lease: undefined, session: undefined, ...CALL }],
     audit: [
       { prefix: 'a', from: 1, checkpoint: undefined, follows: false, signal: null, ...PAGES },
     ],
-    elect: ['a', 'me', ACQUIRE],
-    observe: ['a', { signal: undefined }],
     status: [CALL],
     members: [CALL],
     ping: [CALL],
@@ -75,6 +79,7 @@ const CALLS: Record<string, Record<string, unknown[]>> = {
     ready: [undefined],
     renew: [{ ttlMs: 5_000, metadata: 'm', ...CALL }],
     release: [{ unfinished: true, ...CALL }],
+    detach: [CALL],
     upgrade: [CALL],
     downgrade: [CALL],
     dispose: [undefined],
@@ -85,8 +90,11 @@ const CALLS: Record<string, Record<string, unknown[]>> = {
   LeaseSet: { get: ['held'], release: [CALL], ready: [undefined], remainingMs: [undefined] },
 };
 
+/** Every second view is the client itself. */
+let views = 0;
 const OWNERS: Record<string, (client: api.Client) => Promise<object>> = {
   Client: async (client) => client,
+  Namespace: async (client) => (views++ % 2 === 0 ? client : client.namespace('n/')),
   Admin: async (client) => client.admin,
   Lease: (client) => client.acquire('held'),
   Session: (client) => client.openSession(),

@@ -26,7 +26,10 @@ t.test('every public method is in one row of the table of scopes', async (t) => 
   const cells = table.split('\n').map((row) => row.split('|')[2] ?? '');
   const declared = [...cells.join().matchAll(/`([\w.]+)`/g)].map(([, name]) => name);
   t.ok(groups.includes('auth.tokens'));
-  t.strictSame(declared.sort(), [...membersOf(client), ...groups].sort());
+  t.strictSame(
+    declared.sort(),
+    [...membersOf(client), ...membersOf(client.namespace('')), ...groups].sort(),
+  );
 });
 
 t.test(
