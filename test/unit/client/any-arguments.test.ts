@@ -96,7 +96,7 @@ const OWNERS: Record<string, (client: api.Client) => Promise<object>> = {
   Client: async (client) => client,
   Namespace: async (client) => (views++ % 2 === 0 ? client : client.namespace('n/')),
   Admin: async (client) => client.admin,
-  Lease: (client) => client.acquire('held'),
+  Lease: (client) => client.acquire('held', { detachable: true }),
   Session: (client) => client.openSession(),
   Leadership: (client) => client.elect('held', 'me'),
   LeaseSet: (client) => client.acquireInOrder(['held']),
@@ -175,7 +175,9 @@ async function callWith(kind: string, method: string, calls: unknown[][]): Promi
   await advanced(clock, client.close());
   const malformed = cluster.requests.find(({ fault }) => fault !== '');
   if (malformed !== undefined) throw new Error(`a node refuses the field ${malformed.fault}`);
-  if (cluster.live.length > 0 || clock.timers > 0) throw new Error('something was left behind');
+  const passedOn = kind === 'Lease' && method === 'detach' ? 1 : 0;
+  if (cluster.live.length > passedOn || clock.timers > 0)
+    throw new Error('something was left behind');
   return refused;
 }
 
