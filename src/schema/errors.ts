@@ -252,7 +252,7 @@ const OTHER_ERRORS = {
     'final',
     'none',
     410,
-    'The ticket was already resumed, or its lease has expired or was released by force.',
+    'The ticket was already resumed, its lease has ended, or it belongs to another principal.',
   ),
 };
 

@@ -49,6 +49,14 @@ t.test('the end of withLock leaves a detached lease alone', async (t) => {
   t.equal((await client.resume(ticket, PATIENT)).name, 'block');
 });
 
+t.test('a lease whose mode is about to change is not detached', async (t) => {
+  const lease = await client.acquire('converting', DETACHABLE);
+  const downgraded = lease.downgrade(PATIENT);
+  await t.rejects(lease.detach(PATIENT), BAD);
+  await downgraded;
+  t.equal((await client.resume(await lease.detach(PATIENT), PATIENT)).mode, 'shared');
+});
+
 t.test('a detachable lease has no owner, and no session of the caller', async (t) => {
   for (const more of [{ owner: 'me' }, { session: null }, { reentrant: true }]) {
     await t.rejects(client.acquire('mixed', { detachable: true, ...more }), BAD);

@@ -57,11 +57,17 @@ export class Conversions {
   /** Resolves when every conversion so far has settled. */
   #last: Promise<unknown> = Promise.resolve();
   #downgradesAsked = 0;
+  #pending = 0;
   #undecided: Conversion | undefined;
 
   constructor(shard: ShardServices, lease: Convertible) {
     this.#shard = shard;
     this.#lease = lease;
+  }
+
+  /** False while the cluster may still change the lease's mode. */
+  get isSettled(): boolean {
+    return this.#pending === 0 && this.#undecided === undefined;
   }
 
   /** Resolves with the new token. */
@@ -102,7 +108,12 @@ export class Conversions {
       deadlineMs,
       signal: undefined,
       codeAtDeadline: () => ErrorCode.DeadlinePassed,
-    }).then(() => convert(timeLeft));
+    })
+      .then(() => convert(timeLeft))
+      .finally(() => {
+        this.#pending -= 1;
+      });
+    this.#pending += 1;
     this.#last = Promise.allSettled([before, converted]).then(ignore);
     return converted;
   }

@@ -314,6 +314,9 @@ export class Lease implements AsyncDisposable {
     }
     const check = (): void => {
       if (this.#release !== undefined || !hold.isLive) throw this.#overError();
+      if (!this.#ownedLease.conversions.isSettled) {
+        throw badRequest('mode', `detach: an upgrade or downgrade of ${this.name} is not settled`);
+      }
       if (this.#handle.isAlone) return;
       throw badRequest('reentrant', `detach: a reentrant call shares the lease of ${this.name}`);
     };

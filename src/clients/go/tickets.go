@@ -59,7 +59,8 @@ func (l *Lease) Detach(ctx context.Context) (ticket string, err error) {
 
 // Resume takes over the lease that Lease.Detach has left, with a new token. A ticket works once:
 // this fails with ErrStaleTicket if it was used or its lease has ended. After an error whose
-// Outcome is "unknown" it may be used up, and its lease then expires.
+// Outcome is "unknown" it may be used up. If the context has ended the call, the client then frees
+// the lock. Otherwise the lease expires.
 func (v *view) Resume(ctx context.Context, ticket string) (*Lease, error) {
 	parts := ticketForm.FindStringSubmatch(ticket)
 	if parts == nil {
@@ -67,7 +68,7 @@ func (v *view) Resume(ctx context.Context, ticket string) (*Lease, error) {
 	}
 	c, began, own := v.client, now(), newKey()
 	defer c.letGo(own)
-	s, err := c.takeOver(ctx, parts[1], parts[2], own)
+	s, r, err := c.takeOver(ctx, parts[1], parts[2], own, false)
 	var lease *Lease
 	if err == nil {
 		lease, err = s.adoptOnlyLease(ctx, v.prefix)
@@ -79,28 +80,39 @@ func (v *view) Resume(ctx context.Context, ticket string) (*Lease, error) {
 		})
 		return lease, nil
 	case c.closed.Err() != nil:
-		return nil, ErrClosed
+		err = ErrClosed
 	case errors.Is(err, ErrLeaseLost):
 		return nil, newError("STALE_TICKET",
-			"the ticket was already resumed, or its lease has expired or was released by force")
-	case s == nil:
+			"the ticket was already resumed, its lease has ended, or it belongs to another principal")
+	case s == nil && ctx.Err() == nil:
+		return nil, err
+	case s == nil && r.isInDoubt:
+		// Learn the session that the take-over may have opened, and close it to free the lock.
+		c.spawn(func() {
+			_, _, _ = c.takeOver(c.closed, parts[1], parts[2], own, true)
+			c.letGo(own)
+		})
+	}
+	if s == nil && !r.isInDoubt {
 		return nil, err
 	}
 	unknown := newError(
-		"UNKNOWN_OUTCOME", "the ticket is used up, but its lease was not confirmed: %v", err,
+		"UNKNOWN_OUTCOME", "the ticket may be used up, but its lease was not confirmed: %v", err,
 	)
 	unknown.Outcome = "unknown"
 	return nil, unknown.wrapping(err)
 }
 
-func (c *Client) takeOver(ctx context.Context, id, secret, own string) (*session, error) {
+func (c *Client) takeOver(
+	ctx context.Context, id, secret, own string, once bool,
+) (*session, *request, error) {
 	taken := openedSession{Shard: mainShard}
 	s := c.newSession(sessionKey{shard: mainShard, own: own})
 	body := object{"secret": secret, "request_id": own}
 	r := s.request("POST", "/v1/sessions/"+id+"/take-over", "secret", body, &taken)
-	r.key = own
+	r.key, r.once = own, once
 	if err := c.call(ctx, r); err != nil {
-		return nil, err
+		return nil, r, err
 	}
 	s.shard = taken.Shard
 	s.begin(taken)
@@ -108,7 +120,7 @@ func (c *Client) takeOver(ctx context.Context, id, secret, own string) (*session
 	defer c.mu.Unlock()
 	c.sessions[sessionKey{shard: s.shard, own: own}] = &opening{session: s}
 	c.spawnLocked(s.supervise)
-	return s, nil
+	return s, r, nil
 }
 
 // adoptOnlyLease renews before it reads, because the take-over may have been a replay.

@@ -144,7 +144,9 @@ def names_of(given: Names) -> tuple[str, ...]:
 def prefixed(prefix: str, more: object) -> str:
     """Join two prefixes, either of which may be empty."""
     full = prefix + text("prefix", more, 512)
-    return full and label("prefix", full)
+    if _CONTROL.search(full):
+        raise BadRequest(f"prefix is {full!r}; it must not have control characters")
+    return text("prefix", full, 512)
 
 
 def election_options(value: str, options: LockOptions) -> LockOptions:

@@ -3,6 +3,7 @@
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from functools import cached_property
 from types import TracebackType
 from typing import Any, Self, TypeVar, Unpack, cast
 
@@ -56,14 +57,14 @@ class Namespace(CoreOwner):
     full ones.
     """
 
-    @property
+    @cached_property
     def prefix(self) -> str:
         """What is put before every name. It is empty for a client."""
-        return self._prefix
+        return self._view_prefix
 
     def namespace(self, prefix: str) -> "Namespace":
         """Return a view that puts `prefix` before every name, with no separator."""
-        return Namespace(self._first, check.prefixed(self._prefix, prefix))
+        return Namespace(self._first, check.prefixed(self._view_prefix, prefix))
 
     def lock(
         self,
@@ -115,14 +116,14 @@ class Namespace(CoreOwner):
     def _block(
         self, name: Names, wait: Duration | None, reentrant: bool, options: LockOptions
     ) -> Iterator[Lease]:
-        core, name = self._core, self._full(name)
+        core, name = self._core, self._in_view(name)
         if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
-            lease = Lease(outer, self._prefix)
+            lease = Lease(outer, self._view_prefix)
             with lease._sharing(), lease:
                 yield lease
             return
         scope = Scope(core.scope)
-        with Lease(block(core.acquire(scope, name, wait, options)), self._prefix) as lease:
+        with Lease(block(core.acquire(scope, name, wait, options)), self._view_prefix) as lease:
             yield lease
 
     def acquire(
@@ -147,7 +148,7 @@ class Namespace(CoreOwner):
         A ticket works once. This raises `StaleTicket` if it was used or its lease has ended.
         """
         scope = Scope((core := self._core).scope)
-        lease = Lease(block(_tickets.resume(core, scope, ticket)), self._prefix)
+        lease = Lease(block(_tickets.resume(core, scope, ticket)), self._view_prefix)
         lease._hold.caller = None
         return lease
 
@@ -192,20 +193,22 @@ class Namespace(CoreOwner):
 
     def _lease(self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions) -> L:
         scope = Scope((core := self._core).scope)
-        lease = kind(block(core.acquire(scope, self._full(name), wait, options)), self._prefix)
+        lease = kind(
+            block(core.acquire(scope, self._in_view(name), wait, options)), self._view_prefix
+        )
         lease._hold.caller = None
         return lease
 
     def get(self, name: str) -> LockState:
         """Read a lock's holders and the length of its queue. The read is linearizable."""
         core = self._core
-        return block(core.get(Scope(core.scope), self._prefix, name))
+        return block(core.get(Scope(core.scope), self._view_prefix, name))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> Watch[Event]:
         """Follow a lock from now on, from a revision, or from a snapshot of its state."""
-        return self._watch(lock_watch(self._prefix, name, revision, snapshot))
+        return self._watch(lock_watch(self._view_prefix, name, revision, snapshot))
 
     def watch_prefix(
         self,
@@ -216,11 +219,11 @@ class Namespace(CoreOwner):
         shard: str | None = None,
     ) -> Watch[Event]:
         """Follow the locks under a prefix. It covers all shards, unless you give a `shard`."""
-        return self._watch(prefix_watch(self._prefix, prefix, revision, snapshot, shard))
+        return self._watch(prefix_watch(self._view_prefix, prefix, revision, snapshot, shard))
 
     def observe(self, name: str) -> Watch[Leader | None]:
         """Yield the leader of an election and then each change, with None for no leader."""
-        return self._watch(election_watch(self._prefix, name))
+        return self._watch(election_watch(self._view_prefix, name))
 
     def _watch(self, plan: Plan[T]) -> Watch[T]:
         core = self._core

@@ -228,14 +228,17 @@ class Core:
 
 
 class CoreOwner:
-    """The part of a client that the blocking and the asyncio calls share."""
+    """The part of a client that the blocking and the asyncio calls share.
+
+    Programs subclass `Client` and keep a `prefix` or `_prefix` there, so nothing reads those.
+    """
 
     def __init__(self, first: Core, prefix: str = "") -> None:
-        self._first, self._prefix = first, prefix
+        self._first, self._view_prefix = first, prefix
 
-    def _full(self, name: Names) -> Names:
+    def _in_view(self, name: Names) -> Names:
         """A relative name is checked by itself, so that no prefix can make a bad one valid."""
-        return [self._prefix + each for each in names_of(name)] if self._prefix else name
+        return [self._view_prefix + each for each in names_of(name)] if self._view_prefix else name
 
     @property
     def _core(self) -> Core:

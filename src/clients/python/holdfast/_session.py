@@ -148,8 +148,8 @@ class Session(SessionState):
             self.wake.wait(self._wake_at - _clock.now())
         if not self.scope.process.is_inherited():
             with self.lock:
-                if self._ending:
-                    self._end(*self._ending)  # The caller's thread may have been interrupted.
+                if self.ending:
+                    self._end(*self.ending)  # The caller's thread may have been interrupted.
                 self.cleanup.resume()
 
     @exclusive

@@ -24,7 +24,7 @@ class SessionState:
         self.holds: dict[str, Hold] = {}
         self.pending: dict[str, Pending] = {}
         self.wake = Gate()
-        self._ending: tuple[str, Json | None] | None = None
+        self.ending: tuple[str, Json | None] | None = None
         """Why the session has ended, unless it was idle."""
         self.has_thread = False
         """Without its thread a session is not renewed, so its leases last for one TTL."""
@@ -59,7 +59,7 @@ class SessionState:
 
     @exclusive
     def _end(self, reason: str, details: Json | None) -> None:
-        self._ending = reason, details
+        self.ending = reason, details
         self.scope.cancel()
         self.resend()
         for hold in list(self.holds.values()):

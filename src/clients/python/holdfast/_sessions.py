@@ -155,7 +155,7 @@ class Sessions:
     @exclusive
     def _store(self, key: Key, session: Session | None) -> None:
         for each, old in list(self._open.items()):
-            if each.own and old and (old.is_detached or old.cleanup.is_finished):
+            if each.own and old and (old.is_detached or old.ending or old.cleanup.is_finished):
                 del self._open[each]
         if session:
             session.is_own = bool(key.own)

@@ -11,19 +11,29 @@ for a retry and replay its result, and both workers would hold the same lease.
 
 import re
 import weakref
+from contextlib import suppress
 
 from . import _clock
 from ._activity import Activity
 from ._claims import Claim
 from ._core import Core
-from ._errors import BadRequest, HoldfastError, Json, LeaseLost, StaleTicket, Unavailable
+from ._errors import (
+    BadRequest,
+    ClientClosed,
+    HoldfastError,
+    Json,
+    LeaseLost,
+    StaleTicket,
+    Unavailable,
+)
 from ._http import Request
 from ._ids import new_id
-from ._scope import Scope
+from ._scope import Scope, block
 from ._session import Session, SessionHold
+from ._threads import start_or_run
 
 _TICKET = re.compile(r"hft1\.([0-9a-f]{32}(?:[0-3][0-9a-f])?)\.([0-9a-f]{32})")
-_STALE = "the ticket was already resumed, or its lease has expired or was released by force"
+_STALE = "the ticket was already resumed, its lease has ended, or it belongs to another principal"
 
 
 async def resume(core: Core, scope: Scope, ticket: object) -> SessionHold:
@@ -39,20 +49,40 @@ async def resume(core: Core, scope: Scope, ticket: object) -> SessionHold:
         session = core.sessions.add_own(key, taken, began)
         hold = await _adopt(core, scope, session)
     except LeaseLost:
-        scope.check()
-        raise StaleTicket(_STALE) from None
+        if not scope.is_cancelled:
+            raise StaleTicket(_STALE) from None
+        raise _unconfirmed(ClientClosed("the client is closed")) from None
     except HoldfastError as error:
-        if session is None:
-            raise
-        scope.check()
-        message = f"the ticket is used up, but its lease was not confirmed: {error}"
-        unknown = Unavailable(message, {"code": "UNKNOWN_OUTCOME"})
-        unknown.outcome = "unknown"
-        raise unknown from error
+        if session or (request.is_in_doubt and isinstance(error, ClientClosed)):
+            raise _unconfirmed(error) from error
+        raise
+    except BaseException:
+        if request.is_in_doubt and not session:
+            start_or_run(lambda: _give_up(core, key, body, request.path))
+        raise
     finally:
         core.sessions.let_go(key)
     core.config.report(Activity("acquired", hold.name, _clock.now() - began))
     return hold
+
+
+def _unconfirmed(cause: HoldfastError) -> HoldfastError:
+    message = f"the ticket may be used up, but its lease was not confirmed: {cause}"
+    is_closed = isinstance(cause, ClientClosed)
+    error = (
+        ClientClosed(message) if is_closed else Unavailable(message, {"code": "UNKNOWN_OUTCOME"})
+    )
+    error.outcome = "unknown"
+    return error
+
+
+def _give_up(core: Core, key: str, body: Json, path: str) -> None:
+    """Learn the session of an interrupted take-over, and close it to free the lock."""
+    request, sent_at = Request("POST", path, "secret", body, lane="urgent"), _clock.now()
+    with suppress(HoldfastError):
+        taken = block(core.transport.call(core.scope, request, once=True)).body
+        core.sessions.add_own(key, taken, sent_at)
+        core.sessions.let_go(key)
 
 
 async def _adopt(core: Core, scope: Scope, session: Session) -> SessionHold:

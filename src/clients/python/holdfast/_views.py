@@ -66,7 +66,9 @@ def lock_of(data: Json, prefix: str = "") -> LockState:
 
 def event_of(prefix: str, kind: str, data: Json) -> Event:
     name, token, cause = data.get("name", ""), data.get("fencing_token", 0), data.get("cause")
-    inside = (each for each in data.get("locks", ()) if is_inside(prefix, each["name"]))
+    inside = [each for each in data.get("locks", ()) if is_inside(prefix, each["name"])]
+    if "locks" in data:
+        data = data | {"locks": inside}
     name, locks = relative(prefix, name), tuple(lock_of(each, prefix) for each in inside)
     return Event(kind, data["revision"], name, token, cause, locks, data.get("first", False), data)
 

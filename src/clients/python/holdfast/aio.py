@@ -8,6 +8,7 @@ import asyncio
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from functools import cached_property
 from itertools import islice
 from types import TracebackType
 from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
@@ -186,12 +187,14 @@ class Namespace:
         core = self._client._core
         return TaskScope(core.scope, core.transport.workers)
 
-    @property
+    @cached_property
     def prefix(self) -> str:
-        return self._client._prefix
+        return self._client._view_prefix
 
     def namespace(self, prefix: str) -> "Namespace":
-        return Namespace._over(CoreOwner(self._client._first, check.prefixed(self.prefix, prefix)))
+        return Namespace._over(
+            CoreOwner(self._client._first, check.prefixed(self._client._view_prefix, prefix))
+        )
 
     def lock(
         self,
@@ -241,11 +244,11 @@ class Namespace:
         cancel_on_loss: bool = False,
     ) -> AsyncIterator[Lease]:
         core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
-        name = self._client._full(name)
+        name = self._client._in_view(name)
         outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
         scope = self._scope()  # The lease is given up when nothing refers to this any more.
         acquired = outer if outer else await scope.call(core.acquire(scope, name, wait, options))
-        lease = Lease(acquired, self.prefix)
+        lease = Lease(acquired, self._client._view_prefix)
         with lease._sharing():
             async with lease:
                 with cancelling_on_loss(lease._hold) if cancels else nullcontext():
@@ -254,8 +257,10 @@ class Namespace:
     async def _lease(
         self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
     ) -> L:
-        scope, core, name = self._scope(), self._client._core, self._client._full(name)
-        lease = kind(await scope.call(core.acquire(scope, name, wait, options)), self.prefix)
+        scope, core, name = self._scope(), self._client._core, self._client._in_view(name)
+        lease = kind(
+            await scope.call(core.acquire(scope, name, wait, options)), self._client._view_prefix
+        )
         lease._hold.caller = None
         return lease
 
@@ -272,7 +277,9 @@ class Namespace:
 
     async def resume(self, ticket: str) -> Lease:
         scope, core = self._scope(), self._client._core
-        lease = Lease(await scope.call(_tickets.resume(core, scope, ticket)), self.prefix)
+        lease = Lease(
+            await scope.call(_tickets.resume(core, scope, ticket)), self._client._view_prefix
+        )
         lease._hold.caller = None
         return lease
 
@@ -316,12 +323,14 @@ class Namespace:
 
     async def get(self, name: str) -> LockState:
         scope = self._scope()
-        return await scope.call(self._client._core.get(scope, self.prefix, name))
+        return await scope.call(self._client._core.get(scope, self._client._view_prefix, name))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> _Opening[Event]:
-        return _Opening(self, lambda: lock_watch(self.prefix, name, revision, snapshot))
+        return _Opening(
+            self, lambda: lock_watch(self._client._view_prefix, name, revision, snapshot)
+        )
 
     def watch_prefix(
         self,
@@ -331,10 +340,12 @@ class Namespace:
         snapshot: bool = False,
         shard: str | None = None,
     ) -> _Opening[Event]:
-        return _Opening(self, lambda: prefix_watch(self.prefix, prefix, revision, snapshot, shard))
+        return _Opening(
+            self, lambda: prefix_watch(self._client._view_prefix, prefix, revision, snapshot, shard)
+        )
 
     def observe(self, name: str) -> _Opening[Leader | None]:
-        return _Opening(self, lambda: election_watch(self.prefix, name))
+        return _Opening(self, lambda: election_watch(self._client._view_prefix, name))
 
 
 class Client(Namespace):

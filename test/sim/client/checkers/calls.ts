@@ -29,14 +29,15 @@ export function checkCallDeadlines(calls: readonly CallRecord[]): Verdict {
 /**
  * One call's failure does not fail another: every error is accounted for by the call's own
  * circumstances. In a run with faults a call may also time out, lose its lease or session, or meet
- * full disks.
+ * full disks or a leader that cannot commit and so refuses work.
  */
 export function checkIndependence(calls: readonly CallRecord[], hasFaults: boolean): Verdict {
   const verdict = new Verdict('independence');
   const general = ['', 'OK', ...(hasFaults ? [...TIMEOUT_CODES, ...LOSS_CODES, 'NO_SPACE'] : [])];
   for (const call of calls) {
     const { code, ownCodes, message } = call;
-    verdict.demand(general.includes(code) || ownCodes.includes(code), () => {
+    const isThrottled = hasFaults && code === 'OVERLOADED' && !message.includes('in this client');
+    verdict.demand(general.includes(code) || isThrottled || ownCodes.includes(code), () => {
       return `${describe(call)} failed with ${code} for no reason of its own: ${message}`;
     });
   }
