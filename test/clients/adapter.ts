@@ -15,6 +15,7 @@ export type Feature =
   | 'fork'
   | 'fork_from_c'
   | 'tasks'
+  | 'checked_replays'
   | 'namespaces'
   | 'prefix_watches'
   | 'tickets';

@@ -50,8 +50,8 @@ async function main(): Promise<void> {
       await check(suite, language, await buildAdapter(language, teardown.directory(), { clock }));
     } else if (language === 'typescript') {
       console.log('typescript: its omissions are planted in the simulator, in test/sim/client');
-    } else if (language !== 'python' && language !== 'go') {
-      console.log(`${language}: omissions are planted only in python and go`);
+    } else if (language !== 'python' && language !== 'go' && language !== 'java') {
+      console.log(`${language}: omissions are planted only in python, go and java`);
     } else if (!(await runPlanted(suite, teardown, language, flags.scenario ?? ids))) {
       process.exitCode = 1;
     }

@@ -8,6 +8,7 @@
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { findJdk, OLDEST_JAVA } from './jdks.mjs';
 import { goVersionIn, OLDEST_GO, withOldestGo } from './oldest-go.mjs';
 
 const onPath = () => (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
@@ -91,12 +92,18 @@ export const PROGRAMS = {
   'go-pq': goLibrary('golang-github-lib-pq-dev', 'github.com/lib/pq'),
   gunicorn: debianPython('gunicorn', 'gunicorn'),
   hosts: debian('iproute2 util-linux mount passwd', 'ip', 'nsenter', 'mount', 'useradd'),
+  java: { apt: `openjdk-${OLDEST_JAVA}-jdk-headless`, isThere: () => findJdk(false) !== undefined },
+  'java-newest': {
+    ...condaApart('openjdk=25.0.2', 'javac'),
+    isThere: () => findJdk(true) !== undefined,
+  },
   kubernetes: conda(
     'kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16',
     'kube-apiserver',
     'kubectl',
     'etcd',
   ),
+  maven: debian('maven', 'mvn'),
   mount: debian('mount', 'mount'),
   msgpack: {
     apt: 'python3-msgpack',

@@ -6,8 +6,9 @@ import { promisify } from 'node:util';
 import type { TestClock } from '../../cluster/harness/test-clock.js';
 import { toolPath } from '../../integration/cluster/programs.js';
 import { compiledFile, projectFile, projectRoot } from '../../repo/paths.js';
+import { JAVA_SKIPS, javaCommand } from './java.js';
 
-export const LANGUAGES = ['typescript', 'python', 'go'] as const;
+export const LANGUAGES = ['typescript', 'python', 'go', 'java'] as const;
 export type Language = (typeof LANGUAGES)[number];
 /** `go` is built with the Go on PATH, which in CI is the oldest that the client supports. */
 export const CLIENTS = [
@@ -17,11 +18,12 @@ export const CLIENTS = [
   'python-newest',
   'go-newest',
   'go-race',
+  'java-newest',
 ] as const;
 export type ClientName = (typeof CLIENTS)[number];
 
 const run = promisify(execFile);
-const filter = (file: string) => !/^(\.|__pycache__)/.test(path.basename(file));
+const filter = (file: string) => !/^(\.|__pycache__|target$)/.test(path.basename(file));
 
 /** A file of a client, a text that occurs in it exactly once, and its replacement. */
 export type Patch = readonly [file: string, text: string, replacement: string];
@@ -98,8 +100,12 @@ export async function buildAdapter(
     const program = compiledFile('test/clients/adapters/typescript.ts');
     return [process.execPath, ...(clock?.nodeFlags ?? []), program];
   }
-  const language = name.startsWith('go') ? 'go' : 'python';
   const client = path.join(directory, 'src/holdfast');
+  if (name.startsWith('java')) {
+    copyClient('java', client, clock?.isSkipping ? [...patches, JAVA_SKIPS] : patches);
+    return javaCommand(client, name === 'java-newest', options.hasPostgres === true);
+  }
+  const language = name.startsWith('go') ? 'go' : 'python';
   const isGoSkipping = language === 'go' && clock?.isSkipping === true;
   if (commit !== undefined) await copyDirectory(`src/clients/${language}`, client, commit);
   else copyClient(language, client, isGoSkipping ? [...patches, GO_SKIPS] : patches);

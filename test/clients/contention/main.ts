@@ -1,5 +1,5 @@
 /**
- * `npm run contention`: workers in all three languages add to one guarded counter in PostgreSQL,
+ * `npm run contention`: workers in all four languages add to one guarded counter in PostgreSQL,
  * while leaders are killed, workers are paused, and the lock moves between two secured shards.
  */
 import assert from 'node:assert/strict';

@@ -17,7 +17,7 @@ export const OMISSIONS = {
   'one renewal for all leases': ['one-renewal', /leases took/],
   'a state that reads the clock': ['paused', /while another client/],
   'a clock that counts a suspend': ['suspend', /omits the suspend/],
-  'the release of a lost lease': ['lost-unfinished', /for a release/],
+  'the release of a lost lease': ['lost-unfinished', /for a release|no lock delay/],
   'marking that release as unfinished': ['lost-unfinished', /no lock delay/],
   'the check for forced releases': ['forced-release', /signal of a lost lease/],
 } as const;

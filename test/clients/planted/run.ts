@@ -3,10 +3,11 @@ import { buildAdapter } from '../adapters/build.js';
 import { SCENARIOS, type Suite, subjectOf } from '../suite.js';
 import type { Teardown } from '../teardown.js';
 import { GO } from './go.js';
+import { JAVA } from './java.js';
 import { OMISSIONS, type Omission } from './omissions.js';
 import { PYTHON } from './python.js';
 
-export const PLANTS = { python: PYTHON, go: GO };
+export const PLANTS = { python: PYTHON, go: GO, java: JAVA };
 
 /** Prints a line for each omission of the given scenarios. Returns whether all were caught. */
 export async function runPlanted(

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { WHY } from '../../cluster/shards/sharded.js';
 import { orNull } from '../adapter.js';
-import { BRIEF_MS, LONG_MS, NotApplicable, PATIENT, type Scenario, type Scene } from '../scene.js';
+import { BRIEF_MS, LONG_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
 
 function keysOf(scene: Scene): Set<string> {
   const keys = new Set(scene.traffic.of('acquire').map(({ key }) => key));
@@ -139,9 +139,9 @@ export const REQUESTS: readonly Scenario[] = [
   },
   {
     id: 'replay-ended',
-    rule: 'a replay with `held: false` is not trusted, although its TTL has not passed',
+    rule: 'the replay of a lease that has ended is not trusted, although its TTL has not passed',
     async run(scene) {
-      if (scene.subject.protocol !== 'http') throw new NotApplicable('only HTTP has `held`');
+      if (scene.subject.protocol !== 'http') scene.needs('checked_replays');
       const client = await scene.connect();
       const replies = scene.traffic.hold('reply', 'acquire');
       const request = scene.request(client);

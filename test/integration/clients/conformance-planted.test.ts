@@ -6,7 +6,7 @@ import { Teardown } from '../../clients/teardown.js';
 
 t.test('every planted omission applies, and a patch whose text is missing throws', async (t) => {
   await using teardown = new Teardown();
-  for (const language of ['python', 'go'] as const) {
+  for (const language of ['python', 'go', 'java'] as const) {
     for (const [omission, patches] of Object.entries(PLANTS[language])) {
       const apply = () => copyClient(language, teardown.directory(), patches);
       t.doesNotThrow(apply, `${language} without ${omission}`);

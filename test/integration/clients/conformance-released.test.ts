@@ -39,6 +39,7 @@ async function waitAtOlderNodes(t: Test, commit: string): Promise<void> {
   const runs: Run[] = CLIENTS.map((client) => ({ client, only: WAITING }));
   if (commit === LAST_RELEASE_COMMIT) {
     runs.push(...LANGUAGES.map((client) => ({ client, only: [...PASSING, 'ticket-shards'] })));
+    runs.push({ client: 'java', only: WAITING });
   }
   await testConformance(t, runs, { nodeProgram: () => program, hasSteadyLeader: false });
 }

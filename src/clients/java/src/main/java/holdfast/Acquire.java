@@ -1,0 +1,332 @@
+package holdfast;
+
+import holdfast.LockOptions.Terms;
+import java.util.List;
+
+/**
+ * One acquire, from its call to a confirmed lease or an error.
+ *
+ * <p>Invariants: at most one of its requests is undecided, apart from those that are being
+ * cancelled. After an error, the client gives back whatever the cluster grants it.
+ */
+final class Acquire {
+  /** Exactly one of the two is null. */
+  interface Listener {
+    void onEnd(Hold hold, HoldfastException error);
+  }
+
+  /** The cluster's default limit. A longer wait is sent without a limit, and ended here. */
+  private static final long WAIT_MS_MAX = 3_600_000;
+
+  /** The cluster keeps the result of a free-form id for at least a minute. */
+  private static final long RESULT_KEPT = 50 * Clock.SECOND;
+
+  final List<String> names;
+
+  /** True if it waits behind another lease or wait of this client. */
+  boolean isBehind;
+
+  private final Engine engine;
+  private final Core core;
+  private final Terms terms;
+  private final Listener listener;
+  private final Route route;
+  private final Thread thread = Thread.currentThread();
+  private final long began = Clock.now();
+  private final long waitUntil;
+
+  /** The request id of a lease without a session, or else null. */
+  private final byte[] freeId;
+
+  private long giveUpAt;
+  private long waitMs;
+  private long waitMsMax = WAIT_MS_MAX;
+  private boolean mayBeUnlimited = true;
+  private boolean acceptsHoldMax;
+  private String within;
+  private int restarts;
+  private HoldfastException lastError;
+
+  private Session session;
+  private Attempt attempt;
+  private Call call;
+  private Hold hold;
+  private boolean isOver;
+
+  Acquire(Engine engine, List<String> names, Terms terms, boolean isRenewed, Listener listener) {
+    this.engine = engine;
+    this.names = names;
+    this.terms = terms;
+    this.listener = listener;
+    core = engine.core;
+    route = new Route(core, engine.router, names.get(0));
+    freeId = isRenewed ? null : Session.newId();
+    waitUntil = began + terms.wait;
+    boolean outlastsOutages = terms.hasWait && terms.wait >= Clock.NEVER;
+    long patience = isRenewed ? core.timeout : Math.min(core.timeout, RESULT_KEPT);
+    giveUpAt = outlastsOutages ? waitUntil : began + patience;
+  }
+
+  boolean isOver() {
+    return isOver;
+  }
+
+  boolean mayWait() {
+    return terms.wait > 0;
+  }
+
+  void start() {
+    route.choose(this::isOver, this::onShard);
+  }
+
+  private void onShard(Shard shard) {
+    if (freeId != null) {
+      send(freeId, null, route.checkedEpoch);
+      return;
+    }
+    long ttlMs = terms.ttlMs == 0 && isBehind ? engine.defaultTtlMs(names.get(0)) : terms.ttlMs;
+    enter(shard.sessions.choose(ttlMs, isBehind), false);
+  }
+
+  /** The session has opened, has room again, or has failed. It may be null. */
+  void onSession(Session ready, HoldfastException error) {
+    if (isOver) {
+      return;
+    } else if (error != null) {
+      onFailure(error);
+    } else if (ready != null && ready.isOpen()) {
+      enter(ready, true);
+    } else {
+      start();
+    }
+  }
+
+  private void enter(Session chosen, boolean wasParked) {
+    if (chosen.enter(this, wasParked)) {
+      session = chosen;
+      attempt = new Attempt(engine, route.shard, chosen);
+      send(attempt.sequence, chosen.id, 0);
+    }
+  }
+
+  private void send(Object request, byte[] sessionId, long checkedEpoch) {
+    waitMs = mayWait() ? Math.max(1, Clock.toMs(waitUntil - Clock.now())) : 0;
+    if (waitMs > waitMsMax) {
+      waitMs = mayBeUnlimited ? Wire.WAIT_UNLIMITED_MS : waitMsMax;
+    }
+    acceptsHoldMax = freeId != null || terms.maxHoldMs > 0 || engine.hasMetHoldMax;
+    var more = new Wire.Extras(waitMs, acceptsHoldMax, checkedEpoch, within);
+    Object[] operation = Wire.acquire(request, sessionId, names, terms, more);
+    call = new Call(operation, Call.Kind.WRITE, this::onReply);
+    call.handlesMoves = true;
+    if (attempt != null) {
+      attempt.call = call;
+      call.session = session;
+      call.sequences = session.sequences;
+      call.onPart = queued -> onQueued();
+    }
+    route.shard.send(call);
+  }
+
+  /** A wait that was queued lasts until its time is up, whatever happens to the cluster. */
+  private void onQueued() {
+    giveUpAt = waitUntil + core.timeout;
+    attempt.onQueued();
+  }
+
+  private void onReply(Row reply, HoldfastException error) {
+    Call answered = call;
+    endRequest(error == null || error.reply().has(2));
+    if (error == null) {
+      confirm(reply, answered.firstSentAt);
+      return;
+    }
+    if (error.is("SESSION_EXPIRED") && session != null) {
+      session.end("its session has ended");
+    }
+    leaveSession();
+    onFailure(error);
+  }
+
+  private void endRequest(boolean isDecided) {
+    Attempt ended = attempt;
+    Call last = call;
+    attempt = null;
+    call = null;
+    if (ended != null) {
+      ended.end(isDecided);
+    } else if (last != null) {
+      boolean isInDoubt = !isDecided && last.mayHaveEffect();
+      route.shard.abandon(last);
+      if (isInDoubt) {
+        cancelFreeId();
+      }
+    }
+  }
+
+  private void cancelFreeId() {
+    String name = names.get(0);
+    Route own = new Route(core, engine.router, name);
+    engine.beginChore(null);
+    own.call(
+        epoch -> Wire.cancel(null, freeId, name, epoch),
+        Call.Kind.WRITE,
+        Clock.now() + terms.ttlMs * Clock.MS + core.timeout,
+        (reply, error) -> {
+          if (error == null && reply.has(5)) {
+            Release.send(
+                engine, own.shard, null, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
+          }
+          engine.endChore(null);
+        });
+  }
+
+  private void leaveSession() {
+    if (session != null) {
+      session.acquires.remove(this);
+      session = null;
+    }
+  }
+
+  /** Decides whether a new request follows one that has left no lease. */
+  private void onFailure(HoldfastException error) {
+    lastError = error;
+    boolean isWaiting = giveUpAt >= waitUntil && Clock.now() < waitUntil;
+    if (error.is("WRONG_SHARD")) {
+      route.follow(error, this::start);
+    } else if (error.is("SHARD_MOVING")) {
+      giveUpAt = Math.max(giveUpAt, waitUntil);
+      boolean mayPass = within == null && error.reason().equals("paused");
+      within = mayPass ? engine.closestName(thread, names.get(0)) : within;
+      core.after(mayPass && within != null ? 0 : Clock.backoff(restarts++), this::start);
+    } else if (error.field().equals("accepts_hold_max") && !acceptsHoldMax) {
+      engine.hasMetHoldMax = true;
+      start();
+    } else if (error.field().equals("wait_ms") && waitMs > 1) {
+      mayBeUnlimited &= waitMs != Wire.WAIT_UNLIMITED_MS;
+      waitMsMax = Math.min(waitMs, waitMsMax) / 2;
+      start();
+    } else if (error.is("WAIT_TIMEOUT") && isWaiting) {
+      // A limit of the cluster has cut the wait short.
+      start();
+    } else if (freeId == null
+        && (error.is("SESSION_EXPIRED")
+            || (isWaiting
+                && (error instanceof LeaseLostException
+                    || error instanceof UnavailableException)))) {
+      core.after(Clock.backoff(restarts++), this::start);
+    } else {
+      fail(error);
+    }
+  }
+
+  private void confirm(Row reply, long sentAt) {
+    Hold.Grant grant = Hold.Grant.of(reply);
+    hold = new Hold(engine, route.shard, session, names, terms.mode, grant);
+    // A replayed lease may have ended, and after a wait little of a lease is provably left.
+    boolean isOld = Clock.now() - sentAt > (reply.number(7) - grant.since()) * Clock.MS / 3;
+    Hold granted = hold;
+    if (session != null && grant.ttlMs() > session.ttlMs) {
+      session.lengthen(grant.ttlMs(), Clock.NEVER, (r, error) -> renew(granted, error));
+    } else if (reply.isReplay() || isOld) {
+      renew(granted, null);
+    } else {
+      hold.extend(reply.clusterTime(), reply.number(7), sentAt);
+      adopt(null);
+    }
+  }
+
+  private void renew(Hold granted, HoldfastException earlier) {
+    if (hold != granted) {
+      return;
+    } else if (earlier != null) {
+      adopt(earlier);
+      return;
+    }
+    route.shard.ask(
+        Wire.renew(granted.grant.id(), 0, null),
+        (renewal, reply, error) -> {
+          if (hold != granted) {
+            return;
+          } else if (error instanceof UnavailableException && !route.shard.isEnded()) {
+            core.after(0, () -> renew(granted, null));
+            return;
+          } else if (error == null) {
+            granted.extend(reply.clusterTime(), reply.number(4), renewal.sentAt);
+          }
+          adopt(error);
+        });
+  }
+
+  private void adopt(HoldfastException failure) {
+    HoldfastException error = failure;
+    if (error == null && (Clock.now() >= hold.deadline || (session != null && !session.isOpen()))) {
+      error = HoldfastException.of("LEASE_EXPIRED", "it ended before it could be used", false);
+    }
+    if (error != null) {
+      giveBack();
+      leaveSession();
+      onFailure(error);
+      return;
+    }
+    engine.add(hold, terms.ttlMs == 0);
+    if (session != null) {
+      session.add(hold);
+    }
+    end(Activity.Kind.ACQUIRED, null);
+  }
+
+  private void giveBack() {
+    if (hold != null) {
+      Release.send(
+          engine, route.shard, session, hold.grant.id(), Release.Kind.UNUSED, (r, e) -> {});
+      hold = null;
+    }
+  }
+
+  void tick(long now) {
+    Shard shard = route.shard;
+    boolean isQueued = attempt != null && attempt.isQueued && call.connection != null;
+    if (isQueued && waitMs == Wire.WAIT_UNLIMITED_MS && now >= waitUntil) {
+      fail(
+          HoldfastException.of(
+              "WAIT_TIMEOUT", "the lock was still taken when the wait ended", false));
+    } else if (now >= giveUpAt || (shard.leader == null && shard.search.isHopeless(now))) {
+      boolean isMoving =
+          shard.leader != null && call == null && lastError instanceof UnavailableException;
+      fail(isMoving ? lastError : shard.failure(call));
+    }
+  }
+
+  /** The caller has left. It may be just too late to stop the grant. */
+  void abort() {
+    cancel();
+    if (hold != null) {
+      hold.release(Release.Kind.UNUSED, (reply, error) -> {});
+    }
+  }
+
+  /** Does nothing once it has a result. */
+  void cancel() {
+    if (!isOver) {
+      fail(HoldfastException.of("CANCELLED", "the caller has left", false));
+    }
+  }
+
+  void fail(HoldfastException error) {
+    if (!isOver) {
+      isOver = true;
+      endRequest(false);
+      giveBack();
+      end(Activity.Kind.ACQUIRE_FAILED, error.about(names.get(0)));
+    }
+  }
+
+  private void end(Activity.Kind kind, HoldfastException error) {
+    isOver = true;
+    leaveSession();
+    engine.remove(this);
+    core.callbacks.report(kind, names.get(0), began, error);
+    listener.onEnd(hold, error);
+  }
+}

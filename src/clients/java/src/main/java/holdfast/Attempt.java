@@ -1,0 +1,71 @@
+package holdfast;
+
+/**
+ * One request id of an acquire in a session.
+ *
+ * <p>Invariant: its sequence is settled only when the cluster can no longer grant it unseen. So a
+ * request that may have had an effect is cancelled first, and a grant that won is released.
+ */
+final class Attempt {
+  final Session session;
+  final long sequence;
+  Call call;
+  boolean isQueued;
+
+  private final Engine engine;
+  private final Shard shard;
+  private boolean isInWindow = true;
+
+  /** The session has let the acquire enter. */
+  Attempt(Engine engine, Shard shard, Session session) {
+    this.engine = engine;
+    this.shard = shard;
+    this.session = session;
+    sequence = session.sequences.take();
+  }
+
+  void onQueued() {
+    isQueued = true;
+    leaveWindow();
+  }
+
+  /** {@code isDecided} says that the cluster has answered with the result that it has stored. */
+  void end(boolean isDecided) {
+    boolean isInDoubt = !isDecided && (isQueued || call.mayHaveEffect());
+    shard.abandon(call);
+    if (isInDoubt && session.isOpen()) {
+      engine.beginChore(session);
+      cancel();
+    } else {
+      session.sequences.settle(sequence);
+    }
+    leaveWindow();
+  }
+
+  private void leaveWindow() {
+    if (isInWindow) {
+      isInWindow = false;
+      session.onDecided();
+    }
+  }
+
+  private void cancel() {
+    Call cancel =
+        new Call(Wire.cancel(session.id, sequence, null, 0), Call.Kind.WRITE, this::onCancelled);
+    cancel.session = session;
+    shard.send(cancel);
+  }
+
+  private void onCancelled(Row reply, HoldfastException error) {
+    if (error != null && error.is("SESSION_EXPIRED")) {
+      session.end("its session has ended");
+    } else if (error != null && session.isOpen() && !shard.isEnded()) {
+      engine.core.after(Clock.SECOND, this::cancel);
+      return;
+    } else if (error == null && reply.has(5)) {
+      Release.send(engine, shard, session, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
+    }
+    session.sequences.settle(sequence);
+    engine.endChore(session);
+  }
+}

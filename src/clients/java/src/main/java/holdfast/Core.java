@@ -1,0 +1,158 @@
+package holdfast;
+
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.PriorityQueue;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongConsumer;
+import java.util.function.Supplier;
+
+/**
+ * The one mutex of a client, and the thread that runs its renewals and other timers.
+ *
+ * <p>Invariant: code under the mutex never blocks and runs no code of the user. Unless a class says
+ * otherwise, this mutex protects all its state, and its callers hold it.
+ */
+final class Core {
+  /** Timers stand still in a suspend, so the thread never sleeps for longer. */
+  private static final long TICK = 100 * Clock.MS;
+
+  private record Timer(long at, Runnable task) {}
+
+  final Threads threads;
+  final Callbacks callbacks;
+
+  /** How long a request is retried, besides its wait. */
+  final long timeout;
+
+  private final ReentrantLock mutex = new ReentrantLock();
+  private final PriorityQueue<Timer> timers =
+      new PriorityQueue<>(Comparator.comparingLong(Timer::at));
+  private List<Runnable> deferred = new ArrayList<>();
+  private Thread renewer;
+  private long wakeAt;
+  private volatile boolean isStopped;
+
+  Core(Threads threads, Callbacks callbacks, long timeout) {
+    this.threads = threads;
+    this.callbacks = callbacks;
+    this.timeout = timeout;
+  }
+
+  /** Takes the mutex for {@code step}. */
+  void run(Runnable step) {
+    mutex.lock();
+    try {
+      step.run();
+    } finally {
+      unlock();
+    }
+  }
+
+  /** Takes the mutex for {@code step}. */
+  <T> T get(Supplier<T> step) {
+    mutex.lock();
+    try {
+      return step.get();
+    } finally {
+      unlock();
+    }
+  }
+
+  Condition newCondition() {
+    return mutex.newCondition();
+  }
+
+  /** Takes the mutex, and waits until {@code isDone} or the time comes. */
+  boolean await(Condition changed, BooleanSupplier isDone, long until) throws InterruptedException {
+    mutex.lockInterruptibly();
+    try {
+      while (!isDone.getAsBoolean()) {
+        long left = until - Clock.now();
+        if (left <= 0) {
+          return false;
+        }
+        changed.awaitNanos(left);
+      }
+      return true;
+    } finally {
+      unlock();
+    }
+  }
+
+  /** Wakes a thread once the mutex is free, so that it does not block again at once. */
+  void afterUnlock(Runnable wake) {
+    deferred.add(wake);
+  }
+
+  private void unlock() {
+    List<Runnable> wakes = List.of();
+    if (!deferred.isEmpty() && mutex.getHoldCount() == 1) {
+      wakes = deferred;
+      deferred = new ArrayList<>();
+    }
+    mutex.unlock();
+    wakes.forEach(Runnable::run);
+  }
+
+  /** A timer cannot be cancelled, so its task must check whether it is still needed. */
+  void after(long delay, Runnable task) {
+    long at = Clock.now() + delay;
+    timers.add(new Timer(at, task));
+    tickBy(at);
+  }
+
+  /** Makes sure of a tick at that time or before it. Each tick forgets the earlier requests. */
+  void tickBy(long at) {
+    if (at < wakeAt) {
+      wakeAt = at;
+      LockSupport.unpark(renewer);
+    }
+  }
+
+  void start(LongConsumer tick) {
+    run(() -> renewer = threads.start("renewal", () -> loop(tick)));
+  }
+
+  void stop() {
+    isStopped = true;
+    // Each task finds its shard closed, and so ends the call that waits for it.
+    List<Timer> pending = List.copyOf(timers);
+    timers.clear();
+    pending.forEach(timer -> timer.task.run());
+    LockSupport.unpark(renewer);
+  }
+
+  private void loop(LongConsumer tick) {
+    while (!isStopped) {
+      long sleep = TICK;
+      try {
+        sleep = get(() -> runDue(tick));
+      } catch (Throwable error) {
+        callbacks.warn("a step of the renewal thread failed", error);
+      }
+      Thread.interrupted(); // A stray interrupt would make it spin.
+      LockSupport.parkNanos(sleep);
+    }
+  }
+
+  private long runDue(LongConsumer tick) {
+    long now = Clock.now();
+    if (now >= wakeAt) {
+      wakeAt = now + TICK;
+      tick.accept(now);
+      callbacks.tick();
+      while (!timers.isEmpty() && timers.peek().at <= now) {
+        timers.poll().task.run();
+      }
+      if (!timers.isEmpty()) {
+        wakeAt = Math.min(wakeAt, timers.peek().at);
+      }
+    }
+    return Math.min(TICK, wakeAt - Clock.now());
+  }
+}

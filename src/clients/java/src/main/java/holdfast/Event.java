@@ -1,0 +1,22 @@
+package holdfast;
+
+/**
+ * One change of a lock.
+ *
+ * @param type what has happened, such as "granted", "ended", "queued" or "left"
+ * @param revision the position of the event; a watch can resume from the next one
+ * @param name the name of the lock, relative to the namespace
+ * @param token the fencing token concerned, or 0
+ * @param cause how a lease ended, or the error code of a waiter that left; otherwise empty
+ */
+public record Event(String type, long revision, String name, long token, String cause) {
+  static Event of(String name, Row row) {
+    String type = Wire.eventType(row.number(1));
+    String cause =
+        switch (type) {
+          case "ended", "share_ended", "delay_ended" -> Wire.leaseEnd(row.number(5));
+          default -> Wire.errorName(row.number(5));
+        };
+    return new Event(type, row.number(0), name, row.number(3), cause);
+  }
+}

@@ -1,0 +1,163 @@
+package holdfast;
+
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+
+/**
+ * A fair, reentrant {@link Lock} across processes, with a fencing token.
+ *
+ * <p>Its owner is a thread of one client, whichever object for the name was used. Entering again
+ * sends nothing and keeps the token. After a loss, entering again throws a {@link
+ * LeaseLostException}: it neither returns false nor acquires anew, because the outer work would go
+ * on under a lock that somebody else has had in between.
+ *
+ * <p>If the owning thread ends without unlocking, the lock is released as unfinished.
+ */
+public class FencedLock implements Lock {
+  private final Namespace namespace;
+  private final Owners owners;
+  private final String name;
+  private final String fullName;
+  final LockOptions options;
+
+  FencedLock(Namespace namespace, String name, LockOptions options) {
+    if (Namespace.termsOf(options).mode != Mode.EXCLUSIVE) {
+      throw HoldfastException.badRequest("a Lock is exclusive; use acquire for the other modes");
+    }
+    this.namespace = namespace;
+    this.name = name;
+    this.options = options;
+    fullName = namespace.fullName(name);
+    owners = namespace.engine.owners;
+  }
+
+  /** Waits without a limit, also through an outage. An interrupt is kept for later. */
+  @Override
+  public void lock() {
+    lockWith(options);
+  }
+
+  /** Waits without a limit, also through an outage. An interrupt cancels the wait. */
+  @Override
+  public void lockInterruptibly() throws InterruptedException {
+    enter(options.withWait(LockOptions.FOREVER));
+  }
+
+  /** Returns false only if the lock is taken or has waiters. */
+  @Override
+  public boolean tryLock() {
+    if (entersAgain()) {
+      return true;
+    }
+    Optional<Lease> lease = namespace.tryAcquire(name, options.withWait(Duration.ZERO));
+    lease.ifPresent(owners::add);
+    return lease.isPresent();
+  }
+
+  /** Returns false only if the lock is still taken when the time is up. */
+  @Override
+  public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
+    return tryLockWith(Duration.ofNanos(Checks.given("the unit", unit).toNanos(time)), options);
+  }
+
+  /**
+   * Lowers the count, and frees the lock at zero. That also works on an interrupted thread. If the
+   * cluster cannot be reached, it goes on in the background.
+   *
+   * @throws LockLostException if the lock was lost; the count is lowered all the same
+   * @throws IllegalMonitorStateException if the calling thread is not the owner
+   */
+  @Override
+  public void unlock() {
+    Owners.Entry entry = entry();
+    try {
+      if (--entry.count > 0) {
+        entry.lease.check();
+      } else {
+        owners.remove(fullName);
+        entry.lease.close();
+      }
+    } catch (LeaseLostException loss) {
+      throw new LockLostException(loss);
+    }
+  }
+
+  /** Conditions are not supported. */
+  @Override
+  public Condition newCondition() {
+    throw new UnsupportedOperationException("a Holdfast lock has no conditions");
+  }
+
+  /**
+   * {@return the fencing token of the calling thread, also after a loss}
+   *
+   * @throws IllegalMonitorStateException if the calling thread is not the owner
+   */
+  public long token() {
+    return lease().token();
+  }
+
+  /** {@return whether the calling thread has entered the lock, and has not lost it} */
+  public boolean isHeldByCurrentThread() {
+    Owners.Entry entry = owners.get(fullName);
+    return entry != null && entry.lease.isHeld();
+  }
+
+  /**
+   * {@return the calling thread's lease, to check it or to listen for its loss} Leave its release
+   * to {@link #unlock()}.
+   *
+   * @throws IllegalMonitorStateException if the calling thread is not the owner
+   */
+  public Lease lease() {
+    return entry().lease;
+  }
+
+  @Override
+  public String toString() {
+    return "FencedLock[name=" + fullName + "]";
+  }
+
+  void lockWith(LockOptions chosen) {
+    if (!entersAgain()) {
+      owners.add(namespace.join(name, chosen.withWait(LockOptions.FOREVER), true));
+    }
+  }
+
+  boolean tryLockWith(Duration wait, LockOptions chosen) throws InterruptedException {
+    try {
+      enter(chosen.withWait(Checks.given("the wait", wait).isNegative() ? Duration.ZERO : wait));
+      return true;
+    } catch (LockBusyException busy) {
+      return false;
+    }
+  }
+
+  private void enter(LockOptions chosen) throws InterruptedException {
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    } else if (!entersAgain()) {
+      owners.add(namespace.acquire(name, chosen));
+    }
+  }
+
+  private boolean entersAgain() {
+    Owners.Entry entry = owners.get(fullName);
+    if (entry != null) {
+      entry.lease.check();
+      entry.count++;
+    }
+    return entry != null;
+  }
+
+  private Owners.Entry entry() {
+    Owners.Entry entry = owners.get(fullName);
+    if (entry == null) {
+      throw new IllegalMonitorStateException("this thread has not locked \"" + fullName + "\"");
+    }
+    return entry;
+  }
+}

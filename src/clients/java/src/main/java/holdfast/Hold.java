@@ -1,0 +1,216 @@
+package holdfast;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Consumer;
+
+/**
+ * A lease that this client owns, from its confirmed grant to its end.
+ *
+ * <p>Invariants:
+ *
+ * <ul>
+ *   <li>While it counts as held, the cluster has not let it expire.
+ *   <li>It ends once, and no renewal revives it.
+ *   <li>It has ended here before anything is sent that frees its lock.
+ * </ul>
+ *
+ * <p>For the first, a deadline counts from when its request was sent, and is compared with the
+ * clock whenever the state is read. For example, a renewal for 30 s is sent at 10 s, and its reply
+ * arrives at 25 s. The cluster may have applied it at 10 s, so the lease is safe until just before
+ * 40 s, and not until 55 s.
+ */
+final class Hold {
+  /** What the reply to an acquire says. */
+  @SuppressWarnings("ArrayRecordComponent") // Grants are never compared.
+  record Grant(
+      byte[] id, long token, long ttlMs, long maxHoldMs, long since, boolean isBestEffort) {
+    static Grant of(Row reply) {
+      return new Grant(
+          reply.bytes(4),
+          reply.number(5),
+          reply.number(8),
+          reply.number(9),
+          reply.clusterTime(),
+          reply.number(10) != 0);
+    }
+  }
+
+  final Engine engine;
+  final List<String> names;
+  final Mode mode;
+  final Grant grant;
+  long ttlMs;
+  long renewedAt;
+  volatile long deadline;
+
+  /** The thread that works under it, if the client knows one. */
+  volatile Thread worker;
+
+  private final Shard shard;
+
+  /** Null if nothing renews the lease. */
+  private final Session session;
+
+  private final long heldSince = Clock.now();
+  private final List<Consumer<LeaseLostException>> listeners = new ArrayList<>();
+  private volatile boolean isEnded;
+  private volatile LeaseLostException loss;
+  private boolean isReleaseSent;
+  private boolean isLetGo;
+
+  /** A renewal that was not answered can still set its TTL at any later time. */
+  private long lostTtlMs = Long.MAX_VALUE;
+
+  Hold(Engine engine, Shard shard, Session session, List<String> names, Mode mode, Grant grant) {
+    this.engine = engine;
+    this.shard = shard;
+    this.session = session;
+    this.names = names;
+    this.mode = mode;
+    this.grant = grant;
+    ttlMs = grant.ttlMs();
+  }
+
+  boolean isRenewed() {
+    return session != null;
+  }
+
+  /** Needs no mutex. */
+  boolean isHeld() {
+    long safeUntil = deadline;
+    if (Clock.now() < safeUntil) {
+      return !isEnded;
+    }
+    return !isEnded && engine.core.get(() -> review(Clock.now()));
+  }
+
+  /** Null unless it was lost. Needs no mutex. */
+  LeaseLostException loss() {
+    LeaseLostException known = loss;
+    return known == null ? null : new LeaseLostException(known.code(), known.getMessage());
+  }
+
+  /** Returns whether it is still held. */
+  boolean review(long now) {
+    if (!isEnded && now >= deadline) {
+      boolean isAtMost = grant.maxHoldMs() > 0 && now >= holdEnd();
+      String fault = session == null ? "its time is up" : session.fault;
+      lose("LEASE_EXPIRED", isAtMost ? "it has reached its maximum hold" : fault);
+    }
+    return !isEnded;
+  }
+
+  /** This is only good enough to choose a message. */
+  private long holdEnd() {
+    return heldSince + grant.maxHoldMs() * Clock.MS * 9 / 10;
+  }
+
+  /** Takes the times of a reply whose request was sent at {@code sentAt}. */
+  void extend(long clusterTime, long expiresAt, long sentAt) {
+    long end = expiresAt;
+    if (grant.maxHoldMs() > 0) {
+      end = Math.min(end, grant.since() + grant.maxHoldMs());
+    }
+    renewedAt = Math.max(renewedAt, sentAt);
+    deadline = Math.max(deadline, Clock.safeDeadline(sentAt, end - clusterTime));
+  }
+
+  void onSessionRenewed(long clusterTime, long sessionDeadline, long sentAt) {
+    if (review(Clock.now())) {
+      extend(clusterTime, Math.min(sessionDeadline, clusterTime + ttlMs), sentAt);
+    }
+  }
+
+  /** Renews this lease alone. 0 and null leave the TTL and the metadata unchanged. */
+  void renew(long newTtlMs, String metadata, Call.Listener listener) {
+    if (!review(Clock.now())) {
+      listener.onEnd(null, HoldfastException.of("STALE_LEASE", "the lease has ended", false));
+      return;
+    } else if (newTtlMs > 0 && session != null) {
+      // From now on, a renewal of the session may find either TTL.
+      ttlMs = Math.min(ttlMs, newTtlMs);
+      session.add(this);
+      if (newTtlMs > session.ttlMs) {
+        session.lengthen(newTtlMs, Clock.now() + engine.core.timeout, (reply, error) -> {});
+      }
+    }
+    Object[] operation = Wire.renew(grant.id(), newTtlMs, metadata);
+    shard.ask(
+        operation,
+        (call, reply, error) -> {
+          if (newTtlMs > 0 && call.hasLostAttempt) {
+            lostTtlMs = Math.min(lostTtlMs, newTtlMs);
+          }
+          if (error == null && review(Clock.now())) {
+            ttlMs = newTtlMs > 0 ? Math.min(lostTtlMs, reply.number(5)) : ttlMs;
+            extend(reply.clusterTime(), reply.number(4), call.sentAt);
+          } else if (error != null && error.is("STALE_LEASE")) {
+            isReleaseSent = true;
+            lose(error.code(), "the cluster has ended it: " + error.leaseEnd());
+          }
+          listener.onEnd(reply, error);
+        });
+  }
+
+  void lose(String code, String reason) {
+    if (isEnded) {
+      return;
+    }
+    String message = code + ": the lease on \"" + names.get(0) + "\" was lost: " + reason;
+    loss = new LeaseLostException(code, message);
+    end(Activity.Kind.LOST);
+    listeners.forEach(listener -> engine.core.callbacks.submit(() -> listener.accept(loss())));
+    listeners.clear();
+    if (session != null) {
+      engine.core.callbacks.warn(message, null);
+      release(Release.Kind.UNFINISHED, (reply, error) -> {});
+    }
+  }
+
+  /** Returns false if it has ended already. */
+  boolean listen(Consumer<LeaseLostException> listener) {
+    return review(Clock.now()) && listeners.add(listener);
+  }
+
+  /** Returns true for the program's first release, which is the one that reports a loss. */
+  boolean letGo() {
+    boolean isFirst = !isLetGo;
+    isLetGo = true;
+    return isFirst;
+  }
+
+  /** Ends it here at once, and in the cluster later. If the client is closed first, it expires. */
+  void releaseAfter(long delay) {
+    if (review(Clock.now())) {
+      end(Activity.Kind.RELEASED);
+    }
+    engine.core.after(delay, () -> release(Release.Kind.FINISHED, (reply, error) -> {}));
+  }
+
+  /** Only the first call sends anything. */
+  void release(Release.Kind kind, Call.Listener listener) {
+    if (review(Clock.now())) {
+      listeners.clear();
+      end(Activity.Kind.RELEASED);
+    }
+    if (isReleaseSent) {
+      listener.onEnd(null, null);
+    } else {
+      isReleaseSent = true;
+      Release.send(engine, shard, session, grant.id(), kind, listener);
+    }
+  }
+
+  private void end(Activity.Kind kind) {
+    if (isEnded) {
+      throw new IllegalStateException("a lease ends once");
+    }
+    isEnded = true;
+    if (session != null) {
+      session.holds.remove(this);
+    }
+    engine.remove(this);
+    engine.core.callbacks.report(kind, names.get(0), heldSince, loss());
+  }
+}

@@ -1,0 +1,157 @@
+package holdfast;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Consumer;
+
+/**
+ * A held lock, which the client renews until you release it.
+ *
+ * <p>A lease belongs to no thread and is not reentrant. It is held, lost or released, and the last
+ * two are final. It can be lost at any moment, so pass its {@link #token()} to the resource that it
+ * protects.
+ */
+public sealed class Lease implements AutoCloseable permits Leadership {
+  final Hold hold;
+  private final String prefix;
+
+  Lease(Hold hold, String prefix) {
+    this.hold = hold;
+    this.prefix = prefix;
+  }
+
+  /** {@return the fencing token, which is higher than that of every earlier grant of the lock} */
+  public long token() {
+    return hold.grant.token();
+  }
+
+  /** {@return the full name of the lock, or the first of a set} */
+  public String name() {
+    return hold.names.get(0);
+  }
+
+  /** {@return the full names of all its locks} */
+  public List<String> names() {
+    return hold.names;
+  }
+
+  /** {@return {@link #name()} without the prefix of the namespace} */
+  public String relativeName() {
+    return name().substring(prefix.length());
+  }
+
+  /** {@return {@link #names()} without the prefix of the namespace} */
+  public List<String> relativeNames() {
+    return hold.names.stream().map(name -> name.substring(prefix.length())).toList();
+  }
+
+  /** {@return how it holds its lock} */
+  public Mode mode() {
+    return hold.mode;
+  }
+
+  /** {@return whether it is safe to rely on now} This reads the clock, and sends nothing. */
+  public boolean isHeld() {
+    return hold.isHeld();
+  }
+
+  /** {@return how long it is safe without another renewal; zero once it has ended} */
+  public Duration remaining() {
+    return Duration.ofNanos(isHeld() ? Math.max(0, hold.deadline - Clock.now()) : 0);
+  }
+
+  /**
+   * Makes sure that it is held, as {@link #isHeld()} does.
+   *
+   * @throws LeaseLostException if it was lost or released
+   */
+  public void check() {
+    if (!isHeld()) {
+      LeaseLostException loss = hold.loss();
+      String released = "STALE_LEASE: the lease on \"" + name() + "\" was released";
+      throw loss != null ? loss : new LeaseLostException("STALE_LEASE", released);
+    }
+  }
+
+  /**
+   * Renews it at once. Unlike {@link #check()}, this notices a forced release without delay.
+   *
+   * @throws LeaseLostException if it was lost or released
+   */
+  public void verify() {
+    renew(0, null);
+  }
+
+  /**
+   * Calls a listener once if the lease is or gets lost. It is not called after a release.
+   *
+   * @param listener gets the reason, in a thread of the client or else in the calling thread
+   */
+  public void onLost(Consumer<LeaseLostException> listener) {
+    Checks.given("the listener", listener);
+    if (!hold.engine.core.get(() -> hold.listen(listener)) && hold.loss() != null) {
+      listener.accept(hold.loss());
+    }
+  }
+
+  /**
+   * Frees the lock, also on an interrupted thread. A second release does nothing.
+   *
+   * @throws LeaseLostException if it was lost before, so that the work may not have been protected
+   * @throws UnavailableException if the cluster did not answer; the release goes on in the
+   *     background
+   */
+  public void release() {
+    release(Release.Kind.FINISHED);
+  }
+
+  /** As {@link #release()}, for work that may still be under way. The lock delay follows. */
+  public void releaseUnfinished() {
+    release(Release.Kind.UNFINISHED);
+  }
+
+  /**
+   * Releases it. An unreachable cluster is no error here, because the work was protected.
+   *
+   * @throws LeaseLostException if it was lost before
+   */
+  @Override
+  public void close() {
+    try {
+      release();
+    } catch (LeaseLostException lost) {
+      throw lost;
+    } catch (HoldfastException failure) {
+      hold.engine.core.callbacks.warn("the release of " + this + " is not confirmed", failure);
+    }
+  }
+
+  @Override
+  public String toString() {
+    return "Lease[name=" + name() + ", token=" + token() + "]";
+  }
+
+  /** 0 and null leave the TTL and the metadata unchanged. Returns the reply. */
+  Row renew(long ttlMs, String metadata) {
+    try {
+      Row reply = hold.engine.call(listener -> hold.renew(ttlMs, metadata, listener));
+      check();
+      return reply;
+    } catch (HoldfastException error) {
+      check();
+      throw error;
+    }
+  }
+
+  private void release(Release.Kind kind) {
+    boolean[] isFirst = {false};
+    hold.engine.call(
+        listener -> {
+          isFirst[0] = hold.letGo();
+          hold.release(kind, listener);
+        });
+    if (isFirst[0] && hold.loss() != null) {
+      throw hold.loss();
+    }
+  }
+}

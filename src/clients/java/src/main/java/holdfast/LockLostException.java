@@ -1,0 +1,11 @@
+package holdfast;
+
+/** {@link FencedLock#unlock()} has found that the lock was lost. The cause says how. */
+public final class LockLostException extends IllegalMonitorStateException {
+  private static final long serialVersionUID = 1;
+
+  LockLostException(LeaseLostException cause) {
+    super(cause.getMessage());
+    initCause(cause);
+  }
+}

@@ -1,0 +1,328 @@
+package holdfast;
+
+import static holdfast.HoldfastException.badRequest;
+
+import holdfast.LockOptions.Terms;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * The locks under a prefix. A {@link HoldfastClient} is the namespace with the empty prefix.
+ *
+ * <p>Arguments, reads and events have relative names. {@link Lease#name()} and errors have the full
+ * ones. A namespace ends with its client, and it is not access control. Threads may share it.
+ *
+ * <p>Every call throws a {@link HoldfastException} for a bad argument or a refusal, and an {@link
+ * UnavailableException} if the cluster cannot be reached. After an exception you hold no lock.
+ */
+public sealed class Namespace permits HoldfastClient {
+  final Engine engine;
+  private final String prefix;
+
+  Namespace(Engine engine, String prefix) {
+    this.engine = engine;
+    this.prefix = prefix;
+  }
+
+  /** {@return what is put before every name} */
+  public String prefix() {
+    return prefix;
+  }
+
+  /**
+   * {@return a view that shares this client's connections and sessions}
+   *
+   * @param more what to put before every name; no separator is added
+   */
+  public Namespace namespace(String more) {
+    String full = prefix + Checks.text("the prefix", more, Checks.NAME_BYTES_MAX);
+    return new Namespace(
+        engine, full.isEmpty() ? "" : Checks.label("the prefix", full, Checks.NAME_BYTES_MAX));
+  }
+
+  /**
+   * {@return a reentrant lock that belongs to a thread} This sends nothing.
+   *
+   * @param name the name of the lock
+   */
+  public FencedLock lock(String name) {
+    return lock(name, LockOptions.defaults());
+  }
+
+  /**
+   * {@return a reentrant lock that belongs to a thread} This sends nothing.
+   *
+   * @param name the name of the lock
+   * @param options those of an exclusive lock; each call of the lock has a wait of its own
+   */
+  public FencedLock lock(String name, LockOptions options) {
+    return new FencedLock(this, name, options);
+  }
+
+  /**
+   * Waits in the lock's queue until it is granted.
+   *
+   * @param name the name of the lock
+   * @return the lease, which you must release
+   * @throws InterruptedException if the thread is interrupted; the wait is then cancelled
+   */
+  public Lease acquire(String name) throws InterruptedException {
+    return acquire(name, LockOptions.defaults());
+  }
+
+  /**
+   * Waits in the lock's queue until it is granted.
+   *
+   * @param name the name of the lock
+   * @param options its mode, TTL, wait and so on
+   * @return the lease, which you must release
+   * @throws LockBusyException if the lock is still taken when the wait ends
+   * @throws InterruptedException if the thread is interrupted; the wait is then cancelled
+   */
+  public Lease acquire(String name, LockOptions options) throws InterruptedException {
+    return new Lease(await(List.of(fullName(name)), termsOf(options)), prefix);
+  }
+
+  /**
+   * Takes a set of locks, all or none.
+   *
+   * @param names 1 to 64 distinct names, which must be in one shard
+   * @param options their mode, TTL, wait and so on
+   * @return one lease on all of them
+   * @throws LockBusyException if one is still taken when the wait ends
+   * @throws InterruptedException if the thread is interrupted; the wait is then cancelled
+   */
+  public Lease acquireAll(Collection<String> names, LockOptions options)
+      throws InterruptedException {
+    List<String> full = Checks.names(prefix, names);
+    if (termsOf(options).mode == Mode.SEMAPHORE && full.size() > 1) {
+      throw badRequest("a semaphore cannot be part of a set");
+    }
+    return new Lease(await(full, options.terms), prefix);
+  }
+
+  /**
+   * {@return the lease, or empty if the lock is taken} An unreachable cluster is an exception.
+   *
+   * @param name the name of the lock
+   */
+  public Optional<Lease> tryAcquire(String name) {
+    return tryAcquire(name, LockOptions.defaults());
+  }
+
+  /**
+   * {@return the lease, or empty if the lock is taken} An unreachable cluster is an exception.
+   *
+   * @param name the name of the lock
+   * @param options its mode, TTL and so on, but no wait
+   */
+  public Optional<Lease> tryAcquire(String name, LockOptions options) {
+    if (termsOf(options).hasWait && options.terms.wait > 0) {
+      throw badRequest("tryAcquire does not wait; use acquire, and catch LockBusyException");
+    }
+    try {
+      return Optional.of(join(name, options.withWait(Duration.ZERO), true));
+    } catch (LockBusyException busy) {
+      return Optional.empty();
+    }
+  }
+
+  /**
+   * Acquires without blocking a thread. The stages of the result run in a thread of the client, and
+   * cannot delay its renewals.
+   *
+   * <p>Cancelling or completing the result cancels the wait, or releases a grant that came too
+   * late. A stage that depends on it does not pass a cancel on.
+   *
+   * @param name the name of the lock
+   * @param options its mode, TTL, wait and so on
+   * @return the lease, which you must release, or the exception of {@link #acquire}
+   */
+  public CompletableFuture<Lease> acquireAsync(String name, LockOptions options) {
+    var result = new CompletableFuture<Lease>();
+    Core core = engine.core;
+    Acquire.Listener listener =
+        (hold, error) -> {
+          Runnable deliver =
+              () -> {
+                if (error != null) {
+                  result.completeExceptionally(error.copy());
+                } else if (!result.complete(new Lease(hold, prefix))) {
+                  core.run(() -> hold.release(Release.Kind.UNUSED, (r, e) -> {}));
+                }
+              };
+          // After the close, only the caller's own thread gets here.
+          if (!core.callbacks.submit(deliver)) {
+            core.afterUnlock(deliver);
+          }
+        };
+    Acquire acquire = engine.acquire(List.of(fullName(name)), termsOf(options), true, listener);
+    var unused = result.whenComplete((lease, error) -> core.run(acquire::cancel));
+    return result;
+  }
+
+  /**
+   * Holds a lock while some work runs.
+   *
+   * @param <T> the result of the work
+   * @param <E> the checked exception of the work
+   * @param name the name of the lock
+   * @param options its mode, TTL, wait and so on, and whether a loss interrupts the work
+   * @param work what to do
+   * @return the result of the work
+   * @throws LeaseLostException if the lease was lost before the work had ended
+   * @throws E if the work does
+   * @throws InterruptedException if the wait or the work is interrupted, but not by a loss
+   */
+  public <T, E extends Exception> T withLock(
+      String name, LockOptions options, Work<Lease, T, E> work) throws E, InterruptedException {
+    Checks.given("the work", work);
+    return Working.run(acquire(name, options), options.terms.interruptsOnLoss, work);
+  }
+
+  /**
+   * Waits until this caller leads an election.
+   *
+   * @param name the name of the election, which is a lock
+   * @param value what observers see, such as this process's address
+   * @param options the TTL, the wait and so on
+   * @return the lease of the leader
+   * @throws InterruptedException if the thread is interrupted; the wait is then cancelled
+   */
+  public Leadership elect(String name, String value, LockOptions options)
+      throws InterruptedException {
+    if (termsOf(options).mode != Mode.EXCLUSIVE || options.terms.metadata != null) {
+      throw badRequest("an election is exclusive, and its value is its metadata");
+    }
+    return new Leadership(
+        await(List.of(fullName(name)), options.withMetadata(value).terms), prefix);
+  }
+
+  /**
+   * Runs work in each term of this caller as the leader. A loss interrupts the work. Once that has
+   * ended, the caller stands again, also through an outage.
+   *
+   * @param <T> the result of the work
+   * @param <E> the checked exception of the work
+   * @param name the name of the election, which is a lock
+   * @param value what observers see, such as this process's address
+   * @param options the TTL and so on
+   * @param work what the leader does
+   * @return the result of work that ends while it leads; the caller then resigns
+   * @throws E if the work does while it leads
+   * @throws InterruptedException if the wait or the work is interrupted, but not by a loss
+   */
+  public <T, E extends Exception> T lead(
+      String name, String value, LockOptions options, Work<Leadership, T, E> work)
+      throws E, InterruptedException {
+    Checks.given("the work", work);
+    LockOptions standing =
+        termsOf(options).hasWait ? options : options.withWait(LockOptions.FOREVER);
+    while (true) {
+      Leadership term = elect(name, value, standing);
+      try {
+        return Working.run(term, true, work);
+      } catch (InterruptedException interrupted) {
+        throw interrupted;
+      } catch (Exception failure) {
+        if (term.hold.loss() == null) {
+          throw failure;
+        }
+        engine.core.callbacks.debug("standing again for " + term.name() + " after " + failure);
+      }
+    }
+  }
+
+  /**
+   * {@return the holders of a lock and the length of its queue} The read is linearizable.
+   *
+   * @param name the name of the lock
+   */
+  public LockState get(String name) {
+    String full = fullName(name);
+    Core core = engine.core;
+    long deadline = Clock.now() + core.timeout;
+    Row reply =
+        engine.call(
+            listener ->
+                new Route(core, engine.router, full)
+                    .call(epoch -> Wire.get(full), Call.Kind.READ, deadline, listener));
+    return LockState.of(name, reply);
+  }
+
+  /**
+   * {@return the events of a lock from now on}
+   *
+   * @param name the name of the lock
+   */
+  public Watch<Event> watch(String name) {
+    return new Watch<>(follow(name, 0, false), Event.class::cast);
+  }
+
+  /**
+   * {@return the events of a lock from an earlier point on}
+   *
+   * @param name the name of the lock
+   * @param revision the first revision, such as the one after that of {@link #get}
+   */
+  public Watch<Event> watch(String name, long revision) {
+    if (revision < 1 || revision >= 1L << 53) {
+      throw badRequest("the revision is " + revision + "; give 1 to 2^53 - 1");
+    }
+    return new Watch<>(follow(name, revision, false), Event.class::cast);
+  }
+
+  /**
+   * {@return the leader of an election and then each change, with an empty item for no leader} A
+   * term that ends within one round trip may be left out.
+   *
+   * @param name the name of the election
+   */
+  public Watch<Optional<Leader>> observe(String name) {
+    return new Watch<>(follow(name, 0, true), item -> ((Optional<?>) item).map(Leader.class::cast));
+  }
+
+  private Feed follow(String name, long revision, boolean isElection) {
+    Feed feed = new Feed(engine, fullName(name), name, revision, isElection);
+    engine.call(feed::start);
+    return feed;
+  }
+
+  String fullName(String name) {
+    return Checks.name(prefix, name);
+  }
+
+  static Terms termsOf(LockOptions options) {
+    return Checks.given("the options", options).terms;
+  }
+
+  /** Acquires, and keeps an interrupt for later. */
+  Lease join(String name, LockOptions options, boolean isRenewed) {
+    var result = new CompletableFuture<Hold>();
+    start(List.of(fullName(name)), options.terms, isRenewed, result);
+    return new Lease(Waiting.join(result), prefix);
+  }
+
+  private Hold await(List<String> names, Terms terms) throws InterruptedException {
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
+    var result = new CompletableFuture<Hold>();
+    Acquire acquire = start(names, terms, true, result);
+    try {
+      return Waiting.get(result);
+    } catch (InterruptedException interrupted) {
+      engine.core.run(acquire::abort);
+      throw interrupted;
+    }
+  }
+
+  private Acquire start(
+      List<String> names, Terms terms, boolean isRenewed, CompletableFuture<Hold> result) {
+    return engine.acquire(
+        names, terms, isRenewed, (hold, error) -> Waiting.settle(engine.core, result, hold, error));
+  }
+}

@@ -1,0 +1,51 @@
+package holdfast;
+
+/**
+ * Frees a lease in the cluster. Its session would keep it for ever, so a release that gets no
+ * answer in time goes on in the background.
+ */
+final class Release {
+  enum Kind {
+    FINISHED,
+    /** The work may still be under way, so the lock delay follows. */
+    UNFINISHED,
+    /** No work was started, so the minimum hold does not apply. */
+    UNUSED
+  }
+
+  private Release() {}
+
+  /** {@code session} may be null. */
+  static void send(
+      Engine engine,
+      Shard shard,
+      Session session,
+      byte[] lease,
+      Kind kind,
+      Call.Listener listener) {
+    Object[] operation = Wire.release(lease, kind == Kind.UNFINISHED, kind == Kind.UNUSED);
+    engine.beginChore(session);
+    shard.ask(
+        operation,
+        Call.Kind.WRITE,
+        (reply, error) -> {
+          listener.onEnd(reply, error);
+          settle(engine, shard, session, operation, error);
+        });
+  }
+
+  private static void settle(
+      Engine engine, Shard shard, Session session, Object[] operation, HoldfastException error) {
+    boolean isKept = session != null && session.isOpen();
+    if (error == null
+        || error.is("STALE_LEASE")
+        || shard.isEnded()
+        || !(isKept || error instanceof UnavailableException)) {
+      engine.endChore(session);
+      return;
+    }
+    Call.Listener again = (reply, next) -> settle(engine, shard, session, operation, next);
+    long pause = error instanceof UnavailableException ? 0 : Clock.SECOND;
+    engine.core.after(pause, () -> shard.send(new Call(operation, Call.Kind.WRITE, again)));
+  }
+}

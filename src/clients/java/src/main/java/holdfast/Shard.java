@@ -1,0 +1,274 @@
+package holdfast;
+
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * Takes calls to the leader of one shard, or of a cluster without shards. It sends a call again,
+ * with the same request id, until a node decides it or its deadline passes.
+ */
+final class Shard {
+  private static final Set<String> LEAVE =
+      Set.of("NOT_LEADER", "NO_QUORUM", "SHUTTING_DOWN", "UNAUTHENTICATED");
+  private static final Set<String> RETRY =
+      Set.of("OVERLOADED", "NO_SPACE", "UNKNOWN_OUTCOME", "DEADLINE_PASSED", "SHARD_MOVING");
+  private static final Set<String> PASSING_LIMITS = Set.of("rate", "operations", "sequence");
+
+  final Core core;
+  final Search search;
+  final Sessions sessions;
+  int number;
+  String name = "main";
+
+  /** Null until the first leader is found. No call goes to a node with another id. */
+  String clusterId;
+
+  /** The revision from which the shard went on after its last restore. */
+  long base;
+
+  Connection leader;
+  private final Router router;
+  private final Dialer dialer;
+  private final Set<Call> calls = new LinkedHashSet<>();
+  private List<Runnable> awaitingLeader = new ArrayList<>();
+  private long wantedUntil;
+  private int silences;
+  private HoldfastException ended;
+
+  Shard(Core core, Router router, Dialer dialer, List<Address> given) {
+    this.core = core;
+    this.router = router;
+    this.dialer = dialer;
+    search = new Search(core, dialer, this, given);
+    sessions = new Sessions(core, this, dialer.clientName);
+  }
+
+  void send(Call call) {
+    if (ended != null) {
+      call.listener.onEnd(null, ended);
+      return;
+    }
+    calls.add(call);
+    dispatch(call);
+  }
+
+  /** Sends an operation that may take the client's timeout. */
+  void ask(Object[] operation, Call.Kind kind, Call.Listener listener) {
+    ask(new Call(operation, kind, listener));
+  }
+
+  void ask(Object[] renewal, Call.Reviewer reviewer) {
+    ask(new Call(renewal, Call.Kind.WRITE, reviewer));
+  }
+
+  private void ask(Call call) {
+    call.deadline = Clock.now() + core.timeout;
+    send(call);
+  }
+
+  /** Stops sending a call, without telling its listener. */
+  void abandon(Call call) {
+    call.endAttempt(false);
+    calls.remove(call);
+  }
+
+  /** Runs {@code step} when a leader is found, but no later than at the next tick. */
+  void awaitLeader(Runnable step) {
+    awaitingLeader.add(step);
+    seek();
+  }
+
+  void seek() {
+    wantedUntil = Clock.now() + Clock.SECOND;
+    if (leader == null && ended == null) {
+      search.start(null);
+    }
+  }
+
+  boolean isWanted() {
+    return ended == null && (!calls.isEmpty() || Clock.now() < wantedUntil);
+  }
+
+  boolean isEnded() {
+    return ended != null;
+  }
+
+  private void dispatch(Call call) {
+    if (call.connection != null || call.isPaused || !calls.contains(call)) {
+      return;
+    } else if (leader == null) {
+      search.start(null);
+    } else if (call.session != null && call.session.attachedTo != leader) {
+      call.session.attach();
+    } else {
+      leader.write(call);
+    }
+  }
+
+  void dispatchAll() {
+    List.copyOf(calls).forEach(this::dispatch);
+  }
+
+  boolean admits(Dialer.Link link) {
+    return clusterId == null ? router.admitsFirst(link) : clusterId.equals(link.clusterId());
+  }
+
+  void onLeader(Dialer.Link link) {
+    Connection connection = new Connection(core, this, dialer, link);
+    leader = connection;
+    clusterId = link.clusterId();
+    router.onLeader(this, link);
+    try {
+      connection.start();
+    } catch (OutOfMemoryError noThread) {
+      leave(connection, noThread.toString(), null);
+      return;
+    }
+    sessions.all().forEach(Session::renewSoon);
+    dispatchAll();
+    runAwaiting();
+  }
+
+  private void runAwaiting() {
+    List<Runnable> steps = awaitingLeader;
+    awaitingLeader = new ArrayList<>();
+    steps.forEach(Runnable::run);
+  }
+
+  void onRoundFailed() {
+    router.suspect(this);
+  }
+
+  void onSilence(Connection connection) {
+    silences++;
+    leave(connection, "it has stopped answering", null);
+  }
+
+  /** Closes the connection, and looks for the leader again. {@code hint} may be null. */
+  void leave(Connection connection, String reason, Address hint) {
+    if (connection != leader) {
+      return;
+    }
+    leader = null;
+    core.callbacks.debug("leaving " + connection.address() + ": " + reason);
+    for (Call call : connection.close()) {
+      call.endAttempt(false);
+      if (call.isPinned) {
+        end(call, null, HoldfastException.of("NO_QUORUM", reason, false));
+      }
+    }
+    if (!sessions.all().isEmpty() || isWanted()) {
+      wantedUntil = Clock.now() + Clock.SECOND;
+      search.start(hint);
+    }
+  }
+
+  void onReply(Connection connection, Call call, Row reply) {
+    call.settleAcknowledgements(reply.has(2));
+    if (reply.code() == Wire.QUEUED || reply.code() == Wire.WATCHING) {
+      search.failures = 0;
+      call.onPart.accept(reply);
+      return;
+    }
+    call.endAttempt(true);
+    call.answeredBy = connection;
+    if (call.kind == Call.Kind.LOGIN) {
+      call.listener.onEnd(reply, reply.code() == Wire.OK ? null : HoldfastException.of(reply));
+    } else if (reply.code() == Wire.OK) {
+      search.failures = 0;
+      silences = call.hasLostAttempt ? silences : 0;
+      end(call, reply, null);
+    } else {
+      onRefusal(connection, call, HoldfastException.of(reply));
+    }
+  }
+
+  private void onRefusal(Connection connection, Call call, HoldfastException error) {
+    call.hasLostAttempt |= error.isOutcomeUnknown();
+    boolean isPassing =
+        error.is("LIMIT")
+            ? PASSING_LIMITS.contains(error.field())
+            : RETRY.contains(error.code()) && error instanceof UnavailableException;
+    if (LEAVE.contains(error.code())) {
+      Address hint =
+          Address.parse(error.is("NOT_LEADER") ? error.reply().text(7) : "").orElse(null);
+      leave(connection, error.getMessage(), hint);
+      if (call.isPinned) {
+        end(call, null, HoldfastException.of("NO_QUORUM", error.getMessage(), false));
+      }
+    } else if (error.is("SHARD_MOVING") && call.handlesMoves && !call.hasLostAttempt) {
+      end(call, null, error);
+    } else if (isPassing && !call.isPinned) {
+      call.lastRefusal = error;
+      call.isPaused = true;
+      long delay = error.reply().number(5) * Clock.MS + Clock.backoff(call.refusals++);
+      core.after(
+          delay,
+          () -> {
+            call.isPaused = false;
+            dispatch(call);
+          });
+    } else if (error.is("FORBIDDEN") && call.session != null && !call.hasAttachedAgain) {
+      // A node forgets its attachments when it installs a snapshot.
+      call.hasAttachedAgain = true;
+      call.session.attachedTo = null;
+      dispatch(call);
+    } else {
+      end(call, null, error);
+    }
+  }
+
+  private void end(Call call, Row reply, HoldfastException error) {
+    call.endAttempt(false);
+    if (calls.remove(call)) {
+      call.listener.onEnd(reply, error);
+    }
+  }
+
+  /** Why a call, which may be null if none was made yet, has had no result. */
+  HoldfastException failure(Call call) {
+    boolean isInDoubt = call != null && call.mayHaveEffect();
+    HoldfastException last = call == null ? null : call.lastRefusal;
+    if (leader == null) {
+      return search.failure(isInDoubt);
+    } else if (last != null && !isInDoubt) {
+      return last;
+    }
+    String why = last == null ? "" : "; its last answer was " + last.getMessage();
+    String message = leader.address() + " did not decide the request in time" + why;
+    return HoldfastException.of(isInDoubt ? "UNKNOWN_OUTCOME" : "NO_QUORUM", message, isInDoubt);
+  }
+
+  void failCallsOf(Session session, HoldfastException error) {
+    calls.stream().filter(c -> c.session == session).toList().forEach(c -> end(c, null, error));
+  }
+
+  void tick(long now) {
+    sessions.tick(now);
+    if (leader != null) {
+      // Each connection that fell silent doubles the patience, in case the link is only slow.
+      long patience = Math.max(200 * Clock.MS, Math.min(Clock.SECOND, sessions.interval() / 4));
+      leader.checkSilence(patience << Math.min(silences, 3));
+    }
+    boolean isHopeless = leader == null && search.isHopeless(now);
+    calls.stream()
+        .filter(call -> now >= call.deadline || (isHopeless && call.deadline < Clock.NEVER))
+        .toList()
+        .forEach(call -> end(call, null, failure(call)));
+    runAwaiting();
+  }
+
+  /** Fails all calls, now and later. Leases are lost at their safe deadlines. */
+  void end(HoldfastException error) {
+    ended = error;
+    search.stop();
+    if (leader != null) {
+      leader.close().forEach(call -> call.endAttempt(false));
+      leader = null;
+    }
+    List.copyOf(calls).forEach(call -> end(call, null, error));
+    runAwaiting();
+  }
+}

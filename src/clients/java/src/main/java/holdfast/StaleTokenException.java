@@ -1,0 +1,11 @@
+package holdfast;
+
+/** A guard has seen a newer fencing token. The transaction is aborted, and must be rolled back. */
+public final class StaleTokenException extends LeaseLostException {
+  private static final long serialVersionUID = 1;
+
+  StaleTokenException(String message, Throwable cause) {
+    super("STALE_TOKEN", "STALE_TOKEN: " + message);
+    initCause(cause);
+  }
+}

@@ -1,0 +1,160 @@
+package holdfast;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.Test;
+
+/** What the conformance suite cannot ask of leases, work, elections and watches. */
+class LeaseTest extends Site {
+  @Test
+  void failedWorkReleasesTheLockAndKeepsItsException() {
+    IOException failure = new IOException("the work");
+    Work<Lease, Void, IOException> work =
+        lease -> {
+          throw failure;
+        };
+    assertSame(
+        failure, assertThrows(IOException.class, () -> client.withLock(name, DELAYED, work)));
+    assertTrue(rival.tryAcquire(name).isPresent());
+  }
+
+  @Test
+  void aLossInterruptsTheWorkOnlyIfAsked() {
+    Work<Lease, String, IOException> sleeper =
+        lease -> {
+          force(name);
+          inThread(() -> assertThrows(LeaseLostException.class, lease::verify));
+          Thread.sleep(PATIENCE.toMillis());
+          return "slept";
+        };
+    var loss =
+        assertThrows(
+            LeaseLostException.class,
+            () -> client.withLock(name, LONG.withInterruptOnLoss(), sleeper));
+    assertTrue(loss.getSuppressed()[0] instanceof InterruptedException);
+    assertFalse(Thread.interrupted());
+
+    Work<Lease, String, IOException> unaware =
+        lease -> {
+          takeAway(lease);
+          Thread.sleep(50);
+          return "done";
+        };
+    assertThrows(LeaseLostException.class, () -> client.withLock(name, LONG, unaware));
+  }
+
+  @Test
+  void aLeaderStandsAgainAfterALossAndResignsWithItsResult() throws Exception {
+    Watch<Optional<Leader>> observer = keep(rival.observe(name));
+    assertEquals(Optional.empty(), observer.next());
+    List<Long> terms = new ArrayList<>();
+    Work<Leadership, String, IOException> work =
+        term -> {
+          terms.add(term.token());
+          if (terms.size() == 1) {
+            assertEquals(Optional.of(new Leader(term.token(), "me")), observer.next());
+            takeAway(term);
+            Thread.sleep(PATIENCE.toMillis());
+          }
+          term.proclaim("ready");
+          return rival.get(name).holders().get(0).metadata();
+        };
+    assertEquals("ready", client.lead(name, "me", LONG, work));
+    assertEquals(2, terms.size());
+    assertTrue(rival.tryAcquire(name).isPresent());
+  }
+
+  @Test
+  void theHookHearsOfEachLeaseOnceAtItsStartAndOnceAtItsEnd() throws Exception {
+    List<String> heard = new CopyOnWriteArrayList<>();
+    HoldfastClient own =
+        connect(builder(NODE).onActivity(each -> heard.add(each.kind() + " " + each.name())));
+    Lease first = own.namespace(prefix).acquire("lock", LONG);
+    assertTrue(own.tryAcquire(name).isEmpty());
+    first.release();
+    first.close();
+    Lease second = own.acquire(name, LONG);
+    own.close();
+    assertCode("SHUTTING_DOWN", second::check);
+    List<String> kinds = List.of("ACQUIRED", "ACQUIRE_FAILED", "RELEASED", "ACQUIRED", "LOST");
+    until("the reports", () -> heard.contains("LOST " + name));
+    assertEquals(
+        kinds.stream().map(kind -> kind + " " + name).toList(),
+        heard.stream().filter(each -> each.endsWith(name)).toList());
+  }
+
+  @Test
+  void aWatchThatIsNotReadPausesAndMissesNothing() throws Exception {
+    Watch<Event> watch = keep(client.watch(name));
+    List<Task<Void>> tasks = new ArrayList<>();
+    for (int thread = 0; thread < 50; thread++) {
+      tasks.add(
+          inThread(
+              () -> {
+                for (int round = 0; round < 50; round++) {
+                  rival.acquire(name, LONG.withShared()).release();
+                }
+                return null;
+              }));
+    }
+    for (Task<Void> task : tasks) {
+      task.get();
+    }
+    long revision = 0;
+    int grants = 0;
+    for (int at = 0; at < 5_000; at++) {
+      Event event = watch.next();
+      assertTrue(event.revision() > revision);
+      revision = event.revision();
+      grants += event.type().equals("granted") ? 1 : 0;
+    }
+    assertEquals(2_500, grants);
+    assertEquals(Optional.empty(), watch.poll(Duration.ZERO));
+    watch.close();
+    assertCode("SHUTTING_DOWN", watch::next);
+  }
+
+  @Test
+  void workUnderALockGetsAnotherWhileAMovePausesBoth() throws Exception {
+    String shards = given("SHARDS");
+    HoldfastClient own = connect(builder(shards));
+    Watch<Event> watch = keep(own.watch(prefix + "quiet"));
+    Watch<Optional<Leader>> observer = keep(own.observe(prefix + "quiet"));
+    Work<Lease, Task<Void>, Exception> work =
+        outer -> {
+          Task<Void> move =
+              inThread(
+                  () -> {
+                    holdfast(shards, "shard", "move", prefix, "--to", "s1", "--pause", "60s");
+                    return null;
+                  });
+          until("the pause", () -> isPaused(shards));
+          own.acquire(prefix + "inner", LONG).release();
+          assertFalse(move.result().isDone());
+          return move;
+        };
+    own.withLock(name, LONG, work).get();
+    Lease moved = own.acquire(prefix + "quiet", LONG);
+    assertCode("COMPACTED", watch::next);
+    assertEquals(Optional.empty(), observer.next());
+    assertEquals(moved.token(), observer.next().orElseThrow().token());
+  }
+
+  private boolean isPaused(String shards) {
+    try (HoldfastClient probe = builder(shards).timeout(Duration.ofMillis(500)).connect()) {
+      return probe.tryAcquire(name).isPresent();
+    } catch (UnavailableException refused) {
+      return refused.code().equals("SHARD_MOVING");
+    }
+  }
+}

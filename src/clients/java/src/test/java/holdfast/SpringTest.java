@@ -1,0 +1,171 @@
+package holdfast;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.ConcurrentModificationException;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import net.javacrumbs.shedlock.spring.annotation.EnableSchedulerLock;
+import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
+import org.junit.jupiter.api.Test;
+import org.springframework.beans.factory.annotation.Value;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.event.EventListener;
+import org.springframework.integration.dsl.IntegrationFlow;
+import org.springframework.integration.leader.DefaultCandidate;
+import org.springframework.integration.leader.event.OnRevokedEvent;
+import org.springframework.integration.support.MessageBuilder;
+import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
+import org.springframework.messaging.MessageChannel;
+import org.springframework.messaging.PollableChannel;
+import org.springframework.scheduling.annotation.EnableScheduling;
+import org.springframework.scheduling.annotation.Scheduled;
+
+/** The two adapters under their real consumers, in Spring Boot applications. */
+class SpringTest extends Site {
+  private static final BlockingQueue<Long> runs = new LinkedBlockingQueue<>();
+
+  static class Job {
+    private final HoldfastLockProvider provider;
+
+    Job(HoldfastLockProvider provider) {
+      this.provider = provider;
+    }
+
+    @Scheduled(fixedDelay = 20)
+    @SchedulerLock(name = "report", lockAtLeastFor = "10m")
+    public void run() {
+      runs.add(provider.lease("report").token());
+    }
+  }
+
+  static class Resignations {
+    final BlockingQueue<OnRevokedEvent> events = new LinkedBlockingQueue<>();
+
+    @EventListener
+    void add(OnRevokedEvent event) {
+      events.add(event);
+    }
+  }
+
+  @Configuration
+  @EnableAutoConfiguration
+  @EnableScheduling
+  @EnableSchedulerLock(defaultLockAtMostFor = "10m")
+  static class Application {
+    @Bean
+    HoldfastClient holdfast() {
+      return builder(NODE).connect();
+    }
+
+    @Bean
+    HoldfastLockProvider provider(HoldfastClient client, @Value("${prefix}") String prefix) {
+      return new HoldfastLockProvider(client.namespace(prefix));
+    }
+
+    @Bean
+    HoldfastLockRegistry registry(HoldfastClient client, @Value("${prefix}") String prefix) {
+      return new HoldfastLockRegistry(client.namespace(prefix));
+    }
+
+    @Bean
+    Resignations resignations() {
+      return new Resignations();
+    }
+
+    @Bean
+    Job job(HoldfastLockProvider provider) {
+      return new Job(provider);
+    }
+
+    @Bean
+    LockRegistryLeaderInitiator initiator(HoldfastLockRegistry registry) {
+      String id = UUID.randomUUID().toString();
+      return new LockRegistryLeaderInitiator(registry, new DefaultCandidate(id, "lock"));
+    }
+
+    @Bean
+    IntegrationFlow parts(HoldfastLockRegistry registry) {
+      return flow ->
+          flow.aggregate(each -> each.lockRegistry(registry)).channel(c -> c.queue("wholes"));
+    }
+  }
+
+  private ConfigurableApplicationContext start() {
+    return keep(
+        new SpringApplicationBuilder(Application.class)
+            .registerShutdownHook(false)
+            .run(
+                "--prefix=" + prefix, "--spring.main.banner-mode=off", "--logging.level.root=off"));
+  }
+
+  private static boolean leads(ConfigurableApplicationContext application) {
+    return application.getBean(LockRegistryLeaderInitiator.class).getContext().isLeader();
+  }
+
+  @Test
+  void twoApplicationsShareAJobALeaderAndAnAggregator() throws Exception {
+    ConfigurableApplicationContext first = start();
+    until("a leader", () -> leads(first));
+    ConfigurableApplicationContext second = start();
+    assertTrue(runs.take() > 0);
+    assertFalse(leads(second));
+
+    UUID group = UUID.randomUUID();
+    MessageChannel input = second.getBean("parts.input", MessageChannel.class);
+    List<Task<Boolean>> senders = new ArrayList<>();
+    for (int part = 1; part <= 20; part++) {
+      var message = MessageBuilder.withPayload(part).pushSequenceDetails(group, part, 20).build();
+      senders.add(inThread(() -> input.send(message)));
+    }
+    for (Task<Boolean> sender : senders) {
+      assertTrue(sender.get());
+    }
+    var whole = second.getBean("wholes", PollableChannel.class).receive();
+    assertEquals(20, ((List<?>) whole.getPayload()).size());
+
+    // The leader learns of this at its next renewal, and must then resign.
+    force(name);
+    until("a resignation", () -> !first.getBean(Resignations.class).events.isEmpty());
+    until("one leader", () -> leads(first) != leads(second));
+    first.close();
+    until("the other to lead", () -> leads(second));
+    assertTrue(runs.isEmpty(), "the job has run twice");
+  }
+
+  @Test
+  void theRegistryKeepsSpringsContract() throws Exception {
+    var registry = new HoldfastLockRegistry(client.namespace(prefix));
+    for (Object key : new Object[] {null, new Object(), List.of(1), Mode.SHARED}) {
+      assertThrows(IllegalArgumentException.class, () -> registry.obtain(key));
+    }
+    assertEquals(prefix + "7", registry.executeLocked(7, () -> registry.obtain(7L).lease().name()));
+    assertThrows(IllegalMonitorStateException.class, () -> registry.renewLock("lock"));
+
+    var lock = registry.obtain("lock");
+    assertTrue(lock.tryLock(Duration.ZERO, Duration.ofMinutes(10)));
+    assertTrue(lock.lease().remaining().toMinutes() >= 5);
+    registry.renewLock("lock", Duration.ofMinutes(60));
+    assertTrue(lock.lease().remaining().toMinutes() >= 50);
+    registry.renewLock("lock");
+    takeAway(lock.lease());
+    assertThrows(ConcurrentModificationException.class, lock::unlock);
+
+    assertTrue(lock.tryLock());
+    long began = System.nanoTime();
+    client.close();
+    rival.acquire(name, LONG).release();
+    assertTrue(System.nanoTime() - began >= 990 * Clock.MS, "no lock delay follows");
+  }
+}

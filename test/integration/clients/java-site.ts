@@ -1,0 +1,65 @@
+/** Runs the Java client's own tests with Maven, against nodes and a database that this starts. */
+import { cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import pg from 'pg';
+import type { Test } from 'tap';
+import { PostgresGuard } from '../../../src/guards/index.js';
+import { copyClient } from '../../clients/adapters/build.js';
+import { Teardown } from '../../clients/teardown.js';
+import { Cluster } from '../../cluster/harness/cluster.js';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import { LONG, Sharded } from '../../cluster/shards/sharded.js';
+import { PostgresServer } from '../../guards/servers/postgres-server.js';
+import { maven } from '../../repo/java.js';
+import { compiledFile, projectFile } from '../../repo/paths.js';
+
+async function startDatabase(test: Teardown): Promise<string> {
+  const directory = path.join(test.directory(), 'postgres');
+  mkdirSync(directory);
+  const server = await PostgresServer.start(directory);
+  test.teardown(() => server.close());
+  const pool = new pg.Pool({ host: '127.0.0.1', port: server.port, user: 'postgres' });
+  await new PostgresGuard<pg.PoolClient>(pool).migrate().finally(() => pool.end());
+  return `jdbc:postgresql://127.0.0.1:${server.port}/postgres?user=postgres`;
+}
+
+async function startSite(test: Teardown) {
+  const options = { test, nodes: 1, hasSteadyLeader: true };
+  const [plain, shards, secured, database] = await Promise.all([
+    Sharded.start(options, 1),
+    Sharded.start(options, 2),
+    Cluster.start({ ...options, tls: 'required' }),
+    startDatabase(test),
+  ]);
+  const client = await plain.connect();
+  await waitFor('the feature level', () => client.acquire('level', { ...LONG, waitMs: Infinity }));
+  return {
+    TEST_NODE: plain.main.endpointList,
+    TEST_SHARDS: shards.main.endpointList,
+    TEST_TLS_NODE: secured.endpointList,
+    TEST_CA_FILE: path.join(secured.certsDirectory, 'ca.crt'),
+    TEST_JDBC_URL: database,
+    TEST_NODE_PROGRAM: process.execPath,
+    TEST_CLI: compiledFile('src/cli/main.ts'),
+  };
+}
+
+/** Makes one assertion for each JUnit test. `words` are for Maven, and must run the tests. */
+export async function testJava(t: Test, words: readonly string[], isNewest = false) {
+  t.setTimeout(0);
+  await using test = new Teardown();
+  const module = test.directory();
+  copyClient('java', module, []);
+  cpSync(projectFile('src/clients/java/.mvn'), path.join(module, '.mvn'), { recursive: true });
+  const environment = await startSite(test);
+  await t.resolves(maven(module, words, { isNewest, environment }), `mvn ${words.join(' ')}`);
+  const reports = path.join(module, 'target/surefire-reports');
+  const files = readdirSync(reports).filter((file) => file.endsWith('.xml'));
+  const text = files.map((file) => readFileSync(path.join(reports, file), 'utf8')).join('');
+  const cases = text.split('<testcase name="').slice(1);
+  t.ok(cases.length > 0, 'tests have run');
+  for (const each of cases) {
+    const [problem] = /<(failure|error|skipped)[\s\S]{0,2000}/.exec(each) ?? [];
+    t.equal(problem, undefined, each.slice(0, each.indexOf('"')));
+  }
+}

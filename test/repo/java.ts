@@ -1,0 +1,41 @@
+/** Runs Maven on one of the two JDKs that the Java client is tested with. */
+import { execFile } from 'node:child_process';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { projectFile } from './paths.js';
+
+const { findJdk } = (await import(projectFile('test/repo/jdks.mjs'))) as {
+  findJdk(isNewest: boolean): string | undefined;
+};
+
+export function javaHome(isNewest = false): string {
+  const home = findJdk(isNewest);
+  if (home === undefined) throw new Error(`there is no JDK ${isNewest ? 25 : 17} on this machine`);
+  return home;
+}
+
+export interface MavenOptions {
+  readonly isNewest?: boolean;
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+/** Resolves with the output. The message of a failure has it too. */
+export async function maven(
+  cwd: string,
+  words: readonly string[],
+  { isNewest, environment }: MavenOptions = {},
+): Promise<string> {
+  const env = { ...process.env, ...environment, JAVA_HOME: javaHome(isNewest) };
+  const run = promisify(execFile)('mvn', ['-B', '-ntp', ...words], { cwd, env, maxBuffer: 1e8 });
+  const { stdout } = await run.catch((error: { stdout?: string; message: string }) => {
+    throw new Error(`${error.message}\n${error.stdout?.slice(-12_000)}`);
+  });
+  return stdout;
+}
+
+/** Fetches one jar into `directory`, and returns its path. */
+export async function mavenJar(artifact: string, directory: string): Promise<string> {
+  const copy = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy';
+  await maven(directory, [copy, `-Dartifact=${artifact}`, `-DoutputDirectory=${directory}`]);
+  return path.join(directory, `${artifact.split(':').slice(1).join('-')}.jar`);
+}
