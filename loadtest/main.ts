@@ -78,7 +78,7 @@ async function bench(options: BenchOptions): Promise<number> {
   }
   const uws = options.httpEngine === 'both' || options.httpEngine === 'uws' ? loadUws() : null;
   if (typeof uws === 'string') throw new UsageError(`--http-engine: ${uws}`, EXIT_UNAVAILABLE);
-  if (['client', 'fleet', 'peers', 'shards'].includes(options.profile)) await buildClient();
+  if (['client', 'fleet', 'java', 'peers', 'shards'].includes(options.profile)) await buildClient();
   useScratchDirectory();
   const result = await runRounds(options);
   output(options, result);

@@ -77,6 +77,7 @@ const OWN_NODES = [
   'shards',
   'tenants',
   'languages',
+  'java',
   'load-curve',
   'http',
   'http-fleet',
@@ -107,7 +108,7 @@ export const SLICE_S_MAX = 5;
 /** Profiles that take --nodes. */
 export const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
 /** Profiles with processes whose flushes --flush-delay would not reach, such as etcd. */
-const UNDELAYED = ['peers', 'http', 'http-fleet', 'languages', 'shards'];
+const UNDELAYED = ['peers', 'http', 'http-fleet', 'languages', 'java', 'shards'];
 /** With slower flushes, a leader would hand its leadership over. */
 export const FLUSH_DELAY_MS_MAX = 50;
 export const CURVE_NODES = '1,3,5';
@@ -257,7 +258,8 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('inflight', defaults.rate !== null, `${profile} is an open loop, use --rate`);
   refuse('inflight', defaults.inflight === null, `${profile} sets the number in flight itself`);
   refuse('connections', profile === 'idle', 'idle has no connections');
-  refuse('connections', profile === 'languages', 'each library opens its own connections');
+  const hasLibraries = profile === 'languages' || profile === 'java';
+  refuse('connections', hasLibraries, 'each library opens its own connections');
   refuse('endpoints', OWN_NODES.includes(profile), `${profile} needs nodes of its own`);
   refuse('snapshot-entries', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse('against', values.against === '', 'wanted a commit');
@@ -265,7 +267,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse(
     'against',
-    !isSliced && ['security', 'shards', 'tenants', 'languages'].includes(profile),
+    !isSliced && (hasLibraries || ['security', 'shards', 'tenants'].includes(profile)),
     `not with the profile ${profile}`,
   );
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');

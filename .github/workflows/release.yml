@@ -1,4 +1,4 @@
-# Publishes a release from its tag. docs/CONTRIBUTING.md lists the variables and the secret that it
+# Publishes a release from its tag. docs/CONTRIBUTING.md lists the variables and the secrets that it
 # needs. After a partial failure, run the failed jobs again: each skips what is already published.
 name: Release
 
@@ -16,6 +16,7 @@ env:
   NPM_PACKAGE: ${{ vars.NPM_PACKAGE }}
   NPM_CLIENT_PACKAGE: ${{ vars.NPM_CLIENT_PACKAGE }}
   PYPI_PROJECT: ${{ vars.PYPI_PROJECT }}
+  MAVEN_GROUP: ${{ vars.MAVEN_GROUP }}
 
 jobs:
   check:
@@ -30,8 +31,10 @@ jobs:
           node-version: 24.16.0
       - run: node src/tools/publish.mjs check
         env:
-          # The check only needs to know whether there is a token.
+          # The check only needs to know whether each secret is there.
           NPM_TOKEN: ${{ secrets.NPM_TOKEN != '' && 'set' || '' }}
+          MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN != '' && 'set' || '' }}
+          MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY != '' && 'set' || '' }}
 
   gate:
     needs: check
@@ -122,6 +125,27 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
 
+  maven:
+    needs: npm
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+        with:
+          node-version: 24.16.0
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: release
+          path: dist-release
+      - run: node src/tools/publish.mjs maven
+        env:
+          MAVEN_PORTAL: https://central.sonatype.com/
+          MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
+          MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY }}
+
   image:
     needs: npm
     runs-on: ubuntu-24.04
@@ -142,7 +166,7 @@ jobs:
 
   # The release's page comes last, so that everything can be installed once it is announced.
   github:
-    needs: [npm, pypi, go, image]
+    needs: [npm, pypi, go, maven, image]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

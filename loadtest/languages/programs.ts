@@ -31,10 +31,10 @@ function findInstalled(): Installed {
 }
 
 /** Returns the versions for the report. Throws UsageError, which names all that is missing. */
-export function requirePrograms(installed = findInstalled()): string[] {
+export function requirePrograms(installed = findInstalled(), profile = 'languages'): string[] {
   const missing = Object.keys(installed).filter((advice) => installed[advice] === null);
   if (missing.length === 0) return Object.values(installed) as string[];
-  const lines = ['The profile languages needs programs that are not installed.', ...missing];
+  const lines = [`The profile ${profile} needs programs that are not installed.`, ...missing];
   throw new UsageError(lines.join('\n  '), EXIT_UNAVAILABLE);
 }
 

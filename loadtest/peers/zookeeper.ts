@@ -4,7 +4,9 @@
  * operations.
  */
 import { existsSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import path from 'node:path';
+import { text } from 'node:stream/consumers';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
 import type { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
 import type { Meter } from '../meters/meter.js';
@@ -208,6 +210,16 @@ export class ZooKeeper implements Peer {
     this.timer = setInterval(() => {
       for (const lane of this.lanes) lane.ping();
     }, PING_MS);
+  }
+
+  /** Asks each server for its role. */
+  async leader(): Promise<string> {
+    for (const port of this.clients) {
+      const socket = connect(port, LOOPBACK);
+      socket.write('srvr');
+      if ((await text(socket)).includes('Mode: leader')) return `${LOOPBACK}:${port}`;
+    }
+    throw new Error('no server of ZooKeeper says that it leads');
   }
 
   drive(inflight: number, meter: Meter): void {

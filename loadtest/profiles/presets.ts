@@ -108,4 +108,5 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     ...steady('the Python and Go clients, 1 and 64 callers; beside their etcd libraries', 0, 2),
     warmUpS: 15,
   },
+  java: steady('the Java client; beside TypeScript, Curator, jetcd and Redisson', 0, 3),
 };

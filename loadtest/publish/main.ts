@@ -10,6 +10,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { compiledFile, projectFile, projectRoot } from '../../test/repo/paths.js';
 import { hasShim } from '../../test/shim/fsync-shim.js';
+import { requireJavaPrograms } from '../java/programs.js';
 import { requirePrograms } from '../languages/programs.js';
 import { readCommit } from '../meters/machine.js';
 import { say } from '../meters/window.js';
@@ -48,6 +49,7 @@ function checkMachine(commit: string): void {
   ].filter(Boolean);
   if (problems.length > 0) throw new UsageError(problems.join('\n'), EXIT_UNAVAILABLE);
   requirePrograms();
+  requireJavaPrograms();
 }
 
 function runBench(directory: string, flags: string, round: number): Summary | null {

@@ -13,11 +13,16 @@ import {
   shardsSection,
   slowDiskSection,
 } from './cluster-sections.js';
+import { javaSection } from './java-section.js';
 import type { Results } from './results.js';
 import { sustainedFlags } from './sustained.js';
 
-function introduction({ version, commit, date, machine, sustained_on }: Results): string[] {
-  const except = sustained_on ? ', except the sustained rate and the leader’s CPU time' : '';
+function introduction({ version, commit, date, machine, sustained_on, runs }: Results): string[] {
+  const apart = [
+    ...(runs.java.apart ? ['Java’s figures'] : []),
+    ...(sustained_on ? ['the sustained rate', 'the leader’s CPU time'] : []),
+  ];
+  const except = apart.length > 0 ? `, except ${new Intl.ListFormat('en-GB').format(apart)}` : '';
   return [
     '# Benchmarks',
     `This page tells you how long a lock takes, how many you can have, and what changes that. Every
@@ -58,8 +63,8 @@ function servicesSection({ runs, node_flags: flags }: Results): string[] {
         ['Redlock with Redis’s defaults', 'five servers without an append-only file', 'in memory'],
       ],
     ),
-    `The servers are Debian’s packages, and newer releases may be faster. Consul and ZooKeeper were
-not measured. Each client ran beside these libraries:`,
+    `The servers are Debian’s packages, and newer releases may be faster. Consul was not
+measured, and ZooKeeper only from Java. Each client ran beside these libraries:`,
     `- **Go:** etcd’s \`concurrency.Mutex\`, built with ${used('go1')}, with one session,
   connected to the leader.
 - **Python:** the \`Lock\` of ${used('python-etcd3')} on ${used('Python')}, connected
@@ -73,7 +78,8 @@ not measured. Each client ran beside these libraries:`,
 
 function methodSection({ runs, machine }: Results): string[] {
   const all = Object.values(runs);
-  const syncs = spreadOf(all.map((run) => run.synced_appends_per_second));
+  const together = all.filter(({ apart }) => !apart);
+  const syncs = spreadOf(together.map((run) => run.synced_appends_per_second));
   const commands = all.map(({ command }) => command);
   return [
     '## Measure it yourself',
@@ -91,6 +97,7 @@ export function benchmarksPage(results: Results): string {
     introduction,
     latencySection,
     throughputSection,
+    javaSection,
     designRateSection,
     leaderCpuSection,
     securitySection,

@@ -21,6 +21,7 @@ function curve(rates: readonly number[]): string {
 export const RUNS = {
   libraries: `--profile peers --systems ${SYSTEMS} --duration 2 --warm-up 15 --rounds 5`,
   languages: '--profile languages --rounds 5',
+  java: '--profile java --rounds 3',
   httpOne: '--profile http --connections 1 --duration 3 --rounds 3',
   // The load lasts until stored results expire, because only then is its rate sustainable.
   httpMany: '--profile http --duration 41 --warm-up 20 --rounds 3',

@@ -16,8 +16,10 @@ export interface RunResult {
   readonly measures: Readonly<Record<string, readonly number[]>>;
   /** Of `peers`; otherwise empty. */
   readonly systems: readonly PeerResult[];
-  /** Of `languages`; otherwise empty. */
+  /** Of `languages` and `java`; otherwise empty. */
   readonly versions: readonly string[];
+  /** Present if it was measured apart from the other runs. */
+  readonly apart?: Pick<Results, 'commit' | 'date' | 'machine'>;
 }
 
 export interface Results {

@@ -1,4 +1,5 @@
 /** What each profile measures over its rounds, as paths into the report of one round. */
+import { JAVA_CASES, JAVA_SERVICES } from '../java/plan.js';
 import { CASES, LANGUAGES } from '../languages/plan.js';
 import type { ConnectionStep } from '../profiles/run-connections.js';
 import { type CurvePoint, nodesTitle } from '../profiles/run-curve.js';
@@ -217,11 +218,31 @@ function languageDefinitions(): Definitions {
   return found;
 }
 
+function javaDefinitions(): Definitions {
+  const found: Record<string, Definition> = {};
+  for (const { key, title } of JAVA_CASES) {
+    const rate = (service: string): string => `java.${service}.${key}.ops_per_second`;
+    for (const [service, name] of Object.entries(JAVA_SERVICES)) {
+      const median = `java.${service}.${key}.p50_ms`;
+      found[`${key}_on_${service}`] = [`${title}: ${name}, ops/s`, rate(service)];
+      found[`${key}_p50_ms_on_${service}`] = [`${title}: ${name}, p50, ms`, median];
+      if (service === 'holdfast') continue;
+      found[`${key}_over_${service}`] = [
+        `${title}: Java ÷ ${name}`,
+        rate('holdfast'),
+        rate(service),
+      ];
+    }
+  }
+  return found;
+}
+
 function definitionsOf(report: Report): Definitions {
   const { profile } = report;
   if (profile === 'connections') return connectionDefinitions(report);
   if (profile === 'load-curve') return curveDefinitions(report['curve'] as CurvePoint[]);
   if (profile === 'languages') return languageDefinitions();
+  if (profile === 'java') return javaDefinitions();
   if (profile === 'overload') return OVERLOAD;
   if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };
   return { ...COMMON, ...BY_PROFILE[profile] };

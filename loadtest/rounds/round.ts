@@ -3,6 +3,7 @@
 import { SNAPSHOT_ENTRIES } from '../../src/limits.js';
 import { type NodeChoices, Target } from '../cluster/target.js';
 import { judge } from '../cluster/verdict.js';
+import { javaRound } from '../java/java-round.js';
 import { languagesRound } from '../languages/languages-round.js';
 import { measureBaseline } from '../meters/baseline.js';
 import type { Latency } from '../meters/latency.js';
@@ -65,6 +66,7 @@ export async function runRound(
     : {
         peers: peersRound,
         languages: languagesRound,
+        java: javaRound,
         security: securityRound,
         shards: shardsRound,
         tenants: tenantsRound,

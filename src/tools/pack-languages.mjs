@@ -1,8 +1,8 @@
 /**
- * `npm run pack:languages [DIRECTORY]`: writes the packages of the Python and Go clients. It needs
- * neither dist/ nor node_modules. The default directory is dist-release/. `--go-repository` and
- * `--go-directory` say where the Go module will be published, and `--python-name` gives the Python
- * packages another name on the index.
+ * `npm run pack:languages [DIRECTORY]`: writes the packages of the Python, Go and Java clients. It
+ * needs neither dist/ nor node_modules. The default directory is dist-release/. `--go-repository`
+ * and `--go-directory` say where the Go module will be published. `--python-name` gives the Python
+ * packages another name on the index, and `--java-group` gives the jar another group id.
  */
 
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -11,6 +11,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { adviceOn, goModuleOf, rewritten } from './go-module.mjs';
+import { JAVA_GROUP, packJava } from './pack-java.mjs';
 import { temporaryDirectory, writeArchive } from './packages.mjs';
 import { listFiles, readJson, root } from './project.mjs';
 
@@ -26,7 +27,7 @@ export const PYTHON_NAME = /^[a-z\d]+([._-][a-z\d]+)*$/;
  * @param {string[]} more the names of further flags that take a value
  */
 export function readArguments(more = []) {
-  const names = ['go-repository', 'go-directory', 'python-name', ...more];
+  const names = ['go-repository', 'go-directory', 'python-name', 'java-group', ...more];
   try {
     const { values, positionals } = parseArgs({
       allowPositionals: true,
@@ -35,6 +36,9 @@ export function readArguments(more = []) {
     const flags = /** @type {Record<string, string | undefined>} */ (values);
     if (!PYTHON_NAME.test(flags['python-name'] ?? 'holdfast')) {
       throw new Error('--python-name must be lower-case letters and digits, joined by - _ or .');
+    }
+    if (!JAVA_GROUP.test(flags['java-group'] ?? 'holdfast')) {
+      throw new Error('--java-group must be a group id in lower case, such as org.example');
     }
     const { version } = readJson('package.json');
     const goModule = goModuleOf(flags['go-repository'], flags['go-directory'], version);
@@ -89,16 +93,20 @@ function packPython(output, name) {
 /**
  * @param {string} output an existing directory
  * @param {GoModule} goModule
- * @param {string | undefined} pythonName
+ * @param {Record<string, string | undefined>} flags
  * @returns {string[]} the names of the files
  */
-export function packLanguages(output, goModule, pythonName) {
-  return [...packPython(output, pythonName), packGo(output, goModule)];
+export function packLanguages(output, goModule, flags) {
+  return [
+    ...packPython(output, flags['python-name']),
+    packGo(output, goModule),
+    ...packJava(output, flags['java-group'], flags['source-url']),
+  ];
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const { output, goModule, flags } = readArguments();
   fs.mkdirSync(output, { recursive: true });
-  const files = packLanguages(output, goModule, flags['python-name']);
+  const files = packLanguages(output, goModule, flags);
   for (const file of files) console.log(path.join(output, file));
 }

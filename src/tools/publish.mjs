@@ -4,11 +4,12 @@
  */
 
 import path from 'node:path';
+import { maven } from './publish/maven.mjs';
 import { checkRelease, ReleaseError } from './publish/settings.mjs';
 import { build, github, go, image, npm, tryImage } from './publish/steps.mjs';
 
-/** @type {Record<string, (directory: string) => void>} */
-const STEPS = { check: checkRelease, build, 'try-image': tryImage, npm, go, image, github };
+/** @type {Record<string, (directory: string) => void | Promise<void>>} */
+const STEPS = { check: checkRelease, build, 'try-image': tryImage, npm, go, maven, image, github };
 
 const [step = '', directory = 'dist-release', ...rest] = process.argv.slice(2);
 if (!Object.hasOwn(STEPS, step) || rest.length > 0) {
@@ -16,7 +17,7 @@ if (!Object.hasOwn(STEPS, step) || rest.length > 0) {
   process.exit(2);
 }
 try {
-  STEPS[step](path.resolve(directory));
+  await STEPS[step](path.resolve(directory));
 } catch (error) {
   if (!(error instanceof ReleaseError)) throw error;
   for (const line of error.message.split('\n')) console.error(`holdfast: ${line}`);

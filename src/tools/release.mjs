@@ -1,6 +1,6 @@
 /**
  * `npm run release [DIRECTORY]`: writes the two npm tarballs, a server archive for this machine's
- * architecture, the packages for Python and Go, and their checksums. The default directory is
+ * architecture, the packages for Python, Go and Java, and their checksums. The default directory is
  * dist-release/. It also takes the flags of pack-languages.mjs. `--npm-name` and
  * `--npm-client-name` rename the npm packages. `--source-url` and `--source-commit` name their git
  * repository and commit.
@@ -71,6 +71,6 @@ for (const [flag, stage] of Object.entries(stages)) {
   setNames(directory, flags[flag]);
   files.push(run('npm', 'pack', directory, '--loglevel=error').trim());
 }
-files.push(...packLanguages(output, goModule, flags['python-name']));
+files.push(...packLanguages(output, goModule, flags));
 fs.writeFileSync(path.join(output, 'SHA256SUMS'), run('sha256sum', ...files));
 for (const file of [...files, 'SHA256SUMS']) console.log(path.join(output, file));

@@ -90,6 +90,7 @@ export const PROGRAMS = {
   'go-newest': conda('go-nocgo=1.26.3', 'go'),
   'go-pgx': goLibrary('golang-github-jackc-pgx-v4-dev', 'github.com/jackc/pgx/v4'),
   'go-pq': goLibrary('golang-github-lib-pq-dev', 'github.com/lib/pq'),
+  gpg: debian('gnupg', 'gpg', 'gpgconf'),
   gunicorn: debianPython('gunicorn', 'gunicorn'),
   hosts: debian('iproute2 util-linux mount passwd', 'ip', 'nsenter', 'mount', 'useradd'),
   java: { apt: `openjdk-${OLDEST_JAVA}-jdk-headless`, isThere: () => findJdk(false) !== undefined },

@@ -8,6 +8,12 @@
   <version>0.3.0</version>
   <name>Holdfast client</name>
   <description>Distributed locks that are fair, carry a fencing token, and tell their holder when they are lost.</description>
+  <licenses>
+    <license>
+      <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0</url>
+    </license>
+  </licenses>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>

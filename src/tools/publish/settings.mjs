@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { goModuleOf } from '../go-module.mjs';
+import { JAVA_GROUP } from '../pack-java.mjs';
 import { PYTHON_NAME } from '../pack-languages.mjs';
 import { readJson, root } from '../project.mjs';
 
@@ -26,6 +27,10 @@ const VARIABLES = {
     form: PYTHON_NAME,
     is: 'the repository variable that names the project on PyPI, in lower case',
   },
+  MAVEN_GROUP: { form: JAVA_GROUP, is: 'the repository variable with the group id of the jar' },
+  MAVEN_TOKEN: { form: /^[!-~]+$/, is: 'the repository secret with Maven Central’s USER:PASSWORD' },
+  MAVEN_SIGNING_KEY: { form: ANY, is: 'the repository secret with the PGP key that signs the jar' },
+  MAVEN_PORTAL: { form: /^https?:\/\/\S+\/$/, is: 'the URL of the portal, with a final slash' },
   NPM_TOKEN: { form: ANY, is: 'the repository secret that may publish both npm packages' },
   NPM_REGISTRY: { form: /^https?:\/\/\S+\/$/, is: 'the URL of the registry, with a final slash' },
   GITHUB_REF_NAME: { form: ANY, is: 'the tag that is released' },
@@ -84,6 +89,9 @@ export function checkRelease() {
     'NPM_CLIENT_PACKAGE',
     'PYPI_PROJECT',
     'NPM_TOKEN',
+    'MAVEN_GROUP',
+    'MAVEN_TOKEN',
+    'MAVEN_SIGNING_KEY',
   );
   if (given.GITHUB_REF_NAME !== `v${version}`) {
     const tag = JSON.stringify(given.GITHUB_REF_NAME);

@@ -36,14 +36,14 @@ function attempt([program, ...args], options = {}) {
 }
 
 /** @type {(command: string[], options?: Options) => string} throws if the program fails */
-function run(command, options) {
+export function run(command, options) {
   const { isOk, output } = attempt(command, options);
   if (!isOk) throw new ReleaseError(`this command failed: ${command.join(' ')}\n${output}`.trim());
   return output;
 }
 
 /** @param {string} directory Returns the names of the release's files, if their checksums match. */
-function checkedFiles(directory) {
+export function checkedFiles(directory) {
   if (!fs.existsSync(path.join(directory, 'SHA256SUMS'))) {
     throw new ReleaseError(`${directory} has no SHA256SUMS; run the step build first`);
   }
@@ -58,6 +58,7 @@ export function build(directory) {
     `--npm-name=${names.NPM_PACKAGE}`,
     `--npm-client-name=${names.NPM_CLIENT_PACKAGE}`,
     `--python-name=${names.PYPI_PROJECT}`,
+    `--java-group=${need('MAVEN_GROUP').MAVEN_GROUP}`,
     `--source-url=${url}`,
     `--source-commit=${names.GITHUB_SHA}`,
     `--go-repository=${name}`,
@@ -66,6 +67,9 @@ export function build(directory) {
   console.log(
     run([process.execPath, path.join(root, 'src/tools/release.mjs'), directory, ...flags]),
   );
+  if (!checkedFiles(directory).some((file) => file.endsWith('.jar'))) {
+    throw new ReleaseError('the jar needs Maven and a JDK 17 or later');
+  }
   const wheel = checkedFiles(directory).find((file) => file.endsWith('.whl'));
   if (wheel === undefined) throw new ReleaseError('the wheel needs python3 3.11 or later');
   for (const file of [wheel, wheel.replace('-py3-none-any.whl', '.tar.gz')]) {

@@ -418,6 +418,34 @@ const WATCHES: readonly Example[] = [
   request('abandon acquire 5, whose place is 46', [22, 2_000, [14, 5, 46]]),
 ];
 
+const SHARDS: readonly Example[] = [
+  request('hello with version_max 2: this client can follow a name to another shard', [
+    1,
+    5_000,
+    [CommandKind.Hello, 2, 'example'],
+  ]),
+  request('acquire at the shard 0, as sequence 1', [2, 5_000, [36, 1, SESSION, 0, null, 'eu/a']]),
+  reply(
+    'WRONG_SHARD: ask the shard 1, which has owned the name since epoch 3',
+    outcome(2, {
+      kind: CommandKind.Acquire,
+      code: OutcomeCode.WrongShard,
+      entryTime: 5_300,
+      nextShard: 1,
+      ownerShard: 1,
+      revision: 3,
+    }),
+  ),
+  request('ask for the addresses; then open a session at the shard 1, and acquire there', [
+    3,
+    5_000,
+    [CommandKind.ShardMap],
+  ]),
+  reply('a move pauses the name: retry in 50 ms, or at once with `within`', (out) => {
+    encodeRefusal(out, 4, ErrorCode.ShardMoving, null, 50, [null, 'paused']);
+  }),
+];
+
 const REFUSALS: readonly Example[] = [
   request('a name with a control character', [
     16,
@@ -448,5 +476,6 @@ export const EXAMPLES: readonly {
   { heading: 'Watches', examples: WATCHES },
   { heading: 'The audit stream', examples: AUDITS },
   { heading: 'Explain', examples: EXPLANATIONS },
+  { heading: 'Shards', examples: SHARDS },
   { heading: 'Errors', examples: REFUSALS },
 ];

@@ -1,4 +1,4 @@
-/** Finds the Python and Go examples of the manual, and makes programs of the Go fragments. */
+/** Finds the examples of the manual, and makes programs of the Go and Java fragments. */
 import path from 'node:path';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 
@@ -22,4 +22,11 @@ export function goProgram(fragment: string): string {
   const used = GO_PACKAGES.filter((name) => new RegExp(`\\b${path.basename(name)}\\.`).test(code));
   const driver = used.includes('database/sql') ? 'import _ "github.com/lib/pq"\n' : '';
   return `package main\n${driver}${used.map((name) => `import "${name}"\n`).join('')}${code}`;
+}
+
+/** Puts a fragment inside the first example's outer `try`. */
+export function javaProgram(fragment: string): string {
+  const [first = ''] = examples('java');
+  if (fragment.startsWith('import ')) return fragment;
+  return `${first.slice(0, first.indexOf('      LockOptions'))}${fragment}}}}`;
 }

@@ -1,4 +1,4 @@
-/** The Python and Go examples of the manual run as printed, against a node and a PostgreSQL. */
+/** The Python, Go and Java examples of the manual run as printed, with a node and a PostgreSQL. */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -7,14 +7,16 @@ import { promisify } from 'node:util';
 import pg from 'pg';
 import t, { type Test } from 'tap';
 import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/primitives.js';
+import { buildAdapter } from '../../clients/adapters/build.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
 import { RedisServer } from '../../guards/servers/redis-server.js';
+import { javaHome, mavenJar } from '../../repo/java.js';
 import { projectFile } from '../../repo/paths.js';
 import { GO_ENVIRONMENT } from './go-environment.js';
-import { examples, goProgram } from './guide-examples.js';
+import { examples, goProgram, javaProgram } from './guide-examples.js';
 
 const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-guides-'));
 const directory = (name: string) => fs.mkdtempSync(path.join(scratch, name));
@@ -29,6 +31,7 @@ await db.connect();
 await db.query(readPage('src/guards/postgres/marks.sql'));
 await db.query('CREATE TABLE accounts AS SELECT 7 AS id, 0 AS balance');
 const databaseUrl = `postgres://postgres@127.0.0.1:${postgres.port}/postgres?sslmode=disable`;
+const jdbcTail = `//127.0.0.1:${postgres.port}/postgres?user=postgres`;
 fs.cpSync(projectFile('src/clients/go'), `${scratch}/src/holdfast`, { recursive: true });
 
 async function run(program: string, args: string[], env = process.env): Promise<string> {
@@ -64,6 +67,8 @@ async function prepare(test: Test, execute: typeof python): Promise<typeof pytho
     execute(
       text
         .replace(/http:\/\/127\.0\.0\.1:750\d/g, cluster.httpUrl(1))
+        .replace(/127\.0\.0\.1:740\d/g, cluster.endpointList)
+        .replace('//localhost/app"', (end) => (text.includes('jdbc:') ? `${jdbcTail}"` : end))
         .replaceAll('postgres://localhost/app', databaseUrl),
     );
 }
@@ -126,4 +131,22 @@ t.test('the documented call of the Redis script refuses a stale token', async (t
   t.equal(await shell(call), '1\n0\n0\nOK\n');
   t.equal(await shell(call.replace(' 41 ', ' 40 ').replace('120', '7')), '0\n41\n1\n');
   t.equal(await shell('redis-cli GET cursor'), '120\n');
+});
+
+t.test('the examples in Java do what the guide says', async (t) => {
+  const built = directory('java');
+  await buildAdapter('java', built);
+  const driver = await mavenJar('org.postgresql:postgresql:42.7.15', built);
+  const classPath = [`${built}/src/holdfast/classes`, driver].join(path.delimiter);
+  const start = await prepare(t, (text) => {
+    fs.writeFileSync(`${built}/Example.java`, text);
+    return run(`${javaHome()}/bin/java`, ['-cp', classPath, `${built}/Example.java`]);
+  });
+  let output = '';
+  // SpringTest.java has the same beans.
+  for (const text of examples('java').filter((each) => !each.includes('@Bean'))) {
+    output += await start(javaProgram(text));
+  }
+  t.match(output, /under token \d+\nimported 42 rows\nlocked with token \d+\nthe leader is 10\./);
+  t.strictSame((await db.query('SELECT balance FROM accounts')).rows, [{ balance: 90 }]);
 });

@@ -51,6 +51,8 @@ export async function testJava(t: Test, words: readonly string[], isNewest = fal
   const module = test.directory();
   copyClient('java', module, []);
   cpSync(projectFile('src/clients/java/.mvn'), path.join(module, '.mvn'), { recursive: true });
+  // The formatter also reads the benchmark's workers, whose libraries only the benchmark fetches.
+  cpSync(projectFile('loadtest/java'), path.join(module, 'src/bench'), { recursive: true });
   const environment = await startSite(test);
   await t.resolves(maven(module, words, { isNewest, environment }), `mvn ${words.join(' ')}`);
   const reports = path.join(module, 'target/surefire-reports');

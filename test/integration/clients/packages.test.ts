@@ -104,7 +104,7 @@ t.test('the Go module takes a lock when it is installed as the manual says', asy
   t.equal(read(directory, 'third_party/holdfast/LICENSE'), LICENCE);
 });
 
-t.test('a machine without Python or Go leaves out only the Python packages', async (t) => {
+t.test('a machine without Python, Go or Java still gets the Go module', async (t) => {
   const [programs, output] = [scratchDirectory(t), scratchDirectory(t)];
   for (const name of ['tar', 'gzip']) fs.symlinkSync(toolPath(name), path.join(programs, name));
   await run(projectRoot, [...PACK, output], { PATH: programs });

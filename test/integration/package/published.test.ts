@@ -1,7 +1,8 @@
 /**
- * The steps of the release workflow publish to a local npm registry and git repository. Every
- * package then installs by its name, outside the checkout, and takes a lock.
+ * The steps of the release workflow publish to a local npm registry, git repository and Maven
+ * portal. Every package then installs by its name, outside the checkout, and takes a lock.
  */
+import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -10,6 +11,8 @@ import { Cluster } from '../../cluster/harness/cluster.js';
 import { readPage } from '../../docs/markdown.js';
 import { projectRoot } from '../../repo/paths.js';
 import { GO_ENVIRONMENT } from '../clients/go-environment.js';
+import { runFirstExample } from './java-project.js';
+import { startPortal } from './maven-portal.js';
 import { run, scratchDirectory, TAKE_LOCK, useInstalled } from './project.js';
 import { startRegistry } from './registry.js';
 
@@ -19,6 +22,8 @@ const NAMES = {
   NPM_PACKAGE: 'holdfast',
   NPM_CLIENT_PACKAGE: '@owner/holdfast-client',
   PYPI_PROJECT: 'holdfast-locks',
+  // Maven keeps what it has once fetched, so each run has a group of its own.
+  MAVEN_GROUP: `test.example.run-${randomUUID()}`,
 };
 /** With `.git` in a path, Go asks no web server where the repository is. */
 const MODULE = 'example.test/owner/locks.git/go/holdfast';
@@ -51,7 +56,16 @@ fs.writeFileSync(
 );
 await run(site, ['git', 'init', '--bare', 'example.test/owner/locks.git']);
 const GIT = { GIT_CONFIG_GLOBAL: path.join(site, 'gitconfig'), GIT_CONFIG_NOSYSTEM: '1' };
+const portal = await startPortal(t, 'user:secret');
+const GPG = { GNUPGHOME: scratchDirectory(t) };
+const gpg = (...words: string[]) => run(site, ['gpg', '--batch', '--quiet', ...words], GPG);
+await gpg('--passphrase=', '--quick-generate-key', 'releases@example.test', 'ed25519');
+const signingKey = await gpg('--armor', '--export-secret-keys');
+await run(site, ['gpgconf', '--kill', 'gpg-agent'], GPG);
 const SETTINGS = {
+  MAVEN_PORTAL: portal.url,
+  MAVEN_TOKEN: 'user:secret',
+  MAVEN_SIGNING_KEY: signingKey,
   ...NAMES,
   ...GIT,
   NPM_REGISTRY: registry.url,
@@ -106,6 +120,30 @@ t.test('both npm packages install by their names', async (t) => {
     const node = [process.execPath, '--input-type=module', '-e', program + TAKE_LOCK];
     await t.resolves(run(directory, [...node, cluster.endpoints.join()]));
   }
+});
+
+t.test('the jar is published once, signed, and is a project’s only dependency', async (t) => {
+  await t.rejects(step('maven', { MAVEN_TOKEN: 'user:wrong' }), /with 401: invalid token/);
+  await t.rejects(step('maven', { MAVEN_GROUP: 'other' }), /built for another group/);
+  await t.rejects(step('maven'), /Maven Central refused .*unknown/);
+  portal.verdict = 'PUBLISHING';
+  t.match(await step('maven'), /^published test\.example/);
+  t.match(await step('maven'), /is already published/);
+  t.equal(portal.bundles.length, 2);
+
+  const [repository, group] = [scratchDirectory(t), NAMES.MAVEN_GROUP];
+  fs.writeFileSync(path.join(site, 'bundle.zip'), portal.bundles[1]!);
+  await run(repository, ['jar', '-xf', path.join(site, 'bundle.zip')]);
+  const stem = `holdfast-client-${version}`;
+  const files = path.join(repository, ...group.split('.'), 'holdfast-client', version, stem);
+  for (const end of ['.jar', '-sources.jar', '-javadoc.jar', '.pom']) {
+    await t.resolves(gpg('--verify', `${files}${end}.asc`), `${end} is signed`);
+  }
+  t.match(fs.readFileSync(`${files}.pom`, 'utf8'), /<scm>.*<developers>.*<licenses>/s);
+  const from = { group, version, repository };
+  const { output, jars } = await runFirstExample(scratchDirectory(t), from, cluster.endpointList);
+  t.match(output, /^writing the report under token \d+\n$/);
+  t.strictSame(jars, [`${stem}.jar`]);
 });
 
 t.test('pip installs the wheel by its name, from the files for PyPI', async (t) => {

@@ -7,6 +7,7 @@ import { run, scratchDirectory, useInstalled } from './project.js';
 
 const readJson = (file: string) => JSON.parse(readFileSync(file, 'utf8'));
 const { version } = readJson(projectFile('package.json'));
+const CLIENT = `holdfast-client-${version}`;
 const SERVER = `holdfast-server-${version}-linux-${process.arch}`;
 
 const release = scratchDirectory(t);
@@ -20,6 +21,7 @@ t.test('the checksums cover all artifacts', async (t) => {
     `holdfast-${version}-py3-none-any.whl`,
     `holdfast-${version}.tar.gz`,
     `holdfast-go-${version}.tar.gz`,
+    ...['.jar', '-sources.jar', '-javadoc.jar', '.pom'].map((end) => `${CLIENT}${end}`),
   ]);
 });
 

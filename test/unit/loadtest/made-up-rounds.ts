@@ -1,4 +1,5 @@
 /** Made-up rounds of a benchmark, summarised by the real code. */
+import { JAVA_CASES, JAVA_SERVICES } from '../../../loadtest/java/plan.js';
 import { CASES } from '../../../loadtest/languages/plan.js';
 import { Meter } from '../../../loadtest/meters/meter.js';
 import type { Window } from '../../../loadtest/meters/window.js';
@@ -59,6 +60,18 @@ export const LANGUAGE_FIELDS: Fields = {
     holdfast: lockRates(30),
     etcd: lockRates(20),
     holding: { python: { renewals: 1, others: 1 }, go: { renewals: 2, others: 3 } },
+  },
+};
+
+const JAVA_SAMPLES = Object.fromEntries(
+  JAVA_CASES.map(({ key }) => [key, { ops_per_second: 500, p50_ms: 3 }]),
+);
+
+/** A round of the profile `java`. */
+export const JAVA_FIELDS: Fields = {
+  java: {
+    ...Object.fromEntries(Object.keys(JAVA_SERVICES).map((service) => [service, JAVA_SAMPLES])),
+    curator: { ...JAVA_SAMPLES, many: { ops_per_second: 100, p50_ms: 7 } },
   },
 };
 

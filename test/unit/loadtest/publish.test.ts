@@ -8,7 +8,7 @@ import { publishedFiles } from '../../../loadtest/publish/published-files.js';
 import { readResults } from '../../../loadtest/publish/results.js';
 import { searchSustained, sustainedRate } from '../../../loadtest/publish/sustained.js';
 import type { Summary } from '../../../loadtest/rounds/rounds.js';
-import { type Fields, LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
+import { type Fields, JAVA_FIELDS, LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
 
 const SAMPLE = { ops_per_second: 500, p50_ms: 3, p99_ms: 7, client_cpu_us_per_op: 3 };
 const { latency_ms: LATENCY } = resultOf('--profile headline', [{}]).report;
@@ -29,6 +29,7 @@ function reportOf(flags: string, changes: Fields = {}): Summary {
   const point = { nodes: 5, ops_per_second: 9, acquire_p50_ms: 2, acquire_p99_ms: 20 };
   const fields: Fields = {
     ...LANGUAGE_FIELDS,
+    ...JAVA_FIELDS,
     ...p99((rate ?? 0) > 60_000 ? 200 : 199),
     ...{ samples, own_loaders: {}, etcd: SAMPLE, plain: SAMPLE, encrypted: SAMPLE },
     ...{ sharded: SAMPLE, unrelated: SAMPLE, hand_overs_per_second: 1, leader_mib_before: 1 },
@@ -50,6 +51,7 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   t.match(page, '- TypeScript: Redlock with Redis’s defaults has 2 times Holdfast’s rate.');
   t.notMatch(page, '- Go: etcd has');
   t.match(page, '| Go | **Holdfast** | 2 | 9 | 3,840 |', 'a lock is two operations');
+  t.match(page, '| 64 callers | Curator on ZooKeeper | 7 | 100 | 5 |');
   for (const text of [page, files.get('README.md')]) {
     const line = text?.replaceAll('\n', ' ');
     t.match(line, '**60,000 operations a second**');
