@@ -30,9 +30,10 @@ export function javaSection({ runs: { java: run } }: Results): string[] {
   const head = ['load', 'library', 'median, ms', 'operations/s', 'Holdfast’s rate ÷ this'];
   return [
     '## Java',
-    `Each caller is a thread in one warm JVM, which takes and releases the library’s usual lock. Curator
-and jetcd are connected to the leader of five servers. **Redisson ran on one server,** so it waits for no
-majority, and a failure of that server can lose its locks. Its usual lock is not fair, and has no token.`,
+    `Each caller is a thread in one warm JVM, which takes and releases the library’s usual lock.
+Curator and jetcd are connected to the leader of five servers. **Redisson ran on one server,** so it
+waits for no majority, and a failure of that server can lose its locks. Its usual lock is not fair,
+and has no token.`,
     table(head, rows),
     `The versions were ${new Intl.ListFormat('en-GB').format(run.versions)}.${when}`,
   ];

@@ -24,7 +24,9 @@ function originOf(url) {
   const text = url.replace(/[&<>]/g, (character) => `&#${character.charCodeAt(0)};`);
   return `  <url>${text}</url>
   <scm><url>${text}</url><connection>scm:git:${text}</connection></scm>
-  <developers><developer><name>The Holdfast maintainers</name><url>${text}</url></developer></developers>
+  <developers>
+    <developer><name>The Holdfast maintainers</name><url>${text}</url></developer>
+  </developers>
 `;
 }
 
@@ -45,8 +47,10 @@ export function packJava(output, group, sourceUrl) {
     .replace(/ *<dependency>((?!<dependency>).)*?<scope>test<.*?<\/dependency>\n/gs, '');
   fs.writeFileSync(path.join(cwd, 'pom.xml'), pom);
   const words = ['-B', '-q', '-Prelease', '-Dmaven.test.skip', 'package'];
+  const { status, stdout } = spawnSync('mvn', words, { cwd, encoding: 'utf8' });
   // Operators build a release to get the server, for which they need no Java.
-  if (spawnSync('mvn', words, { cwd, stdio: ['ignore', 2, 2] }).status !== 0) {
+  if (status !== 0) {
+    process.stderr.write(stdout ?? '');
     const needs = 'they need Maven, its repository, and a JDK 17 or later';
     console.error(`holdfast: the Java packages are left out; ${needs}`);
     return [];

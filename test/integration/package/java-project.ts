@@ -24,7 +24,9 @@ export async function runFirstExample(directory: string, from: Published, endpoi
   const pom = `<project><modelVersion>4.0.0</modelVersion>
   <groupId>user</groupId><artifactId>app</artifactId><version>1</version>
   <properties><maven.compiler.release>17</maven.compiler.release></properties>
-  <repositories><repository><id>own</id><url>${pathToFileURL(from.repository)}</url></repository></repositories>
+  <repositories>
+    <repository><id>own</id><url>${pathToFileURL(from.repository)}</url></repository>
+  </repositories>
   <dependencies>${dependency}</dependencies></project>`;
   fs.writeFileSync(path.join(directory, 'pom.xml'), pom);
   fs.mkdirSync(path.join(directory, 'src/main/java'), { recursive: true });

@@ -137,7 +137,7 @@ t.test('the jar is published once, signed, and is a project’s only dependency'
   const stem = `holdfast-client-${version}`;
   const files = path.join(repository, ...group.split('.'), 'holdfast-client', version, stem);
   for (const end of ['.jar', '-sources.jar', '-javadoc.jar', '.pom']) {
-    await t.resolves(gpg('--verify', `${files}${end}.asc`), `${end} is signed`);
+    await t.resolves(gpg('--verify', `${files}${end}.asc`, files + end), `${end} is signed`);
   }
   t.match(fs.readFileSync(`${files}.pom`, 'utf8'), /<scm>.*<developers>.*<licenses>/s);
   const from = { group, version, repository };

@@ -287,7 +287,8 @@ final class Acquire {
   void tick(long now) {
     Shard shard = route.shard;
     boolean isQueued = attempt != null && attempt.isQueued && call.connection != null;
-    if (isQueued && waitMs == Wire.WAIT_UNLIMITED_MS && now >= waitUntil) {
+    // An outage stops the cluster's time, so the cluster may end even a limited wait late.
+    if (isQueued && now >= waitUntil + (waitMs == Wire.WAIT_UNLIMITED_MS ? 0 : Clock.SECOND)) {
       fail(
           HoldfastException.of(
               "WAIT_TIMEOUT", "the lock was still taken when the wait ended", false));

@@ -76,10 +76,10 @@ final class Callbacks {
     reports.execute(() -> logger.log(Level.DEBUG, message));
   }
 
-  /** What was submitted still runs, each listener in its own thread if need be. */
+  /** What was submitted still runs, and up to 256 listeners cannot block each other. */
   void close() {
     listeners.setMaximumPoolSize(Integer.MAX_VALUE);
-    listeners.setCorePoolSize(listeners.getPoolSize() + 4);
+    listeners.setCorePoolSize(listeners.getPoolSize() + Math.min(listeners.getQueue().size(), 256));
     listeners.shutdown();
     reports.shutdown();
   }

@@ -9,7 +9,6 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -71,9 +70,9 @@ final class Engine {
 
   /** Takes the mutex for {@code step}, and waits for the result that it gives to the listener. */
   Row call(Consumer<Call.Listener> step) {
-    var result = new CompletableFuture<Row>();
-    core.run(() -> step.accept((reply, error) -> Waiting.settle(core, result, reply, error)));
-    return Waiting.join(result);
+    var result = new Result<Row>(core);
+    core.run(() -> step.accept(result::settle));
+    return result.join();
   }
 
   /** Returns whether one of the names was claimed already. */

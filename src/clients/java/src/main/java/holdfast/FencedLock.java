@@ -26,6 +26,8 @@ public class FencedLock implements Lock {
   FencedLock(Namespace namespace, String name, LockOptions options) {
     if (Namespace.termsOf(options).mode != Mode.EXCLUSIVE) {
       throw HoldfastException.badRequest("a Lock is exclusive; use acquire for the other modes");
+    } else if (options.terms.hasWait) {
+      throw HoldfastException.badRequest("a Lock has no wait in its options; give it to tryLock");
     }
     this.namespace = namespace;
     this.name = name;

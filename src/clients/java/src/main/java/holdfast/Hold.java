@@ -157,13 +157,12 @@ final class Hold {
     if (isEnded) {
       return;
     }
-    String message = code + ": the lease on \"" + names.get(0) + "\" was lost: " + reason;
-    loss = new LeaseLostException(code, message);
+    loss = lossOf(code, reason);
     end(Activity.Kind.LOST);
     listeners.forEach(listener -> engine.core.callbacks.submit(() -> listener.accept(loss())));
     listeners.clear();
     if (session != null) {
-      engine.core.callbacks.warn(message, null);
+      engine.core.callbacks.warn(loss.getMessage(), null);
       release(Release.Kind.UNFINISHED, (reply, error) -> {});
     }
   }
@@ -198,8 +197,23 @@ final class Hold {
       listener.onEnd(null, null);
     } else {
       isReleaseSent = true;
-      Release.send(engine, shard, session, grant.id(), kind, listener);
+      Release.send(engine, shard, session, grant.id(), kind, (r, e) -> listener.onEnd(r, judge(e)));
     }
+  }
+
+  /** An expiry came after the safe deadline, and so after a release that began before that. */
+  private HoldfastException judge(HoldfastException refusal) {
+    if (refusal == null || !refusal.is("STALE_LEASE")) {
+      return refusal;
+    } else if (loss == null && !refusal.leaseEnd().matches("expired|session_expired|max_hold")) {
+      loss = lossOf(refusal.code(), "the cluster has ended it: " + refusal.leaseEnd());
+    }
+    return null;
+  }
+
+  private LeaseLostException lossOf(String code, String reason) {
+    String message = code + ": the lease on \"" + names.get(0) + "\" was lost: " + reason;
+    return new LeaseLostException(code, message);
   }
 
   private void end(Activity.Kind kind) {

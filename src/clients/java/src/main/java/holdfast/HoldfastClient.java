@@ -150,7 +150,8 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
     /**
      * {@return this builder}
      *
-     * @param supplier returns the token for each connection, and before one expires; it may block
+     * @param supplier returns the token for each connection, and before one expires; the time that
+     *     it takes is added to that of {@link #connect()}
      */
     public Builder tokenSupplier(Supplier<String> supplier) {
       return tokenFrom(Checks.given("the token supplier", supplier)::get, true);

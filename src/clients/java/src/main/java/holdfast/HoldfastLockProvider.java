@@ -16,8 +16,8 @@ import net.javacrumbs.shedlock.support.LockException;
  * Gives ShedLock its locks. It needs {@code shedlock-core} on the class path.
  *
  * <p>A job cannot hear of a loss, and expects no second run before {@code lockAtMostFor}. So its
- * lease has no session and is not renewed, and only the job's own end releases it. That holds even
- * if the cluster is unreachable, or the client is closed.
+ * lease has no session and is not renewed, and only the job's own end releases it. If the client is
+ * closed first, the lease expires.
  */
 public final class HoldfastLockProvider implements ExtensibleLockProvider {
   private static final Duration TTL_LEAST = Duration.ofSeconds(1);
@@ -120,7 +120,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
       try {
         lease.close();
       } catch (LeaseLostException overrun) {
-        core.callbacks.warn("the job has outlasted its lock", overrun);
+        core.callbacks.warn("the job " + lease.name() + " has outlasted its lock", overrun);
       }
     }
 
@@ -136,7 +136,9 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
           return Optional.of(new JobLock(next, job, lease, next.getLockAtLeastUntil()));
         }
       } catch (LeaseLostException ended) {
-        // The job learns of it from the empty result.
+        // The safe deadline comes a little before lockAtMostFor, until which the lock must stay.
+        leases.remove(job, lease);
+        return Optional.empty();
       } catch (HoldfastException error) {
         throw new LockException(error.getMessage(), error);
       }

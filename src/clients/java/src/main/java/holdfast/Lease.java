@@ -122,7 +122,9 @@ public sealed class Lease implements AutoCloseable permits Leadership {
     } catch (LeaseLostException lost) {
       throw lost;
     } catch (HoldfastException failure) {
-      hold.engine.core.callbacks.warn("the release of " + this + " is not confirmed", failure);
+      System.getLogger("holdfast")
+          .log(
+              System.Logger.Level.WARNING, "the release of " + this + " is not confirmed", failure);
     }
   }
 

@@ -61,7 +61,8 @@ public final class LockOptions {
   /**
    * {@return options with another TTL}
    *
-   * @param ttl how long the lease outlives its last renewal; normally 30 s, and at least 1 s
+   * @param ttl how long the lease outlives its last renewal; normally 30 s, and at least 1 s unless
+   *     the cluster allows less
    */
   public LockOptions withTtl(Duration ttl) {
     return with(t -> t.ttlMs = Checks.ms("the TTL", ttl, Duration.ofMillis(100), Checks.DAY));
@@ -157,6 +158,10 @@ public final class LockOptions {
   /** {@return options with which {@code withLock} interrupts its work if the lease is lost} */
   public LockOptions withInterruptOnLoss() {
     return with(t -> t.interruptsOnLoss = true);
+  }
+
+  LockOptions withoutInterrupt() {
+    return terms.interruptsOnLoss ? with(t -> t.interruptsOnLoss = false) : this;
   }
 
   private LockOptions with(Consumer<Terms> change) {

@@ -56,7 +56,7 @@ public sealed class Namespace permits HoldfastClient {
    * {@return a reentrant lock that belongs to a thread} This sends nothing.
    *
    * @param name the name of the lock
-   * @param options those of an exclusive lock; each call of the lock has a wait of its own
+   * @param options those of an exclusive lock, but no wait: each call of the lock has its own
    */
   public FencedLock lock(String name, LockOptions options) {
     return new FencedLock(this, name, options);
@@ -134,15 +134,16 @@ public sealed class Namespace permits HoldfastClient {
    * Acquires without blocking a thread. The stages of the result run in a thread of the client, and
    * cannot delay its renewals.
    *
-   * <p>Cancelling or completing the result cancels the wait, or releases a grant that came too
-   * late. A stage that depends on it does not pass a cancel on.
+   * <p>Cancelling or completing the result, or a stage that depends on it, cancels the wait. To
+   * limit the wait, prefer {@link LockOptions#withWait} to a timeout of a stage: one that ends
+   * between the grant and its own start never gets the lease, which then stays held.
    *
    * @param name the name of the lock
    * @param options its mode, TTL, wait and so on
    * @return the lease, which you must release, or the exception of {@link #acquire}
    */
   public CompletableFuture<Lease> acquireAsync(String name, LockOptions options) {
-    var result = new CompletableFuture<Lease>();
+    var result = new LeaseFuture<Lease>();
     Core core = engine.core;
     Acquire.Listener listener =
         (hold, error) -> {
@@ -150,7 +151,7 @@ public sealed class Namespace permits HoldfastClient {
               () -> {
                 if (error != null) {
                   result.completeExceptionally(error.copy());
-                } else if (!result.complete(new Lease(hold, prefix))) {
+                } else if (!result.deliver(new Lease(hold, prefix))) {
                   core.run(() -> hold.release(Release.Kind.UNUSED, (r, e) -> {}));
                 }
               };
@@ -180,7 +181,8 @@ public sealed class Namespace permits HoldfastClient {
   public <T, E extends Exception> T withLock(
       String name, LockOptions options, Work<Lease, T, E> work) throws E, InterruptedException {
     Checks.given("the work", work);
-    return Working.run(acquire(name, options), options.terms.interruptsOnLoss, work);
+    Lease lease = acquire(name, Checks.given("options", options).withoutInterrupt());
+    return Working.run(lease, options.terms.interruptsOnLoss, work);
   }
 
   /**
@@ -205,6 +207,9 @@ public sealed class Namespace permits HoldfastClient {
    * Runs work in each term of this caller as the leader. A loss interrupts the work. Once that has
    * ended, the caller stands again, also through an outage.
    *
+   * <p>An interrupt of yours that comes together with a loss can be taken for that of the loss. To
+   * stop for certain, close the client.
+   *
    * @param <T> the result of the work
    * @param <E> the checked exception of the work
    * @param name the name of the election, which is a lock
@@ -219,10 +224,19 @@ public sealed class Namespace permits HoldfastClient {
       String name, String value, LockOptions options, Work<Leadership, T, E> work)
       throws E, InterruptedException {
     Checks.given("the work", work);
-    LockOptions standing =
-        termsOf(options).hasWait ? options : options.withWait(LockOptions.FOREVER);
-    while (true) {
-      Leadership term = elect(name, value, standing);
+    LockOptions standing = Checks.given("options", options).withoutInterrupt();
+    standing = standing.terms.hasWait ? standing : standing.withWait(LockOptions.FOREVER);
+    for (boolean hasLed = false; ; hasLed = true) {
+      Leadership term;
+      try {
+        term = elect(name, value, standing);
+      } catch (UnavailableException outage) {
+        if (!hasLed) {
+          throw outage;
+        }
+        Thread.sleep(500);
+        continue;
+      }
       try {
         return Working.run(term, true, work);
       } catch (InterruptedException interrupted) {
@@ -296,33 +310,30 @@ public sealed class Namespace permits HoldfastClient {
   }
 
   static Terms termsOf(LockOptions options) {
-    return Checks.given("the options", options).terms;
+    if (Checks.given("options", options).terms.interruptsOnLoss) {
+      throw badRequest("only withLock and lead can interrupt their work; use onLost instead");
+    }
+    return options.terms;
   }
 
   /** Acquires, and keeps an interrupt for later. */
   Lease join(String name, LockOptions options, boolean isRenewed) {
-    var result = new CompletableFuture<Hold>();
-    start(List.of(fullName(name)), options.terms, isRenewed, result);
-    return new Lease(Waiting.join(result), prefix);
+    var result = new Result<Hold>(engine.core);
+    engine.acquire(List.of(fullName(name)), options.terms, isRenewed, result::settle);
+    return new Lease(result.join(), prefix);
   }
 
   private Hold await(List<String> names, Terms terms) throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    var result = new CompletableFuture<Hold>();
-    Acquire acquire = start(names, terms, true, result);
+    var result = new Result<Hold>(engine.core);
+    Acquire acquire = engine.acquire(names, terms, true, result::settle);
     try {
-      return Waiting.get(result);
+      return result.get();
     } catch (InterruptedException interrupted) {
       engine.core.run(acquire::abort);
       throw interrupted;
     }
-  }
-
-  private Acquire start(
-      List<String> names, Terms terms, boolean isRenewed, CompletableFuture<Hold> result) {
-    return engine.acquire(
-        names, terms, isRenewed, (hold, error) -> Waiting.settle(engine.core, result, hold, error));
   }
 }

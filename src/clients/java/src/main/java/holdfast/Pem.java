@@ -8,6 +8,7 @@ import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.KeyStore;
 import java.security.PrivateKey;
+import java.security.Signature;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
@@ -26,6 +27,23 @@ final class Pem {
   private static final char[] NO_PASSWORD = {};
 
   private Pem() {}
+
+  /** A node would only close the connection, without saying why. */
+  private static void checkPair(PrivateKey key, Certificate own) throws GeneralSecurityException {
+    String kind = key.getAlgorithm();
+    if (kind.equals("RSASSA-PSS")) {
+      return; // Its signatures need parameters.
+    }
+    Signature signature =
+        Signature.getInstance(
+            kind.equals("RSA") ? "SHA256withRSA" : kind.equals("EC") ? "SHA256withECDSA" : kind);
+    signature.initSign(key);
+    byte[] signed = signature.sign();
+    signature.initVerify(own.getPublicKey());
+    if (!signature.verify(signed)) {
+      throw new GeneralSecurityException("the key is not that of the certificate");
+    }
+  }
 
   /** Without {@code ca} it trusts the JVM's CAs, and without {@code cert} it has no identity. */
   static SSLContext context(byte[] ca, byte[] cert, byte[] key)
@@ -54,6 +72,7 @@ final class Pem {
     }
     KeyFactory factory = KeyFactory.getInstance(chain[0].getPublicKey().getAlgorithm());
     PrivateKey secret = factory.generatePrivate(new PKCS8EncodedKeySpec(keys.get(0)));
+    checkPair(secret, chain[0]);
     KeyStore store = emptyStore();
     store.setKeyEntry("client", secret, NO_PASSWORD, chain);
     var managers = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());

@@ -25,14 +25,15 @@ final class Working {
       try {
         return work.run(lease);
       } catch (Exception failure) {
-        if (working.leave()) {
+        // That exception has used up one interrupt, so a flag that is set now is another one.
+        if (working.leave(!(failure instanceof InterruptedException))) {
           LeaseLostException loss = lease.hold.loss();
           loss.addSuppressed(failure);
           throw loss;
         }
         throw failure;
       } finally {
-        working.leave();
+        working.leave(true);
       }
     }
   }
@@ -49,11 +50,11 @@ final class Working {
     }
   }
 
-  /** Returns whether a loss has interrupted the work, and takes that interrupt back. */
-  private boolean leave() {
+  /** Returns whether a loss has interrupted the work, and may take that interrupt back. */
+  private boolean leave(boolean clears) {
     guard.lock();
     try {
-      if (isInside && wasInterrupted) {
+      if (clears && isInside && wasInterrupted) {
         Thread.interrupted();
       }
       isInside = false;

@@ -19,6 +19,8 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -69,6 +71,29 @@ class JvmRulesTest extends Site {
     rival.acquire(name, LONG.withWait(PATIENCE)).release();
     interrupts.set(Integer.MAX_VALUE / 2);
     assertEquals(1, relay.connections.get());
+  }
+
+  @Test
+  void aCallerInAForkJoinPoolRunsNoOtherTaskWhileItWaits() throws Exception {
+    // pom.xml gives this pool two threads. With fewer, Java 17's futures would not use it.
+    Executor pool = ForkJoinPool.commonPool();
+    FencedLock lock = client.lock(name, LONG);
+    var isShared = new CompletableFuture<Boolean>();
+    Semaphore other = new Semaphore(0);
+    keep(other::release);
+    pool.execute(other::acquireUninterruptibly);
+    until("the other thread to be busy", other::hasQueuedThreads);
+    pool.execute(
+        () -> {
+          assertTrue(lock.tryLock());
+          var task = CompletableFuture.supplyAsync(lock::isHeldByCurrentThread, pool);
+          var unused = task.thenAccept(isShared::complete);
+          for (int round = 0; round < 20; round++) {
+            lock.lease().verify();
+          }
+          lock.unlock();
+        });
+    assertFalse(isShared.get(), "two tasks were in the lock");
   }
 
   /** It is a platform thread before Java 21. */

@@ -12,6 +12,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.Test;
 
 /** What the conformance suite cannot ask of leases, work, elections and watches. */
@@ -72,6 +75,46 @@ class LeaseTest extends Site {
     assertEquals("ready", client.lead(name, "me", LONG, work));
     assertEquals(2, terms.size());
     assertTrue(rival.tryAcquire(name).isPresent());
+  }
+
+  @Test
+  void aLeaseThatExpiresDuringItsReleaseWasNotLost() throws Exception {
+    LockOptions brief = LONG.withMaxHold(Duration.ofSeconds(1)).withWait(LockOptions.FOREVER);
+    Lease lease;
+    // The lease keeps counting as held, as if the release were what takes so long.
+    do {
+      lease = client.acquire(name, brief);
+      lease.hold.deadline = Clock.NEVER;
+      untilFree();
+    } while (!lease.isHeld());
+    lease.close();
+    assertEquals(null, lease.hold.loss());
+  }
+
+  @Test
+  void aLeaderStandsAgainIfOnlyItsResignationFindsTheLoss() throws Exception {
+    List<Long> terms = new ArrayList<>();
+    Work<Leadership, Integer, IOException> work =
+        term -> {
+          terms.add(term.token());
+          if (terms.size() == 1) {
+            force(name);
+          }
+          return terms.size();
+        };
+    assertEquals(2, client.lead(name, "me", LONG, work));
+  }
+
+  @Test
+  void aStageThatTimesOutCancelsTheWait() throws Exception {
+    rival.acquire(name, LONG);
+    var stage =
+        client.acquireAsync(name, LONG).thenApply(Lease::token).thenApply(token -> token + 1);
+    untilQueued(1);
+    var error =
+        assertThrows(ExecutionException.class, stage.orTimeout(1, TimeUnit.MILLISECONDS)::get);
+    assertTrue(error.getCause() instanceof TimeoutException);
+    untilQueued(0);
   }
 
   @Test

@@ -62,6 +62,14 @@ class ShedLockTest extends Site {
   }
 
   @Test
+  void anExtensionJustBeforeTheEndDoesNotFreeTheLock() {
+    SimpleLock lock = lock(MOST, ZERO).orElseThrow();
+    provider.lease(name).hold.deadline = Clock.now();
+    assertTrue(lock.extend(MOST, ZERO).isEmpty());
+    assertTrue(rival.tryAcquire(name).isEmpty());
+  }
+
+  @Test
   void aLockOfTwoMillisecondsIsGrantedButNotExtended() throws Exception {
     SimpleLock lock = lock(ofMillis(2), ZERO).orElseThrow();
     Thread.sleep(5);

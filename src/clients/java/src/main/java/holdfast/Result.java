@@ -1,0 +1,40 @@
+package holdfast;
+
+import java.util.concurrent.CountDownLatch;
+
+/**
+ * The result that a caller's thread waits for, without the mutex.
+ *
+ * <p>It is no {@code CompletableFuture}, whose {@code get} lets a thread of the common pool run
+ * other tasks meanwhile. Such a task would count as the owner of that thread's locks.
+ */
+final class Result<T> {
+  private final Core core;
+  private final CountDownLatch done = new CountDownLatch(1);
+  private T value;
+  private HoldfastException error;
+
+  Result(Core core) {
+    this.core = core;
+  }
+
+  /** The caller of this holds the mutex. */
+  void settle(T given, HoldfastException failure) {
+    value = given;
+    error = failure;
+    core.afterUnlock(done::countDown);
+  }
+
+  /** Throws a failure with the caller's stack. */
+  T get() throws InterruptedException {
+    done.await();
+    if (error != null) {
+      throw error.copy();
+    }
+    return value;
+  }
+
+  T join() {
+    return Waiting.uninterruptibly(this::get);
+  }
+}
