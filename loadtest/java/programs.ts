@@ -29,7 +29,7 @@ export function requireJavaPrograms(): string[] {
   const zooKeeper = new ZooKeeper().version();
   const installed = {
     'Maven and a JDK: apt-get install maven default-jdk-headless': firstLine('mvn', '-q', '-v'),
-    'ZooKeeper: apt-get install zookeeper': zooKeeper && `ZooKeeper ${zooKeeper}`,
+    'ZooKeeper: apt-get install zookeeper': zooKeeper && `ZooKeeper ${zooKeeper.split(',')[0]}`,
     [`etcd: ${ETCD_ADVICE}`]: new Etcd().version(),
     [`Valkey: ${VALKEY_ADVICE}`]: new Redlock().version(),
   };

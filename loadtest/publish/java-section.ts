@@ -16,7 +16,8 @@ export function javaSection({ runs: { java: run } }: Results): string[] {
         return [
           title,
           isOwn ? '**Holdfast**' : JAVA_SERVICES[service],
-          format(measure('p50_ms_on').median),
+          // Under contention, acquires and releases differ too much for one median.
+          key === 'hot' ? '' : format(measure('p50_ms_on').median),
           withRange(measure('on')),
           isOwn ? '' : withRange(measure('over')),
         ];

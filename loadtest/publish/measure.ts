@@ -11,7 +11,7 @@ import { type Attempt, type RunRound, searchSustained } from './sustained.js';
 const EXIT_INVALID = 1;
 const DIGITS = 6;
 
-export function resultOf(report: Summary): RunResult {
+function resultOf(report: Summary): RunResult {
   const measures = Object.entries(report.measures).map(([name, { median, min, max }]) => {
     return [name, [median, min, max].map((value) => Number(value.toPrecision(DIGITS)))];
   });
