@@ -54,6 +54,9 @@ export const LEVEL_9_COMMIT = '1c37c9bbe1ea2551f7180011f860c7a45f147bcb';
 /** The last release, version 0.3.0: feature level 10. */
 export const LAST_RELEASE_COMMIT = '2f325566642897f7281c95feec2879be83d55d1b';
 
+/** It has the formats of release 0.4.0, with feature level 11. */
+export const LEVEL_11_COMMIT = 'f662a347795342ded7777f034c357d3a8fbf905e';
+
 /** The slice of a tap test that is needed here. */
 interface Declarer {
   test(name: string, extra: object, run: (t: Test) => Promise<void>): unknown;

@@ -49,6 +49,9 @@ export const ARCHIVES: readonly Archive[] = [
   { name: 'level-10', level: 10, commit: commits.LAST_RELEASE_COMMIT },
   { name: 'level-10-encrypted', level: 10, commit: commits.LAST_RELEASE_COMMIT, isEncrypted: true },
   { name: 'level-10-shard', level: 10, commit: commits.LAST_RELEASE_COMMIT, isShard: true },
+  { name: 'level-11', level: 11, commit: commits.LEVEL_11_COMMIT },
+  { name: 'level-11-encrypted', level: 11, commit: commits.LEVEL_11_COMMIT, isEncrypted: true },
+  { name: 'level-11-shard', level: 11, commit: commits.LEVEL_11_COMMIT, isShard: true },
 ];
 
 export function fileOf({ name }: Archive): string {

@@ -7,6 +7,7 @@ import { connect, isHoldfastError } from '../../../src/client/index.js';
 import { relocateLocalShards } from '../../../src/ops/local-cluster/local-shards.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { FEATURE_LEVEL_TAIL } from '../../../src/storage/tail/write-ahead-tail.js';
+import { readPage } from '../../docs/markdown.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
@@ -166,7 +167,8 @@ async function restoreBackup(t: Test, archive: Archive): Promise<void> {
 
 t.test('every released feature level has an archive', async (t) => {
   // The newest level may be unreleased, and can then still change.
-  for (let level = 1; level < FEATURE_LEVEL_MAX; level += 1) {
+  const isReleased = !/^## Unreleased$/m.test(readPage('CHANGELOG.md'));
+  for (let level = 1; level <= FEATURE_LEVEL_MAX - (isReleased ? 0 : 1); level += 1) {
     t.ok(
       ARCHIVES.some((archive) => archive.level === level),
       `level ${level}`,
