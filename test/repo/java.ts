@@ -8,6 +8,9 @@ const { findJdk } = (await import(projectFile('test/repo/jdks.mjs'))) as {
   findJdk(isNewest: boolean): string | undefined;
 };
 
+/** Two tests may fetch the same file at once, so neither may go on with the other's download. */
+const FLAGS = ['-B', '-ntp', '-Daether.connector.resumeDownloads=false'];
+
 export function javaHome(isNewest = false): string {
   const home = findJdk(isNewest);
   if (home === undefined) throw new Error(`there is no JDK ${isNewest ? 25 : 17} on this machine`);
@@ -26,7 +29,7 @@ export async function maven(
   { isNewest, environment }: MavenOptions = {},
 ): Promise<string> {
   const env = { ...process.env, ...environment, JAVA_HOME: javaHome(isNewest) };
-  const run = promisify(execFile)('mvn', ['-B', '-ntp', ...words], { cwd, env, maxBuffer: 1e8 });
+  const run = promisify(execFile)('mvn', [...FLAGS, ...words], { cwd, env, maxBuffer: 1e8 });
   const { stdout } = await run.catch((error: { stdout?: string; message: string }) => {
     throw new Error(`${error.message}\n${error.stdout?.slice(-12_000)}`);
   });
