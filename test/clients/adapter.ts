@@ -5,7 +5,6 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { isAlive } from '../cluster/harness/process-state.js';
 
@@ -116,12 +115,18 @@ export class Adapter {
     this.peer = 'pid' in command ? command : spawned(command, environment);
     this.peer.input.on('error', () => undefined); // `ended` reports the cause
     void this.peer.ended.then((how) => this.fail(how));
-    const lines = createInterface(this.peer.output).on('error', () => undefined);
-    lines.on('line', (line) => {
-      try {
-        this.receive(line);
-      } catch {
-        this.fail(`wrote a line that is not a JSON object: ${line}`);
+    // Node's line reader would also end a line at the U+2028 in a lock's name.
+    let rest = '';
+    const output = this.peer.output.setEncoding('utf8').on('error', () => undefined);
+    output.on('data', (text: string) => {
+      const lines = (rest + text).split('\n');
+      rest = lines.pop() ?? '';
+      for (const line of lines) {
+        try {
+          this.receive(line);
+        } catch {
+          this.fail(`wrote a line that is not a JSON object: ${line}`);
+        }
       }
     });
   }

@@ -82,8 +82,8 @@ func (v *view) Resume(ctx context.Context, ticket string) (*Lease, error) {
 	case c.closed.Err() != nil:
 		err = ErrClosed
 	case errors.Is(err, ErrLeaseLost):
-		return nil, newError("STALE_TICKET",
-			"the ticket was already resumed, its lease has ended, or it belongs to another principal")
+		return nil, newError("STALE_TICKET", "the ticket was already resumed, "+
+			"its lease has ended, or it belongs to another principal")
 	case s == nil && ctx.Err() == nil:
 		return nil, err
 	case s == nil && r.isInDoubt:
