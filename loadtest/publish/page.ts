@@ -63,7 +63,7 @@ function servicesSection({ runs, node_flags: flags }: Results): string[] {
         ['Redlock with Redis’s defaults', 'five servers without an append-only file', 'in memory'],
       ],
     ),
-    `The servers are Debian’s packages, and newer releases may be faster. Consul was not
+    `Newer releases of these servers may be faster. Consul was not
 measured, and ZooKeeper only from Java. Each client ran beside these libraries:`,
     `- **Go:** etcd’s \`concurrency.Mutex\`, built with ${used('go1')}, with one session,
   connected to the leader.
