@@ -119,7 +119,10 @@ function byOperation(meter: Meter): Record<string, LatencySummary> {
  */
 function flushesLeast(window: Window, load: LoadShape, latency: Latency): number {
   if (load.inflight !== null) return Math.floor(window.ops / load.inflight);
-  return latency.maxMs === 0 ? 0 : Math.floor((window.seconds * MS_PER_S) / latency.maxMs);
+  if (latency.maxMs === 0 || window.ops === 0) return 0;
+  // An open loop needs no flush in the gap before its next acquire, which is every other operation.
+  const windowMs = window.seconds * MS_PER_S;
+  return Math.floor(windowMs / (latency.maxMs + (2 * windowMs) / window.ops));
 }
 
 function flushCheck(window: Window, load: LoadShape, latency: Latency): Check {
