@@ -38,7 +38,7 @@ class FencedLockTest extends Site {
     relay.cut();
     assertEquals(outer.token(), pass(inner));
     assertTrue(inner.isHeldByCurrentThread());
-    relay.mend();
+    relay.heal();
     assertFalse(inThread(outer::tryLock).get());
     var other = assertThrows(ExecutionException.class, inThread(outer::token)::get);
     assertInstanceOf(IllegalMonitorStateException.class, other.getCause());
@@ -83,7 +83,7 @@ class FencedLockTest extends Site {
     first.thread().interrupt();
     relay.cut();
     until("an attempt", () -> relay.connections.get() > 2);
-    relay.mend();
+    relay.heal();
     ahead.release();
     assertTrue(first.get() < 0, "the interrupt was lost");
     assertTrue(-first.get() < second.get());
@@ -101,7 +101,7 @@ class FencedLockTest extends Site {
     assertThrows(UnavailableException.class, () -> far.tryLock(1, MILLISECONDS));
     var error = assertThrows(UnavailableException.class, () -> own[0].acquire(name));
     assertTrue(error.getMessage().contains("localhost:"), error.getMessage());
-    relay.mend();
+    relay.heal();
     assertTrue(waiting.get() > 0);
   }
 

@@ -271,7 +271,7 @@ class JvmRulesTest extends Site {
     Lease lease = connect(builder).acquire(name, LONG);
     isDown.set(true);
     relay.cut();
-    relay.mend();
+    relay.heal();
     lease.verify();
     until("a new lookup", () -> !failedIn.isEmpty());
     assertEquals(Set.of("holdfast-dns"), failedIn);

@@ -41,7 +41,7 @@ final class Relay implements AutoCloseable {
     }
   }
 
-  void mend() {
+  void heal() {
     losesReplies = false;
     isCut = false;
   }

@@ -150,7 +150,7 @@ class ShedLockTest extends Site {
     own.engine.core.run(() -> own.engine.tick(Clock.now() + PATIENCE.toNanos()));
     assertTrue(((HoldfastException) trying.get().getCause()).isOutcomeUnknown());
     relay.cut();
-    relay.mend();
+    relay.heal();
     until("a free lock", () -> rival.tryAcquire(name).isPresent());
   }
 
