@@ -36,7 +36,6 @@ export function designRateSection({ sustained, sustained_on, runs }: Results): s
   const verdict =
     reached >= DESIGN_RATE ? `${design}.` : `${design}, and did not sustain that here.`;
   const rates = [...new Set(sustained.map(({ rate }) => rate))].sort((a, b) => a - b);
-  const [lowest = 0, next = lowest + RATE_STEP] = rates;
   const rows = rates.map((rate) => {
     const rounds = sustained.filter((each) => each.rate === rate);
     const list = (field: 'p99_ms' | 'refusals' | 'snapshots'): string =>
@@ -54,12 +53,12 @@ export function designRateSection({ sustained, sustained_on, runs }: Results): s
     `${verdict} The highest rate that five durable nodes sustained with a p99 under ${P99_MS_MAX} ms
 was **${format(reached)} operations a second**. A rate counts if ${SUSTAINED_ROUNDS} rounds of
 ${SUSTAINED_S} s all keep up, stay under that p99 and refuse nothing. Latency runs from the moment
-at which an operation was due. The search moves in steps of ${format(next - lowest)}.`,
+at which an operation was due. The search has a resolution of ${format(RATE_STEP)}.`,
     table(['offered a second', 'p99 of each round, ms', 'refused', 'snapshots', 'sustained'], rows),
     ...searchOrigin(sustained_on),
     `That rate takes callers that keep many requests in flight on a few connections. Here they were
-the load generator’s eight connections. The TypeScript client sends requests in the same way when
-its callers share it. HTTP, Python and Go send one request at a time on each connection, and the
+the load generator’s eight connections. The clients for TypeScript and Java send requests in the same
+way when their callers share them. HTTP, Python and Go send one request at a time on each connection, and the
 leader then pays for a read and a write for every operation. So do many separate clients:`,
     table(['connections, one request in flight on each', 'operations/s', 'p99, ms'], callers),
     `A node with four cores or more starts [I/O threads](operations/network.md#io-threads) to take

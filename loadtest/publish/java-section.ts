@@ -23,11 +23,6 @@ export function javaSection({ runs: { java: run } }: Results): string[] {
         ];
       }),
   );
-  const { apart } = run;
-  const when = apart
-    ? ` This was measured apart from the other figures, on ${apart.date} with commit
-\`${apart.commit}\` and ${apart.machine.cores} cores of ${apart.machine.cpu}.`
-    : '';
   const head = ['load', 'library', 'median, ms', 'operations/s', 'Holdfast’s rate ÷ this'];
   return [
     '## Java',
@@ -36,6 +31,6 @@ Curator and jetcd are connected to the leader of five servers. **Redisson ran on
 waits for no majority, and a failure of that server can lose its locks. Its usual lock is not fair,
 and has no token.`,
     table(head, rows),
-    `The versions were ${new Intl.ListFormat('en-GB').format(run.versions)}.${when}`,
+    `The versions were ${new Intl.ListFormat('en-GB').format(run.versions)}.`,
   ];
 }

@@ -30,7 +30,7 @@ const CLEAN_COMMIT = /^[0-9a-f]+$/;
 const USAGE = `usage: npm run bench:publish [-- --search RATE [--build COMMIT] | --import FILE]
 
 Measures every figure of docs/BENCHMARKS.md, and rewrites that page, its plots and the README's
-table. It takes most of an hour on a quiet machine, and continues after an interruption.
+table. It takes over an hour on a quiet machine, and continues after an interruption.
 
   --search RATE   only searches for the sustained rate, from RATE in steps of ${RATE_STEP}; prints
                   each round, and saves the result in a file without publishing it

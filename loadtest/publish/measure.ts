@@ -6,7 +6,7 @@ import type { Summary } from '../rounds/rounds.js';
 import { UsageError } from '../usage-error.js';
 import { RUNS } from './plan.js';
 import type { Results, RunResult, Search } from './results.js';
-import { type Attempt, type RunRound, searchSustained } from './sustained.js';
+import { type Attempt, RATE_STEP, type RunRound, searchSustained } from './sustained.js';
 
 const EXIT_INVALID = 1;
 const DIGITS = 6;
@@ -42,7 +42,7 @@ export async function measureSustained(
     demandCommit(report, commit);
     return report;
   };
-  const sustained = await searchSustained(run, firstRate, onAttempt);
+  const sustained = await searchSustained(run, firstRate, RATE_STEP, onAttempt);
   const date = new Date().toISOString().slice(0, 10);
   return { sustained, sustained_on: { commit, date, machine: readMachine() } };
 }

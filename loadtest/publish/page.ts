@@ -17,12 +17,8 @@ import { javaSection } from './java-section.js';
 import type { Results } from './results.js';
 import { sustainedFlags } from './sustained.js';
 
-function introduction({ version, commit, date, machine, sustained_on, runs }: Results): string[] {
-  const apart = [
-    ...(runs.java.apart ? ['Java’s figures'] : []),
-    ...(sustained_on ? ['the sustained rate', 'the leader’s CPU time'] : []),
-  ];
-  const except = apart.length > 0 ? `, except ${new Intl.ListFormat('en-GB').format(apart)}` : '';
+function introduction({ version, commit, date, machine, sustained_on }: Results): string[] {
+  const except = sustained_on ? ', except the sustained rate and the leader’s CPU time' : '';
   return [
     '# Benchmarks',
     `This page tells you how long a lock takes, how many you can have, and what changes that. Every
@@ -78,12 +74,11 @@ measured, and ZooKeeper only from Java. Each client ran beside these libraries:`
 
 function methodSection({ runs, machine }: Results): string[] {
   const all = Object.values(runs);
-  const together = all.filter(({ apart }) => !apart);
-  const syncs = spreadOf(together.map((run) => run.synced_appends_per_second));
+  const syncs = spreadOf(all.map((run) => run.synced_appends_per_second));
   const commands = all.map(({ command }) => command);
   return [
     '## Measure it yourself',
-    `\`npm run bench:publish\` measures everything above and rewrites this page. It takes most of an
+    `\`npm run bench:publish\` measures everything above and rewrites this page. It takes over an
 hour, and names the programs that it needs. It runs these commands, each of which also works
 alone. [Performance](internals/performance.md#benchmark-method) describes their method.`,
     ['```', ...commands, `npm run bench -- ${sustainedFlags('RATE')}`, '```'].join('\n'),

@@ -28,16 +28,17 @@ export function readmeFigures(results: Results): string {
   ];
   const outageMs = measureOf(results.runs.failover, 'outage_p50_ms').median;
   const reached = sustainedRate(results.sustained);
-  const design = `Holdfast is designed for ${format(DESIGN_RATE)}, and did not sustain that here. `;
+  const verdict = reached < DESIGN_RATE ? 'did not sustain' : 'sustained';
+  const design = `Holdfast is designed for ${format(DESIGN_RATE)}, and ${verdict} that here.`;
   const on = results.sustained_on;
+  const { cores, cpu } = (on ?? results).machine;
   const apart = on
-    ? `That was measured apart from the other figures, on ${on.date} with commit
-\`${on.commit}\` and ${on.machine.cores} cores of ${on.machine.cpu}. `
+    ? `That was measured apart from the other figures, on ${on.date} with commit \`${on.commit}\`. `
     : '';
-  const summary = `With many requests in flight on a few connections, the five nodes sustained
-**${format(reached)} operations a second** for a minute with a p99 under ${P99_MS_MAX} ms.
-${reached < DESIGN_RATE ? design : ''}${apart}With one request at a time on each of 1,000
-connections, ${on ? 'the nodes' : 'they'} did
+  const summary = `With many requests in flight on a few connections, five durable nodes sustained
+**${format(reached)} operations a second** for a minute with a p99 under ${P99_MS_MAX} ms. They
+shared ${cores} cores of ${cpu} and one disk with the load. ${design}
+${apart}With one request at a time on each of 1,000 connections, the nodes did
 ${median(results.runs.connections, 'ops_per_second_at_1000')}. When the leader was killed,
 the cluster served again after a median of ${format(outageMs)} ms, to which a client adds its
 backoff.`;

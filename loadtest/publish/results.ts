@@ -18,8 +18,6 @@ export interface RunResult {
   readonly systems: readonly PeerResult[];
   /** Of `languages` and `java`; otherwise empty. */
   readonly versions: readonly string[];
-  /** Present if it was measured apart from the other runs. */
-  readonly apart?: Pick<Results, 'commit' | 'date' | 'machine'>;
 }
 
 export interface Results {

@@ -56,10 +56,14 @@ function attemptOf(rate: number, report: Summary | null): Attempt {
   };
 }
 
-/** Returns every round that ran. A rate ends at its first failure, and no round is repeated. */
+/**
+ * Moves from `firstRate` by `stride` until the result changes, and then bisects down to RATE_STEP.
+ * Returns every round that ran. A rate ends at its first failure, and no round is repeated.
+ */
 export async function searchSustained(
   runRound: RunRound,
   firstRate: number = DESIGN_RATE,
+  stride: number = DESIGN_RATE,
   onAttempt?: (attempt: Attempt) => void,
 ): Promise<Attempt[]> {
   const attempts: Attempt[] = [];
@@ -73,9 +77,15 @@ export async function searchSustained(
     return true;
   };
   const goesUp = await holds(firstRate);
-  const step = goesUp ? RATE_STEP : -RATE_STEP;
+  const step = goesUp ? stride : -stride;
   let rate = firstRate + step;
   while (rate > 0 && (await holds(rate)) === goesUp) rate += step;
+  let [held, failed] = goesUp ? [rate - stride, rate] : [Math.max(rate, 0), rate + stride];
+  while (failed - held >= 2 * RATE_STEP) {
+    const middle = held + Math.floor((failed - held) / 2 / RATE_STEP) * RATE_STEP;
+    if (await holds(middle)) held = middle;
+    else failed = middle;
+  }
   return attempts;
 }
 

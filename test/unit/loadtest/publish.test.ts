@@ -85,10 +85,18 @@ t.test('a rate is sustained only if every round keeps up and refuses nothing', a
     return sustainedRate(attempts);
   };
   for (const failure of [p99(200), { refusals: 1 }, behind, null]) {
-    const limits = [0, 50_000, 100_000, 150_000];
+    const limits = [0, 10_000, 50_000, 90_000, 100_000, 150_000, 290_000];
     const found = await Promise.all(limits.map((limit) => search(limit, failure)));
     t.strictSame(found, limits);
   }
+});
+
+t.test('the whole search tries the design rate first, and needs few rates', async (t) => {
+  const attempts = await searchSustained(async (flags) =>
+    reportOf(flags, p99(Number(/--rate (\d+)/.exec(flags)?.[1]) > 270_000 ? 200 : 10)),
+  );
+  const thousands = [...new Set(attempts.map(({ rate }) => rate / 1_000))];
+  t.strictSame(thousands, [100, 200, 300, 250, 270, 280]);
 });
 
 t.test('a search alone starts where it is told, and is published with its origin', async (t) => {
