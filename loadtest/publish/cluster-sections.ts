@@ -26,7 +26,7 @@ function searchOrigin(on: Results['sustained_on']): string[] {
     `These rounds ran on ${on.date} with commit \`${on.commit}\` and Node ${node}, apart from the
 other figures, so do not compare them with those. The nodes and the load shared ${cores} cores of
 ${cpu}, with ${gib} GiB and Linux ${kernel}.
-[Performance](internals/performance.md#the-sustained-rate) has the command.`,
+They come from \`npm run bench:publish -- --search\`.`,
   ];
 }
 

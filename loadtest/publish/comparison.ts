@@ -21,7 +21,7 @@ export interface Group {
 }
 
 export const DURABLE_REDLOCK = 'Redlock with fsync';
-export const VOLATILE_REDLOCK = 'Redlock with Redis’s defaults';
+export const VOLATILE_REDLOCK = 'Redlock in memory';
 
 /** Throws if the system was skipped. */
 export function systemFigures(

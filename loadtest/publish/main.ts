@@ -15,12 +15,10 @@ import { requirePrograms } from '../languages/programs.js';
 import { readCommit } from '../meters/machine.js';
 import { say } from '../meters/window.js';
 import { Redlock, VALKEY_ADVICE } from '../peers/redlock.js';
-import { isSound } from '../reports/report.js';
 import { buildCommit } from '../rounds/other-build.js';
 import type { Summary } from '../rounds/rounds.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
-import { measureAll, measureSustained } from './measure.js';
-import { RUNS } from './plan.js';
+import { isKept, measureAll, measureSustained } from './measure.js';
 import { writePages } from './published-files.js';
 import { readResults, type Search, writeResults } from './results.js';
 import { RATE_STEP, sustainedRate } from './sustained.js';
@@ -58,20 +56,16 @@ function runBench(directory: string, flags: string, round: number): Summary | nu
     path.join(directory, `${name}.json`),
     path.join(directory, 'latest.json'),
   ];
-  const read = (file: string): Summary => JSON.parse(readFileSync(file, 'utf8')) as Summary;
+  const read = (file: string): Summary | null => JSON.parse(readFileSync(file, 'utf8'));
   say(`npm run bench -- ${flags}${existsSync(kept) ? ' (measured already)' : ''}`);
   if (existsSync(kept)) return read(kept);
   rmSync(latest, { force: true });
   const words = [compiledFile('loadtest/main.ts'), ...flags.split(' '), '--json', latest];
   const { status, signal } = spawnSync(process.execPath, words, { stdio: ['inherit', 2, 2] });
-  if (status === EXIT_UNAVAILABLE) return null;
+  if (status === EXIT_UNAVAILABLE) writeFileSync(latest, 'null');
   if (!existsSync(latest)) throw new UsageError(`The run ended with ${signal ?? status}.`, 1);
   const report = read(latest);
-  // A round of the search that fell behind is a result, so it is not repeated either.
-  const isPlanned = Object.values<string>(RUNS).includes(flags);
-  if (report.commit === path.basename(directory) && (isSound(report) || !isPlanned)) {
-    renameSync(latest, kept);
-  }
+  if (isKept(flags, report, path.basename(directory))) renameSync(latest, kept);
   return report;
 }
 

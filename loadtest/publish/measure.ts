@@ -6,7 +6,13 @@ import type { Summary } from '../rounds/rounds.js';
 import { UsageError } from '../usage-error.js';
 import { RUNS } from './plan.js';
 import type { Results, RunResult, Search } from './results.js';
-import { type Attempt, RATE_STEP, type RunRound, searchSustained } from './sustained.js';
+import {
+  type Attempt,
+  isValidRound,
+  RATE_STEP,
+  type RunRound,
+  searchSustained,
+} from './sustained.js';
 
 const EXIT_INVALID = 1;
 const DIGITS = 6;
@@ -22,6 +28,16 @@ function resultOf(report: Summary): RunResult {
     systems: report.comparison ?? [],
     versions: (report['versions'] ?? []) as string[],
   };
+}
+
+/**
+ * Whether a continued measurement reuses this run. A round of the search that fell behind or lost
+ * its leader (null) is a result, so it gets no second chance. An invalid run is repeated.
+ */
+export function isKept(flags: string, report: Summary | null, commit: string): boolean {
+  const isPlanned = Object.values<string>(RUNS).includes(flags);
+  if (report === null) return !isPlanned;
+  return report.commit === commit && (isPlanned ? isSound(report) : isValidRound(report));
 }
 
 function demandCommit(report: Summary | null, commit: string): void {

@@ -56,7 +56,7 @@ function servicesSection({ runs, node_flags: flags }: Results): string[] {
           'five servers with `appendonly yes`, `appendfsync always` and `save ""`',
           'flushed by three servers',
         ],
-        ['Redlock with Redis’s defaults', 'five servers without an append-only file', 'in memory'],
+        ['Redlock in memory', 'five servers without an append-only file', 'in memory'],
       ],
     ),
     `Newer releases of these servers may be faster. Consul was not

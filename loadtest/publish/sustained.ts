@@ -3,6 +3,7 @@
  * counts against every operation that was due during it.
  */
 import type { Summary } from '../rounds/rounds.js';
+import { UsageError } from '../usage-error.js';
 
 /** The rate that the product is designed for. The search starts there by default. */
 export const DESIGN_RATE = 100_000;
@@ -33,15 +34,25 @@ export function sustainedFlags(rate: number | string): string {
   return `--profile open-loop --rate ${rate} --duration ${SUSTAINED_S} --warm-up 15`;
 }
 
-/** Throws if the run is invalid for any reason other than falling behind. */
+function failedChecks({ verified }: Summary): string[] {
+  return verified.filter(({ isKept }) => isKept === false).map(({ name }) => name);
+}
+
+/** A round that only fell behind its schedule is valid. */
+export function isValidRound(report: Summary): boolean {
+  return report.errors === 0 && failedChecks(report).every((name) => name === 'schedule');
+}
+
+/** Throws UsageError if the round is invalid. */
 function attemptOf(rate: number, report: Summary | null): Attempt {
   if (report === null) {
     return { rate, p99_ms: null, refusals: null, snapshots: null, is_sustained: false };
   }
-  const { errors, refusals, verified, latency_ms: latency, cluster } = report;
-  const failed = verified.filter(({ isKept }) => isKept === false).map(({ name }) => name);
-  if (errors > 0 || failed.some((name) => name !== 'schedule')) {
-    throw new Error(`${report.command} had ${errors} errors, and failed: ${failed.join(', ')}`);
+  const { errors, refusals, latency_ms: latency, cluster } = report;
+  const failed = failedChecks(report);
+  if (!isValidRound(report)) {
+    const problem = `${report.command} had ${errors} errors, and failed: ${failed.join(', ')}.`;
+    throw new UsageError(`${problem} Run the command again to continue from here.`, 1);
   }
   return {
     rate,

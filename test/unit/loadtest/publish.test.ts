@@ -3,10 +3,15 @@ import t from 'tap';
 import { parseBench } from '../../../loadtest/options.js';
 import { slicesOf } from '../../../loadtest/peers/systems.js';
 import { CONNECTION_COUNTS } from '../../../loadtest/profiles/run-connections.js';
-import { measureAll, measureSustained } from '../../../loadtest/publish/measure.js';
+import { isKept, measureAll, measureSustained } from '../../../loadtest/publish/measure.js';
+import { RUNS } from '../../../loadtest/publish/plan.js';
 import { publishedFiles } from '../../../loadtest/publish/published-files.js';
 import { readResults } from '../../../loadtest/publish/results.js';
-import { searchSustained, sustainedRate } from '../../../loadtest/publish/sustained.js';
+import {
+  searchSustained,
+  sustainedFlags,
+  sustainedRate,
+} from '../../../loadtest/publish/sustained.js';
 import type { Summary } from '../../../loadtest/rounds/rounds.js';
 import { type Fields, JAVA_FIELDS, LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
 
@@ -48,7 +53,7 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   const files = publishedFiles(await measureAll(async (flags) => reportOf(flags), '9.9.9'));
   for (const [name, text] of files) t.notMatch(text, /undefined|NaN|\| — \|/, name);
   const page = files.get('docs/BENCHMARKS.md');
-  t.match(page, '- TypeScript: Redlock with Redis’s defaults has 2 times Holdfast’s rate.');
+  t.match(page, '- TypeScript: Redlock in memory has 2 times Holdfast’s rate.');
   t.notMatch(page, '- Go: etcd has');
   t.match(page, '| Go | **Holdfast** | 2 | 9 | 3,840 |', 'a lock is two operations');
   t.match(page, '| 64 callers | Curator on ZooKeeper | 7 | 100 | 5 |');
@@ -97,6 +102,16 @@ t.test('the whole search tries the design rate first, and needs few rates', asyn
   );
   const thousands = [...new Set(attempts.map(({ rate }) => rate / 1_000))];
   t.strictSame(thousands, [100, 200, 300, 250, 270, 280]);
+});
+
+t.test('a continued measurement repeats invalid runs, but no failed round', async (t) => {
+  const behind = { verified: [{ name: 'schedule', isKept: false, detail: '' }] };
+  const kept = (flags: string) =>
+    [{}, behind, null, { errors: 1 }, { commit: 'other' }].map((changes) =>
+      isKept(flags, changes && reportOf(flags, { commit: 'abc', ...changes }), 'abc'),
+    );
+  t.strictSame(kept(sustainedFlags(100_000)), [true, true, true, false, false]);
+  t.strictSame(kept(RUNS.hot), [true, false, false, false, false]);
 });
 
 t.test('a search alone starts where it is told, and is published with its origin', async (t) => {
