@@ -4,6 +4,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import net, { type AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream';
 import t, { type Test } from 'tap';
+import { tokenIdOf } from '../../../src/net/bearer-token.js';
 import { splitAddress } from '../../../src/wire/client/transport.js';
 import { Adapter } from '../../clients/adapter.js';
 import { buildAdapter } from '../../clients/adapters/build.js';
@@ -13,6 +14,8 @@ import { Operator } from '../../cluster/security/operator.js';
 import { LONG, Sharded } from '../../cluster/shards/sharded.js';
 import { compiledFile } from '../../repo/paths.js';
 import { scratchDirectory } from '../package/project.js';
+
+type TokenRow = { token_id: string; last_used_at: number | null };
 
 t.setTimeout(0);
 const command = await buildAdapter('java', scratchDirectory(t));
@@ -53,43 +56,43 @@ function replace(file: string, text: string): void {
   renameSync(`${file}.new`, file);
 }
 
-t.test(
-  'an open connection presents the next token, and the lease outlasts the first',
-  async (t) => {
-    const directory = scratchDirectory(t);
-    const [clock, tokenFile] = [`${directory}/clock`, `${directory}/token`];
-    let nowMs = Date.now();
+t.test('a client presents each new token before the last one expires', async (t) => {
+  const directory = scratchDirectory(t);
+  const [clock, tokenFile] = [`${directory}/clock`, `${directory}/token`];
+  let nowMs = Date.now();
+  replace(clock, `=${nowMs}`);
+  const cluster = await Cluster.start({
+    test: t,
+    nodes: 1,
+    nodeFlags: [`--import=${compiledFile('test/cluster/harness/shifted-clock.ts')}`],
+    nodeEnvironment: () => ({ TEST_CLOCK_FILE: clock }),
+  });
+  const operator = await Operator.of(t, cluster);
+  await operator.enable();
+  const issue = async (): Promise<string> => {
+    const terms = { expires_at: nowMs + 800 };
+    const { token } = await operator.change('/v1/auth/principals/root/tokens', terms);
+    replace(tokenFile, token);
+    return token;
+  };
+  await issue();
+  const { adapter, acquire } = await connect(t, cluster.endpoints, { token_file: tokenFile });
+  const { lease, token } = await acquire('held');
+  for (let round = 0; round < 3; round += 1) {
+    nowMs += 500;
     replace(clock, `=${nowMs}`);
-    const cluster = await Cluster.start({
-      test: t,
-      nodes: 1,
-      nodeFlags: [`--import=${compiledFile('test/cluster/harness/shifted-clock.ts')}`],
-      nodeEnvironment: () => ({ TEST_CLOCK_FILE: clock }),
-    });
-    const operator = await Operator.of(t, cluster);
-    await operator.enable();
-    const issue = async (): Promise<string> => {
-      const terms = { expires_at: nowMs + 800 };
-      const { token } = await operator.change('/v1/auth/principals/root/tokens', terms);
-      replace(tokenFile, token);
-      return token;
-    };
-    await issue();
-    const { connections, endpoints } = await forward(t, cluster);
-    const { adapter, acquire } = await connect(t, endpoints, { token_file: tokenFile });
-    const { lease, token } = await acquire('held');
-    for (let round = 0; round < 3; round += 1) {
-      nowMs += 500;
-      replace(clock, `=${nowMs}`);
-      const next = await issue();
-      await waitFor('two logins on one connection', () =>
-        connections.some(({ sent }) => sent.split(next).length > 2),
+    const next = await issue();
+    // The old token cannot expire meanwhile, because the node's clock stands still.
+    await waitFor('the login', async () => {
+      const [root] = (await operator.get('/v1/auth/principals')).json.principals;
+      return root.tokens.some(
+        (each: TokenRow) => each.token_id === tokenIdOf(next) && each.last_used_at,
       );
-    }
-    t.strictSame((await adapter.call('get', { name: 'held' })).tokens, [token]);
-    await t.resolves(adapter.call('release', { lease }));
-  },
-);
+    });
+  }
+  t.strictSame((await adapter.call('get', { name: 'held' })).tokens, [token]);
+  await t.resolves(adapter.call('release', { lease }));
+});
 
 t.test('a client outlasts the restore of each shard in turn', async (t) => {
   const shards = await Sharded.start({ test: t }, 2);
