@@ -30,7 +30,7 @@ export function recordLines(record: BackupRecord): string[] {
   const { keyFingerprint } = record;
   const taken = new Date(takenAt * MS_PER_S).toISOString();
   return [
-    `cluster    ${clusterId}, by node ${nodeId}, ${taken}, holdfast ${record.version}`,
+    `cluster    ${clusterId}, by node ${nodeId}, ${taken}, saved by holdfast ${record.version}`,
     `state      index ${index}, term ${term}, revision ${revision}, digest ${digest}`,
     `size       ${(bytes / MIB).toFixed(1)} MiB in ${counted(chunks, 'chunk')}`,
     ...(keyFingerprint === undefined ? [] : [`encrypted  with the key ${keyFingerprint}`]),
@@ -62,7 +62,7 @@ export function backupJson(directory: string, report: BackupReport): Record<stri
     sound: faults.length === 0,
     ...(record === null ? {} : recordJson(record)),
     newer_format: newerFormat === 0 ? null : newerFormat,
-    ...(machine === null ? {} : { counts: machine.counts }),
+    ...(machine === null ? {} : { feature_level: machine.featureLevel, counts: machine.counts }),
     faults: faults.map(({ file, found }) => ({ file, found })),
     ignored: report.ignored,
   };
@@ -84,6 +84,7 @@ export function backupLines(directory: string, report: BackupReport, isAlone = t
     if (shard !== undefined) lines.unshift(`shard      ${shard}${lacks}`);
     const { locks, leases, sessions } = machine.counts;
     lines.push(
+      `format     feature level ${machine.featureLevel}`,
       `holds      ${counted(locks, 'name')} with their tokens, ${counted(leases, 'lease')}, ` +
         counted(sessions, 'session'),
     );

@@ -153,7 +153,8 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
 
 async function restoreBackup(t: Test, archive: Archive): Promise<void> {
   const stored = new Unpacked(t, archive);
-  await json('verify', '--backup', stored.at('backup'), ...stored.keyFlags);
+  const checked = await json('verify', '--backup', stored.at('backup'), ...stored.keyFlags);
+  t.equal(checked.feature_level, archive.level);
   const places = ['--from', stored.at('backup'), '--to', stored.at('restored')];
   await json('restore', ...places, '--grace', '1s', ...memberArguments(1), ...stored.keyFlags);
   const cluster = await stored.start('restored/node-1');
