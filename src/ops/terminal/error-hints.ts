@@ -101,8 +101,8 @@ const SELF_EXPLAINING: ReadonlySet<string | undefined> = new Set([
 function hintFor({ code, details, retryAfterMs }: HoldfastError): string {
   if (code === 'UNAUTHENTICATED' && !SELF_EXPLAINING.has(details.reason)) {
     return (
-      'Set HOLDFAST_AUTH_TOKEN to a token that is neither revoked nor expired, or give ' +
-      '--auth-token-file, or --tls-cert and --tls-key'
+      'The token of --auth-token-file, or else of HOLDFAST_AUTH_TOKEN, must be neither revoked ' +
+      'nor expired. For a certificate, give --tls-cert and --tls-key'
     );
   }
   // FORBIDDEN is also the answer to a wrong session secret.

@@ -202,7 +202,7 @@ final class Search {
     Fault refusal = refusal();
     String code = refusal == null ? "NO_QUORUM" : refusal.code;
     boolean isUnknown = isInDoubt && code.equals("NO_QUORUM");
-    return HoldfastException.of(
-        isUnknown ? "UNKNOWN_OUTCOME" : code, "no leader was reached; " + reasons, isInDoubt);
+    String what = refusal == null ? "no leader was reached; " : "the connection was not accepted; ";
+    return HoldfastException.of(isUnknown ? "UNKNOWN_OUTCOME" : code, what + reasons, isInDoubt);
   }
 }

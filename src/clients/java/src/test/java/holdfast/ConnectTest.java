@@ -40,6 +40,7 @@ class ConnectTest extends Site {
   @Test
   void tlsAtOneEndNamesItsCause() {
     assertMessage("only TLS", "NO_QUORUM", builder(SECURED)::connect);
+    assertMessage("was not accepted", "NO_QUORUM", builder(SECURED)::connect);
     assertMessage("TLS", "NO_QUORUM", builder(NODE).caFile(CA)::connect);
   }
 
