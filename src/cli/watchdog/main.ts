@@ -110,6 +110,9 @@ class Watchdog {
     if (remainingUntil(deadline, readInstant()) <= deadline.terminateLeadMs) {
       this.exit({ kind: 'refused', reason: 'the lease is ending' });
     }
+    // Invariant: the backstop has a deadline before the job exists. Otherwise a `kill -STOP %1`
+    // just after the start would stop this process, and leave the job running for ever.
+    this.setDeadline(deadline);
     this.starter.start(
       job,
       (child) => this.onStarted(child, deadline),
