@@ -60,7 +60,13 @@ function httpNames(): string[] {
   const routes = Object.entries(paths!).flatMap(([path, methods]) =>
     Object.entries(methods).flatMap(([method, operation]) => {
       const route = `route ${method.toUpperCase()} ${path}`;
-      return [`${route} id ${operation.operationId}`, ...schemaNames(route, operation)];
+      // A generator makes each parameter an argument, so even an optional new one breaks callers.
+      const parameters = (operation.parameters ?? []).map(({ name }: { name: string }) => name);
+      return [
+        `${route} id ${operation.operationId}`,
+        `${route} arguments (${parameters.join(', ')})`,
+        ...schemaNames(route, operation),
+      ];
     }),
   );
   const bodies = Object.entries(components!['schemas']!);

@@ -22,6 +22,7 @@ const SECURITY_SCHEMES = { bearer: { type: 'http', scheme: 'bearer' } };
 const DESCRIPTION =
   'A distributed lock service. Times are cluster time in ms, 0 at bootstrap. ' +
   'While authentication is on, send a bearer token or present a TLS client certificate. ' +
+  'Every route also accepts the header Holdfast-Cluster, with the id of the expected cluster. ' +
   'Later releases may add members to responses, and values to each x-extensible-enum.';
 
 /** The statuses of error responses. */
@@ -59,10 +60,6 @@ function headersOf(route: Route): Schema[] {
     headers.push(header(HttpHeader.Deadline, false, SCHEMA_OF.count, text));
     const trace = { type: 'string' };
     headers.push(header(HttpHeader.Trace, false, trace, 'W3C Trace Context.'));
-  }
-  if (route.verb !== null) {
-    const text = 'Cluster ids, separated by commas. A node of another deployment refuses.';
-    headers.push(header(HttpHeader.Cluster, false, { type: 'string' }, text));
   }
   return headers;
 }

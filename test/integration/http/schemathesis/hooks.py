@@ -13,7 +13,6 @@ URL = os.environ["HOLDFAST_URL"]
 WAIT_MS_MAX = 20
 DEADLINE_MS_MAX = 200
 STREAM_SECONDS = 0.02
-CLUSTER = "holdfast-cluster"
 DEADLINE = "holdfast-deadline-ms"
 SECRET = "holdfast-session-secret"
 
@@ -104,13 +103,11 @@ def before_call(_context, case, _kwargs):
         bound(case.headers, DEADLINE, DEADLINE_MS_MAX)
     if route == "campaign" and isinstance(case.body, dict) and case.body.get("wait_ms") is None:
         case.body["wait_ms"] = WAIT_MS_MAX
-    # Of four requests, one stays as it was generated, and each next one gets further into the node.
-    turn = next(turns[route]) % 4
-    if turn >= 1:
-        case.headers.pop(CLUSTER, None)
-    if turn == 3:
+    # Of three requests, one stays as generated, and each next one gets further into the node.
+    turn = next(turns[route]) % 3
+    if turn == 2:
         drop_optional(case)
-    if turn >= 2:
+    if turn >= 1:
         use_real_values(case, route)
 
 
