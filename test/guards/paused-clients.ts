@@ -22,6 +22,8 @@ const WRITE_MS_SPREAD = 60;
 /** From one stop to the next: the other client writes meanwhile, and is at times stopped too. */
 const REST_MS_LEAST = 2_500;
 const REST_MS_SPREAD = 4_000;
+/** A guard that refuses nothing fails after this many stops beyond the run's time. */
+const FURTHER_STOPS_MAX = 10;
 /** Until all are connected; and, at the end, until all have written for the last time. */
 const READY_MS_MAX = 90_000;
 const LAST_WORDS_MS = 90_000;
@@ -194,6 +196,19 @@ async function stopAndGo(
     await new Promise((resolve) => setTimeout(resolve, restMs));
   }
   await new Promise((resolve) => setTimeout(resolve, STOP_IN_WRITE_MS + 500));
+  return pauses + (await stopUntilRefused(clients));
+}
+
+/** The random stops of a short run may cause no stale write. Returns how many it adds. */
+async function stopUntilRefused(clients: readonly CountingProcess[]): Promise<number> {
+  let pauses = 0;
+  while (pauses < FURTHER_STOPS_MAX && clients.every(({ refused }) => refused === 0)) {
+    const victim = await nextInside(clients, READY_MS_MAX);
+    if (victim === null) break;
+    victim.stop(0, STOP_MS);
+    pauses += 1;
+    await new Promise((resolve) => setTimeout(resolve, STOP_MS + REST_MS_LEAST));
+  }
   return pauses;
 }
 
