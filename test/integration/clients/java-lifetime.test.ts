@@ -1,4 +1,4 @@
-/** What a Java client meets in a long life: tokens that expire, restored shards and a new cluster. */
+/** What a Java client meets in a long life: expiring tokens, restored shards and a new cluster. */
 import { once } from 'node:events';
 import { renameSync, writeFileSync } from 'node:fs';
 import net, { type AddressInfo } from 'node:net';
