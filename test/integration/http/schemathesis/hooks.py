@@ -55,6 +55,7 @@ def real_values(route):
     return {
         "name": uuid.uuid4().hex if route in ("acquire", "campaign") else name,
         "request_id": request_id,
+        "request_ids": [request_id],
         "lease_id": lease.get("lease_id"),
         "session_id": session.get("session_id"),
         "secret": session.get("secret"),
