@@ -5,19 +5,30 @@
  * reaches it but misses any part of the job that has its own group, as timeout(1) does. This
  * process has its own session. It reads deadlines from standard input, and kills the job when one
  * passes or the input ends.
+ *
+ * Invariant: once this process has exited at a deadline, no job runs and none can start. For
+ * example, the watchdog is stopped just before it starts the job, and the lease expires. If it
+ * were continued, it would start the job without the lock. So it is killed too.
  */
 import { msUntilNextCheck, readInstant, type SafeDeadline, whatIsDue } from './deadline.js';
-import { JobProcesses, type JobScope } from './job-processes.js';
+import { JobProcesses, type JobScope, signalProcess } from './job-processes.js';
 import { type BackstopInstruction, LineSplitter } from './lines.js';
 import { killSelf } from './signals.js';
 
-const job = new JobProcesses(JSON.parse(process.argv[2] ?? '') as JobScope);
+const scope = JSON.parse(process.argv[2] ?? '') as JobScope;
+const job = new JobProcesses(scope);
 process.title = 'lock-backstop';
 const splitter = new LineSplitter();
 let deadline: SafeDeadline | null = null;
+let isStarting = false;
 
 function killJob(): never {
+  // This comes first, because a job without its marker is recognised only by its parent.
   job.kill();
+  if (isStarting && process.ppid === scope.watchdog) {
+    signalProcess(scope.watchdog, 'SIGKILL');
+    job.kill();
+  }
   return killSelf();
 }
 
@@ -33,6 +44,7 @@ function onInstruction(instruction: BackstopInstruction): void {
   if (deadline === null) setImmediate(check);
   deadline = instruction.deadline;
   job.command = instruction.command;
+  isStarting = instruction.isStarting;
 }
 
 process.stdin.setEncoding('utf8');

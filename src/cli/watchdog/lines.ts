@@ -38,6 +38,8 @@ export interface JobCommand {
 export interface BackstopInstruction {
   readonly deadline: SafeDeadline;
   readonly command: ProcessId | null;
+  /** True while the watchdog may still start the command. */
+  readonly isStarting: boolean;
 }
 
 /** From the CLI. Instructions are carried out in the order in which they were sent. */

@@ -98,7 +98,8 @@ class Watchdog {
   private setDeadline(deadline: SafeDeadline): void {
     if (this.terminatedAt !== null) return;
     this.deadline = deadline;
-    this.backstop?.stdin?.write(encodeLine({ deadline, command: this.job.command }));
+    const isStarting = this.phase === 'waiting';
+    this.backstop?.stdin?.write(encodeLine({ deadline, command: this.job.command, isStarting }));
   }
 
   private start({ job, deadline }: Instruction & { kind: 'start' }): void {
@@ -107,17 +108,23 @@ class Watchdog {
     if (ENDING_SIGNALS.some((signal) => this.witness.has(signal))) {
       this.exit({ kind: 'refused', reason: 'a signal came first' });
     }
-    if (remainingUntil(deadline, readInstant()) <= deadline.terminateLeadMs) {
-      this.exit({ kind: 'refused', reason: 'the lease is ending' });
-    }
+    this.refuseIfEnding(deadline);
     // Invariant: the backstop has a deadline before the job exists. Otherwise a `kill -STOP %1`
     // just after the start would stop this process, and leave the job running for ever.
     this.setDeadline(deadline);
+    // This process may have been stopped since the first check. From here on, the backstop kills
+    // it if it is stopped until the deadline.
+    this.refuseIfEnding(deadline);
     this.starter.start(
       job,
       (child) => this.onStarted(child, deadline),
       (exit) => this.onExit(exit),
     );
+  }
+
+  private refuseIfEnding(deadline: SafeDeadline): void {
+    if (remainingUntil(deadline, readInstant()) > deadline.terminateLeadMs) return;
+    this.exit({ kind: 'refused', reason: 'the lease is ending' });
   }
 
   private onStarted(child: SpawnResult, deadline: SafeDeadline): void {

@@ -9,6 +9,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { readInstant, type SafeDeadline, whatIsDue } from './deadline.js';
 import { JobProcesses } from './job-processes.js';
 import {
   type EndReason,
@@ -92,6 +93,8 @@ export class WatchdogProcess {
   private readonly reports: Readable;
   private end: CommandEnd | null = null;
   private terminated: EndReason | null = null;
+  /** The deadline of a start that the watchdog has not yet answered. */
+  private startDeadline: SafeDeadline | null = null;
 
   /** Starts a watchdog; throws when the operating system refuses. */
   constructor(options: WatchdogOptions) {
@@ -113,6 +116,7 @@ export class WatchdogProcess {
   }
 
   send(instruction: Instruction): void {
+    if (instruction.kind === 'start') this.startDeadline = instruction.deadline;
     if (this.instructions.writable) this.instructions.write(encodeLine(instruction));
   }
 
@@ -134,6 +138,7 @@ export class WatchdogProcess {
   }
 
   private onReport(report: Report): void {
+    this.startDeadline = null;
     if (report.kind === 'started') this.job.command = report.command;
     else if (report.kind === 'cut short') this.hasEndedLeftovers = true;
     else if (report.kind === 'terminating') this.terminated ??= report.reason;
@@ -149,6 +154,11 @@ export class WatchdogProcess {
     }
     // The watchdog may have been killed after the command exited, while it ended the leftovers.
     this.job.kill();
+    // The backstop kills a watchdog that was stopped during the start.
+    if (this.startDeadline !== null && this.end === null) {
+      const due = whatIsDue(this.startDeadline, null, readInstant());
+      if (due === 'kill') return { kind: 'lost', reason: 'deadline' };
+    }
     if (this.terminated !== null) return { kind: 'lost', reason: this.terminated };
     return this.end ?? { kind: 'unwatched' };
   }
