@@ -101,8 +101,9 @@ const SELF_EXPLAINING: ReadonlySet<string | undefined> = new Set([
 function hintFor({ code, details, retryAfterMs }: HoldfastError): string {
   if (code === 'UNAUTHENTICATED' && !SELF_EXPLAINING.has(details.reason)) {
     return (
-      'The token of --auth-token-file, or else of HOLDFAST_AUTH_TOKEN, must be neither revoked ' +
-      'nor expired. For a certificate, give --tls-cert and --tls-key'
+      'The token must be neither revoked nor expired. It comes from the first of ' +
+      '--auth-token-file, --auth-token-command, HOLDFAST_AUTH_TOKEN_COMMAND or ' +
+      'HOLDFAST_AUTH_TOKEN that is set. For a certificate, give --tls-cert and --tls-key'
     );
   }
   // FORBIDDEN is also the answer to a wrong session secret.

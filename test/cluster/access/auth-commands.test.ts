@@ -55,7 +55,7 @@ t.test('auth enable needs an administrator who can log in, and confirmation', as
   matchExactly(t, await json('auth whoami'), { principal: 'anonymous', roles: ['legacy'] });
   root = created.out.trim();
   matchExactly(t, await run('auth enable --yes'), { status: 0, err: /will lose the role legacy/ });
-  const hint = /UNAUTHENTICATED: .*or else of HOLDFAST_AUTH_TOKEN/;
+  const hint = /UNAUTHENTICATED: .*--auth-token-command, .*_COMMAND or HOLDFAST_AUTH_TOKEN\b/;
   matchExactly(t, await run('auth whoami', ''), { status: ExitCode.Forbidden, err: hint });
 });
 
