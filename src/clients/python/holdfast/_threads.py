@@ -81,10 +81,17 @@ class Signal:
 
 @contextmanager
 def listening(callback: Callback, signals: list[Signal]) -> Iterator[None]:
-    try:
-        for signal in signals:
-            signal._callbacks[callback] = None
-        yield
-    finally:
+    def forget() -> None:
         for signal in signals:
             signal._callbacks.pop(callback, None)
+
+    try:
+        try:
+            for signal in signals:
+                signal._callbacks[callback] = None
+            yield
+        finally:
+            forget()
+    except BaseException:
+        forget()  # A signal handler may have raised inside the `finally`.
+        raise

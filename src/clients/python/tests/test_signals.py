@@ -1,4 +1,4 @@
-"""An exception from a signal handler, at each point at which a call has just taken a mutex."""
+"""An exception from a signal handler, at each point at which it could leave something behind."""
 
 import _thread
 import asyncio
@@ -13,6 +13,9 @@ from fake_node import NodeTest, wait_for
 
 import holdfast
 import holdfast.aio
+from holdfast._process import Process
+from holdfast._scope import Scope, block
+from holdfast._threads import Signal
 
 MUTEXES = (_thread.LockType, _thread.RLock)
 
@@ -161,3 +164,18 @@ class Signals(NodeTest):
         gc.collect()
         self.client.close()
         self.assertEqual(self.node.saw("DELETE /v1/sessions"), ["DELETE /v1/sessions/s1"])
+
+    def test_an_interrupted_wait_leaves_no_listener_that_keeps_a_thread_alive(self):
+        def is_in_client(frame, event, function):
+            is_ours = frame.f_globals["__name__"].startswith("holdfast.")
+            return is_ours and event in ("call", "c_return")
+
+        for number in itertools.count():
+            scope = Scope(Process(lambda: None))
+            with interrupted(is_in_client, number) as raised:
+                block(scope._pause([Signal(), scope.process.surprise], lambda: 0))
+            gc.collect()
+            self.assertFalse(scope.process.surprise.has_listeners(), number)
+            if not raised:
+                break
+        self.assertGreater(number, 5)
