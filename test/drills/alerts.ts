@@ -58,6 +58,7 @@ async function promtool(file: string): Promise<string> {
 /** promtool's verdict on whether the drill's alerts fired, and no others. Writes to `directory`. */
 export function judgeAlerts(name: DrillName, scrapes: Scrapes, directory: string): Promise<string> {
   const rings = new Set(RINGS[name]);
+  if (rings.has('HoldfastNodeDown')) scrapes.prolongOutages();
   const judged = ALERTS.filter((alert) => rings.has(alert) || !OF_THE_MACHINE.has(alert));
   const expected = new Map(judged.map((alert) => [alert, rings.has(alert)]));
   const file = path.join(directory, 'rule-test.yml');

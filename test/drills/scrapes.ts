@@ -12,6 +12,8 @@ const STEP_MS = 100;
 const STEP_SEEN_S = 15;
 const SAMPLE = /^(holdfast_\w+)(\{[^}]*\})? (\S+)$/;
 const ABSENT = '_';
+/** More than the two minutes for which HoldfastNodeDown waits. */
+const OUTAGE_STEPS = 12;
 
 /** The address of a node's HTTP port, as its newest log line says; null before it serves. */
 function httpOf(directory: string, nodeId: number): string | null {
@@ -35,6 +37,8 @@ interface Scrape {
   readonly step: number;
   readonly samples: ReadonlyMap<string, string>;
 }
+
+const isUp = ({ samples }: Scrape): boolean => samples.size > 1;
 
 /** Values step by step: each scrape counts until the next one of that node. */
 function valuesOf(series: string, scrapes: readonly Scrape[], steps: number): string {
@@ -63,12 +67,23 @@ export class Scrapes {
     await this.done;
     this.steps = this.stepNow() + 1;
     // The start and the shutdown of the cluster are no outages, however long they take.
-    const isUp = ({ samples }: Scrape): boolean => samples.size > 1;
     for (const [nodeId, scrapes] of this.byNode) {
       this.byNode.set(
         nodeId,
         scrapes.slice(scrapes.findIndex(isUp), scrapes.findLastIndex(isUp) + 1),
       );
+    }
+  }
+
+  /** Makes each node's first outage last until it is alerted, however fast the node restarted. */
+  prolongOutages(): void {
+    for (const [nodeId, scrapes] of this.byNode) {
+      const first = scrapes.findIndex((scrape) => !isUp(scrape));
+      if (first < 0) continue;
+      const end = (scrapes[first]?.step ?? 0) + OUTAGE_STEPS;
+      const kept = scrapes.filter(({ step }, at) => at <= first || step >= end);
+      this.byNode.set(nodeId, kept);
+      this.steps = Math.max(this.steps, end);
     }
   }
 
