@@ -26,8 +26,8 @@ final class Acquire {
   /** True if it waits behind another lease or wait of this client. */
   boolean isBehind;
 
-  private final Engine engine;
-  private final Core core;
+  private final ClientState state;
+  private final Scheduler scheduler;
   private final Terms terms;
   private final Listener listener;
   private final Route route;
@@ -53,17 +53,18 @@ final class Acquire {
   private Hold hold;
   private boolean isOver;
 
-  Acquire(Engine engine, List<String> names, Terms terms, boolean isRenewed, Listener listener) {
-    this.engine = engine;
+  Acquire(
+      ClientState state, List<String> names, Terms terms, boolean isRenewed, Listener listener) {
+    this.state = state;
     this.names = names;
     this.terms = terms;
     this.listener = listener;
-    core = engine.core;
-    route = new Route(core, engine.router, names.get(0));
+    scheduler = state.scheduler;
+    route = new Route(scheduler, state.router, names.get(0));
     freeId = isRenewed ? null : Session.newId();
     waitUntil = began + terms.wait;
     boolean outlastsOutages = terms.hasWait && terms.wait >= Clock.NEVER;
-    long patience = isRenewed ? core.timeout : Math.min(core.timeout, RESULT_KEPT);
+    long patience = isRenewed ? scheduler.timeout : Math.min(scheduler.timeout, RESULT_KEPT);
     giveUpAt = outlastsOutages ? waitUntil : began + patience;
   }
 
@@ -84,7 +85,7 @@ final class Acquire {
       send(freeId, null, route.checkedEpoch);
       return;
     }
-    long ttlMs = terms.ttlMs == 0 && isBehind ? engine.defaultTtlMs(names.get(0)) : terms.ttlMs;
+    long ttlMs = terms.ttlMs == 0 && isBehind ? state.defaultTtlMs(names.get(0)) : terms.ttlMs;
     enter(shard.sessions.choose(ttlMs, isBehind), false);
   }
 
@@ -104,7 +105,7 @@ final class Acquire {
   private void enter(Session chosen, boolean wasParked) {
     if (chosen.enter(this, wasParked)) {
       session = chosen;
-      attempt = new Attempt(engine, route.shard, chosen);
+      attempt = new Attempt(state, route.shard, chosen);
       send(attempt.sequence, chosen.id, 0);
     }
   }
@@ -114,7 +115,7 @@ final class Acquire {
     if (waitMs > waitMsMax) {
       waitMs = mayBeUnlimited ? Wire.WAIT_UNLIMITED_MS : waitMsMax;
     }
-    acceptsHoldMax = freeId != null || terms.maxHoldMs > 0 || engine.hasMetHoldMax;
+    acceptsHoldMax = freeId != null || terms.maxHoldMs > 0 || state.hasMetHoldMax;
     var more = new Wire.Extras(waitMs, acceptsHoldMax, checkedEpoch, within);
     Object[] operation = Wire.acquire(request, sessionId, names, terms, more);
     call = new Call(operation, Call.Kind.WRITE, this::onReply);
@@ -130,7 +131,7 @@ final class Acquire {
 
   /** A wait that was queued lasts until its time is up, whatever happens to the cluster. */
   private void onQueued() {
-    giveUpAt = waitUntil + core.timeout;
+    giveUpAt = waitUntil + scheduler.timeout;
     attempt.onQueued();
   }
 
@@ -166,18 +167,17 @@ final class Acquire {
 
   private void cancelFreeId() {
     String name = names.get(0);
-    Route own = new Route(core, engine.router, name);
-    engine.beginChore(null);
+    Route own = new Route(scheduler, state.router, name);
+    state.beginChore(null);
     own.call(
         epoch -> Wire.cancel(null, freeId, name, epoch),
         Call.Kind.WRITE,
-        Clock.now() + terms.ttlMs * Clock.MS + core.timeout,
+        Clock.now() + terms.ttlMs * Clock.MS + scheduler.timeout,
         (reply, error) -> {
           if (error == null && reply.has(5)) {
-            Release.send(
-                engine, own.shard, null, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
+            Release.send(state, own.shard, null, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
           }
-          engine.endChore(null);
+          state.endChore(null);
         });
   }
 
@@ -197,10 +197,10 @@ final class Acquire {
     } else if (error.is("SHARD_MOVING")) {
       giveUpAt = Math.max(giveUpAt, waitUntil);
       boolean mayPass = within == null && error.reason().equals("paused");
-      within = mayPass ? engine.closestName(thread, names.get(0)) : within;
-      core.after(mayPass && within != null ? 0 : Clock.backoff(restarts++), this::start);
+      within = mayPass ? state.closestName(thread, names.get(0)) : within;
+      scheduler.after(mayPass && within != null ? 0 : Clock.backoff(restarts++), this::start);
     } else if (error.field().equals("accepts_hold_max") && !acceptsHoldMax) {
-      engine.hasMetHoldMax = true;
+      state.hasMetHoldMax = true;
       start();
     } else if (error.field().equals("wait_ms") && waitMs > 1) {
       mayBeUnlimited &= waitMs != Wire.WAIT_UNLIMITED_MS;
@@ -214,7 +214,7 @@ final class Acquire {
             || (isWaiting
                 && (error instanceof LeaseLostException
                     || error instanceof UnavailableException)))) {
-      core.after(Clock.backoff(restarts++), this::start);
+      scheduler.after(Clock.backoff(restarts++), this::start);
     } else {
       fail(error);
     }
@@ -222,7 +222,7 @@ final class Acquire {
 
   private void confirm(Row reply, long sentAt) {
     Hold.Grant grant = Hold.Grant.of(reply);
-    hold = new Hold(engine, route.shard, session, names, terms.mode, grant);
+    hold = new Hold(state, route.shard, session, names, terms.mode, grant);
     // A replayed lease may have ended, and after a wait little of a lease is provably left.
     boolean isOld = Clock.now() - sentAt > (reply.number(7) - grant.since()) * Clock.MS / 3;
     Hold granted = hold;
@@ -249,7 +249,7 @@ final class Acquire {
           if (hold != granted) {
             return;
           } else if (error instanceof UnavailableException && !route.shard.isEnded()) {
-            core.after(0, () -> renew(granted, null));
+            scheduler.after(0, () -> renew(granted, null));
             return;
           } else if (error == null) {
             granted.extend(reply.clusterTime(), reply.number(4), renewal.sentAt);
@@ -269,7 +269,7 @@ final class Acquire {
       onFailure(error);
       return;
     }
-    engine.add(hold, terms.ttlMs == 0);
+    state.add(hold, terms.ttlMs == 0);
     if (session != null) {
       session.add(hold);
     }
@@ -278,8 +278,7 @@ final class Acquire {
 
   private void giveBack() {
     if (hold != null) {
-      Release.send(
-          engine, route.shard, session, hold.grant.id(), Release.Kind.UNUSED, (r, e) -> {});
+      Release.send(state, route.shard, session, hold.grant.id(), Release.Kind.UNUSED, (r, e) -> {});
       hold = null;
     }
   }
@@ -326,8 +325,8 @@ final class Acquire {
   private void end(Activity.Kind kind, HoldfastException error) {
     isOver = true;
     leaveSession();
-    engine.remove(this);
-    core.callbacks.report(kind, names.get(0), began, error);
+    state.remove(this);
+    scheduler.callbacks.report(kind, names.get(0), began, error);
     listener.onEnd(hold, error);
   }
 }

@@ -12,13 +12,13 @@ final class Attempt {
   Call call;
   boolean isQueued;
 
-  private final Engine engine;
+  private final ClientState state;
   private final Shard shard;
   private boolean isInWindow = true;
 
   /** The session has let the acquire enter. */
-  Attempt(Engine engine, Shard shard, Session session) {
-    this.engine = engine;
+  Attempt(ClientState state, Shard shard, Session session) {
+    this.state = state;
     this.shard = shard;
     this.session = session;
     sequence = session.sequences.take();
@@ -34,7 +34,7 @@ final class Attempt {
     boolean isInDoubt = !isDecided && (isQueued || call.mayHaveEffect());
     shard.abandon(call);
     if (isInDoubt && session.isOpen()) {
-      engine.beginChore(session);
+      state.beginChore(session);
       cancel();
     } else {
       session.sequences.settle(sequence);
@@ -60,12 +60,12 @@ final class Attempt {
     if (error != null && error.is("SESSION_EXPIRED")) {
       session.end("its session has ended");
     } else if (error != null && session.isOpen() && !shard.isEnded()) {
-      engine.core.after(Clock.SECOND, this::cancel);
+      state.scheduler.after(Clock.SECOND, this::cancel);
       return;
     } else if (error == null && reply.has(5)) {
-      Release.send(engine, shard, session, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
+      Release.send(state, shard, session, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
     }
     session.sequences.settle(sequence);
-    engine.endChore(session);
+    state.endChore(session);
   }
 }

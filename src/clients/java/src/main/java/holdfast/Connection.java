@@ -14,7 +14,7 @@ final class Connection {
   /** While only waits and watches are open, a silence of this length is tested with a ping. */
   private static final long QUIET = 2 * Clock.SECOND;
 
-  private final Core core;
+  private final Scheduler scheduler;
   private final Shard shard;
   private final Dialer dialer;
   private final Dialer.Link link;
@@ -30,23 +30,23 @@ final class Connection {
   private boolean isAnswerDue;
   private boolean hasPinged;
 
-  Connection(Core core, Shard shard, Dialer dialer, Dialer.Link link) {
-    this.core = core;
+  Connection(Scheduler scheduler, Shard shard, Dialer dialer, Dialer.Link link) {
+    this.scheduler = scheduler;
     this.shard = shard;
     this.dialer = dialer;
     this.link = link;
   }
 
   void start() {
-    writer = core.threads.start("writer", () -> untilClosed(this::writeAll));
-    core.threads.start("reader", () -> untilClosed(this::readAll));
+    writer = scheduler.threads.start("writer", () -> untilClosed(this::writeAll));
+    scheduler.threads.start("reader", () -> untilClosed(this::readAll));
     scheduleLogin(link.hello());
   }
 
   void write(Call call) {
     long now = Clock.now();
     long leftMs =
-        Math.max(1, Math.min(Math.min(call.deadline - now, core.timeout) / Clock.MS, 60_000));
+        Math.max(1, Math.min(Math.min(call.deadline - now, scheduler.timeout) / Clock.MS, 60_000));
     call.correlation = append(leftMs, call.beginAttempt(this, now));
     pending.put(call.correlation, call);
   }
@@ -65,7 +65,7 @@ final class Connection {
       correlation = correlation % 0xffff_ffffL + 1;
     } while (pending.containsKey(correlation));
     if (ready.isEmpty()) {
-      core.afterUnlock(() -> LockSupport.unpark(writer));
+      scheduler.afterUnlock(() -> LockSupport.unpark(writer));
     }
     ready.request(correlation, deadlineMs, operation);
     if (!isAnswerDue) {
@@ -111,7 +111,7 @@ final class Connection {
     try {
       loop.run();
     } catch (IOException | RuntimeException | Error error) {
-      core.run(() -> shard.leave(this, Dialer.reasonOf(error), null));
+      scheduler.run(() -> shard.leave(this, Dialer.reasonOf(error), null));
     }
   }
 
@@ -120,7 +120,7 @@ final class Connection {
     Packer spare = new Packer();
     while (true) {
       Packer empty = spare;
-      spare = core.get(() -> isClosed ? null : exchange(empty));
+      spare = scheduler.get(() -> isClosed ? null : exchange(empty));
       if (spare == null) {
         return;
       } else if (spare.isEmpty()) {
@@ -143,7 +143,7 @@ final class Connection {
   private void readAll() throws IOException {
     while (true) {
       List<Row> replies = Unpacker.readFrame(link.in());
-      core.run(() -> deliver(replies));
+      scheduler.run(() -> deliver(replies));
     }
   }
 
@@ -169,11 +169,11 @@ final class Connection {
   }
 
   private void logInAfter(long delay) {
-    core.after(
+    scheduler.after(
         delay,
         () -> {
           if (!isClosed) {
-            core.threads.start("token", this::logInAgain);
+            scheduler.threads.start("token", this::logInAgain);
           }
         });
   }
@@ -188,11 +188,11 @@ final class Connection {
               if (error == null) {
                 scheduleLogin(reply);
               } else {
-                core.callbacks.warn("the token was not renewed", error);
+                scheduler.callbacks.warn("the token was not renewed", error);
                 logInAfter(Clock.SECOND);
               }
             });
-    core.run(
+    scheduler.run(
         () -> {
           if (!isClosed) {
             write(call);

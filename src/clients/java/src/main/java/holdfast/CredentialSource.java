@@ -20,7 +20,7 @@ final class CredentialSource<T> {
 
   private record Value<T>(long since, T value) {}
 
-  private final Core core;
+  private final Scheduler scheduler;
   private final String subject;
   private final Callable<T> source;
   private final AtomicReference<Value<T>> last = new AtomicReference<>();
@@ -28,8 +28,8 @@ final class CredentialSource<T> {
   private final AtomicReference<String> problem = new AtomicReference<>();
 
   /** Reads the first value, without a limit. Throws BAD_REQUEST if there is none. */
-  CredentialSource(Core core, String subject, Callable<T> source) {
-    this.core = core;
+  CredentialSource(Scheduler scheduler, String subject, Callable<T> source) {
+    this.scheduler = scheduler;
     this.subject = subject;
     this.source = source;
     try {
@@ -47,7 +47,7 @@ final class CredentialSource<T> {
         reading.updateAndGet(
             old -> old == null || old.done.getCount() == 0 || now - old.since > HUNG ? own : old);
     if (running.done == own.done) {
-      core.threads.start(
+      scheduler.threads.start(
           "credentials",
           () -> {
             try {
@@ -81,7 +81,8 @@ final class CredentialSource<T> {
   /** Each cause is logged once, until another one follows or the source has worked again. */
   private void warn(String cause) {
     if (!cause.equals(problem.getAndSet(cause))) {
-      core.callbacks.warn("cannot get " + subject + ", so the last one is used: " + cause, null);
+      scheduler.callbacks.warn(
+          "cannot get " + subject + ", so the last one is used: " + cause, null);
     }
   }
 }

@@ -33,7 +33,7 @@ final class Credentials {
 
   /** {@code tokenSource}, {@code files} and {@code context} may be null. Throws BAD_REQUEST. */
   Credentials(
-      Core core,
+      Scheduler scheduler,
       Callable<String> tokenSource,
       TlsFiles files,
       SSLContext context,
@@ -45,11 +45,11 @@ final class Credentials {
     token =
         tokenSource == null
             ? null
-            : new CredentialSource<>(core, "the token", () -> checked(tokenSource.call()));
+            : new CredentialSource<>(scheduler, "the token", () -> checked(tokenSource.call()));
     tls =
         files == null
             ? null
-            : new CredentialSource<>(core, "a TLS context from " + files, () -> load(files));
+            : new CredentialSource<>(scheduler, "a TLS context from " + files, () -> load(files));
   }
 
   static String readToken(Path file) throws IOException {

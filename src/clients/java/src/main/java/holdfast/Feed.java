@@ -10,14 +10,14 @@ final class Feed {
   /** A feed with so many unread items leaves the node, and resumes when they have been read. */
   private static final int UNREAD_MAX = 4_096;
 
-  final Core core;
+  final Scheduler scheduler;
   final Condition changed;
   final Deque<Object> items = new ArrayDeque<>();
 
   /** Why no more items come. */
   HoldfastException error;
 
-  private final Engine engine;
+  private final ClientState state;
   private final String name;
   private final String relativeName;
   private final boolean isElection;
@@ -40,22 +40,22 @@ final class Feed {
   private long leaderToken = -1;
 
   /** {@code revision} is the first one, or 0 for the next. */
-  Feed(Engine engine, String name, String relativeName, long revision, boolean isElection) {
-    this.engine = engine;
+  Feed(ClientState state, String name, String relativeName, long revision, boolean isElection) {
+    this.state = state;
     this.name = name;
     this.relativeName = relativeName;
     this.isElection = isElection;
-    core = engine.core;
-    changed = core.newCondition();
+    scheduler = state.scheduler;
+    changed = scheduler.newCondition();
     next = revision;
-    startBy = Clock.now() + core.timeout;
+    startBy = Clock.now() + scheduler.timeout;
   }
 
   void start(Call.Listener listener) {
     onStart = listener;
-    route = new Route(core, engine.router, name);
-    engine.feeds.add(this);
-    if (engine.isClosing()) {
+    route = new Route(scheduler, state.router, name);
+    state.feeds.add(this);
+    if (state.isClosing()) {
       end(HoldfastException.closed());
     }
     open();
@@ -120,15 +120,19 @@ final class Feed {
     }
     isReading = true;
     isOutdated = false;
-    new Route(core, engine.router, name)
-        .call(epoch -> Wire.get(name), Call.Kind.READ, Clock.now() + core.timeout, this::onLeader);
+    new Route(scheduler, state.router, name)
+        .call(
+            epoch -> Wire.get(name),
+            Call.Kind.READ,
+            Clock.now() + scheduler.timeout,
+            this::onLeader);
   }
 
   private void onLeader(Row reply, HoldfastException failure) {
     isReading = false;
     if (failure instanceof UnavailableException) {
       isOutdated = true;
-      core.after(Clock.backoff(failures++), this::readLeader);
+      scheduler.after(Clock.backoff(failures++), this::readLeader);
     } else if (failure != null) {
       end(failure);
     } else if (error == null) {
@@ -175,7 +179,7 @@ final class Feed {
     } else if (failure instanceof UnavailableException
         ? onStart == null || Clock.now() < startBy
         : isElection && failure.is("COMPACTED")) {
-      core.after(Clock.backoff(failures++), this::open);
+      scheduler.after(Clock.backoff(failures++), this::open);
     } else {
       end(failure);
     }
@@ -195,7 +199,7 @@ final class Feed {
     if (error == null) {
       error = reason;
       leaveNode();
-      engine.feeds.remove(this);
+      state.feeds.remove(this);
       changed.signalAll();
       if (onStart != null) {
         onStart.onEnd(null, reason);

@@ -37,7 +37,7 @@ public class FencedLock implements Lock {
     this.name = name;
     this.options = options;
     fullName = namespace.fullName(name);
-    owners = namespace.engine.owners;
+    owners = namespace.state.owners;
   }
 
   /** Waits without a limit, also through an outage. An interrupt is kept for later. */

@@ -37,7 +37,7 @@ final class Hold {
     }
   }
 
-  final Engine engine;
+  final ClientState state;
   final List<String> names;
   final Mode mode;
   final Grant grant;
@@ -49,7 +49,7 @@ final class Hold {
   volatile Thread worker;
 
   /** The work that a loss interrupts, or null. */
-  Working interruptible;
+  LockedWork interruptible;
 
   private final Shard shard;
 
@@ -66,8 +66,9 @@ final class Hold {
   /** A renewal that was not answered can still set its TTL at any later time. */
   private long lostTtlMs = Long.MAX_VALUE;
 
-  Hold(Engine engine, Shard shard, Session session, List<String> names, Mode mode, Grant grant) {
-    this.engine = engine;
+  Hold(
+      ClientState state, Shard shard, Session session, List<String> names, Mode mode, Grant grant) {
+    this.state = state;
     this.shard = shard;
     this.session = session;
     this.names = names;
@@ -86,7 +87,7 @@ final class Hold {
     if (Clock.now() < safeUntil) {
       return !isEnded;
     }
-    return !isEnded && engine.core.get(() -> review(Clock.now()));
+    return !isEnded && state.scheduler.get(() -> review(Clock.now()));
   }
 
   /** Null unless it was lost. Needs no mutex. */
@@ -136,7 +137,7 @@ final class Hold {
       ttlMs = Math.min(ttlMs, newTtlMs);
       session.add(this);
       if (newTtlMs > session.ttlMs) {
-        session.lengthen(newTtlMs, Clock.now() + engine.core.timeout, (reply, error) -> {});
+        session.lengthen(newTtlMs, Clock.now() + state.scheduler.timeout, (reply, error) -> {});
       }
     }
     Object[] operation = Wire.renew(grant.id(), newTtlMs, metadata);
@@ -163,9 +164,9 @@ final class Hold {
     }
     loss = lossOf(code, reason);
     end(Activity.Kind.LOST);
-    Callbacks callbacks = engine.core.callbacks;
+    Callbacks callbacks = state.scheduler.callbacks;
     if (interruptible != null) {
-      engine.beginChore(session);
+      state.beginChore(session);
       callbacks.interrupt(this::interruptAndRelease);
     }
     listeners.forEach(listener -> callbacks.announceLoss(() -> listener.accept(loss())));
@@ -183,10 +184,10 @@ final class Hold {
     try {
       interruptible.interrupt();
     } finally {
-      engine.core.run(
+      state.scheduler.run(
           () -> {
             releaseLost();
-            engine.endChore(session);
+            state.endChore(session);
           });
     }
   }
@@ -212,7 +213,7 @@ final class Hold {
     if (review(Clock.now())) {
       end(Activity.Kind.RELEASED);
     }
-    engine.core.after(delay, () -> release(Release.Kind.FINISHED, (reply, error) -> {}));
+    state.scheduler.after(delay, () -> release(Release.Kind.FINISHED, (reply, error) -> {}));
   }
 
   /** Only the first call sends anything. */
@@ -229,7 +230,7 @@ final class Hold {
       listener.onEnd(null, null);
     } else {
       isReleaseSent = true;
-      Release.send(engine, shard, session, grant.id(), kind, (r, e) -> listener.onEnd(r, judge(e)));
+      Release.send(state, shard, session, grant.id(), kind, (r, e) -> listener.onEnd(r, judge(e)));
     }
   }
 
@@ -256,7 +257,7 @@ final class Hold {
     if (session != null) {
       session.holds.remove(this);
     }
-    engine.remove(this);
-    engine.core.callbacks.report(kind, names.get(0), heldSince, loss());
+    state.remove(this);
+    state.scheduler.callbacks.report(kind, names.get(0), heldSince, loss());
   }
 }

@@ -27,8 +27,8 @@ import javax.net.ssl.SSLContext;
 public final class HoldfastClient extends Namespace implements AutoCloseable {
   private final long drainTimeout;
 
-  private HoldfastClient(Engine engine, long drainTimeout) {
-    super(engine, "");
+  private HoldfastClient(ClientState state, long drainTimeout) {
+    super(state, "");
     this.drainTimeout = drainTimeout;
   }
 
@@ -50,7 +50,7 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
 
   /** {@return the id of the cluster, or of the shard that the client reached first} */
   public String clusterId() {
-    return engine.core.get(() -> engine.router.home().clusterId);
+    return state.scheduler.get(() -> state.router.home().clusterId);
   }
 
   /**
@@ -62,7 +62,7 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
    */
   @Override
   public void close() {
-    engine.close(drainTimeout);
+    state.close(drainTimeout);
   }
 
   /** The settings of a client. A bad one throws a {@link HoldfastException} with BAD_REQUEST. */
@@ -238,12 +238,13 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
         given = addressesOf(variable("HOLDFAST_ENDPOINTS"));
       }
       Threads threads = new Threads();
-      Core core = new Core(threads, new Callbacks(threads, hook), timeout);
+      Scheduler scheduler = new Scheduler(threads, new Callbacks(threads, hook), timeout);
       String own = name == null ? Startup.processName() : name;
-      Dialer dialer = new Dialer(credentials(core), new HostNames(threads, resolver), own);
-      Engine engine = new Engine(core, dialer, new Router(core, dialer, given, clusterId));
-      Startup.run(engine, dialer, given, clusterId);
-      return new HoldfastClient(engine, drainTimeout);
+      Dialer dialer = new Dialer(credentials(scheduler), new HostNames(threads, resolver), own);
+      ClientState state =
+          new ClientState(scheduler, dialer, new Router(scheduler, dialer, given, clusterId));
+      Startup.run(state, dialer, given, clusterId);
+      return new HoldfastClient(state, drainTimeout);
     }
 
     private Builder tokenFrom(Callable<String> source, boolean canChange) {
@@ -253,7 +254,7 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
     }
 
     /** A program that gives any credential gets none from the environment. */
-    private Credentials credentials(Core core) {
+    private Credentials credentials(Scheduler scheduler) {
       if (sslContext != null && (ca != null || cert != null)) {
         throw badRequest("give either an SSL context or PEM files");
       }
@@ -268,7 +269,7 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
         throw badRequest("set both HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY, or neither");
       }
       return new Credentials(
-          core,
+          scheduler,
           shared == null ? token : () -> shared,
           files.ca() == null && files.cert() == null ? null : files,
           sslContext,

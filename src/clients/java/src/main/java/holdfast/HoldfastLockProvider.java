@@ -55,7 +55,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
     }
     long maxHoldMs = lease.hold.grant.maxHoldMs();
     if (maxHoldMs > 0 && maxHoldMs < configuration.getLockAtMostFor().toMillis()) {
-      namespace.engine.core.run(() -> lease.hold.release(Release.Kind.UNUSED, (r, e) -> {}));
+      namespace.state.scheduler.run(() -> lease.hold.release(Release.Kind.UNUSED, (r, e) -> {}));
       throw beyondMaxHold(lease);
     }
     Job job = new Job(configuration.getName(), Thread.currentThread());
@@ -111,16 +111,16 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
     protected void doUnlock() {
       leases.remove(job, lease);
       Instant now = ClockProvider.now();
-      Core core = namespace.engine.core;
+      Scheduler scheduler = namespace.state.scheduler;
       if (keepUntil.isAfter(now)) {
         long delay = Duration.between(now, keepUntil).toNanos();
-        core.run(() -> lease.hold.releaseAfter(delay));
+        scheduler.run(() -> lease.hold.releaseAfter(delay));
         return;
       }
       try {
         lease.close();
       } catch (LeaseLostException overrun) {
-        core.callbacks.warn("the job " + lease.name() + " has outlasted its lock", overrun);
+        scheduler.callbacks.warn("the job " + lease.name() + " has outlasted its lock", overrun);
       }
     }
 

@@ -8,7 +8,7 @@ import org.springframework.integration.support.locks.RenewableLockRegistry;
 
 /**
  * Gives Spring Integration 7 its locks, for leader election, aggregators and {@code executeLocked}.
- * It needs {@code spring-integration-core} on the class path.
+ * It needs {@code spring-integration-scheduler} on the class path.
  *
  * <p>The locks are always renewed, and a key takes no memory while nobody holds or awaits it.
  */

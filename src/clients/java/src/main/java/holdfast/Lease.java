@@ -89,7 +89,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
    */
   public void onLost(Consumer<LeaseLostException> listener) {
     Checks.given("the listener", listener);
-    if (!hold.engine.core.get(() -> hold.listen(listener)) && hold.loss() != null) {
+    if (!hold.state.scheduler.get(() -> hold.listen(listener)) && hold.loss() != null) {
       listener.accept(hold.loss());
     }
   }
@@ -136,7 +136,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
   /** 0 and null leave the TTL and the metadata unchanged. Returns the reply. */
   Row renew(long ttlMs, String metadata) {
     try {
-      Row reply = hold.engine.call(listener -> hold.renew(ttlMs, metadata, listener));
+      Row reply = hold.state.call(listener -> hold.renew(ttlMs, metadata, listener));
       check();
       return reply;
     } catch (HoldfastException error) {
@@ -147,7 +147,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   private void release(Release.Kind kind) {
     boolean[] isFirst = {false};
-    hold.engine.call(
+    hold.state.call(
         listener -> {
           isFirst[0] = hold.letGo();
           hold.release(kind, listener);

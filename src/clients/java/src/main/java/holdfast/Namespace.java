@@ -3,7 +3,7 @@ package holdfast;
 import static holdfast.HoldfastException.badRequest;
 
 import holdfast.LockOptions.Terms;
-import holdfast.Working.Interrupts;
+import holdfast.LockedWork.Interrupts;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -20,11 +20,11 @@ import java.util.concurrent.CompletableFuture;
  * UnavailableException} if the cluster cannot be reached. After an exception you hold no lock.
  */
 public sealed class Namespace permits HoldfastClient {
-  final Engine engine;
+  final ClientState state;
   private final String prefix;
 
-  Namespace(Engine engine, String prefix) {
-    this.engine = engine;
+  Namespace(ClientState state, String prefix) {
+    this.state = state;
     this.prefix = prefix;
   }
 
@@ -41,7 +41,7 @@ public sealed class Namespace permits HoldfastClient {
   public Namespace namespace(String more) {
     String full = prefix + Checks.text("the prefix", more, Checks.NAME_BYTES_MAX);
     return new Namespace(
-        engine, full.isEmpty() ? "" : Checks.label("the prefix", full, Checks.NAME_BYTES_MAX));
+        state, full.isEmpty() ? "" : Checks.label("the prefix", full, Checks.NAME_BYTES_MAX));
   }
 
   /**
@@ -145,7 +145,7 @@ public sealed class Namespace permits HoldfastClient {
    */
   public CompletableFuture<Lease> acquireAsync(String name, LockOptions options) {
     var result = new LeaseFuture<Lease>();
-    Core core = engine.core;
+    Scheduler scheduler = state.scheduler;
     Acquire.Listener listener =
         (hold, error) -> {
           Runnable deliver =
@@ -153,16 +153,16 @@ public sealed class Namespace permits HoldfastClient {
                 if (error != null) {
                   result.completeExceptionally(error.copy());
                 } else if (!result.deliver(new Lease(hold, prefix))) {
-                  core.run(() -> hold.release(Release.Kind.UNUSED, (r, e) -> {}));
+                  scheduler.run(() -> hold.release(Release.Kind.UNUSED, (r, e) -> {}));
                 }
               };
           // After the close, only the caller's own thread gets here.
-          if (!core.callbacks.submit(deliver)) {
-            core.afterUnlock(deliver);
+          if (!scheduler.callbacks.submit(deliver)) {
+            scheduler.afterUnlock(deliver);
           }
         };
-    Acquire acquire = engine.acquire(List.of(fullName(name)), termsOf(options), true, listener);
-    var unused = result.whenComplete((lease, error) -> core.run(acquire::cancel));
+    Acquire acquire = state.acquire(List.of(fullName(name)), termsOf(options), true, listener);
+    var unused = result.whenComplete((lease, error) -> scheduler.run(acquire::cancel));
     return result;
   }
 
@@ -183,7 +183,7 @@ public sealed class Namespace permits HoldfastClient {
       String name, LockOptions options, Work<Lease, T, E> work) throws E, InterruptedException {
     Checks.given("the work", work);
     Lease lease = acquire(name, Checks.given("options", options).withoutInterrupt());
-    return Working.run(
+    return LockedWork.run(
         lease, options.terms.interruptsOnLoss ? Interrupts.ON_LOSS : Interrupts.NEVER, work);
   }
 
@@ -241,14 +241,14 @@ public sealed class Namespace permits HoldfastClient {
         continue;
       }
       try {
-        return Working.run(term, Interrupts.ON_LOSS_OR_CLOSE, work);
+        return LockedWork.run(term, Interrupts.ON_LOSS_OR_CLOSE, work);
       } catch (InterruptedException interrupted) {
         throw interrupted;
       } catch (Exception failure) {
         if (term.hold.loss() == null) {
           throw failure;
         }
-        engine.core.callbacks.debug("standing again for " + term.name() + " after " + failure);
+        state.scheduler.callbacks.debug("standing again for " + term.name() + " after " + failure);
       }
     }
   }
@@ -260,12 +260,12 @@ public sealed class Namespace permits HoldfastClient {
    */
   public LockState get(String name) {
     String full = fullName(name);
-    Core core = engine.core;
-    long deadline = Clock.now() + core.timeout;
+    Scheduler scheduler = state.scheduler;
+    long deadline = Clock.now() + scheduler.timeout;
     Row reply =
-        engine.call(
+        state.call(
             listener ->
-                new Route(core, engine.router, full)
+                new Route(scheduler, state.router, full)
                     .call(epoch -> Wire.get(full), Call.Kind.READ, deadline, listener));
     return LockState.of(name, reply);
   }
@@ -303,8 +303,8 @@ public sealed class Namespace permits HoldfastClient {
   }
 
   private Feed follow(String name, long revision, boolean isElection) {
-    Feed feed = new Feed(engine, fullName(name), name, revision, isElection);
-    engine.call(feed::start);
+    Feed feed = new Feed(state, fullName(name), name, revision, isElection);
+    state.call(feed::start);
     return feed;
   }
 
@@ -321,8 +321,8 @@ public sealed class Namespace permits HoldfastClient {
 
   /** Acquires, and keeps an interrupt for later. */
   Lease join(String name, LockOptions options, boolean isRenewed) {
-    var result = new Result<Hold>(engine.core);
-    engine.acquire(List.of(fullName(name)), options.terms, isRenewed, result::settle);
+    var result = new Result<Hold>(state.scheduler);
+    state.acquire(List.of(fullName(name)), options.terms, isRenewed, result::settle);
     return new Lease(result.join(), prefix);
   }
 
@@ -330,12 +330,12 @@ public sealed class Namespace permits HoldfastClient {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    var result = new Result<Hold>(engine.core);
-    Acquire acquire = engine.acquire(names, terms, true, result::settle);
+    var result = new Result<Hold>(state.scheduler);
+    Acquire acquire = state.acquire(names, terms, true, result::settle);
     try {
       return result.get();
     } catch (InterruptedException interrupted) {
-      engine.core.run(acquire::abort);
+      state.scheduler.run(acquire::abort);
       throw interrupted;
     }
   }

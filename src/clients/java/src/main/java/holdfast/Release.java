@@ -17,35 +17,39 @@ final class Release {
 
   /** {@code session} may be null. */
   static void send(
-      Engine engine,
+      ClientState state,
       Shard shard,
       Session session,
       byte[] lease,
       Kind kind,
       Call.Listener listener) {
     Object[] operation = Wire.release(lease, kind == Kind.UNFINISHED, kind == Kind.UNUSED);
-    engine.beginChore(session);
+    state.beginChore(session);
     shard.ask(
         operation,
         Call.Kind.WRITE,
         (reply, error) -> {
           listener.onEnd(reply, error);
-          settle(engine, shard, session, operation, error);
+          settle(state, shard, session, operation, error);
         });
   }
 
   private static void settle(
-      Engine engine, Shard shard, Session session, Object[] operation, HoldfastException error) {
+      ClientState state,
+      Shard shard,
+      Session session,
+      Object[] operation,
+      HoldfastException error) {
     boolean isKept = session != null && session.isOpen();
     if (error == null
         || error.is("STALE_LEASE")
         || shard.isEnded()
         || !(isKept || error instanceof UnavailableException)) {
-      engine.endChore(session);
+      state.endChore(session);
       return;
     }
-    Call.Listener again = (reply, next) -> settle(engine, shard, session, operation, next);
+    Call.Listener again = (reply, next) -> settle(state, shard, session, operation, next);
     long pause = error instanceof UnavailableException ? 0 : Clock.SECOND;
-    engine.core.after(pause, () -> shard.send(new Call(operation, Call.Kind.WRITE, again)));
+    state.scheduler.after(pause, () -> shard.send(new Call(operation, Call.Kind.WRITE, again)));
   }
 }

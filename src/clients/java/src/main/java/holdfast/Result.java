@@ -9,20 +9,20 @@ import java.util.concurrent.CountDownLatch;
  * other tasks meanwhile. Such a task would count as the owner of that thread's locks.
  */
 final class Result<T> {
-  private final Core core;
+  private final Scheduler scheduler;
   private final CountDownLatch done = new CountDownLatch(1);
   private T value;
   private HoldfastException error;
 
-  Result(Core core) {
-    this.core = core;
+  Result(Scheduler scheduler) {
+    this.scheduler = scheduler;
   }
 
   /** The caller of this holds the mutex. */
   void settle(T given, HoldfastException failure) {
     value = given;
     error = failure;
-    core.afterUnlock(done::countDown);
+    scheduler.afterUnlock(done::countDown);
   }
 
   /** Throws a failure with the caller's stack. */
@@ -35,6 +35,6 @@ final class Result<T> {
   }
 
   T join() {
-    return Waiting.uninterruptibly(this::get);
+    return Uninterruptibly.await(this::get);
   }
 }

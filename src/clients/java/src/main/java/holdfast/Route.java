@@ -9,7 +9,7 @@ final class Route {
   /** The detour of a free-form id takes up to three hops. */
   private static final int HOPS_WITHOUT_PAUSE = 3;
 
-  private final Core core;
+  private final Scheduler scheduler;
   private final Router router;
   private final String name;
   private int hops;
@@ -20,8 +20,8 @@ final class Route {
 
   long checkedEpoch;
 
-  Route(Core core, Router router, String name) {
-    this.core = core;
+  Route(Scheduler scheduler, Router router, String name) {
+    this.scheduler = scheduler;
     this.router = router;
     this.name = name;
     shard = router.home();
@@ -61,7 +61,7 @@ final class Route {
     if (++hops <= HOPS_WITHOUT_PAUSE) {
       again.run();
     } else {
-      core.after(Clock.backoff(hops / HOPS_WITHOUT_PAUSE), again);
+      scheduler.after(Clock.backoff(hops / HOPS_WITHOUT_PAUSE), again);
     }
   }
 

@@ -18,7 +18,7 @@ final class Router {
   /** Every shard that was used, including those that were restored or removed since. */
   final List<Shard> all = new ArrayList<>();
 
-  private final Core core;
+  private final Scheduler scheduler;
   private final Dialer dialer;
   private final Map<Integer, Shard> current = new HashMap<>();
   private final Map<String, Integer> owners = new LinkedHashMap<>();
@@ -31,11 +31,11 @@ final class Router {
   private boolean isSharded;
   private long nextSurveyAt;
 
-  Router(Core core, Dialer dialer, List<Address> endpoints, String wantedId) {
-    this.core = core;
+  Router(Scheduler scheduler, Dialer dialer, List<Address> endpoints, String wantedId) {
+    this.scheduler = scheduler;
     this.dialer = dialer;
     this.wantedId = wantedId;
-    home = new Shard(core, this, dialer, endpoints);
+    home = new Shard(scheduler, this, dialer, endpoints);
     all.add(home);
   }
 
@@ -152,7 +152,7 @@ final class Router {
     if (isRemoved) {
       return;
     } else if (shard == null) {
-      shard = new Shard(core, this, dialer, List.of());
+      shard = new Shard(scheduler, this, dialer, List.of());
       shard.number = number;
       shard.clusterId = clusterId;
       current.put(number, shard);

@@ -20,7 +20,7 @@ import java.util.stream.Collectors;
 final class Search {
   private static final long STAGGER = 100 * Clock.MS;
 
-  private final Core core;
+  private final Scheduler scheduler;
   private final Dialer dialer;
   private final Shard shard;
   private final List<Address> given;
@@ -39,8 +39,8 @@ final class Search {
   /** The searches and rounds since the last successful reply. */
   int failures;
 
-  Search(Core core, Dialer dialer, Shard shard, List<Address> given) {
-    this.core = core;
+  Search(Scheduler scheduler, Dialer dialer, Shard shard, List<Address> given) {
+    this.scheduler = scheduler;
     this.dialer = dialer;
     this.shard = shard;
     this.given = given;
@@ -94,7 +94,7 @@ final class Search {
 
   private void nextAfter(long delay) {
     long own = ++step;
-    core.after(
+    scheduler.after(
         delay,
         () -> {
           if (own == step) {
@@ -114,7 +114,7 @@ final class Search {
         nextAfter(STAGGER);
         int timeoutMs = 2_000 << Math.min(failures / 8, 2);
         try {
-          core.threads.start("dial", () -> dial(address, timeoutMs));
+          scheduler.threads.start("dial", () -> dial(address, timeoutMs));
         } catch (OutOfMemoryError noThread) {
           dialing.remove(address);
         }
@@ -129,11 +129,11 @@ final class Search {
   private void dial(Address address, int timeoutMs) {
     try {
       Link link = dialer.dial(address, timeoutMs);
-      core.run(() -> onLink(link));
+      scheduler.run(() -> onLink(link));
     } catch (Fault fault) {
-      core.run(() -> onFault(address, fault));
+      scheduler.run(() -> onFault(address, fault));
     } finally {
-      core.run(() -> dialing.remove(address));
+      scheduler.run(() -> dialing.remove(address));
     }
   }
 
@@ -169,7 +169,7 @@ final class Search {
     }
     faults.put(address, fault);
     refusedSince = refusal() == null ? Clock.NEVER : Math.min(refusedSince, Clock.now());
-    core.callbacks.debug(address + ": " + fault.getMessage());
+    scheduler.callbacks.debug(address + ": " + fault.getMessage());
     if (!tried.isEmpty()) {
       next();
     }
@@ -185,7 +185,7 @@ final class Search {
 
   /** A credential that has worked before and can change gets the timeout to be replaced. */
   boolean isHopeless(long now) {
-    long grace = dialer.wasAccepted && dialer.credentials.canChange ? core.timeout : 0;
+    long grace = dialer.wasAccepted && dialer.credentials.canChange ? scheduler.timeout : 0;
     return isRunning && now - grace >= refusedSince && faults.keySet().containsAll(addresses());
   }
 

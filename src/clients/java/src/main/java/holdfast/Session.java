@@ -38,7 +38,7 @@ final class Session {
   /** Why renewals fail, for the message of a loss. */
   String fault = "no renewal was answered";
 
-  private final Core core;
+  private final Scheduler scheduler;
   private final Shard shard;
   private final Deque<Acquire> parked = new ArrayDeque<>();
   private byte[] secret;
@@ -60,8 +60,8 @@ final class Session {
   private long usedAt = Clock.now();
   private long lookAt = Clock.NEVER;
 
-  Session(Core core, Shard shard, long askedTtlMs) {
-    this.core = core;
+  Session(Scheduler scheduler, Shard shard, long askedTtlMs) {
+    this.scheduler = scheduler;
     this.shard = shard;
     this.askedTtlMs = askedTtlMs;
   }
@@ -111,7 +111,7 @@ final class Session {
   /** Returns true if an acquire may take a sequence now. Otherwise it is told when to try again. */
   boolean enter(Acquire acquire, boolean wasParked) {
     if (isEnded) {
-      core.after(Clock.backoff(0), () -> acquire.onSession(null, null));
+      scheduler.after(Clock.backoff(0), () -> acquire.onSession(null, null));
       return false;
     } else if (id == null || undecided >= WINDOW || (!wasParked && !parked.isEmpty())) {
       parked.add(acquire);
@@ -178,7 +178,7 @@ final class Session {
 
   private void lookBy(long at) {
     lookAt = Math.min(lookAt, at);
-    core.tickBy(at);
+    scheduler.tickBy(at);
   }
 
   void tick(long now) {
@@ -190,7 +190,7 @@ final class Session {
     } else if (isOpen() && now >= lookAt) {
       lookAt = look(now);
     }
-    core.tickBy(lookAt);
+    scheduler.tickBy(lookAt);
   }
 
   /** Loses the leases that are overdue, starts a renewal if one is due, and says when to return. */
@@ -229,7 +229,7 @@ final class Session {
             (reply, error) -> {
               renewal = null;
               if (error == null) {
-                core.callbacks.report(Activity.Kind.RENEWED, "", began, null);
+                scheduler.callbacks.report(Activity.Kind.RENEWED, "", began, null);
                 compare();
               } else if (!isEnded) {
                 onRenewalFailed(error, began);
@@ -241,9 +241,9 @@ final class Session {
 
   private void onRenewalFailed(HoldfastException error, long began) {
     fault = error.getMessage();
-    core.callbacks.report(Activity.Kind.RENEWAL_FAILED, "", began, error);
+    scheduler.callbacks.report(Activity.Kind.RENEWAL_FAILED, "", began, error);
     if (failures++ == 0 && !holds.isEmpty()) {
-      core.callbacks.warn("a renewal failed, and is repeated: " + fault, null);
+      scheduler.callbacks.warn("a renewal failed, and is repeated: " + fault, null);
     }
   }
 
@@ -345,7 +345,7 @@ final class Session {
     Object[] operation = Wire.closeSession(id, chores > 0);
     Call call = new Call(operation, Call.Kind.WRITE, (reply, error) -> onClosed.run());
     call.session = this;
-    call.deadline = Clock.now() + core.timeout;
+    call.deadline = Clock.now() + scheduler.timeout;
     shard.send(call);
   }
 }

@@ -15,15 +15,15 @@ final class Sessions {
   private static final int FURTHER_MAX = 4;
   private static final long REFUSED_PAUSE = 30 * Clock.SECOND;
 
-  private final Core core;
+  private final Scheduler scheduler;
   private final Shard shard;
   private final String label;
   private final List<Session> further = new ArrayList<>();
   private Session shared;
   private long refusedUntil;
 
-  Sessions(Core core, Shard shard, String label) {
-    this.core = core;
+  Sessions(Scheduler scheduler, Shard shard, String label) {
+    this.scheduler = scheduler;
     this.shard = shard;
     this.label = label;
   }
@@ -40,7 +40,7 @@ final class Sessions {
   /** {@code ttlMs} is 0 if the cluster chooses it. The session may not be open yet. */
   Session choose(long ttlMs, boolean isBehind) {
     if (shared == null) {
-      Session opening = new Session(core, shard, 0);
+      Session opening = new Session(scheduler, shard, 0);
       shared = opening;
       opening.open(label);
       return opening;
@@ -53,7 +53,7 @@ final class Sessions {
     }
     boolean isMissing = further.stream().noneMatch(each -> each.askedTtlMs == wantedMs);
     if (isMissing && further.size() < FURTHER_MAX && Clock.now() >= refusedUntil) {
-      Session opening = new Session(core, shard, wantedMs);
+      Session opening = new Session(scheduler, shard, wantedMs);
       further.add(opening);
       opening.open(label);
       return opening;

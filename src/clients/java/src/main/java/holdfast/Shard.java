@@ -16,7 +16,7 @@ final class Shard {
       Set.of("OVERLOADED", "NO_SPACE", "UNKNOWN_OUTCOME", "DEADLINE_PASSED", "SHARD_MOVING");
   private static final Set<String> PASSING_LIMITS = Set.of("rate", "operations", "sequence");
 
-  final Core core;
+  final Scheduler scheduler;
   final Search search;
   final Sessions sessions;
   int number;
@@ -37,12 +37,12 @@ final class Shard {
   private int silences;
   private HoldfastException ended;
 
-  Shard(Core core, Router router, Dialer dialer, List<Address> given) {
-    this.core = core;
+  Shard(Scheduler scheduler, Router router, Dialer dialer, List<Address> given) {
+    this.scheduler = scheduler;
     this.router = router;
     this.dialer = dialer;
-    search = new Search(core, dialer, this, given);
-    sessions = new Sessions(core, this, dialer.clientName);
+    search = new Search(scheduler, dialer, this, given);
+    sessions = new Sessions(scheduler, this, dialer.clientName);
   }
 
   void send(Call call) {
@@ -64,7 +64,7 @@ final class Shard {
   }
 
   private void ask(Call call) {
-    call.deadline = Clock.now() + core.timeout;
+    call.deadline = Clock.now() + scheduler.timeout;
     send(call);
   }
 
@@ -116,7 +116,7 @@ final class Shard {
   }
 
   void onLeader(Dialer.Link link) {
-    Connection connection = new Connection(core, this, dialer, link);
+    Connection connection = new Connection(scheduler, this, dialer, link);
     leader = connection;
     clusterId = link.clusterId();
     router.onLeader(this, link);
@@ -152,7 +152,7 @@ final class Shard {
       return;
     }
     leader = null;
-    core.callbacks.debug("leaving " + connection.address() + ": " + reason);
+    scheduler.callbacks.debug("leaving " + connection.address() + ": " + reason);
     for (Call call : connection.close()) {
       call.endAttempt(false);
       if (call.isPinned) {
@@ -204,7 +204,7 @@ final class Shard {
       call.lastRefusal = error;
       call.isPaused = true;
       long delay = error.reply().number(5) * Clock.MS + Clock.backoff(call.refusals++);
-      core.after(
+      scheduler.after(
           delay,
           () -> {
             call.isPaused = false;

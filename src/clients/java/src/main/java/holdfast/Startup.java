@@ -18,35 +18,35 @@ final class Startup {
 
   private Startup() {}
 
-  /** Closes the engine if it fails. {@code wantedId} may be null. */
-  static void run(Engine engine, Dialer dialer, List<Address> endpoints, String wantedId) {
+  /** Closes the client if it fails. {@code wantedId} may be null. */
+  static void run(ClientState state, Dialer dialer, List<Address> endpoints, String wantedId) {
     try {
-      engine.start();
-      Router router = engine.router;
-      engine.call(listener -> router.home().ask(Wire.ping(), Call.Kind.READ, listener));
-      if (engine.core.get(router::isSharded)) {
-        engine.call(listener -> router.load(router.home(), listener));
+      state.start();
+      Router router = state.router;
+      state.call(listener -> router.home().ask(Wire.ping(), Call.Kind.READ, listener));
+      if (state.scheduler.get(router::isSharded)) {
+        state.call(listener -> router.load(router.home(), listener));
       }
       if (wantedId == null) {
-        survey(engine, dialer, endpoints);
-      } else if (!engine.core.get(() -> router.hasCluster(wantedId))) {
+        survey(state, dialer, endpoints);
+      } else if (!state.scheduler.get(() -> router.hasCluster(wantedId))) {
         throw HoldfastException.badRequest("the endpoints are not of the cluster " + wantedId);
       }
     } catch (RuntimeException | Error failure) {
-      engine.close(0);
+      state.close(0);
       throw failure;
     }
   }
 
   /** Two programs with endpoints of two clusters could each get the same lock from another one. */
-  private static void survey(Engine engine, Dialer dialer, List<Address> endpoints) {
+  private static void survey(ClientState state, Dialer dialer, List<Address> endpoints) {
     if (endpoints.size() < 2) {
       return;
     }
     Map<Address, String> ids = new ConcurrentHashMap<>();
     var asked = new CountDownLatch(endpoints.size());
     for (Address endpoint : endpoints) {
-      engine.core.threads.start(
+      state.scheduler.threads.start(
           "dial",
           () -> {
             try {
@@ -60,14 +60,14 @@ final class Startup {
             }
           });
     }
-    Waiting.uninterruptibly(() -> asked.await(1, SECONDS));
+    Uninterruptibly.await(() -> asked.await(1, SECONDS));
     ids.forEach(
         (endpoint, id) -> {
-          if (!engine.core.get(() -> engine.router.hasCluster(id))) {
+          if (!state.scheduler.get(() -> state.router.hasCluster(id))) {
             throw HoldfastException.badRequest(
                 "the endpoints are of two clusters: %s is of %s, and another is of %s"
                     .formatted(
-                        endpoint, id, engine.core.get(() -> engine.router.home().clusterId)));
+                        endpoint, id, state.scheduler.get(() -> state.router.home().clusterId)));
           }
         });
   }

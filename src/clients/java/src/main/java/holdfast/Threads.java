@@ -34,7 +34,7 @@ final class Threads {
   private void joinEach(long until) {
     for (Thread thread : made) {
       if (thread != Thread.currentThread()) {
-        Waiting.uninterruptibly(
+        Uninterruptibly.await(
             () -> {
               thread.join(Math.max(1, Clock.toMs(until - Clock.now())));
               return null;

@@ -41,9 +41,9 @@ public final class Watch<T> implements AutoCloseable {
    */
   public Optional<T> poll(Duration wait) throws InterruptedException {
     long until = Clock.now() + Checks.nanos("the wait", wait);
-    while (feed.core.await(
+    while (feed.scheduler.await(
         feed.changed, () -> !feed.items.isEmpty() || feed.error != null, until)) {
-      Object item = feed.core.get(() -> feed.items.isEmpty() ? feed.error : feed.take());
+      Object item = feed.scheduler.get(() -> feed.items.isEmpty() ? feed.error : feed.take());
       if (item instanceof HoldfastException error) {
         throw error.copy();
       } else if (item != null) {
@@ -56,7 +56,7 @@ public final class Watch<T> implements AutoCloseable {
   /** Ends the watch, and discards its unread items. */
   @Override
   public void close() {
-    feed.core.run(
+    feed.scheduler.run(
         () -> {
           feed.items.clear();
           feed.end(HoldfastException.of("SHUTTING_DOWN", "the watch is closed", false));

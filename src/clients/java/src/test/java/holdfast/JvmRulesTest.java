@@ -163,16 +163,16 @@ class JvmRulesTest extends Site {
 
   @Test
   void theRenewalThreadOutlivesAnException() throws Exception {
-    Core core = client.engine.core;
+    Scheduler scheduler = client.state.scheduler;
     var later = new CompletableFuture<String>();
-    core.run(
+    scheduler.run(
         () -> {
-          core.after(
+          scheduler.after(
               0,
               () -> {
                 throw new StackOverflowError("planted");
               });
-          core.after(Clock.MS, () -> later.complete(Thread.currentThread().getName()));
+          scheduler.after(Clock.MS, () -> later.complete(Thread.currentThread().getName()));
         });
     assertEquals("holdfast-renewal", later.get());
   }

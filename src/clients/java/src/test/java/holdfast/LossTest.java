@@ -39,7 +39,7 @@ class LossTest extends Site {
     lease.onLost(told::complete);
     // These would take half an hour, and each is too short to make the pool grow.
     for (int at = 0; at < 100_000; at++) {
-      client.engine.core.callbacks.submit(
+      client.state.scheduler.callbacks.submit(
           () -> LockSupport.parkNanos(isOver.get() ? 0 : 20 * Clock.MS));
     }
     lose(lease);
@@ -185,6 +185,6 @@ class LossTest extends Site {
 
   /** The lease passes its safe deadline, while the cluster still has it. */
   private static void lose(Lease lease) {
-    lease.hold.engine.core.run(() -> lease.hold.review(Clock.NEVER));
+    lease.hold.state.scheduler.run(() -> lease.hold.review(Clock.NEVER));
   }
 }

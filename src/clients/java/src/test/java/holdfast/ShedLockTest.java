@@ -147,7 +147,7 @@ class ShedLockTest extends Site {
     Task<LockException> trying =
         inThread(() -> assertThrows(LockException.class, () -> far.lock(job(name, MOST, MOST))));
     until("the grant", () -> !rival.get(name).holders().isEmpty());
-    own.engine.core.run(() -> own.engine.tick(Clock.now() + PATIENCE.toNanos()));
+    own.state.scheduler.run(() -> own.state.tick(Clock.now() + PATIENCE.toNanos()));
     assertTrue(((HoldfastException) trying.get().getCause()).isOutcomeUnknown());
     relay.cut();
     relay.heal();

@@ -12,12 +12,13 @@ import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 
 /**
- * The one mutex of a client, and the thread that runs its renewals and other timers.
+ * Runs the steps of one client one at a time, under its only mutex. A step runs at once in the
+ * calling thread, or later in the thread for renewals and other timers.
  *
  * <p>Invariant: code under the mutex never blocks and runs no code of the user. Unless a class says
  * otherwise, this mutex protects all its state, and its callers hold it.
  */
-final class Core {
+final class Scheduler {
   /** Timers stand still in a suspend, so the thread never sleeps for longer. */
   private static final long TICK = 100 * Clock.MS;
 
@@ -37,7 +38,7 @@ final class Core {
   private long wakeAt;
   private volatile boolean isStopped;
 
-  Core(Threads threads, Callbacks callbacks, long timeout) {
+  Scheduler(Threads threads, Callbacks callbacks, long timeout) {
     this.threads = threads;
     this.callbacks = callbacks;
     this.timeout = timeout;

@@ -3,7 +3,7 @@ package holdfast;
 import java.util.concurrent.locks.ReentrantLock;
 
 /** Runs work under a lease in the caller's thread, and releases the lease afterwards. */
-final class Working {
+final class LockedWork {
   /** When the client interrupts the work. A leader's work ends only when it is told to. */
   enum Interrupts {
     NEVER,
@@ -21,23 +21,23 @@ final class Working {
 
   private final Interrupts interrupts;
 
-  private Working(Interrupts interrupts) {
+  private LockedWork(Interrupts interrupts) {
     this.interrupts = interrupts;
   }
 
   static <L extends Lease, T, E extends Exception> T run(
       L lease, Interrupts interrupts, Work<L, T, E> work) throws E, InterruptedException {
-    Working working = new Working(interrupts);
+    LockedWork running = new LockedWork(interrupts);
     Hold hold = lease.hold;
-    hold.worker = working.thread;
+    hold.worker = running.thread;
     try (lease) {
-      if (interrupts != Interrupts.NEVER && !hold.engine.core.get(() -> working.attach(hold))) {
-        working.interrupt();
+      if (interrupts != Interrupts.NEVER && !hold.state.scheduler.get(() -> running.attach(hold))) {
+        running.interrupt();
       }
       try {
         return work.run(lease);
       } catch (Exception failure) {
-        if (working.leave(failure instanceof InterruptedException)) {
+        if (running.leave(failure instanceof InterruptedException)) {
           endAfterInterrupt(hold);
           HoldfastException cause = hold.loss() != null ? hold.loss() : HoldfastException.closed();
           cause.addSuppressed(failure);
@@ -45,7 +45,7 @@ final class Working {
         }
         throw failure;
       } finally {
-        if (working.leave(false)) {
+        if (running.leave(false)) {
           endAfterInterrupt(hold);
         }
       }
@@ -57,7 +57,7 @@ final class Working {
    * called and the lock delay follows. The work itself was protected, so its result stands.
    */
   private static void endAfterInterrupt(Hold hold) {
-    hold.engine.core.run(
+    hold.state.scheduler.run(
         () -> {
           if (hold.review(Clock.now())) {
             hold.letGo();
@@ -76,7 +76,7 @@ final class Working {
       return false;
     }
     hold.interruptible = this;
-    return !(stopsAtClose() && hold.engine.isClosing());
+    return !(stopsAtClose() && hold.state.isClosing());
   }
 
   /** Is called without the mutex. */

@@ -14,7 +14,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /** Everything that one client has under way, and the order in which its close ends that. */
-final class Engine {
+final class ClientState {
   private static final long CLOSE_STEP = 2 * Clock.SECOND;
 
   /** The leases and acquires of this client for one name. */
@@ -23,7 +23,7 @@ final class Engine {
     long defaultTtlMs;
   }
 
-  final Core core;
+  final Scheduler scheduler;
   final Router router;
   final Owners owners = new Owners();
   final Set<Feed> feeds = new HashSet<>();
@@ -41,20 +41,20 @@ final class Engine {
   private boolean isClosing;
   private boolean isClosed;
 
-  Engine(Core core, Dialer dialer, Router router) {
-    this.core = core;
+  ClientState(Scheduler scheduler, Dialer dialer, Router router) {
+    this.scheduler = scheduler;
     this.dialer = dialer;
     this.router = router;
-    changed = core.newCondition();
+    changed = scheduler.newCondition();
   }
 
   void start() {
-    core.start(this::tick);
+    scheduler.start(this::tick);
   }
 
   /** Takes the mutex. */
   Acquire acquire(List<String> names, Terms terms, boolean isRenewed, Acquire.Listener listener) {
-    return core.get(
+    return scheduler.get(
         () -> {
           Acquire acquire = new Acquire(this, names, terms, isRenewed, listener);
           acquires.add(acquire);
@@ -70,8 +70,8 @@ final class Engine {
 
   /** Takes the mutex for {@code step}, and waits for the result that it gives to the listener. */
   Row call(Consumer<Call.Listener> step) {
-    var result = new Result<Row>(core);
-    core.run(() -> step.accept(result::settle));
+    var result = new Result<Row>(scheduler);
+    scheduler.run(() -> step.accept(result::settle));
     return result.join();
   }
 
@@ -162,19 +162,19 @@ final class Engine {
 
   /** Blocks, and is called without the mutex. Waits go first, so that no release grants one. */
   void close(long drainTimeout) {
-    if (!core.get(() -> beginClose(drainTimeout > 0))) {
+    if (!scheduler.get(() -> beginClose(drainTimeout > 0))) {
       await(() -> isClosed, drainTimeout + 2 * CLOSE_STEP);
       return;
     }
     await(holds::isEmpty, drainTimeout);
-    core.run(
+    scheduler.run(
         () -> {
           List.copyOf(feeds).forEach(feed -> feed.end(HoldfastException.closed()));
           List.copyOf(holds).forEach(hold -> hold.lose("SHUTTING_DOWN", "the client was closed"));
         });
     await(() -> chores == 0, CLOSE_STEP);
     int[] open = {0};
-    core.run(
+    scheduler.run(
         () -> {
           for (Shard shard : router.all) {
             for (Session session : shard.sessions.all()) {
@@ -188,22 +188,22 @@ final class Engine {
           }
         });
     await(() -> open[0] == 0, CLOSE_STEP);
-    core.run(
+    scheduler.run(
         () -> {
           router.all.forEach(shard -> shard.end(HoldfastException.closed()));
-          core.stop();
+          scheduler.stop();
           isClosed = true;
           signal();
         });
     dialer.close();
-    core.callbacks.close();
-    core.threads.joinAll(Clock.now() + CLOSE_STEP);
+    scheduler.callbacks.close();
+    scheduler.threads.joinAll(Clock.now() + CLOSE_STEP);
   }
 
   private void interruptLeaders() {
     for (Hold hold : holds) {
       if (hold.interruptible != null && hold.interruptible.stopsAtClose()) {
-        core.callbacks.interrupt(hold.interruptible::interrupt);
+        scheduler.callbacks.interrupt(hold.interruptible::interrupt);
       }
     }
   }
@@ -222,6 +222,6 @@ final class Engine {
 
   private void await(BooleanSupplier isDone, long most) {
     long until = Clock.now() + most;
-    Waiting.uninterruptibly(() -> core.await(changed, isDone, until));
+    Uninterruptibly.await(() -> scheduler.await(changed, isDone, until));
   }
 }

@@ -1,15 +1,15 @@
 package holdfast;
 
 /** Waits that an interrupt does not end. The caller does not hold the mutex. */
-final class Waiting {
+final class Uninterruptibly {
   interface Step<T> {
     T run() throws InterruptedException;
   }
 
-  private Waiting() {}
+  private Uninterruptibly() {}
 
   /** Repeats a wait after each interrupt, and sets the flag again at the end. */
-  static <T> T uninterruptibly(Step<T> wait) {
+  static <T> T await(Step<T> wait) {
     boolean isInterrupted = false;
     try {
       while (true) {
