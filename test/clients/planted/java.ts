@@ -19,7 +19,9 @@ export const JAVA: Plants = {
   'the same key on a retry': [patch('Call', 'connection = over;', `connection = over; ${NEW_KEY}`)],
   'the cancel after an unknown outcome': [NO_CANCEL],
   'the cancel after an abort': [NO_CANCEL],
-  'the release of a grant that won': [patch('Attempt', 'error == null && reply.has(5)', 'false')],
+  'the release of a grant that won': [
+    patch('Attempt', 'error == null && reply.has(CancelReply.LEASE)', 'false'),
+  ],
   'the check of a replayed grant': [patch('Acquire', 'reply.isReplay() || ', '')],
   'the renewal after a wait': [patch('Acquire', ' || isOld', '')],
   'counting from the send of an acquire': [patch('Acquire', 'answered.firstSentAt', 'Clock.now()')],

@@ -8,6 +8,7 @@ import { cliPage } from './cli-reference.js';
 import { VIEWS_FILE, viewsSource } from './client-views.js';
 import { constantsPage } from './constants-reference.js';
 import { degradationTable } from './degradation.js';
+import { JAVA_SCHEMA_FILE, javaSchemaSource } from './java-schema.js';
 import { GENERATED_MARK, withBlock } from './marks.js';
 import { metricsPage } from './metrics-reference.js';
 import { commandsPage, errorsPage, examplesPage, httpPage } from './protocol-reference.js';
@@ -15,7 +16,11 @@ import { rowsPage } from './rows-reference.js';
 
 /** The expected text of each file, by its path from the project root. */
 export async function generatedPages(): Promise<Map<string, string>> {
-  const pages = new Map([...publishedFiles(readResults()), [VIEWS_FILE, viewsSource()]]);
+  const pages = new Map([
+    ...publishedFiles(readResults()),
+    [VIEWS_FILE, viewsSource()],
+    [JAVA_SCHEMA_FILE, javaSchemaSource()],
+  ]);
   const references = {
     cli: cliPage(),
     commands: commandsPage(),

@@ -1,6 +1,9 @@
 package holdfast;
 
 import holdfast.LockOptions.Terms;
+import holdfast.Schema.AcquireReply;
+import holdfast.Schema.CancelReply;
+import holdfast.Schema.RenewReply;
 import java.util.List;
 
 /**
@@ -113,7 +116,7 @@ final class Acquire {
   private void send(Object request, byte[] sessionId, long checkedEpoch) {
     waitMs = mayWait() ? Math.max(1, Clock.toMs(waitUntil - Clock.now())) : 0;
     if (waitMs > waitMsMax) {
-      waitMs = mayBeUnlimited ? Wire.WAIT_UNLIMITED_MS : waitMsMax;
+      waitMs = mayBeUnlimited ? Schema.WAIT_UNLIMITED_MS : waitMsMax;
     }
     acceptsHoldMax = freeId != null || terms.maxHoldMs > 0 || state.hasMetHoldMax;
     var more = new Wire.Extras(waitMs, acceptsHoldMax, checkedEpoch, within);
@@ -137,7 +140,7 @@ final class Acquire {
 
   private void onReply(Row reply, HoldfastException error) {
     Call answered = call;
-    endRequest(error == null || error.reply().has(2));
+    endRequest(error == null || error.reply().isApplied());
     if (error == null) {
       confirm(reply, answered.firstSentAt);
       return;
@@ -174,8 +177,14 @@ final class Acquire {
         Call.Kind.WRITE,
         Clock.now() + terms.ttlMs * Clock.MS + scheduler.timeout,
         (reply, error) -> {
-          if (error == null && reply.has(5)) {
-            Release.send(state, own.shard, null, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
+          if (error == null && reply.has(CancelReply.LEASE)) {
+            Release.send(
+                state,
+                own.shard,
+                null,
+                reply.bytes(CancelReply.LEASE),
+                Release.Kind.UNUSED,
+                (r, e) -> {});
           }
           state.endChore(null);
         });
@@ -203,7 +212,7 @@ final class Acquire {
       state.hasMetHoldMax = true;
       start();
     } else if (error.field().equals("wait_ms") && waitMs > 1) {
-      mayBeUnlimited &= waitMs != Wire.WAIT_UNLIMITED_MS;
+      mayBeUnlimited &= waitMs != Schema.WAIT_UNLIMITED_MS;
       waitMsMax = Math.min(waitMs, waitMsMax) / 2;
       start();
     } else if (error.is("WAIT_TIMEOUT") && isWaiting) {
@@ -224,14 +233,15 @@ final class Acquire {
     Hold.Grant grant = Hold.Grant.of(reply);
     hold = new Hold(state, route.shard, session, names, terms.mode, grant);
     // A replayed lease may have ended, and after a wait little of a lease is provably left.
-    boolean isOld = Clock.now() - sentAt > (reply.number(7) - grant.since()) * Clock.MS / 3;
+    boolean isOld =
+        Clock.now() - sentAt > (reply.number(AcquireReply.DEADLINE) - grant.since()) * Clock.MS / 3;
     Hold granted = hold;
     if (session != null && grant.ttlMs() > session.ttlMs) {
       session.lengthen(grant.ttlMs(), Clock.NEVER, (r, error) -> renew(granted, error));
     } else if (reply.isReplay() || isOld) {
       renew(granted, null);
     } else {
-      hold.extend(reply.clusterTime(), reply.number(7), sentAt);
+      hold.extend(reply.clusterTime(), reply.number(AcquireReply.DEADLINE), sentAt);
       adopt(null);
     }
   }
@@ -252,7 +262,7 @@ final class Acquire {
             scheduler.after(0, () -> renew(granted, null));
             return;
           } else if (error == null) {
-            granted.extend(reply.clusterTime(), reply.number(4), renewal.sentAt);
+            granted.extend(reply.clusterTime(), reply.number(RenewReply.DEADLINE), renewal.sentAt);
           }
           adopt(error);
         });
@@ -287,7 +297,7 @@ final class Acquire {
     Shard shard = route.shard;
     boolean isQueued = attempt != null && attempt.isQueued && call.connection != null;
     // An outage stops the cluster's time, so the cluster may end even a limited wait late.
-    if (isQueued && now >= waitUntil + (waitMs == Wire.WAIT_UNLIMITED_MS ? 0 : Clock.SECOND)) {
+    if (isQueued && now >= waitUntil + (waitMs == Schema.WAIT_UNLIMITED_MS ? 0 : Clock.SECOND)) {
       fail(
           HoldfastException.of(
               "WAIT_TIMEOUT", "the lock was still taken when the wait ended", false));

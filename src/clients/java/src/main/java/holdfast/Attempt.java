@@ -1,5 +1,7 @@
 package holdfast;
 
+import holdfast.Schema.CancelReply;
+
 /**
  * One request id of an acquire in a session.
  *
@@ -62,8 +64,9 @@ final class Attempt {
     } else if (error != null && session.isOpen() && !shard.isEnded()) {
       state.scheduler.after(Clock.SECOND, this::cancel);
       return;
-    } else if (error == null && reply.has(5)) {
-      Release.send(state, shard, session, reply.bytes(5), Release.Kind.UNUSED, (r, e) -> {});
+    } else if (error == null && reply.has(CancelReply.LEASE)) {
+      Release.send(
+          state, shard, session, reply.bytes(CancelReply.LEASE), Release.Kind.UNUSED, (r, e) -> {});
     }
     session.sequences.settle(sequence);
     state.endChore(session);

@@ -1,5 +1,6 @@
 package holdfast;
 
+import holdfast.Schema.AcquireRequest;
 import java.util.List;
 import java.util.function.Consumer;
 
@@ -83,7 +84,7 @@ final class Call {
     }
     if (sequences != null) {
       carried = sequences.takeSingles();
-      operation[Wire.ACKNOWLEDGED] = sequences.acknowledgement(carried);
+      operation[AcquireRequest.ACKNOWLEDGED] = sequences.acknowledgement(carried);
     }
     return operation;
   }

@@ -1,5 +1,7 @@
 package holdfast;
 
+import holdfast.Schema.HelloReply;
+import holdfast.Schema.Reply;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.List;
@@ -152,10 +154,10 @@ final class Connection {
     isAnswerDue = false;
     hasPinged = false;
     for (Row reply : replies) {
-      Call call = pending.get(reply.number(0));
+      Call call = pending.get(reply.number(Reply.CORRELATION));
       if (call != null) {
         shard.onReply(this, call, reply);
-      } else if (reply.number(0) == 0) {
+      } else if (reply.number(Reply.CORRELATION) == 0) {
         shard.leave(this, HoldfastException.of(reply).getMessage(), null);
       }
     }
@@ -163,8 +165,10 @@ final class Connection {
 
   /** A token that expires ends its connection, unless hello presents the next one in time. */
   private void scheduleLogin(Row hello) {
-    if (hello.has(12)) {
-      logInAfter(Math.max(200, Math.min(hello.number(12) / 2, 3_600_000)) * Clock.MS);
+    if (hello.has(HelloReply.EXPIRES_IN_MS)) {
+      logInAfter(
+          Math.max(200, Math.min(hello.number(HelloReply.EXPIRES_IN_MS) / 2, 3_600_000))
+              * Clock.MS);
     }
   }
 

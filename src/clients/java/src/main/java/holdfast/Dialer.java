@@ -1,5 +1,7 @@
 package holdfast;
 
+import holdfast.Schema.HelloReply;
+import holdfast.Schema.MemberRow;
 import java.io.BufferedInputStream;
 import java.io.DataInputStream;
 import java.io.EOFException;
@@ -25,31 +27,31 @@ final class Dialer {
   /** An open connection. Closing {@code socket}, which is below TLS, never blocks. */
   record Link(Address address, Socket socket, DataInputStream in, OutputStream out, Row hello) {
     String clusterId() {
-      return HexFormat.of().formatHex(hello.bytes(9));
+      return HexFormat.of().formatHex(hello.bytes(HelloReply.CLUSTER_ID));
     }
 
     boolean isLeader() {
-      return hello.number(6) == hello.number(7);
+      return hello.number(HelloReply.NODE_ID) == hello.number(HelloReply.LEADER_ID);
     }
 
     boolean hasShards() {
-      return hello.has(13);
+      return hello.has(HelloReply.SHARD);
     }
 
     /** The leader's address is first, if the node knows it. */
     List<Address> members() {
-      return hello.row(11).rows().stream()
+      return hello.row(HelloReply.MEMBERS).rows().stream()
           .sorted((a, b) -> Boolean.compare(leads(b), leads(a)))
-          .flatMap(member -> Address.parse(member.text(1)).stream())
+          .flatMap(member -> Address.parse(member.text(MemberRow.ADDRESS)).stream())
           .toList();
     }
 
     boolean knowsLeader() {
-      return hello.row(11).rows().stream().anyMatch(this::leads);
+      return hello.row(HelloReply.MEMBERS).rows().stream().anyMatch(this::leads);
     }
 
     private boolean leads(Row member) {
-      return member.number(0) == hello.number(7);
+      return member.number(MemberRow.NODE_ID) == hello.number(HelloReply.LEADER_ID);
     }
 
     void close() {
@@ -170,7 +172,7 @@ final class Dialer {
   }
 
   private static Row accepted(Row reply, String token) throws Fault {
-    if (reply.code() == Wire.OK) {
+    if (reply.code() == Schema.OK) {
       return reply;
     }
     HoldfastException error = HoldfastException.of(reply);

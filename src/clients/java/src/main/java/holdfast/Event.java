@@ -1,5 +1,7 @@
 package holdfast;
 
+import holdfast.Schema.EventRow;
+
 /**
  * One change of a lock.
  *
@@ -11,12 +13,14 @@ package holdfast;
  */
 public record Event(String type, long revision, String name, long token, String cause) {
   static Event of(String name, Row row) {
-    String type = Wire.eventType(row.number(1));
+    String type = Schema.eventType((int) row.number(EventRow.KIND));
+    int number = (int) row.number(EventRow.CAUSE_NUMBER);
     String cause =
         switch (type) {
-          case "ended", "share_ended", "delay_ended" -> Wire.leaseEnd(row.number(5));
-          default -> Wire.errorName(row.number(5));
+          case "ended", "share_ended", "delay_ended" -> Schema.leaseEnd(number);
+          default -> Schema.errorName(number);
         };
-    return new Event(type, row.number(0), name, row.number(3), cause);
+    return new Event(
+        type, row.number(EventRow.REVISION), name, row.number(EventRow.FENCING_TOKEN), cause);
   }
 }

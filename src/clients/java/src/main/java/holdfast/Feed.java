@@ -1,5 +1,6 @@
 package holdfast;
 
+import holdfast.Schema.WatchReply;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Optional;
@@ -97,8 +98,8 @@ final class Feed {
       onStart.onEnd(part, null);
       onStart = null;
     }
-    next = Math.max(next, part.number(5) + 1);
-    for (Row row : part.row(4).rows()) {
+    next = Math.max(next, part.number(WatchReply.REVISION) + 1);
+    for (Row row : part.row(WatchReply.EVENTS).rows()) {
       Event event = Event.of(relativeName, row);
       isOutdated |= event.token() != 0;
       if (!isElection) {

@@ -1,5 +1,7 @@
 package holdfast;
 
+import holdfast.Schema.AcquireReply;
+import holdfast.Schema.RenewReply;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
@@ -28,12 +30,12 @@ final class Hold {
       byte[] id, long token, long ttlMs, long maxHoldMs, long since, boolean isBestEffort) {
     static Grant of(Row reply) {
       return new Grant(
-          reply.bytes(4),
-          reply.number(5),
-          reply.number(8),
-          reply.number(9),
+          reply.bytes(AcquireReply.LEASE),
+          reply.number(AcquireReply.TOKEN),
+          reply.number(AcquireReply.TTL_MS),
+          reply.number(AcquireReply.HOLD_MS_MAX),
           reply.clusterTime(),
-          reply.number(10) != 0);
+          reply.number(AcquireReply.BEST_EFFORT) != 0);
     }
   }
 
@@ -148,8 +150,8 @@ final class Hold {
             lostTtlMs = Math.min(lostTtlMs, newTtlMs);
           }
           if (error == null && review(Clock.now())) {
-            ttlMs = newTtlMs > 0 ? Math.min(lostTtlMs, reply.number(5)) : ttlMs;
-            extend(reply.clusterTime(), reply.number(4), call.sentAt);
+            ttlMs = newTtlMs > 0 ? Math.min(lostTtlMs, reply.number(RenewReply.TTL_MS)) : ttlMs;
+            extend(reply.clusterTime(), reply.number(RenewReply.DEADLINE), call.sentAt);
           } else if (error != null && error.is("STALE_LEASE")) {
             isReleaseSent = true;
             lose(error.code(), "the cluster has ended it: " + error.leaseEnd());

@@ -1,5 +1,8 @@
 package holdfast;
 
+import holdfast.Schema.ErrorReply;
+import holdfast.Schema.StaleLeaseReply;
+
 /**
  * A failure of the client or a refusal of the cluster. Tell them apart by the subclass, or by
  * {@link #code()}.
@@ -57,12 +60,13 @@ public class HoldfastException extends RuntimeException {
   }
 
   static HoldfastException of(Row reply) {
-    String code = Wire.errorName(reply.code());
-    String message = reply.has(4) ? reply.text(4) : meaningOf(code);
+    String code = Schema.errorName(reply.code());
+    String message =
+        reply.has(ErrorReply.MESSAGE) ? reply.text(ErrorReply.MESSAGE) : meaningOf(code);
     if (code.equals("STALE_LEASE")) {
-      message += " (" + Wire.leaseEnd(reply.number(6)) + ")";
-    } else if (code.matches("BAD_REQUEST|LIMIT") && reply.has(6)) {
-      message += " (" + reply.text(6) + ")";
+      message += " (" + Schema.leaseEnd((int) reply.number(StaleLeaseReply.CAUSE)) + ")";
+    } else if (code.matches("BAD_REQUEST|LIMIT") && reply.has(ErrorReply.FIELD)) {
+      message += " (" + reply.text(ErrorReply.FIELD) + ")";
     }
     HoldfastException error =
         code.isEmpty()
@@ -111,7 +115,7 @@ public class HoldfastException extends RuntimeException {
   }
 
   String leaseEnd() {
-    return Wire.leaseEnd(reply.number(6));
+    return Schema.leaseEnd((int) reply.number(StaleLeaseReply.CAUSE));
   }
 
   boolean is(String other) {
@@ -124,10 +128,10 @@ public class HoldfastException extends RuntimeException {
 
   /** The field or limit that a refusal names, or "". */
   String field() {
-    return reply.text(6);
+    return reply.text(ErrorReply.FIELD);
   }
 
   String reason() {
-    return reply.text(7);
+    return reply.text(ErrorReply.REASON);
   }
 }

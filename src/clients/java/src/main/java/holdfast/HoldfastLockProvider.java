@@ -1,5 +1,6 @@
 package holdfast;
 
+import holdfast.Schema.RenewReply;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
@@ -130,7 +131,8 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
       try {
         if (ClockProvider.now().isBefore(lockConfiguration.getLockAtMostUntil())) {
           Row reply = lease.renew(ttlMs, null);
-          if (reply.number(4) - reply.clusterTime() < next.getLockAtMostFor().toMillis()) {
+          if (reply.number(RenewReply.DEADLINE) - reply.clusterTime()
+              < next.getLockAtMostFor().toMillis()) {
             throw beyondMaxHold(lease);
           }
           return Optional.of(new JobLock(next, job, lease, next.getLockAtLeastUntil()));

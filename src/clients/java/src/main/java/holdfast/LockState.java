@@ -1,5 +1,8 @@
 package holdfast;
 
+import holdfast.Schema.GetReply;
+import holdfast.Schema.HolderRow;
+import holdfast.Schema.LockRow;
 import java.time.Duration;
 import java.util.List;
 
@@ -23,13 +26,14 @@ public record LockState(String name, List<Holder> holders, int waiters, long rev
   public record Holder(long token, Mode mode, String metadata, Duration expiresIn) {}
 
   static LockState of(String name, Row reply) {
-    Row lock = reply.row(4);
+    Row lock = reply.row(GetReply.LOCK);
     List<Row> rows = lock.more().row("holders").rows();
-    if (rows.isEmpty() && lock.has(2)) {
-      rows = List.of(lock.row(2));
+    if (rows.isEmpty() && lock.has(LockRow.HOLDER)) {
+      rows = List.of(lock.row(LockRow.HOLDER));
     }
     List<Holder> holders = rows.stream().map(row -> holderOf(row, reply.clusterTime())).toList();
-    return new LockState(name, holders, (int) lock.number(3), reply.number(5));
+    return new LockState(
+        name, holders, (int) lock.number(LockRow.WAITERS), reply.number(GetReply.REVISION));
   }
 
   private static Holder holderOf(Row row, long clusterTime) {
@@ -39,7 +43,8 @@ public record LockState(String name, List<Holder> holders, int waiters, long rev
           case "semaphore" -> Mode.SEMAPHORE;
           default -> Mode.EXCLUSIVE;
         };
-    Duration left = Duration.ofMillis(Math.max(0, row.number(2) - clusterTime));
-    return new Holder(row.number(0), mode, row.text(6), left);
+    Duration left = Duration.ofMillis(Math.max(0, row.number(HolderRow.EXPIRES_AT) - clusterTime));
+    return new Holder(
+        row.number(HolderRow.FENCING_TOKEN), mode, row.text(HolderRow.METADATA), left);
   }
 }

@@ -3,11 +3,11 @@ package holdfast;
 /** How a lease holds its lock. */
 public enum Mode {
   /** It is the only holder. */
-  EXCLUSIVE(0),
+  EXCLUSIVE(Schema.MODE_EXCLUSIVE),
   /** It holds the lock together with other readers. */
-  SHARED(1),
+  SHARED(Schema.MODE_SHARED),
   /** It has some permits of a semaphore. */
-  SEMAPHORE(2);
+  SEMAPHORE(Schema.MODE_SEMAPHORE);
 
   final int number;
 

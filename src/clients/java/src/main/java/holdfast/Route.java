@@ -1,5 +1,6 @@
 package holdfast;
 
+import holdfast.Schema.WrongShardReply;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongFunction;
@@ -47,9 +48,9 @@ final class Route {
   /** Runs {@code again} when the request may follow a WRONG_SHARD. */
   void follow(HoldfastException redirect, Runnable again) {
     Row reply = redirect.reply();
-    wanted = (int) reply.number(6);
-    checkedEpoch = reply.number(9);
-    router.note(name, (int) reply.number(7));
+    wanted = (int) reply.number(WrongShardReply.SHARD);
+    checkedEpoch = reply.number(WrongShardReply.CHECKED_EPOCH);
+    router.note(name, (int) reply.number(WrongShardReply.OWNER_SHARD));
     if (router.numbered(wanted) == null) {
       router.load(shard, (map, error) -> proceed(again));
     } else {

@@ -1,5 +1,7 @@
 package holdfast;
 
+import holdfast.Schema.HelloReply;
+import holdfast.Schema.ShardMapReply;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -69,7 +71,7 @@ final class Router {
   void onLeader(Shard shard, Dialer.Link link) {
     isSharded |= link.hasShards();
     if (current.isEmpty()) {
-      shard.number = (int) link.hello().number(13);
+      shard.number = (int) link.hello().number(HelloReply.SHARD);
       current.put(shard.number, shard);
     }
   }
@@ -114,16 +116,14 @@ final class Router {
         Call.Kind.READ,
         (reply, error) -> {
           if (error == null) {
-            merge(from, reply.map(4));
+            merge(from, reply.map(ShardMapReply.ANSWER));
           }
           listener.onEnd(reply, error);
         });
   }
 
   private void merge(Shard from, Row.Keyed map) {
-    Row shards = map.row("shards");
-    for (int at = 0; at < shards.size(); at++) {
-      Row.Keyed record = shards.map(at);
+    for (Row.Keyed record : map.row("shards").maps()) {
       // Until its rejoin, a restored shard's record of itself says nothing.
       if (map.flag("attached") || record.number("number") != from.number) {
         isSharded = true;
@@ -160,11 +160,7 @@ final class Router {
     }
     shard.name = record.text("name");
     shard.base = record.number("base");
-    Row addresses = record.row("addresses");
-    List<Address> listed = new ArrayList<>();
-    for (int at = 0; at < addresses.size(); at++) {
-      Address.parse(addresses.text(at)).ifPresent(listed::add);
-    }
-    shard.search.list(listed);
+    List<String> listed = record.row("addresses").texts();
+    shard.search.list(listed.stream().flatMap(each -> Address.parse(each).stream()).toList());
   }
 }

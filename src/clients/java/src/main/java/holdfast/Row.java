@@ -2,13 +2,15 @@ package holdfast;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import holdfast.Schema.Reply;
+import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.IntStream;
 
 /**
- * An array that a node has sent, such as a reply. Positions are those of the protocol's reference.
- * What is nil or missing reads as 0, false or empty.
+ * An array that a node has sent, such as a reply. What is nil or missing reads as 0, false or
+ * empty.
  */
 final class Row {
   private static final Row EMPTY = new Row(new Object[0]);
@@ -38,61 +40,78 @@ final class Row {
     this.values = values;
   }
 
-  int size() {
-    return values.length;
+  boolean has(Field field) {
+    return get(field) != null;
   }
 
-  boolean has(int at) {
-    return get(at) != null;
+  long number(Field field) {
+    return numberOf(get(field));
   }
 
-  long number(int at) {
-    return numberOf(get(at));
+  boolean flag(Field field) {
+    return Boolean.TRUE.equals(get(field));
   }
 
-  boolean flag(int at) {
-    return Boolean.TRUE.equals(get(at));
+  String text(Field field) {
+    return textOf(get(field));
   }
 
-  String text(int at) {
-    return textOf(get(at));
+  byte[] bytes(Field field) {
+    return get(field) instanceof byte[] bytes ? bytes : new byte[0];
   }
 
-  byte[] bytes(int at) {
-    return get(at) instanceof byte[] bytes ? bytes : new byte[0];
+  Row row(Field field) {
+    return rowOf(get(field));
   }
 
-  Row row(int at) {
-    return rowOf(get(at));
-  }
-
-  List<Row> rows() {
-    return IntStream.range(0, size()).mapToObj(this::row).toList();
-  }
-
-  Keyed map(int at) {
-    return get(at) instanceof Keyed map ? map : new Keyed(Map.of());
+  Keyed map(Field field) {
+    return mapOf(get(field));
   }
 
   /** The map that may follow the elements of a row. */
   Keyed more() {
-    return map(size() - 1);
+    return mapOf(values.length == 0 ? null : values[values.length - 1]);
+  }
+
+  List<Row> rows() {
+    List<Row> rows = new ArrayList<>(values.length);
+    for (Object value : values) {
+      rows.add(rowOf(value));
+    }
+    return rows;
+  }
+
+  List<Keyed> maps() {
+    return Arrays.stream(values).map(Row::mapOf).toList();
+  }
+
+  List<String> texts() {
+    return Arrays.stream(values).map(Row::textOf).toList();
   }
 
   int code() {
-    return (int) number(1);
+    return (int) number(Reply.CODE);
   }
 
   long clusterTime() {
-    return number(2);
+    return number(Reply.CLUSTER_TIME);
+  }
+
+  /** True if the lock machine has decided the request, and not only a node. */
+  boolean isApplied() {
+    return has(Reply.CLUSTER_TIME);
   }
 
   boolean isReplay() {
-    return flag(3);
+    return flag(Reply.REPLAY);
   }
 
-  private Object get(int at) {
-    return at >= 0 && at < values.length ? values[at] : null;
+  private Object get(Field field) {
+    return field.position() < values.length ? values[field.position()] : null;
+  }
+
+  private static Keyed mapOf(Object value) {
+    return value instanceof Keyed map ? map : new Keyed(Map.of());
   }
 
   private static long numberOf(Object value) {

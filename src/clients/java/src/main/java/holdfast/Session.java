@@ -1,5 +1,11 @@
 package holdfast;
 
+import holdfast.Schema.HolderRow;
+import holdfast.Schema.LeaseRow;
+import holdfast.Schema.SessionAttachReply;
+import holdfast.Schema.SessionLeasesReply;
+import holdfast.Schema.SessionOpenReply;
+import holdfast.Schema.SessionRenewReply;
 import java.security.SecureRandom;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -97,9 +103,9 @@ final class Session {
       waiting.forEach(acquire -> acquire.onSession(this, hasStandIn ? null : error));
       return;
     }
-    id = reply.bytes(4);
-    secret = reply.bytes(5);
-    firstTtlMs = reply.number(7);
+    id = reply.bytes(SessionOpenReply.SESSION);
+    secret = reply.bytes(SessionOpenReply.SECRET);
+    firstTtlMs = reply.number(SessionOpenReply.TTL_MS);
     ttlMs = firstTtlMs;
     askedTtlMs = firstTtlMs;
     renewedAt = opening.firstSentAt;
@@ -154,7 +160,7 @@ final class Session {
             Call.Kind.READ,
             (sent, reply, error) -> {
               isAttaching = false;
-              if (error != null || reply.flag(6)) {
+              if (error != null || reply.flag(SessionAttachReply.ENDED)) {
                 end(error != null ? error.getMessage() : "its session has ended");
               } else {
                 attachedTo = sent.answeredBy;
@@ -280,13 +286,13 @@ final class Session {
   }
 
   private void onRenewed(Row reply, long sentAt) {
-    ttlMs = reply.number(5);
+    ttlMs = reply.number(SessionRenewReply.TTL_MS);
     failures = 0;
     fault = "no renewal was answered";
     renewedAt = Math.max(renewedAt, sentAt);
     pausedUntil = 0;
     for (Hold hold : List.copyOf(holds)) {
-      hold.onSessionRenewed(reply.clusterTime(), reply.number(4), sentAt);
+      hold.onSessionRenewed(reply.clusterTime(), reply.number(SessionRenewReply.DEADLINE), sentAt);
     }
     lookBy(0);
   }
@@ -309,8 +315,10 @@ final class Session {
           if (error != null) {
             return;
           }
-          afterToken = page.number(5);
-          page.row(4).rows().forEach(lease -> unseen.remove(lease.row(3).number(0)));
+          afterToken = page.number(SessionLeasesReply.NEXT_TOKEN);
+          for (Row lease : page.row(SessionLeasesReply.LEASES).rows()) {
+            unseen.remove(lease.row(LeaseRow.HOLDER).number(HolderRow.FENCING_TOKEN));
+          }
           for (Hold hold : unseen.values()) {
             if (afterToken == 0 || hold.grant.token() <= afterToken) {
               hold.renew(0, null, (reply, failure) -> {});

@@ -1,5 +1,7 @@
 package holdfast;
 
+import holdfast.Schema.ErrorReply;
+import holdfast.Schema.NotLeaderReply;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -166,8 +168,8 @@ final class Shard {
   }
 
   void onReply(Connection connection, Call call, Row reply) {
-    call.settleAcknowledgements(reply.has(2));
-    if (reply.code() == Wire.QUEUED || reply.code() == Wire.WATCHING) {
+    call.settleAcknowledgements(reply.isApplied());
+    if (reply.code() == Schema.QUEUED || reply.code() == Schema.WATCHING) {
       search.failures = 0;
       call.onPart.accept(reply);
       return;
@@ -175,8 +177,8 @@ final class Shard {
     call.endAttempt(true);
     call.answeredBy = connection;
     if (call.kind == Call.Kind.LOGIN) {
-      call.listener.onEnd(reply, reply.code() == Wire.OK ? null : HoldfastException.of(reply));
-    } else if (reply.code() == Wire.OK) {
+      call.listener.onEnd(reply, reply.code() == Schema.OK ? null : HoldfastException.of(reply));
+    } else if (reply.code() == Schema.OK) {
       search.failures = 0;
       silences = call.hasLostAttempt ? silences : 0;
       end(call, reply, null);
@@ -193,7 +195,8 @@ final class Shard {
             : RETRY.contains(error.code()) && error instanceof UnavailableException;
     if (LEAVE.contains(error.code())) {
       Address hint =
-          Address.parse(error.is("NOT_LEADER") ? error.reply().text(7) : "").orElse(null);
+          Address.parse(error.is("NOT_LEADER") ? error.reply().text(NotLeaderReply.ADDRESS) : "")
+              .orElse(null);
       leave(connection, error.getMessage(), hint);
       if (call.isPinned) {
         end(call, null, HoldfastException.of("NO_QUORUM", error.getMessage(), false));
@@ -203,7 +206,9 @@ final class Shard {
     } else if (isPassing && !call.isPinned) {
       call.lastRefusal = error;
       call.isPaused = true;
-      long delay = error.reply().number(5) * Clock.MS + Clock.backoff(call.refusals++);
+      long delay =
+          error.reply().number(ErrorReply.RETRY_AFTER_MS) * Clock.MS
+              + Clock.backoff(call.refusals++);
       scheduler.after(
           delay,
           () -> {

@@ -6,7 +6,6 @@ import java.io.DataInputStream;
 import java.io.IOException;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -15,6 +14,9 @@ import java.util.Map;
 final class Unpacker {
   private static final int FRAME_BYTES_MAX = 1 << 20;
   private static final int DEPTH_MAX = 16;
+
+  /** So many elements come before the replies of a frame. */
+  private static final int FRAME_HEAD = 2;
 
   private final ByteBuffer in;
 
@@ -31,12 +33,8 @@ final class Unpacker {
     byte[] body = new byte[length];
     stream.readFully(body);
     try {
-      Row frame = (Row) new Unpacker(body).value(0);
-      List<Row> replies = new ArrayList<>(frame.size());
-      for (int at = 2; at < frame.size(); at++) {
-        replies.add(frame.row(at));
-      }
-      return replies;
+      List<Row> frame = ((Row) new Unpacker(body).value(0)).rows();
+      return frame.subList(Math.min(FRAME_HEAD, frame.size()), frame.size());
     } catch (BufferUnderflowException | ClassCastException | NullPointerException e) {
       throw unreadable();
     }

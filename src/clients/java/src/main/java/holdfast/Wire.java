@@ -1,62 +1,42 @@
 package holdfast;
 
+import holdfast.Schema.AcquireRequest;
+import holdfast.Schema.CancelRequest;
+import holdfast.Schema.GetRequest;
+import holdfast.Schema.HelloRequest;
+import holdfast.Schema.PingRequest;
+import holdfast.Schema.ReleaseRequest;
+import holdfast.Schema.RenewRequest;
+import holdfast.Schema.SessionAttachRequest;
+import holdfast.Schema.SessionCloseRequest;
+import holdfast.Schema.SessionLeasesRequest;
+import holdfast.Schema.SessionOpenRequest;
+import holdfast.Schema.SessionRenewRequest;
+import holdfast.Schema.ShardMapRequest;
+import holdfast.Schema.UnwatchRequest;
+import holdfast.Schema.WatchRequest;
 import java.util.List;
 
-/** The numbers of the protocol, and the operations that this client sends. */
+/** The operations that this client sends. */
 final class Wire {
-  static final int OK = 0;
-  static final int QUEUED = 1;
-  static final int WATCHING = 2;
-  static final long WAIT_UNLIMITED_MS = 0xffff_ffffL;
+  /** The version in which a client can follow a name to another shard. */
+  private static final int VERSION = 2;
 
-  /** The position of {@code acknowledged} in a logged operation. */
-  static final int ACKNOWLEDGED = 3;
+  private static final class Operation {
+    final Object[] values;
 
-  private static final List<String> MACHINE_ERRORS =
-      words(
-          """
-          LOCK_BUSY WAIT_TIMEOUT CANCELLED DEADLOCK DISABLED MODE_MISMATCH SESSION_EXPIRED
-          STALE_LEASE REQUEST_MISMATCH REQUEST_FORGOTTEN CONFLICT LIMIT DEADLINE_PASSED BAD_REQUEST
-          FORBIDDEN STALE_TOKEN WRONG_SHARD""");
-  private static final List<String> NODE_ERRORS =
-      words(
-          """
-          UNAUTHENTICATED NOT_LEADER NO_QUORUM OVERLOADED UNKNOWN_OUTCOME TOO_LARGE
-          UNSUPPORTED_VERSION SHUTTING_DOWN COMPACTED CROSS_SHARD NO_SPACE SHARD_MOVING""");
-  private static final List<String> LEASE_ENDS =
-      words(
-          """
-          unknown released expired session_expired session_closed forced taken_over restored
-          max_hold""");
-  private static final List<String> EVENT_TYPES =
-      words(
-          """
-          unknown granted ended queued left disabled enabled refused fenced expelled members access
-          settings read unknown unknown restored grace share_ended downgraded delay_ended
-          yield_requested shards""");
+    Operation(int command, int length) {
+      values = new Object[length];
+      values[0] = command;
+    }
+
+    Operation with(int position, Object value) {
+      values[position] = value;
+      return this;
+    }
+  }
 
   private Wire() {}
-
-  private static List<String> words(String text) {
-    return List.of(text.split("\\s+"));
-  }
-
-  private static String nameOf(List<String> names, long at, String unknown) {
-    return at >= 0 && at < names.size() ? names.get((int) at) : unknown;
-  }
-
-  /** Returns "" for a code that this version does not know. */
-  static String errorName(long code) {
-    return code < 40 ? nameOf(MACHINE_ERRORS, code - 10, "") : nameOf(NODE_ERRORS, code - 40, "");
-  }
-
-  static String leaseEnd(long cause) {
-    return nameOf(LEASE_ENDS, cause, "unknown");
-  }
-
-  static String eventType(long type) {
-    return nameOf(EVENT_TYPES, type, "unknown");
-  }
 
   /** 0 and false are left out, which keeps an ordinary request on the nodes' fast path. */
   static Long given(long value) {
@@ -68,47 +48,74 @@ final class Wire {
   }
 
   static Object[] hello(String clientName, String token, boolean renews) {
-    return new Object[] {1, 2, clientName, token, null, null, given(renews)};
+    return new Operation(HelloRequest.COMMAND, HelloRequest.LENGTH)
+        .with(HelloRequest.VERSION_MAX, VERSION)
+        .with(HelloRequest.CLIENT_NAME, clientName)
+        .with(HelloRequest.CREDENTIAL, token)
+        .with(HelloRequest.RENEWS, given(renews))
+        .values;
   }
 
   static Object[] ping() {
-    return new Object[] {3};
+    return new Operation(PingRequest.COMMAND, PingRequest.LENGTH).values;
   }
 
   static Object[] attach(byte[] session, byte[] secret) {
-    return new Object[] {5, session, secret};
+    return new Operation(SessionAttachRequest.COMMAND, SessionAttachRequest.LENGTH)
+        .with(SessionAttachRequest.SESSION, session)
+        .with(SessionAttachRequest.SECRET, secret)
+        .values;
   }
 
   static Object[] get(String name) {
-    return new Object[] {6, name};
+    return new Operation(GetRequest.COMMAND, GetRequest.LENGTH).with(GetRequest.NAME, name).values;
   }
 
   static Object[] watch(String name, long revision) {
-    return new Object[] {11, name, null, given(revision)};
+    return new Operation(WatchRequest.COMMAND, WatchRequest.LENGTH)
+        .with(WatchRequest.NAME, name)
+        .with(WatchRequest.REVISION, given(revision))
+        .values;
   }
 
   static Object[] unwatch(long correlation) {
-    return new Object[] {12, correlation};
+    return new Operation(UnwatchRequest.COMMAND, UnwatchRequest.LENGTH)
+        .with(UnwatchRequest.CORRELATION, correlation)
+        .values;
   }
 
   static Object[] sessionLeases(byte[] session, byte[] secret, long afterToken) {
-    return new Object[] {28, session, secret, given(afterToken)};
+    return new Operation(SessionLeasesRequest.COMMAND, SessionLeasesRequest.LENGTH)
+        .with(SessionLeasesRequest.SESSION, session)
+        .with(SessionLeasesRequest.SECRET, secret)
+        .with(SessionLeasesRequest.AFTER_TOKEN, given(afterToken))
+        .values;
   }
 
   static Object[] shardMap() {
-    return new Object[] {112};
+    return new Operation(ShardMapRequest.COMMAND, ShardMapRequest.LENGTH).values;
   }
 
   static Object[] openSession(byte[] request, long ttlMs, String metadata) {
-    return new Object[] {32, request, null, null, null, given(ttlMs), metadata};
+    return new Operation(SessionOpenRequest.COMMAND, SessionOpenRequest.LENGTH)
+        .with(SessionOpenRequest.REQUEST, request)
+        .with(SessionOpenRequest.TTL_MS, given(ttlMs))
+        .with(SessionOpenRequest.METADATA, metadata)
+        .values;
   }
 
   static Object[] renewSession(byte[] session, long ttlMs) {
-    return new Object[] {33, null, session, null, null, given(ttlMs)};
+    return new Operation(SessionRenewRequest.COMMAND, SessionRenewRequest.LENGTH)
+        .with(SessionRenewRequest.SESSION, session)
+        .with(SessionRenewRequest.TTL_MS, given(ttlMs))
+        .values;
   }
 
   static Object[] closeSession(byte[] session, boolean unfinished) {
-    return new Object[] {34, null, session, null, null, given(unfinished)};
+    return new Operation(SessionCloseRequest.COMMAND, SessionCloseRequest.LENGTH)
+        .with(SessionCloseRequest.SESSION, session)
+        .with(SessionCloseRequest.UNFINISHED, given(unfinished))
+        .values;
   }
 
   /** What differs between the requests of one acquire. */
@@ -116,37 +123,49 @@ final class Wire {
 
   static Object[] acquire(
       Object request, byte[] session, List<String> names, LockOptions.Terms terms, Extras extras) {
-    Object[] operation = new Object[23];
-    operation[0] = 36;
-    operation[1] = request;
-    operation[2] = session;
-    operation[5] = names.get(0);
-    operation[6] = given(terms.ttlMs);
-    operation[7] = extras.waitMs();
-    operation[8] = given(terms.mode.number);
-    operation[9] = given(terms.permits);
-    operation[10] = given(terms.capacity);
-    operation[12] = terms.owner;
-    operation[13] = terms.metadata;
-    operation[15] = given(terms.lockDelayMs);
-    operation[16] = given(terms.maxHoldMs);
-    operation[17] = given(extras.acceptsHoldMax());
-    operation[18] = given(terms.minHoldMs);
-    operation[20] = names.size() > 1 ? names.subList(1, names.size()) : null;
-    operation[21] = given(extras.checkedEpoch());
-    operation[22] = extras.within();
-    return operation;
+    return new Operation(AcquireRequest.COMMAND, AcquireRequest.LENGTH)
+        .with(AcquireRequest.REQUEST, request)
+        .with(AcquireRequest.SESSION, session)
+        .with(AcquireRequest.NAME, names.get(0))
+        .with(AcquireRequest.TTL_MS, given(terms.ttlMs))
+        .with(AcquireRequest.WAIT_MS, extras.waitMs())
+        .with(AcquireRequest.MODE, given(terms.mode.number))
+        .with(AcquireRequest.PERMITS, given(terms.permits))
+        .with(AcquireRequest.CAPACITY, given(terms.capacity))
+        .with(AcquireRequest.OWNER, terms.owner)
+        .with(AcquireRequest.METADATA, terms.metadata)
+        .with(AcquireRequest.LOCK_DELAY_MS, given(terms.lockDelayMs))
+        .with(AcquireRequest.HOLD_MS_MAX, given(terms.maxHoldMs))
+        .with(AcquireRequest.ACCEPTS_HOLD_MAX, given(extras.acceptsHoldMax()))
+        .with(AcquireRequest.HOLD_MS_MIN, given(terms.minHoldMs))
+        .with(AcquireRequest.MORE_NAMES, names.size() > 1 ? names.subList(1, names.size()) : null)
+        .with(AcquireRequest.CHECKED_EPOCH, given(extras.checkedEpoch()))
+        .with(AcquireRequest.WITHIN, extras.within())
+        .values;
   }
 
   static Object[] renew(byte[] lease, long ttlMs, String metadata) {
-    return new Object[] {37, null, null, null, null, lease, given(ttlMs), metadata};
+    return new Operation(RenewRequest.COMMAND, RenewRequest.LENGTH)
+        .with(RenewRequest.LEASE, lease)
+        .with(RenewRequest.TTL_MS, given(ttlMs))
+        .with(RenewRequest.METADATA, metadata)
+        .values;
   }
 
   static Object[] release(byte[] lease, boolean unfinished, boolean unused) {
-    return new Object[] {38, null, null, null, null, lease, given(unfinished), given(unused)};
+    return new Operation(ReleaseRequest.COMMAND, ReleaseRequest.LENGTH)
+        .with(ReleaseRequest.LEASE, lease)
+        .with(ReleaseRequest.UNFINISHED, given(unfinished))
+        .with(ReleaseRequest.UNUSED, given(unused))
+        .values;
   }
 
   static Object[] cancel(byte[] session, Object target, String name, long checkedEpoch) {
-    return new Object[] {39, null, session, null, null, target, name, given(checkedEpoch)};
+    return new Operation(CancelRequest.COMMAND, CancelRequest.LENGTH)
+        .with(CancelRequest.SESSION, session)
+        .with(CancelRequest.TARGET, target)
+        .with(CancelRequest.LOCK_NAME, name)
+        .with(CancelRequest.CHECKED_EPOCH, given(checkedEpoch))
+        .values;
   }
 }
