@@ -9,6 +9,21 @@ import java.util.List;
 /**
  * One acquire, from its call to a confirmed lease or an error.
  *
+ * <p>It is in one of five states, which its fields show:
+ *
+ * <ol>
+ *   <li><b>Preparing:</b> {@code call} and {@code hold} are null. It waits for its shard, for room
+ *       in a session, or for the end of a pause. Every new request begins here.
+ *   <li><b>Sent:</b> it has a {@code call}, which the shard repeats under the same request id until
+ *       a node decides it. A refusal leads back to the first state, or ends the acquire.
+ *   <li><b>Queued:</b> as before, but the cluster has confirmed the wait. From now on, an outage no
+ *       longer ends it before its wait is over.
+ *   <li><b>Confirming:</b> it has a {@code hold} and no {@code call}. A late or replayed grant is
+ *       renewed before the caller gets it. For example, a grant for 10 s that comes after a wait of
+ *       30 s could have been made at any time in that wait, so no part of it is known to be left.
+ *   <li><b>Over:</b> the listener has been called, and replies and timers no longer change it.
+ * </ol>
+ *
  * <p>Invariants: at most one of its requests is undecided, apart from those that are being
  * cancelled. After an error, the client gives back whatever the cluster grants it.
  */
@@ -41,17 +56,36 @@ final class Acquire {
   /** The request id of a lease without a session, or else null. */
   private final byte[] freeId;
 
+  /** When it fails for lack of a decision. Being queued moves this past the end of the wait. */
   private long giveUpAt;
+
+  /** The wait of the newest request. */
   private long waitMs;
+
+  /** The longest wait that the cluster is not known to refuse. Each refusal halves it. */
   private long waitMsMax = WAIT_MS_MAX;
+
+  /** False once the cluster has refused a wait without a limit. */
   private boolean mayBeUnlimited = true;
+
+  /** Whether the newest request accepts the maximum hold of a policy. */
   private boolean acceptsHoldMax;
+
+  /** A lock of the calling thread, with which a request passes the pause of a move, or null. */
   private String within;
+
+  /** The pauses so far, each of which lengthens the next. */
   private int restarts;
+
+  /** Why the previous request has left no lease, or null. */
   private HoldfastException lastError;
 
+  /** Set while it is sent, queued or confirming, unless it has a free-form id. */
   private Session session;
+
+  /** The request id of {@code call} in that session. */
   private Attempt attempt;
+
   private Call call;
   private Hold hold;
   private boolean isOver;
@@ -80,6 +114,7 @@ final class Acquire {
   }
 
   void start() {
+    scheduler.assertLocked();
     route.choose(this::isOver, this::onShard);
   }
 
@@ -114,6 +149,9 @@ final class Acquire {
   }
 
   private void send(Object request, byte[] sessionId, long checkedEpoch) {
+    if (call != null || hold != null) {
+      throw new IllegalStateException("an acquire has one request or grant at a time");
+    }
     waitMs = mayWait() ? Math.max(1, Clock.toMs(waitUntil - Clock.now())) : 0;
     if (waitMs > waitMsMax) {
       waitMs = mayBeUnlimited ? Schema.WAIT_UNLIMITED_MS : waitMsMax;
@@ -324,6 +362,7 @@ final class Acquire {
   }
 
   void fail(HoldfastException error) {
+    scheduler.assertLocked();
     if (!isOver) {
       isOver = true;
       endRequest(false);

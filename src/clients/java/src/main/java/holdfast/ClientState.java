@@ -77,6 +77,7 @@ final class ClientState {
 
   /** Returns whether one of the names was claimed already. */
   private boolean claim(List<String> names) {
+    scheduler.assertLocked();
     boolean isBehind = false;
     for (String name : names) {
       isBehind |= claims.computeIfAbsent(name, key -> new Claim()).count++ > 0;
@@ -85,6 +86,7 @@ final class ClientState {
   }
 
   private void unclaim(List<String> names) {
+    scheduler.assertLocked();
     for (String name : names) {
       claims.compute(name, (key, claim) -> --claim.count == 0 ? null : claim);
     }
@@ -126,6 +128,7 @@ final class ClientState {
 
   /** A release, a cancel or the close of a session has begun. {@code session} may be null. */
   void beginChore(Session session) {
+    scheduler.assertLocked();
     chores++;
     if (session != null) {
       session.chores++;
@@ -133,6 +136,7 @@ final class ClientState {
   }
 
   void endChore(Session session) {
+    scheduler.assertLocked();
     chores--;
     if (session != null) {
       session.chores--;

@@ -63,6 +63,7 @@ final class Connection {
   }
 
   private long append(long deadlineMs, Object[] operation) {
+    scheduler.assertLocked();
     do {
       correlation = correlation % 0xffff_ffffL + 1;
     } while (pending.containsKey(correlation));

@@ -154,12 +154,14 @@ final class Feed {
   }
 
   private void add(Object item) {
+    scheduler.assertLocked();
     items.add(item);
     changed.signal();
   }
 
   /** Returns null if there is none. */
   Object take() {
+    scheduler.assertLocked();
     Object item = items.poll();
     if (isPaused && items.isEmpty()) {
       isPaused = false;
@@ -197,6 +199,7 @@ final class Feed {
   }
 
   void end(HoldfastException reason) {
+    scheduler.assertLocked();
     if (error == null) {
       error = reason;
       leaveNode();

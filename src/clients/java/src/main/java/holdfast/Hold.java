@@ -100,6 +100,7 @@ final class Hold {
 
   /** Returns whether it is still held. */
   boolean review(long now) {
+    state.scheduler.assertLocked();
     if (!isEnded && now >= deadline) {
       boolean isAtMost = grant.maxHoldMs() > 0 && now >= holdEnd();
       String fault = session == null ? "its time is up" : session.fault;
@@ -115,6 +116,7 @@ final class Hold {
 
   /** Takes the times of a reply whose request was sent at {@code sentAt}. */
   void extend(long clusterTime, long expiresAt, long sentAt) {
+    state.scheduler.assertLocked();
     long end = expiresAt;
     if (grant.maxHoldMs() > 0) {
       end = Math.min(end, grant.since() + grant.maxHoldMs());
@@ -161,6 +163,7 @@ final class Hold {
   }
 
   void lose(String code, String reason) {
+    state.scheduler.assertLocked();
     if (isEnded) {
       return;
     }
@@ -205,6 +208,7 @@ final class Hold {
 
   /** Returns true for the program's first release, which is the one that reports a loss. */
   boolean letGo() {
+    state.scheduler.assertLocked();
     boolean isFirst = !isLetGo;
     isLetGo = true;
     return isFirst;

@@ -64,6 +64,13 @@ final class Scheduler {
     }
   }
 
+  /** Is called where the state changes. It stays on in production. */
+  void assertLocked() {
+    if (!mutex.isHeldByCurrentThread()) {
+      throw new IllegalStateException("the client's state changes only under its mutex");
+    }
+  }
+
   Condition newCondition() {
     return mutex.newCondition();
   }
@@ -87,6 +94,7 @@ final class Scheduler {
 
   /** Wakes a thread once the mutex is free, so that it does not block again at once. */
   void afterUnlock(Runnable wake) {
+    assertLocked();
     deferred.add(wake);
   }
 
@@ -102,6 +110,7 @@ final class Scheduler {
 
   /** A timer cannot be cancelled, so its task must check whether it is still needed. */
   void after(long delay, Runnable task) {
+    assertLocked();
     long at = Clock.now() + delay;
     timers.add(new Timer(at, task));
     tickBy(at);

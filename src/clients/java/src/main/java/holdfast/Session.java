@@ -116,6 +116,7 @@ final class Session {
 
   /** Returns true if an acquire may take a sequence now. Otherwise it is told when to try again. */
   boolean enter(Acquire acquire, boolean wasParked) {
+    scheduler.assertLocked();
     if (isEnded) {
       scheduler.after(Clock.backoff(0), () -> acquire.onSession(null, null));
       return false;
@@ -171,6 +172,7 @@ final class Session {
   }
 
   void add(Hold hold) {
+    scheduler.assertLocked();
     holds.add(hold);
     lookBy(Math.min(hold.deadline, hold.renewedAt + hold.ttlMs * Clock.MS / 3));
   }
@@ -329,6 +331,7 @@ final class Session {
 
   /** The cluster no longer has the session, or this client cannot use it. */
   void end(String reason) {
+    scheduler.assertLocked();
     if (!isEnded) {
       isEnded = true;
       shard.sessions.remove(this);

@@ -48,6 +48,7 @@ final class Shard {
   }
 
   void send(Call call) {
+    scheduler.assertLocked();
     if (ended != null) {
       call.listener.onEnd(null, ended);
       return;
@@ -72,6 +73,7 @@ final class Shard {
 
   /** Stops sending a call, without telling its listener. */
   void abandon(Call call) {
+    scheduler.assertLocked();
     call.endAttempt(false);
     calls.remove(call);
   }
@@ -118,6 +120,7 @@ final class Shard {
   }
 
   void onLeader(Dialer.Link link) {
+    scheduler.assertLocked();
     Connection connection = new Connection(scheduler, this, dialer, link);
     leader = connection;
     clusterId = link.clusterId();
@@ -150,6 +153,7 @@ final class Shard {
 
   /** Closes the connection, and looks for the leader again. {@code hint} may be null. */
   void leave(Connection connection, String reason, Address hint) {
+    scheduler.assertLocked();
     if (connection != leader) {
       return;
     }
@@ -168,6 +172,7 @@ final class Shard {
   }
 
   void onReply(Connection connection, Call call, Row reply) {
+    scheduler.assertLocked();
     call.settleAcknowledgements(reply.isApplied());
     if (reply.code() == Schema.QUEUED || reply.code() == Schema.WATCHING) {
       search.failures = 0;
