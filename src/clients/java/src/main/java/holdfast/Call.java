@@ -71,6 +71,10 @@ final class Call {
     listener = (reply, error) -> reviewer.onEnd(this, reply, error);
   }
 
+  int command() {
+    return (Integer) operation[0];
+  }
+
   boolean mayHaveEffect() {
     return kind == Kind.WRITE && (hasLostAttempt || connection != null);
   }

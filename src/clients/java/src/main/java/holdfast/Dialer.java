@@ -172,7 +172,10 @@ final class Dialer {
   }
 
   private static Row accepted(Row reply, String token) throws Fault {
-    if (reply.code() == Schema.OK) {
+    String fault = ReplyCheck.faultOf(Schema.HelloRequest.COMMAND, reply);
+    if (fault != null) {
+      throw new Fault(Kind.REFUSED, fault);
+    } else if (reply.code() == Schema.OK) {
       return reply;
     }
     HoldfastException error = HoldfastException.of(reply);

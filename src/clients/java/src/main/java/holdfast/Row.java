@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * An array that a node has sent, such as a reply. What is nil or missing reads as 0, false or
- * empty.
+ * An array that a node has sent, such as a reply. An optional field that is absent reads as 0,
+ * false or empty. {@link ReplyCheck} has made sure of the required ones.
  */
 final class Row {
   private static final Row EMPTY = new Row(new Object[0]);
@@ -106,7 +106,7 @@ final class Row {
     return flag(Reply.REPLAY);
   }
 
-  private Object get(Field field) {
+  Object get(Field field) {
     return field.position() < values.length ? values[field.position()] : null;
   }
 

@@ -173,6 +173,11 @@ final class Shard {
 
   void onReply(Connection connection, Call call, Row reply) {
     scheduler.assertLocked();
+    String fault = ReplyCheck.faultOf(call.command(), reply);
+    if (fault != null) {
+      onUnreadable(call, fault);
+      return;
+    }
     call.settleAcknowledgements(reply.isApplied());
     if (reply.code() == Schema.QUEUED || reply.code() == Schema.WATCHING) {
       search.failures = 0;
@@ -190,6 +195,14 @@ final class Shard {
     } else {
       onRefusal(connection, call, HoldfastException.of(reply));
     }
+  }
+
+  /** The attempt counts as unanswered. It is not repeated, because the node would replay it. */
+  private void onUnreadable(Call call, String fault) {
+    call.endAttempt(false);
+    calls.remove(call);
+    call.listener.onEnd(
+        null, new HoldfastException("UNKNOWN_OUTCOME", "UNKNOWN_OUTCOME: " + fault, true));
   }
 
   private void onRefusal(Connection connection, Call call, HoldfastException error) {

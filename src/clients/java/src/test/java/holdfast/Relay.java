@@ -1,21 +1,27 @@
 package holdfast;
 
+import java.io.DataInputStream;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.UnaryOperator;
 
 /** Stands between a client and a node, whose own address the client cannot resolve. */
 final class Relay implements AutoCloseable {
   final AtomicInteger connections = new AtomicInteger();
   volatile boolean losesReplies;
 
+  /** Changes the body of each frame from the node. */
+  volatile UnaryOperator<byte[]> edit = body -> body;
+
   private final ServerSocket server = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
   private final List<Socket> sockets = new CopyOnWriteArrayList<>();
-  private final Address node = Address.parse(Site.NODE).orElseThrow();
+  private volatile Address node = Address.parse(Site.NODE).orElseThrow();
   private volatile boolean isCut;
 
   Relay() throws IOException {
@@ -23,7 +29,7 @@ final class Relay implements AutoCloseable {
   }
 
   HoldfastClient.Builder builder() {
-    HoldfastClient.Builder builder = Site.builder("localhost:" + server.getLocalPort());
+    HoldfastClient.Builder builder = Site.builder(endpoint());
     builder.resolver =
         host -> {
           if (!host.equals("localhost")) {
@@ -39,6 +45,17 @@ final class Relay implements AutoCloseable {
     for (Socket socket : sockets) {
       socket.close();
     }
+  }
+
+  /** Another node takes the address. */
+  void moveTo(String endpoint) throws IOException {
+    node = Address.parse(endpoint).orElseThrow();
+    cut();
+    heal();
+  }
+
+  String endpoint() {
+    return "localhost:" + server.getLocalPort();
   }
 
   void heal() {
@@ -67,12 +84,12 @@ final class Relay implements AutoCloseable {
     try (from;
         to) {
       to.setTcpNoDelay(true);
-      byte[] bytes = new byte[1 << 16];
-      for (int count = from.getInputStream().read(bytes);
-          count > 0 && !isCut;
-          count = from.getInputStream().read(bytes)) {
+      var in = new DataInputStream(from.getInputStream());
+      for (byte[] body = in.readNBytes(in.readInt()); !isCut; body = in.readNBytes(in.readInt())) {
+        byte[] passed = isReply ? edit.apply(body) : body;
         if (!(isReply && losesReplies)) {
-          to.getOutputStream().write(bytes, 0, count);
+          var frame = ByteBuffer.allocate(4 + passed.length).putInt(passed.length).put(passed);
+          to.getOutputStream().write(frame.array());
         }
       }
     }
