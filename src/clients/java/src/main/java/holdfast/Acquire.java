@@ -59,6 +59,9 @@ final class Acquire {
   /** When it fails for lack of a decision. Being queued moves this past the end of the wait. */
   private long giveUpAt;
 
+  /** Since when it has not been queued at a connected leader, or NEVER while it is. */
+  private long stalledSince = began;
+
   /** The wait of the newest request. */
   private long waitMs;
 
@@ -339,11 +342,26 @@ final class Acquire {
       fail(
           HoldfastException.of(
               "WAIT_TIMEOUT", "the lock was still taken when the wait ended", false));
-    } else if (now >= giveUpAt || (shard.leader == null && shard.search.isHopeless(now))) {
-      boolean isMoving =
-          shard.leader != null && call == null && lastError instanceof UnavailableException;
-      fail(isMoving ? lastError : shard.failure(call));
+    } else if (now >= giveUpAt) {
+      fail(presentFailure());
+    } else if (isQueued) {
+      stalledSince = Clock.NEVER;
+    } else {
+      stalledSince = Math.min(stalledSince, Clock.now());
+      HoldfastException failure = shard.finalFailure(call, stalledSince, now);
+      if (failure != null) {
+        fail(failure);
+      } else {
+        shard.outages.onStalled(stalledSince, now, this::presentFailure);
+      }
     }
+  }
+
+  private HoldfastException presentFailure() {
+    Shard shard = route.shard;
+    boolean isMoving =
+        shard.leader != null && call == null && lastError instanceof UnavailableException;
+    return isMoving ? lastError : shard.failure(call);
   }
 
   /** The caller has left. It may be just too late to stop the grant. */

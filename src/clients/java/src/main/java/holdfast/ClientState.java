@@ -157,6 +157,7 @@ final class ClientState {
   void tick(long now) {
     List.copyOf(router.all).forEach(shard -> shard.tick(now));
     List.copyOf(acquires).forEach(acquire -> acquire.tick(now));
+    List.copyOf(feeds).forEach(feed -> feed.tick(now));
     if (now >= scanAt) {
       scanAt = now + Clock.SECOND / 2;
       owners.releaseThoseOfDeadThreads();

@@ -62,6 +62,8 @@ final class Dialer {
   enum Kind {
     /** Nothing answered. */
     SILENT,
+    /** A node of another cluster answered. */
+    FOREIGN,
     /** A node answered, but does not serve this client now. */
     PASSING,
     /** The credentials or the TLS settings were refused, which waiting does not cure. */

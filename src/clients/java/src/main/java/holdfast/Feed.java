@@ -40,6 +40,12 @@ final class Feed {
   private boolean isOutdated;
   private long leaderToken = -1;
 
+  /** Why the watch, or an observer's read, failed last. Each is null again after a success. */
+  private HoldfastException watchFailure;
+
+  private HoldfastException readFailure;
+  private long stalledSince = Clock.NEVER;
+
   /** {@code revision} is the first one, or 0 for the next. */
   Feed(ClientState state, String name, String relativeName, long revision, boolean isElection) {
     this.state = state;
@@ -94,6 +100,7 @@ final class Feed {
   private void onPart(Row part) {
     call.deadline = Clock.NEVER / 2;
     failures = 0;
+    watchFailure = null;
     if (onStart != null) {
       onStart.onEnd(part, null);
       onStart = null;
@@ -131,6 +138,7 @@ final class Feed {
 
   private void onLeader(Row reply, HoldfastException failure) {
     isReading = false;
+    readFailure = failure;
     if (failure instanceof UnavailableException) {
       isOutdated = true;
       scheduler.after(Clock.backoff(failures++), this::readLeader);
@@ -174,6 +182,7 @@ final class Feed {
     call = null;
     HoldfastException failure =
         ended != null ? ended : HoldfastException.of("NO_QUORUM", "the node ended it", false);
+    watchFailure = failure;
     boolean isFree = isElection || onStart != null;
     if (failure.is("WRONG_SHARD") && isFree) {
       route.follow(failure, this::open);
@@ -185,6 +194,22 @@ final class Feed {
       scheduler.after(Clock.backoff(failures++), this::open);
     } else {
       end(failure);
+    }
+  }
+
+  void tick(long now) {
+    HoldfastException last = watchFailure != null ? watchFailure : readFailure;
+    Shard at = route.shard;
+    if (isPaused || (last == null && at.leader != null)) {
+      stalledSince = Clock.NEVER;
+      return;
+    }
+    stalledSince = Math.min(stalledSince, Clock.now());
+    HoldfastException failure = at.finalFailure(null, stalledSince, now);
+    if (failure != null && !(failure instanceof UnavailableException)) {
+      end(failure);
+    } else {
+      at.outages.onStalled(stalledSince, now, () -> at.leader == null ? at.failure(null) : last);
     }
   }
 

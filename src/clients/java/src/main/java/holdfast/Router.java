@@ -20,6 +20,8 @@ final class Router {
   /** Every shard that was used, including those that were restored or removed since. */
   final List<Shard> all = new ArrayList<>();
 
+  final ForeignNodes foreignNodes = new ForeignNodes();
+
   private final Scheduler scheduler;
   private final Dialer dialer;
   private final Map<Integer, Shard> current = new HashMap<>();
@@ -66,6 +68,19 @@ final class Router {
   /** The wanted id may be that of another shard, which only the map can tell. */
   boolean admitsFirst(Dialer.Link link) {
     return wantedId == null || wantedId.equals(link.clusterId()) || link.hasShards();
+  }
+
+  void onLink(Dialer.Link link) {
+    if (current.isEmpty() || hasCluster(link.clusterId())) {
+      foreignNodes.onOwn(link.address());
+    } else {
+      foreignNodes.onForeign(link.address(), link.hasShards());
+    }
+  }
+
+  /** Whether only another cluster has answered for a whole timeout. */
+  boolean isReplaced(long now) {
+    return foreignNodes.haveReplaced(home, current.values(), now - scheduler.timeout);
   }
 
   void onLeader(Shard shard, Dialer.Link link) {

@@ -58,6 +58,11 @@ final class Search {
     return all;
   }
 
+  /** The addresses that the program has given, or else those in the shard map. */
+  List<Address> endpoints() {
+    return given.isEmpty() ? listed : given;
+  }
+
   boolean isMember(Address address) {
     return members.contains(address) || listed.contains(address);
   }
@@ -131,13 +136,18 @@ final class Search {
       Link link = dialer.dial(address, timeoutMs);
       scheduler.run(() -> onLink(link));
     } catch (Fault fault) {
-      scheduler.run(() -> onFault(address, fault));
+      scheduler.run(
+          () -> {
+            shard.router.foreignNodes.onUnknown(address);
+            onFault(address, fault);
+          });
     } finally {
       scheduler.run(() -> dialing.remove(address));
     }
   }
 
   private void onLink(Link link) {
+    shard.router.onLink(link);
     boolean isOurs = shard.admits(link);
     if (isOurs && isRunning) {
       members = link.members();
@@ -160,7 +170,8 @@ final class Search {
     String reason = "it is of the cluster " + link.clusterId() + ", and not of this client's";
     return shard.clusterId == null
         ? new Fault(Kind.REFUSED, "BAD_REQUEST", reason)
-        : new Fault(Kind.SILENT, reason + "; if that was replaced or restored, restart the client");
+        : new Fault(
+            Kind.FOREIGN, reason + "; if that was replaced or restored, create a new client");
   }
 
   private void onFault(Address address, Fault fault) {
@@ -189,7 +200,17 @@ final class Search {
     return isRunning && now - grace >= refusedSince && faults.keySet().containsAll(addresses());
   }
 
-  HoldfastException failure(boolean isInDoubt) {
+  /** It changes only if the causes do, and not with their order or wording. */
+  String kindOfFailure() {
+    return faults.values().stream()
+        .map(fault -> fault.kind)
+        .distinct()
+        .sorted()
+        .toList()
+        .toString();
+  }
+
+  HoldfastException failure(boolean isInDoubt, boolean isReplaced) {
     String reasons =
         addresses().stream()
             .map(
@@ -198,6 +219,12 @@ final class Search {
                         + ": "
                         + (faults.containsKey(at) ? faults.get(at).getMessage() : "no answer"))
             .collect(Collectors.joining("; "));
+    if (isReplaced) {
+      return HoldfastException.of(
+          "BAD_REQUEST",
+          "the endpoints are now of another cluster, so create a new client; " + reasons,
+          isInDoubt);
+    }
     Fault refusal = refusal();
     String code = refusal == null ? "NO_QUORUM" : refusal.code;
     boolean isUnknown = isInDoubt && code.equals("NO_QUORUM");

@@ -21,6 +21,8 @@ final class Shard {
   final Scheduler scheduler;
   final Search search;
   final Sessions sessions;
+  final Router router;
+  final OutageLog outages;
   int number;
   String name = "main";
 
@@ -31,7 +33,6 @@ final class Shard {
   long base;
 
   Connection leader;
-  private final Router router;
   private final Dialer dialer;
   private final Set<Call> calls = new LinkedHashSet<>();
   private List<Runnable> awaitingLeader = new ArrayList<>();
@@ -44,6 +45,7 @@ final class Shard {
     this.router = router;
     this.dialer = dialer;
     search = new Search(scheduler, dialer, this, given);
+    outages = new OutageLog(scheduler, this);
     sessions = new Sessions(scheduler, this, dialer.clientName);
   }
 
@@ -125,6 +127,7 @@ final class Shard {
     leader = connection;
     clusterId = link.clusterId();
     router.onLeader(this, link);
+    outages.onLeader();
     try {
       connection.start();
     } catch (OutOfMemoryError noThread) {
@@ -255,13 +258,26 @@ final class Shard {
     boolean isInDoubt = call != null && call.mayHaveEffect();
     HoldfastException last = call == null ? null : call.lastRefusal;
     if (leader == null) {
-      return search.failure(isInDoubt);
+      return search.failure(isInDoubt, router.isReplaced(Clock.now()));
     } else if (last != null && !isInDoubt) {
       return last;
     }
     String why = last == null ? "" : "; its last answer was " + last.getMessage();
     String message = leader.address() + " did not decide the request in time" + why;
     return HoldfastException.of(isInDoubt ? "UNKNOWN_OUTCOME" : "NO_QUORUM", message, isInDoubt);
+  }
+
+  /**
+   * Why a call that has made no progress since that time must not wait any longer, or else null.
+   * Each call searches for a timeout of its own, because the client's cluster may have come back.
+   */
+  HoldfastException finalFailure(Call call, long since, long now) {
+    if (leader != null) {
+      return null;
+    } else if (now - since >= scheduler.timeout && router.isReplaced(now)) {
+      return search.failure(call != null && call.mayHaveEffect(), true);
+    }
+    return search.isHopeless(now) ? failure(call) : null;
   }
 
   void failCallsOf(Session session, HoldfastException error) {

@@ -9,7 +9,8 @@ import java.util.function.Function;
  * outage lasts.
  *
  * <p>If it cannot go on, its calls throw a {@link HoldfastException} after the last item. The code
- * is COMPACTED if events were missed, and SHUTTING_DOWN if the watch or its client was closed.
+ * is COMPACTED if events were missed, BAD_REQUEST if the cluster was replaced, and SHUTTING_DOWN if
+ * the watch or its client was closed.
  *
  * @param <T> the kind of its items
  */

@@ -182,9 +182,4 @@ class LossTest extends Site {
     lease.verify();
     until("a call of the supplier", never::hasQueuedThreads);
   }
-
-  /** The lease passes its safe deadline, while the cluster still has it. */
-  private static void lose(Lease lease) {
-    lease.hold.state.scheduler.run(() -> lease.hold.review(Clock.NEVER));
-  }
 }

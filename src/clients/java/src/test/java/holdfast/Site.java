@@ -118,6 +118,16 @@ abstract class Site {
     holdfast(NODE, "admin", "force-release", lock, "--any");
   }
 
+  /** The lease passes its safe deadline, while the cluster still has it. */
+  static void lose(Lease lease) {
+    lease.hold.state.scheduler.run(() -> lease.hold.review(Clock.NEVER));
+  }
+
+  /** Ticks as if every timeout had passed, so that the test need not shorten one. */
+  static void outlast(HoldfastClient own, Duration time) {
+    own.state.scheduler.run(() -> own.state.tick(Clock.now() + time.toNanos()));
+  }
+
   /** Makes the holder lose its lease, and know it. */
   static void takeAway(Lease lease) throws IOException, InterruptedException {
     force(lease.name());
