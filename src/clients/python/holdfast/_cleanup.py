@@ -12,7 +12,15 @@ from functools import partial
 from . import _clock
 from ._activity import Activity
 from ._config import log
-from ._errors import BadRequest, ClientClosed, HoldfastError, Json, LeaseLost, error_of
+from ._errors import (
+    BadRequest,
+    ClientClosed,
+    HoldfastError,
+    Json,
+    LeaseLost,
+    error_of,
+    suppress_refusal,
+)
 from ._hold import Hold, ReleaseKind
 from ._scope import Scope, block
 from ._session_state import SessionState
@@ -120,7 +128,7 @@ class Cleanup:
                 session.pending.pop(asked["request_id"], None)
 
     def _release_unused(self, scope: Scope, lease_id: str, asked: Json) -> None:
-        with suppress(LeaseLost, BadRequest):
+        with suppress_refusal(LeaseLost, BadRequest):
             block(self.release(scope, lease_id, asked, "unused"))
         self._session.pending.pop(asked["request_id"], None)
 
@@ -132,7 +140,7 @@ class Cleanup:
         session, keys = self._session, [each["request_id"] for each in acquires]
         ask = partial(session.request, shard=session.shard)
         if len(keys) == 1:
-            with suppress(LeaseLost, BadRequest):
+            with suppress_refusal(LeaseLost, BadRequest):
                 request = ask("DELETE", f"/v1/requests/{keys[0]}", "cancelled")
                 return [block(session.transport.call(scope, request)).body]
             return [{}]
@@ -275,9 +283,8 @@ class Cleanup:
                     return
                 chore = self._chores.popleft()
             try:
-                chore()
-            except (LeaseLost, ClientClosed, BadRequest):
-                pass
+                with suppress_refusal(LeaseLost, ClientClosed, BadRequest):
+                    chore()
             except Exception as error:
                 log.debug("a cleanup failed, and will be repeated: %s", error)
                 with suppress(ClientClosed):

@@ -19,7 +19,7 @@ from ._arguments import (
 )
 from ._claims import Claim, Claims
 from ._cluster import Cluster
-from ._config import Config, log
+from ._config import Config
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
 from ._ids import new_id
@@ -164,7 +164,8 @@ class Core:
                     raise
                 if _clock.now() > standby.until + self.config.timeout:
                     raise Unavailable(f"{name!r} was not acquired in time: {error}") from error
-                log.debug("queueing again for %r: %s", name, error)
+                self.transport.log.debug("queueing again for %s: %s", repr(name), error)
+                self.transport.outages.warn("main", standby.limited_since, error)
             await scope.sleep_until(_clock.now() + backoff(restarts))
             restarts += 1
             # Until its cancel is answered, the next request could wait for the one before.

@@ -7,15 +7,22 @@ change them. For example, a client knows the shards A and B, and A is restored a
 rejoin C lists B, so the client accepts it and goes on with C and B. A new cluster lists neither.
 """
 
-from ._errors import Json
+import math
+
+from ._errors import Json, Unavailable
 
 CLUSTER_HEADER = "holdfast-cluster"
 IDS_MAX = 8
 """One id that outlasts a restore is enough. A node announces as many."""
 OTHER_CLUSTER = (
     "it is not known as a node of this client's cluster; "
-    "if the cluster was replaced or restored, restart the client"
+    "if the cluster was replaced or restored, create a new client"
 )
+DETACHED = "it is a node of a restored shard that has not rejoined yet"
+
+
+class OtherCluster(Unavailable):
+    """One endpoint has answered as a node of another cluster."""
 
 
 class Deployment:
@@ -24,11 +31,17 @@ class Deployment:
     def __init__(self) -> None:
         self.ids: list[str] = []
         """Without any, no node can be checked."""
+        self.answered_at = -math.inf
+        """One of its nodes last answered at this time."""
 
     def is_ours(self, found: Json) -> bool:
         """Judge a node by its shard map. A restored copy lists our shards too, but is detached."""
         ids = clusters_of(found) if found.get("attached") else [found.get("cluster_id", "")]
         return any(each in self.ids for each in ids)
+
+    def may_rejoin(self, found: Json) -> bool:
+        """Judge a node that is not ours."""
+        return any(each in self.ids for each in clusters_of(found))
 
     def learn(self, ids: list[str]) -> None:
         """Take the ids from one of our nodes, unless it knows of nothing new."""

@@ -1,5 +1,7 @@
 """The exceptions, and their mapping from the error codes of the HTTP API."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 Json = dict[str, Any]
@@ -22,6 +24,10 @@ class BadRequest(HoldfastError, ValueError):
     """An argument is invalid, or outside the range that the cluster allows."""
 
     code = "BAD_REQUEST"
+
+
+class Replaced(BadRequest):
+    """All endpoints lead to another cluster. The request is valid if the client's own returns."""
 
 
 class LockBusy(HoldfastError):
@@ -144,6 +150,16 @@ def wait_timeout(**details: object) -> HoldfastError:
     """Return the error of a wait that the client has ended by its own clock."""
     row = {"code": "WAIT_TIMEOUT", "message": "the wait timed out", "retryable": True}
     return error_of(row | {"outcome": "none"} | details)
+
+
+@contextmanager
+def suppress_refusal(*kinds: type[HoldfastError]) -> Iterator[None]:
+    """Like `suppress`, but not for `Replaced`, with which the cluster has decided nothing."""
+    try:
+        yield
+    except kinds as error:
+        if isinstance(error, Replaced):
+            raise
 
 
 def is_temporary(error: HoldfastError) -> bool:

@@ -14,7 +14,14 @@ from urllib.parse import urlencode
 
 from . import _clock, _plain_http
 from ._config import Config, Endpoint
-from ._deployment import CLUSTER_HEADER, OTHER_CLUSTER, Deployment, clusters_of
+from ._deployment import (
+    CLUSTER_HEADER,
+    DETACHED,
+    OTHER_CLUSTER,
+    Deployment,
+    OtherCluster,
+    clusters_of,
+)
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
 from ._mutex import exclusive
@@ -50,6 +57,8 @@ class Request:
     """A request that has had no lane by this time fails with `WaitTimeout`."""
     within: str = ""
     """A lock under which the caller works. It gets an acquire through the pause of a move."""
+    began: float = 0
+    """The request was first tried at this time."""
     wait_until: float = 0
     blocks: bool = False
     """True if the node answers only when the wait ends."""
@@ -133,7 +142,7 @@ class Connections:
             limit += blocking_time(request, began)
             connection.sock.settimeout(limit)
             reply = self._ask(scope, connection, endpoint, request, token)
-            self._answered_at = _clock.now()
+            self._answered_at = self._deployment.answered_at = _clock.now()
             name.note(connection.address, False)
             if request.expects == STREAM and not reply.body:
                 is_kept = True
@@ -203,13 +212,14 @@ class Connections:
         connect: Callable[[], None],
     ) -> None:
         """Raise unless this connection leads to the client's deployment."""
-        error = self._ask(scope, connection, to, check_request(), token).body.get("error")
+        found = self._ask(scope, connection, to, check_request(), token).body
+        error = found.get("error")
         if error and connection.is_in_question:
             raise ValueError(f"it does not name its cluster: {error_of(error)}")
         if error:
             raise error_of(error)
         if not connection.is_checked:
-            raise ValueError(OTHER_CLUSTER)
+            raise ValueError(DETACHED if self._deployment.may_rejoin(found) else OTHER_CLUSTER)
         if connection.sock is None:
             # A proxy may close each connection after one answer. The call's header still holds.
             connect()
@@ -338,6 +348,8 @@ def is_from_signal(error: Exception, began: float, timeout: float) -> bool:
 
 
 def _explain(error: Exception) -> Unavailable:
+    if error.args == (OTHER_CLUSTER,):
+        return OtherCluster(OTHER_CLUSTER)
     if isinstance(error, ssl.SSLCertVerificationError):
         advice = "check the CA and the endpoint's host name"
         return TLSError(f"its TLS certificate is not trusted ({error.verify_message}); {advice}")

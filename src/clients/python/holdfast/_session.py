@@ -11,7 +11,7 @@ from . import _clock
 from ._activity import Activity
 from ._cleanup import Cleanup
 from ._config import log
-from ._errors import BadRequest, HoldfastError, Json, LeaseLost, Unavailable
+from ._errors import BadRequest, HoldfastError, Json, LeaseLost, Replaced, Unavailable
 from ._hold import Hold
 from ._http import RESEND_WAIT_S, Reply, Request
 from ._mutex import exclusive
@@ -114,6 +114,8 @@ class Session(SessionState):
         self.asked_ttl_ms = max(self.asked_ttl_ms, ttl_ms)
         try:
             await self.renew_now(scope, {"ttl_ms": self._longest_ms})
+        except Replaced:
+            raise
         except BadRequest as error:
             self._longest_ms = 0
             if self.is_own:

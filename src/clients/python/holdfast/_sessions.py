@@ -7,13 +7,12 @@ its own TTL, which ends together with the lease ahead of it.
 
 import os
 import socket
-from contextlib import suppress
 from typing import NamedTuple
 
 from . import _clock
 from ._claims import Claim
 from ._config import log
-from ._errors import BadRequest, Json, LimitExceeded, Unavailable
+from ._errors import BadRequest, Json, LimitExceeded, Replaced, Unavailable, suppress_refusal
 from ._http import Request
 from ._ids import new_id
 from ._mutex import exclusive
@@ -66,6 +65,8 @@ class Sessions:
         key = self._further(shard, ttl_ms)
         try:
             return await self._get(scope, key)
+        except Replaced:
+            raise
         except (BadRequest, LimitExceeded) as error:
             log.info("a wait uses the shared session, since another was refused: %s", error)
             now = _clock.now()
@@ -77,7 +78,7 @@ class Sessions:
         """Where a session cannot have the lease's TTL, it starts with the default."""
         fallback = Key(shard, 0, 0, claim.own_session)
         if ttl_ms and fallback not in self._open:
-            with suppress(BadRequest):
+            with suppress_refusal(BadRequest):
                 return await self._get(scope, fallback._replace(ttl_ms=ttl_ms))
         return await self._get(scope, fallback)
 

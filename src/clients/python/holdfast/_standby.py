@@ -16,6 +16,8 @@ class Standby:
         """True if the caller has chosen a limit, which the cluster may then refuse."""
         self._outlasts_outages = is_chosen and wait == math.inf
         self._was_queued = False
+        self.limited_since = math.inf
+        """A quota has kept the wait out of the queue since this time."""
         self.is_partial = False
         """True if the present request ends before the wait does."""
 
@@ -32,11 +34,13 @@ class Standby:
         # A request that blocks is not told that it is queued, but may be found still waiting.
         is_queued = pending is not None and pending.waiting_at > -math.inf
         self._was_queued |= is_queued
+        is_limited = isinstance(error, LimitExceeded)
+        self.limited_since = min(self.limited_since, _clock.now()) if is_limited else math.inf
         if _clock.now() >= self.until or isinstance(error, TLSError):
             return False
         if isinstance(error, LeaseLost):
             # The lock was granted while this process was paused or cut off.
             return is_queued or error.details.get("cause") == "session_expired"
         if self._was_queued:
-            return is_temporary(error) or isinstance(error, LimitExceeded)
+            return is_temporary(error) or is_limited
         return self._outlasts_outages and is_temporary(error)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from functools import partial
 
 from . import _clock
-from ._config import Config, Endpoint, log
+from ._config import Config, Endpoint
 from ._deployment import Deployment
 from ._errors import (
     HoldfastError,
@@ -20,6 +20,8 @@ from ._errors import (
 from ._http import Connections, Reply, Request, blocking_time
 from ._lanes import LANES_MOST, Lane, Lanes
 from ._names import Names
+from ._notices import Log
+from ._outages import Faults, Outages, reasons_of
 from ._route import Route
 from ._scope import Scope
 from ._workers import Workers
@@ -44,6 +46,8 @@ class Transport:
         self.lanes = lanes = Lanes()
         self.names = Names()
         self.deployment = Deployment()
+        self.log = Log()
+        self.outages = Outages(config, self.deployment, self.log)
         self.connections = Connections(config, self.names, self.deployment, lambda: lanes.limit + 1)
         self._blocking = Connections(config, self.names, self.deployment, lambda: LANES_MOST)
         """Requests that block have a pool of their own, so that they leave one for a renewal."""
@@ -64,11 +68,13 @@ class Transport:
         self, scope: Scope, request: Request, timeout: float = 0, once: bool = False
     ) -> Reply:
         """Retry for `timeout` beyond the request's wait. With `once`, try no node twice."""
-        timeout = min(timeout or self.config.timeout, scope.deadline - _clock.now())
-        deadline = max(_clock.now(), request.wait_until) + timeout
+        called_at = _clock.now()
+        request.began = request.began or called_at
+        timeout = min(timeout or self.config.timeout, scope.deadline - called_at)
+        deadline = max(called_at, request.wait_until) + timeout
         patience = timeout if once else min(ATTEMPT_S, timeout / 3)
         route = self.routes[request.shard]
-        faults: dict[Endpoint, HoldfastError] = {}
+        faults: Faults = {}
         following: Endpoint | None = None
         attempts, refused_until = 0, math.inf
         while _clock.now() < deadline:
@@ -88,13 +94,22 @@ class Transport:
             except HoldfastError as error:
                 if not is_temporary(error) and not isinstance(error, Unauthenticated):
                     raise
-                fault = faults[endpoint] = error
+                fault = error
             finally:
                 if not lane.is_left and not scope.process.is_inherited():
                     self.lanes.leave(lane, False)
             if (wait := blocking_time(request, began)) and _clock.now() - began >= patience + wait:
                 raise StillWaiting
-            log.debug("%s: %s", endpoint, fault)
+            self.log.debug("%s: %s", endpoint, fault)
+            is_cut_short = limit < patience and _clock.now() >= deadline and not fault.details
+            if is_cut_short and endpoint in faults:
+                break  # The endpoint's earlier failure says more.
+            faults[endpoint] = fault
+            self.outages.note(faults, endpoint)
+            if not once:
+                self.outages.warn(request.shard, called_at, faults)
+            if self.outages.ends_wait(request, faults):
+                break
             attempts += 1
             pause = fault.details.get("retry_after_ms", 0) / 1000
             if fault.details.get("reason") == "paused" and request.within and request.body:
@@ -106,17 +121,16 @@ class Transport:
                 route.on_failure(endpoint)
                 following = route.after(endpoint)
             if attempts % len(route.endpoints) == 0:
-                is_refused = _is_hopeless(request, faults)
-                if is_refused:
-                    refused_until = min(refused_until, _clock.now() + self._grace())
-                if once or (is_refused and _clock.now() >= refused_until):
+                refused_until = self._refused_until(request, faults, refused_until)
+                if once or _clock.now() >= refused_until:
                     break
                 if not self.names.of(endpoint).has_untried():
                     patience = min(2 * patience, timeout)
                 pause += backoff(attempts // len(route.endpoints))
             await scope.sleep_until(min(deadline, _clock.now() + pause))
         scope.check()
-        raise _failure(request, faults, self.config.has_token)
+        replaced = None if once else self.outages.replacement(request, faults)
+        raise replaced or _failure(request, faults, self.config.has_token)
 
     async def _enter(
         self, scope: Scope, request: Request, lane: Lane, deadline: float, seconds: float
@@ -152,6 +166,14 @@ class Transport:
         finally:
             self.lanes.leave(lane, is_new and is_served and lane.is_open)
 
+    def _refused_until(self, request: Request, faults: Faults, earlier: float) -> float:
+        """Return when to give up for the credentials, given the result of the last round."""
+        if _is_hopeless(request, faults):
+            return min(earlier, _clock.now() + self._grace())
+        if isinstance(_refusal(faults), Unauthenticated):  # The other nodes may never answer.
+            return min(earlier, _clock.now() + self.config.timeout)
+        return math.inf
+
     def _grace(self) -> float:
         """Return how long to wait for the successor of a credential that has worked before."""
         return self.config.timeout if self._was_accepted and self.config.can_change else 0
@@ -173,25 +195,23 @@ class Transport:
         return route
 
 
-def _refusal(faults: dict[Endpoint, HoldfastError]) -> HoldfastError | None:
+def _refusal(faults: Faults) -> HoldfastError | None:
     """Return the error if all nodes that answered refuse the credentials or fail at TLS."""
     answers = [each for each in faults.values() if each.details or isinstance(each, TLSError)]
     is_hopeless = all(isinstance(each, Unauthenticated | TLSError) for each in answers)
     return answers[0] if answers and is_hopeless else None
 
 
-def _is_hopeless(request: Request, faults: dict[Endpoint, HoldfastError]) -> bool:
+def _is_hopeless(request: Request, faults: Faults) -> bool:
     """Return whether to give up. A node that has not answered may yet accept the credentials."""
     all_refuse = all(isinstance(each, Unauthenticated | TLSError) for each in faults.values())
     return all_refuse or (not request.is_in_doubt and _refusal(faults) is not None)
 
 
-def _failure(
-    request: Request, faults: dict[Endpoint, HoldfastError], has_token: bool
-) -> HoldfastError:
+def _failure(request: Request, faults: Faults, has_token: bool) -> HoldfastError:
     answers = (each for each in faults.values() if each.details and is_temporary(each))
     cause = _refusal(faults) or next(answers, Unavailable(""))
-    reasons = "; ".join(f"{endpoint}: {fault}" for endpoint, fault in faults.items())
+    reasons = reasons_of(faults)
     if isinstance(cause, Unauthenticated):
         reasons += "; the token was refused" if has_token else "; no token is configured"
     error = type(cause)(f"no node served the request: {reasons or _NO_LANE}", cause.details)

@@ -8,8 +8,16 @@ import math
 
 from . import _clock
 from ._cleanup import Cleanup
-from ._config import log
-from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy, error_of, wait_timeout
+from ._errors import (
+    BadRequest,
+    HoldfastError,
+    Json,
+    LeaseLost,
+    LockBusy,
+    Replaced,
+    error_of,
+    wait_timeout,
+)
 from ._http import RESEND_WAIT_S, STREAM, Request
 from ._pending import Pending
 from ._scope import Scope, block
@@ -153,9 +161,11 @@ class Waits:
                         self._cleanup.release_if_granted(pending.asked, data)
         except HoldfastError as error:
             session.scope.check()
-            log.debug("the stream of a session has ended: %s", error)
+            session.transport.log.debug("the stream of a session has ended: %s", error)
             if error.code == "SESSION_EXPIRED":
                 session.end("its session has ended", error.details)
             elif error.code == "NOT_FOUND":
                 self._do_without_stream()
+            elif isinstance(error, Replaced):
+                session.resend()  # Each wait then ends with the error of its own request.
         return has_worked

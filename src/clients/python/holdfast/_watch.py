@@ -9,7 +9,6 @@ from typing import Generic, Self, TypeVar
 
 from . import _arguments as check
 from . import _clock
-from ._config import log
 from ._errors import (
     BadRequest,
     ClientClosed,
@@ -115,7 +114,7 @@ class Watch(Generic[T]):
         return read_events(self._transport, self._scope, request, SILENCE_S)
 
     def _receive(self, give_up_at: float) -> Message:
-        failures = 0
+        failures, down_since = 0, math.inf
         while True:
             try:
                 kind, data = next(self._messages)
@@ -136,7 +135,9 @@ class Watch(Generic[T]):
                 never_worked = give_up_at < math.inf and isinstance(error, TLSError)
                 if never_worked or _clock.now() >= give_up_at or not is_temporary(error):
                     raise
-                log.debug("a watch reconnects: %s", error)
+                self._transport.log.debug("a watch reconnects: %s", error)
+                down_since = min(down_since, _clock.now())
+                self._transport.outages.warn(STREAM, down_since, error)
             else:
                 if kind != "snapshot":
                     self._resume = {"revision": data["revision"] + 1, "snapshot": "false"}

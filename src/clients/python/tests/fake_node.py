@@ -66,7 +66,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(200)
         self.send_header("Content-Type", "text/event-stream")
         self.end_headers()
-        (messages := queue.Queue()).put(("progress", {}))
+        (messages := queue.Queue()).put(("progress", {"revision": 0}))
         self.server.streams.append(messages)
         for kind, data in iter(messages.get, None):
             self.wfile.write(f"event: {kind}\ndata: {json.dumps(data)}\n\n".encode())
