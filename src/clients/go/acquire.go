@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"time"
 )
@@ -68,6 +67,7 @@ func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, er
 			if !standby.goesOn(ctx, err, false) {
 				return nil, err
 			}
+			standby.warnOfLimit(c, err)
 			await(ctx, c.closed, nil, now()+backoff(restarts))
 			continue
 		}
@@ -97,7 +97,8 @@ func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, er
 			}
 			return nil, ctx.Err()
 		case goesOn:
-			c.config.debug("queueing again", "name", own.names[0], "error", err)
+			c.log.debug("queueing again", "name", own.names[0], "error", err)
+			standby.warnOfLimit(c, err)
 			s.awaitCancel(ctx, p, waitUntil)
 		case answer.Code != "WAIT_TIMEOUT" || (isChosen && left <= fromMs(p.WaitMs)):
 			return lease, err
@@ -141,7 +142,7 @@ func (c *Client) sessionFor(ctx context.Context, p *pending) (*session, error) {
 	} else {
 		s, err = c.chooseSession(ctx, shard, ttlMs, p.isBehind)
 	}
-	if errors.Is(err, ErrBadRequest) {
+	if isInvalid(err) {
 		c.noteShard(p.claim.names[0], "") // The shard was removed.
 	}
 	return s, err

@@ -42,15 +42,3 @@ func (c *Config) report(activity Activity) {
 		c.OnActivity(activity)
 	}
 }
-
-func (c *Config) debug(message string, args ...any) {
-	if c.Logger != nil {
-		c.Logger.Debug("holdfast: "+message, args...)
-	}
-}
-
-func (c *Config) warn(message string, args ...any) {
-	if c.Logger != nil {
-		c.Logger.Warn("holdfast: "+message, args...)
-	}
-}

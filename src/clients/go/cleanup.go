@@ -59,7 +59,7 @@ func (s *session) releaseLater(id string, t terms, kind releaseKind) {
 }
 
 func isFinal(err error) bool {
-	return err == nil || errors.Is(err, ErrLeaseLost) || errors.Is(err, ErrBadRequest)
+	return err == nil || errors.Is(err, ErrLeaseLost) || isInvalid(err)
 }
 
 // close frees the leases and waits of a session that has ended in this process.

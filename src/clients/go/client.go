@@ -77,6 +77,7 @@ func (c *Client) Close() (err error) {
 		}
 		c.goroutines.Wait()
 		c.interrupt()
+		c.log.lines.flush()
 	})
 	return err
 }

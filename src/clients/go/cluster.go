@@ -38,8 +38,12 @@ func (m *shardMap) clusters() (ids []string) {
 // isOf is true if the node belongs to the deployment with these ids. A restored copy lists them
 // too, but is detached.
 func (m *shardMap) isOf(known []string) bool {
+	return indexOf(known, m.ClusterID) >= 0 || (m.Attached && m.lists(known))
+}
+
+func (m *shardMap) lists(known []string) bool {
 	for _, id := range m.clusters() {
-		if indexOf(known, id) >= 0 && (m.Attached || id == m.ClusterID) {
+		if indexOf(known, id) >= 0 {
 			return true
 		}
 	}
@@ -109,11 +113,8 @@ func (c *Client) probe(ctx context.Context, endpoint, first string, known []stri
 	// The attempt fails at another cluster, but it still reads that cluster's map.
 	if c.send(ctx, endpoint, checkRequest(&found), probeTime) == nil || len(found.clusters()) == 0 {
 		return nil
-	}
-	for _, id := range found.clusters() {
-		if indexOf(known, id) >= 0 {
-			return nil
-		}
+	} else if found.lists(known) {
+		return nil
 	}
 	return badRequest(
 		"the endpoints lead to two clusters: %s is of %s, and %s of %s",

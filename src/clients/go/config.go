@@ -40,8 +40,8 @@ type Config struct {
 	TokenFunc func(ctx context.Context) (string, error)
 	// TLS has your own settings, in place of the three files.
 	TLS *tls.Config
-	// Logger gets failed renewals and lost leases as warnings, and failed attempts at the debug
-	// level.
+	// Logger gets outages, failed renewals and lost leases as warnings, and failed attempts at the
+	// debug level.
 	Logger Logger
 	// OnActivity hears of acquires, releases, renewals and losses, from any goroutine. It must not
 	// block.

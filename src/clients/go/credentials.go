@@ -64,6 +64,7 @@ func (r *reloaded[T]) get() (T, error) {
 
 type credentials struct {
 	config *Config
+	log    *queuedLog
 	token  reloaded[string]
 	tls    reloaded[*tls.Config]
 
@@ -71,8 +72,8 @@ type credentials struct {
 	lastToken string // This is the last result of TokenFunc.
 }
 
-func (c *credentials) start(config *Config) error {
-	c.config = config
+func (c *credentials) start(config *Config, log *queuedLog) error {
+	c.config, c.log = config, log
 	c.token.files, c.token.load = []string{config.TokenFile}, config.loadToken
 	c.tls.files = []string{config.CAFile, config.CertFile, config.KeyFile}
 	c.tls.load = config.loadTLS
@@ -121,7 +122,7 @@ func (c *credentials) current(ctx context.Context) (string, *tls.Config, *Error)
 	}
 	for _, err := range []error{tlsErr, err} {
 		if err != nil && ctx.Err() == nil {
-			c.config.warn("a credential cannot be reloaded, so the former one stays", "error", err)
+			c.log.warn("a credential cannot be reloaded, so the former one stays", "error", err)
 		}
 	}
 	return token, config, nil

@@ -25,7 +25,9 @@ const (
 var errUnchecked = errors.New("the connection on which it was checked has ended")
 
 var errOtherCluster = errors.New("it is not known as a node of this client's cluster; " +
-	"if the cluster was replaced or restored, restart the client")
+	"if the cluster was replaced or restored, create a new client")
+
+var errDetached = errors.New("it is a node of a restored shard that has not rejoined yet")
 
 // nodeCheck is the state of one attempt's check. Its dial finds it in the context.
 type nodeCheck struct {
@@ -94,6 +96,9 @@ func (c *connections) checkNode(
 	case len(found.clusters()) == 0 && !check.isInQuestion.Load():
 		// An older node names no cluster, so only DNS can vouch for it.
 	case known != nil && !found.isOf(known):
+		if found.lists(known) {
+			return nil, errDetached
+		}
 		return nil, errOtherCluster
 	case known == nil || found.Attached:
 		c.learn(found.clusters())

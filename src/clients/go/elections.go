@@ -59,7 +59,7 @@ func (v *view) Lead(
 		if !isPassing {
 			return err
 		}
-		v.client.config.debug("standing again", "election", v.prefix+name, "error", err)
+		v.client.log.debug("standing again", "election", v.prefix+name, "error", err)
 		sleep(ctx, backoffMax)
 		if ctx.Err() != nil {
 			return ctx.Err()

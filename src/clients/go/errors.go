@@ -10,7 +10,8 @@ import (
 
 // Test for these with errors.Is. A call whose context ends also matches the context's error.
 var (
-	// ErrBadRequest means that an argument is invalid, or outside the cluster's range.
+	// ErrBadRequest means that an argument is invalid, or outside the cluster's range, or that
+	// all endpoints lead to another cluster than the client's.
 	ErrBadRequest = errors.New("holdfast: bad request")
 	// ErrLockBusy means that the lock is taken.
 	ErrLockBusy = errors.New("holdfast: the lock is busy")

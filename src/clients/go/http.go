@@ -38,6 +38,7 @@ type request struct {
 	onFirstSend   func() // This runs once, after the wait for the first lane.
 	onFault       func(endpoint string, fault *Error)
 
+	began     instant // The request was first tried at this time.
 	sentAt    instant // The last attempt was sent at this time.
 	endpoint  string  // The last attempt went here.
 	isQueued  bool    // The answer is that the acquire waits.
@@ -51,7 +52,8 @@ type connections struct {
 	config      Config
 	credentials credentials
 	closed      context.Context
-	answers     atomic.Int64
+	log         queuedLog
+	answeredAt  atomic.Int64 // A node of the deployment last answered at this instant.
 	pool        pool
 	// Requests that block have a pool of their own, so that they leave a connection for a renewal.
 	blocking pool
@@ -122,7 +124,7 @@ func (c *connections) send(
 func (c *connections) sendWith(
 	ctx context.Context, token string, config *tls.Config, r *request,
 ) *Error {
-	pool, answers := &c.pool, c.answers.Load()
+	pool := &c.pool
 	if r.blocks {
 		pool = &c.blocking
 	}
@@ -139,9 +141,9 @@ func (c *connections) sendWith(
 	isReusable := err == nil && check.hasPassed.Load() && r.stream == nil && c.closed.Err() == nil
 	pool.give(conn, isReusable)
 	if err == nil {
-		c.answers.Add(1)
+		c.answeredAt.Store(int64(now()))
 		return fault
-	} else if c.answers.Load() == answers {
+	} else if instant(c.answeredAt.Load()) <= began {
 		pool.dropIdle()
 	}
 	// The error may be the context's cause, which can be any error, even another call's refusal.
@@ -239,6 +241,8 @@ func roundTrip(
 
 func explain(err error) *Error {
 	switch {
+	case err == errOtherCluster:
+		return newError("NO_QUORUM", "%v", err).wrapping(err)
 	case strings.Contains(err.Error(), "x509: "):
 		const advice = "check the CA and the endpoint's host name"
 		failure := newError("NO_QUORUM", "its TLS certificate is not trusted (%v); %s", err, advice)

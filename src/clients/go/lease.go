@@ -210,12 +210,10 @@ func (l *Lease) loseLocked(code, reason string) {
 	if l.err == nil {
 		l.endLocked(newError(code, "the %v is lost: %s", l, reason))
 		l.session.releaseLater(l.grant.ID, l.terms, unfinished)
-		config := &l.session.client.config
+		c := l.session.client
 		loss := Activity{Lost, l.Name(), l, now() - l.since, l.err}
-		go func() {
-			config.warn("a lease is lost", "lock", loss.Name, "token", l.Token(), "error", loss.Err)
-			config.report(loss)
-		}()
+		c.log.warn("a lease is lost", "lock", loss.Name, "token", l.Token(), "error", loss.Err)
+		go c.config.report(loss)
 	}
 }
 

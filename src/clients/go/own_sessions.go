@@ -3,15 +3,12 @@
 
 package holdfast
 
-import (
-	"context"
-	"errors"
-)
+import "context"
 
 // ownSession starts with the default TTL where a session cannot have that of the lease.
 func (c *Client) ownSession(ctx context.Context, shard string, t terms) (*session, error) {
 	s, err := c.sessionOf(ctx, sessionKey{shard: shard, ttlMs: t.TTLMs, own: t.own})
-	if t.TTLMs > 0 && errors.Is(err, ErrBadRequest) {
+	if t.TTLMs > 0 && isInvalid(err) {
 		return c.sessionOf(ctx, sessionKey{shard: shard, own: t.own})
 	}
 	return s, err

@@ -148,11 +148,11 @@ func (s *session) lengthen(ctx context.Context, ttlMs int64) (isRaised bool, err
 	s.mu.Unlock()
 	if isShorter {
 		err = s.renew(ctx, object{"ttl_ms": longestMs}, false)
-		if errors.Is(err, ErrBadRequest) && s.own != "" {
+		if isInvalid(err) && s.own != "" {
 			return false, badRequest(
 				"a detachable lease needs a session with its TTL of %d ms: %v", ttlMs, err,
 			)
-		} else if errors.Is(err, ErrBadRequest) {
+		} else if isInvalid(err) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.longestMs = 0
@@ -271,11 +271,11 @@ func (s *session) setAwaited(isAwaited bool) (was bool) {
 
 func (s *session) reportFailure(err error, took time.Duration) {
 	config := &s.client.config
-	log := config.debug
+	log := s.client.log.debug
 	s.mu.Lock()
 	s.failures++
 	if s.failures == 1 && len(s.leases) > 0 {
-		log = config.warn
+		log = s.client.log.warn
 	}
 	s.mu.Unlock()
 	log("a renewal failed, and is repeated", "shard", s.shard, "error", err)

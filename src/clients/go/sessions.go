@@ -36,7 +36,7 @@ type opening struct {
 	seen    faults // A caller whose context ends first gets these as the reason.
 }
 
-func isRefusal(err error) bool { return errors.Is(err, ErrBadRequest) || errors.Is(err, ErrLimit) }
+func isRefusal(err error) bool { return isInvalid(err) || errors.Is(err, ErrLimit) }
 
 func (c *Client) chooseSession(
 	ctx context.Context, shard string, ttlMs int64, isBehind bool,
@@ -52,7 +52,7 @@ func (c *Client) chooseSession(
 	}
 	s, err := c.sessionOf(ctx, c.furtherKey(shard, ttlMs))
 	if isRefusal(err) {
-		c.config.debug("a wait uses the shared session, since another was refused", "error", err)
+		c.log.debug("a wait uses the shared session, since another was refused", "error", err)
 		return c.sessionOf(ctx, sessionKey{shard: shard})
 	}
 	return s, err
@@ -133,7 +133,7 @@ func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error
 		case ctx.Err() != nil:
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return nil, o.seen.failure(ctx, &request{}, c.config.hasToken())
+			return nil, c.failure(ctx, &request{}, o.seen)
 		case o.err == nil && o.session.use():
 			return o.session, nil
 		case o.err != nil && (isOwn || now() >= deadline ||

@@ -11,6 +11,7 @@ type standby struct {
 	until           instant
 	outlastsOutages bool // The wait goes on through an outage even before it was queued.
 	wasQueued       bool
+	limitedSince    instant // A quota has kept it out of the queue since then, unless this is 0.
 }
 
 // goesOn says whether to queue again after err. isQueued says that its request was in the queue.
@@ -27,6 +28,17 @@ func (w *standby) goesOn(ctx context.Context, err error, isQueued bool) bool {
 		return e.isTemporary() || errors.Is(err, ErrLimit)
 	}
 	return w.outlastsOutages && e.isTemporary()
+}
+
+// warnOfLimit reports a quota that keeps a wait from queueing again. A call reports other causes.
+func (w *standby) warnOfLimit(c *Client, err error) {
+	if !errors.Is(err, ErrLimit) {
+		w.limitedSince = 0
+	} else if w.limitedSince == 0 {
+		w.limitedSince = now()
+	} else {
+		c.warnOfOutage(mainShard, w.limitedSince, nil, err)
+	}
 }
 
 // stateOf says whether an acquire was in the queue, and whether it may yet be granted.

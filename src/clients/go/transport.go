@@ -31,13 +31,16 @@ type transport struct {
 	roundTrip   atomic.Int64 // This is the recent time of a request in ns.
 	wasAccepted atomic.Bool
 	routes      sync.Map // The key is the name of the shard.
+	// Every given endpoint has led to another cluster since this instant, if it is > answeredAt.
+	foreignSince atomic.Int64
 }
 
 func (t *transport) start(config Config) error {
 	t.config, t.attempts, t.lanes.byShard = config, map[*request]func(){}, map[string]*shardLanes{}
 	t.pool.timeout, t.pool.size = config.Timeout, func() int { return t.lanes.limit() + 1 }
 	t.blocking.timeout, t.blocking.size = config.Timeout, func() int { return lanesMost }
-	return t.credentials.start(&t.config)
+	t.log.logger, t.log.quietUntil = config.Logger, map[[2]string]instant{}
+	return t.credentials.start(&t.config, &t.log)
 }
 
 func (t *transport) route(shard string) *route {
@@ -65,7 +68,11 @@ func (t *transport) call(ctx context.Context, r *request) error {
 	if end, ok := ctx.Deadline(); ok {
 		share = lesser(share, greater(time.Until(end)/3, attemptTime/4))
 	}
-	deadline := greater(now(), r.waitUntil) + r.timeout
+	calledAt := now()
+	if r.began == 0 {
+		r.began = calledAt
+	}
+	deadline := greater(calledAt, r.waitUntil) + r.timeout
 	patience := lesser(attemptTime, greater(share, 2*time.Duration(t.roundTrip.Load())))
 	if r.once {
 		patience = r.timeout
@@ -126,22 +133,29 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			// The context has cut it short, and the cluster may only be slow.
 			patience = lesser(attemptTime, 2*patience)
 		}
+		isCutShort := (now() >= deadline || ctx.Err() != nil) && now()-began < patience
+		if isCutShort && fault.refusal.Code == "" && seen[endpoint] != nil {
+			break // The endpoint's earlier failure says more.
+		}
 		seen[endpoint] = fault
 		if r.onFault != nil {
 			r.onFault(endpoint, fault)
 		}
-		t.config.debug("an attempt failed", "endpoint", endpoint, "error", fault)
+		t.log.debug("an attempt failed", "endpoint", endpoint, "error", fault)
+		if !r.once && ctx.Err() == nil {
+			t.warnOfOutage(r.shard, calledAt, seen, seen.failure(ctx, r, t.config.hasToken()))
+		}
+		if t.noteFault(r, seen) {
+			break
+		}
 		pause := time.Duration(0)
 		if fault.refusal.RetryAfterMs != nil {
 			pause = fromMs(*fault.refusal.RetryAfterMs)
 		}
 		attempts++
 		if attempts%len(route.endpoints) == 0 {
-			isRefused := seen.isHopeless(r)
-			if isRefused {
-				refusedUntil = lesser(refusedUntil, now()+t.grace())
-			}
-			if r.once || (isRefused && now() >= refusedUntil) {
+			refusedUntil = t.refusedUntil(r, seen, refusedUntil)
+			if r.once || now() >= refusedUntil {
 				break
 			}
 			if !hasUntried {
@@ -154,7 +168,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 	if t.isRefused(ctx) {
 		return ErrClosed
 	}
-	return seen.failure(ctx, r, t.config.hasToken())
+	return t.failure(ctx, r, seen)
 }
 
 func (r *request) takesLane() bool { return r.priority != laneless && !r.blocks }
@@ -181,6 +195,16 @@ func (t *transport) leave(r *request, fault *Error, began instant, isNew bool) {
 	} else if isAnswered {
 		t.roundTrip.Store(mean + (took-mean)/8)
 	}
+}
+
+// refusedUntil returns when to give up for the credentials, given its result of the last round.
+func (t *transport) refusedUntil(r *request, seen faults, earlier instant) instant {
+	if seen.isHopeless(r) {
+		return lesser(earlier, now()+t.grace())
+	} else if fault := seen.refusal(); fault != nil && fault.Is(ErrUnauthenticated) {
+		return lesser(earlier, now()+t.config.Timeout) // The other nodes may never answer.
+	}
+	return forever
 }
 
 // grace returns how long to wait for the successor of a credential that has worked before.

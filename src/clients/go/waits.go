@@ -179,7 +179,7 @@ func (s *session) follow() {
 		if s.ctx.Err() != nil {
 			return
 		}
-		s.client.config.debug("the stream of a session has ended", "error", err)
+		s.client.log.debug("the stream of a session has ended", "error", err)
 		if code == "SESSION_EXPIRED" {
 			s.end("its session has ended")
 			return
@@ -189,23 +189,24 @@ func (s *session) follow() {
 				failures = 0
 			}
 		}
-		if !s.afterStream(code, downSince) {
+		if !s.afterStream(err, downSince) {
 			return
 		}
 		sleep(s.ctx, backoff(failures))
 	}
 }
 
-// afterStream lets the waits go on without the stream that has ended with this code, and says
+// afterStream lets the waits go on without the stream that has ended with this error, and says
 // whether one of them needs another. No stream has worked since downSince.
-func (s *session) afterStream(code string, downSince instant) (isNeeded bool) {
+func (s *session) afterStream(err error, downSince instant) (isNeeded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if code == "NOT_FOUND" {
+	if refusalOf(err).Code == "NOT_FOUND" {
 		s.blocksUntil = now() + releasedNodeTime
 	}
 	// Without a stream, a wait still gets its result in a replay.
-	if now() < s.blocksUntil || now()-greater(downSince, s.resendBefore) >= resendWaitTime {
+	isDue := now()-greater(downSince, s.resendBefore) >= resendWaitTime
+	if isDue || now() < s.blocksUntil || isReplaced(err) {
 		s.resendLocked()
 	}
 	for _, p := range s.pending {

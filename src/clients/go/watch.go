@@ -156,7 +156,7 @@ func (w *Watcher) disconnect() {
 }
 
 func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
-	for failures := 0; ; failures++ {
+	for failures, downSince := 0, forever; ; failures++ {
 		event, err := w.read()
 		if err == nil {
 			if event.Type != "snapshot" {
@@ -183,6 +183,8 @@ func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
 		case !errors.As(err, &fault) || !fault.isTemporary() || now() >= giveUpAt:
 			return nil, err
 		}
+		downSince = lesser(downSince, now())
+		w.client.warnOfOutage(eventStream, downSince, nil, err)
 		w.client.pool.dropIdle()
 		sleep(w.ctx, backoff(failures))
 	}
