@@ -112,6 +112,10 @@ final class Acquire {
     return isOver;
   }
 
+  Shard shard() {
+    return route.shard;
+  }
+
   boolean mayWait() {
     return terms.wait > 0;
   }

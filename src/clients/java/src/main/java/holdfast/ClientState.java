@@ -208,7 +208,7 @@ final class ClientState {
   private void interruptLeaders() {
     for (Hold hold : holds) {
       if (hold.interruptible != null && hold.interruptible.stopsAtClose()) {
-        scheduler.callbacks.interrupt(hold.interruptible::interrupt);
+        hold.stopWork("the client was closed");
       }
     }
   }

@@ -53,6 +53,9 @@ final class Hold {
   /** The work that a loss interrupts, or null. */
   LockedWork interruptible;
 
+  /** Why its work must stop although the lease is still held, or null. */
+  String stopReason;
+
   private final Shard shard;
 
   /** Null if nothing renews the lease. */
@@ -182,6 +185,23 @@ final class Hold {
         releaseLost();
       }
     }
+  }
+
+  /** Interrupts its work once, now or when that starts. The lease stays until the work ends. */
+  void stopWork(String reason) {
+    if (stopReason == null && !isEnded) {
+      stopReason = reason;
+      if (interruptible != null) {
+        state.scheduler.callbacks.interrupt(interruptible::interrupt);
+      }
+    }
+  }
+
+  /**
+   * An interrupt from this time on may have come with the loss. The work has outlived earlier ones.
+   */
+  long inDoubtSince() {
+    return Math.max(heldSince, renewedAt - ttlMs * Clock.MS);
   }
 
   /** Is called without the mutex. */

@@ -16,54 +16,54 @@ final class LockedWork {
   /** It keeps an interrupt from arriving after the work has ended. */
   private final ReentrantLock guard = new ReentrantLock();
 
-  private boolean isInside = true;
-  private int sent;
-
+  private final Hold hold;
   private final Interrupts interrupts;
+  private final InterruptWitness witness;
+  private boolean isInside = true;
+  private boolean hasSent;
 
-  private LockedWork(Interrupts interrupts) {
+  /** True if the flag was set before the client's first interrupt, and so is the program's. */
+  private boolean wasFlagSet;
+
+  private LockedWork(Hold hold, Interrupts interrupts, InterruptWitness witness) {
+    this.hold = hold;
     this.interrupts = interrupts;
+    this.witness = witness;
   }
 
   static <L extends Lease, T, E extends Exception> T run(
       L lease, Interrupts interrupts, Work<L, T, E> work) throws E, InterruptedException {
-    LockedWork running = new LockedWork(interrupts);
-    Hold hold = lease.hold;
-    hold.worker = running.thread;
+    lease.hold.worker = Thread.currentThread();
     try (lease) {
-      if (interrupts != Interrupts.NEVER && !hold.state.scheduler.get(() -> running.attach(hold))) {
-        running.interrupt();
-      }
-      try {
+      if (interrupts == Interrupts.NEVER) {
         return work.run(lease);
-      } catch (Exception failure) {
-        if (running.leave(failure instanceof InterruptedException)) {
-          endAfterInterrupt(hold);
-          HoldfastException cause = hold.loss() != null ? hold.loss() : HoldfastException.closed();
-          cause.addSuppressed(failure);
-          throw cause;
-        }
-        throw failure;
+      }
+      InterruptWitness witness = InterruptWitness.enter();
+      try {
+        return new LockedWork(lease.hold, interrupts, witness).runInterruptibly(lease, work);
       } finally {
-        if (running.leave(false)) {
-          endAfterInterrupt(hold);
-        }
+        witness.leave();
       }
     }
   }
 
-  /**
-   * Work that a close has interrupted may have left other threads running. So its listeners are
-   * called and the lock delay follows. The work itself was protected, so its result stands.
-   */
-  private static void endAfterInterrupt(Hold hold) {
-    hold.state.scheduler.run(
-        () -> {
-          if (hold.review(Clock.now())) {
-            hold.letGo();
-            hold.lose("SHUTTING_DOWN", "the client was closed");
-          }
-        });
+  private <L extends Lease, T, E extends Exception> T runInterruptibly(L lease, Work<L, T, E> work)
+      throws E, InterruptedException {
+    if (!hold.state.scheduler.get(this::attach)) {
+      interrupt();
+    }
+    try {
+      return work.run(lease);
+    } catch (Exception failure) {
+      if (leave()) {
+        HoldfastException cause = hold.loss() != null ? hold.loss() : HoldfastException.closed();
+        cause.addSuppressed(failure);
+        throw cause;
+      }
+      throw failure;
+    } finally {
+      leave();
+    }
   }
 
   boolean stopsAtClose() {
@@ -71,12 +71,14 @@ final class LockedWork {
   }
 
   /** The caller holds the mutex. Returns false if the interrupt is due already. */
-  private boolean attach(Hold hold) {
+  private boolean attach() {
     if (!hold.review(Clock.now())) {
       return false;
+    } else if (stopsAtClose() && hold.state.isClosing()) {
+      hold.stopWork("the client was closed");
     }
     hold.interruptible = this;
-    return !(stopsAtClose() && hold.state.isClosing());
+    return hold.stopReason == null;
   }
 
   /** Is called without the mutex. */
@@ -84,26 +86,44 @@ final class LockedWork {
     guard.lock();
     try {
       if (isInside) {
-        sent++;
-        thread.interrupt();
+        wasFlagSet |= !hasSent && thread.isInterrupted();
+        hasSent = true;
+        InterruptWitness.interrupt(thread);
       }
     } finally {
       guard.unlock();
     }
   }
 
-  /** Returns whether the client has interrupted the work, and may take that interrupt back. */
-  private boolean leave(boolean hasThrownOne) {
+  /** Returns whether the client has interrupted the work. Only the program's interrupts remain. */
+  private boolean leave() {
     guard.lock();
     try {
-      // If an exception has used up the client's only interrupt, a flag is somebody else's.
-      if (isInside && sent > (hasThrownOne ? 1 : 0)) {
-        Thread.interrupted();
-      }
+      boolean wasInside = isInside;
       isInside = false;
-      return sent > 0;
+      if (!wasInside || !hasSent) {
+        return hasSent;
+      }
     } finally {
       guard.unlock();
+    }
+    Thread.interrupted();
+    Scheduler scheduler = hold.state.scheduler;
+    scheduler.run(this::endAfterStop);
+    if (wasFlagSet || witness.hasSeenSince(scheduler.get(hold::inDoubtSince))) {
+      thread.interrupt();
+    }
+    return true;
+  }
+
+  /**
+   * Work that a close has interrupted may have left other threads running. So its listeners are
+   * called and the lock delay follows. The work itself was protected, so its result stands.
+   */
+  private void endAfterStop() {
+    if (hold.review(Clock.now())) {
+      hold.letGo();
+      hold.lose("SHUTTING_DOWN", hold.stopReason);
     }
   }
 }

@@ -198,20 +198,28 @@ public sealed class Namespace permits HoldfastClient {
    */
   public Leadership elect(String name, String value, LockOptions options)
       throws InterruptedException {
-    if (termsOf(options).mode != Mode.EXCLUSIVE || options.terms.metadata != null) {
-      throw badRequest("an election is exclusive, and its value is its metadata");
-    }
-    return new Leadership(
-        await(List.of(fullName(name)), options.withMetadata(value).terms), prefix);
+    return new Leadership(await(List.of(fullName(name)), termsOfCandidate(value, options)), prefix);
   }
 
   /**
-   * Runs work in each term of this caller as the leader. A loss interrupts the work. Once that has
-   * ended, the caller stands again, also through an outage.
+   * {@return a candidate that another thread can stop} This sends nothing.
    *
-   * <p>An interrupt of yours that comes together with a loss can be taken for that of the loss. To
-   * stop for certain, close the client. That interrupts the work, and keeps its lease for the drain
-   * timeout. This call then fails with SHUTTING_DOWN, unless the work returns in that time.
+   * @param name the name of the election, which is a lock
+   * @param value what observers see, such as this process's address
+   * @param options the TTL and so on
+   */
+  public Election election(String name, String value, LockOptions options) {
+    LockOptions standing = Checks.given("options", options).withoutInterrupt();
+    standing = standing.terms.hasWait ? standing : standing.withWait(LockOptions.FOREVER);
+    return new Election(this, name, termsOfCandidate(value, standing));
+  }
+
+  /**
+   * Runs work in each term of this caller as the leader, as {@link Election#lead} does.
+   *
+   * <p>To stop it, interrupt its thread or close the client. If the work has used an NIO channel,
+   * an interrupt near a loss can be taken for that of the loss. Closing an {@link #election} is
+   * always certain.
    *
    * @param <T> the result of the work
    * @param <E> the checked exception of the work
@@ -226,31 +234,7 @@ public sealed class Namespace permits HoldfastClient {
   public <T, E extends Exception> T lead(
       String name, String value, LockOptions options, Work<Leadership, T, E> work)
       throws E, InterruptedException {
-    Checks.given("the work", work);
-    LockOptions standing = Checks.given("options", options).withoutInterrupt();
-    standing = standing.terms.hasWait ? standing : standing.withWait(LockOptions.FOREVER);
-    for (boolean hasLed = false; ; hasLed = true) {
-      Leadership term;
-      try {
-        term = elect(name, value, standing);
-      } catch (UnavailableException outage) {
-        if (!hasLed) {
-          throw outage;
-        }
-        Thread.sleep(500);
-        continue;
-      }
-      try {
-        return LockedWork.run(term, Interrupts.ON_LOSS_OR_CLOSE, work);
-      } catch (InterruptedException interrupted) {
-        throw interrupted;
-      } catch (Exception failure) {
-        if (term.hold.loss() == null) {
-          throw failure;
-        }
-        state.scheduler.callbacks.debug("standing again for " + term.name() + " after " + failure);
-      }
-    }
+    return election(name, value, options).lead(work);
   }
 
   /**
@@ -317,6 +301,13 @@ public sealed class Namespace permits HoldfastClient {
       throw badRequest("only withLock and lead can interrupt their work; use onLost instead");
     }
     return options.terms;
+  }
+
+  private static Terms termsOfCandidate(String value, LockOptions options) {
+    if (termsOf(options).mode != Mode.EXCLUSIVE || options.terms.metadata != null) {
+      throw badRequest("an election is exclusive, and its value is its metadata");
+    }
+    return options.withMetadata(value).terms;
   }
 
   /** Acquires, and keeps an interrupt for later. */

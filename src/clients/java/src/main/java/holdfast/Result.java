@@ -1,6 +1,7 @@
 package holdfast;
 
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 
 /**
  * The result that a caller's thread waits for, without the mutex.
@@ -32,6 +33,10 @@ final class Result<T> {
       throw error.copy();
     }
     return value;
+  }
+
+  boolean isDoneWithin(long nanos) throws InterruptedException {
+    return done.await(nanos, TimeUnit.NANOSECONDS);
   }
 
   T join() {
