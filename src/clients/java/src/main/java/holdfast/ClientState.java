@@ -162,6 +162,10 @@ final class ClientState {
       scanAt = now + Clock.SECOND / 2;
       owners.releaseThoseOfDeadThreads();
       holds.stream().filter(hold -> !hold.isRenewed()).toList().forEach(hold -> hold.review(now));
+      holds.stream()
+          .filter(hold -> hold.delivery != null)
+          .toList()
+          .forEach(hold -> hold.delivery.review(hold));
     }
   }
 

@@ -50,6 +50,9 @@ final class Hold {
   /** The thread that works under it, if the client knows one. */
   volatile Thread worker;
 
+  /** Null unless it was handed to the future of {@code acquireAsync}. */
+  volatile Delivery delivery;
+
   /** The work that a loss interrupts, or null. */
   LockedWork interruptible;
 

@@ -1,5 +1,6 @@
 package holdfast;
 
+import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.Consumer;
@@ -22,6 +23,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** {@return the fencing token, which is higher than that of every earlier grant of the lock} */
   public long token() {
+    markReceived();
     return hold.grant.token();
   }
 
@@ -52,6 +54,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** {@return whether it is safe to rely on now} This reads the clock, and sends nothing. */
   public boolean isHeld() {
+    markReceived();
     return hold.isHeld();
   }
 
@@ -89,6 +92,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
    */
   public void onLost(Consumer<LeaseLostException> listener) {
     Checks.given("the listener", listener);
+    markReceived();
     if (!hold.state.scheduler.get(() -> hold.listen(listener)) && hold.loss() != null) {
       listener.accept(hold.loss());
     }
@@ -130,7 +134,16 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   @Override
   public String toString() {
-    return "Lease[name=" + name() + ", token=" + token() + "]";
+    return "Lease[name=" + name() + ", token=" + hold.grant.token() + "]";
+  }
+
+  /** The program relies on it, even if it now drops its reference. */
+  void markReceived() {
+    Delivery delivery = hold.delivery;
+    if (delivery != null) {
+      delivery.isReceived = true;
+    }
+    Reference.reachabilityFence(this);
   }
 
   /** 0 and null leave the TTL and the metadata unchanged. Returns the reply. */
@@ -146,6 +159,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
   }
 
   private void release(Release.Kind kind) {
+    markReceived();
     boolean[] isFirst = {false};
     hold.state.call(
         listener -> {

@@ -9,6 +9,8 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
 
 /**
  * The locks under a prefix. A {@link HoldfastClient} is the namespace with the empty prefix.
@@ -135,35 +137,37 @@ public sealed class Namespace permits HoldfastClient {
    * Acquires without blocking a thread. The stages of the result run in a thread of the client, and
    * cannot delay its renewals.
    *
-   * <p>Cancelling or completing the result, or a stage that depends on it, cancels the wait. To
-   * limit the wait, prefer {@link LockOptions#withWait} to a timeout of a stage: one that ends
-   * between the grant and its own start never gets the lease, which then stays held.
+   * <p>Prefer {@link #withLockAsync}, because a stage that never runs cannot release the lease.
+   * Ending the result or one of its stages cancels the wait, but ending a stage that only composes
+   * it does not. If the program never receives the lease, it is released as unfinished once the
+   * garbage collector has found it. Keep a reference for as long as you rely on it.
    *
    * @param name the name of the lock
    * @param options its mode, TTL, wait and so on
    * @return the lease, which you must release, or the exception of {@link #acquire}
    */
   public CompletableFuture<Lease> acquireAsync(String name, LockOptions options) {
-    var result = new LeaseFuture<Lease>();
-    Scheduler scheduler = state.scheduler;
-    Acquire.Listener listener =
-        (hold, error) -> {
-          Runnable deliver =
-              () -> {
-                if (error != null) {
-                  result.completeExceptionally(error.copy());
-                } else if (!result.deliver(new Lease(hold, prefix))) {
-                  scheduler.run(() -> hold.release(Release.Kind.UNUSED, (r, e) -> {}));
-                }
-              };
-          // After the close, only the caller's own thread gets here.
-          if (!scheduler.callbacks.submit(deliver)) {
-            scheduler.afterUnlock(deliver);
-          }
-        };
-    Acquire acquire = state.acquire(List.of(fullName(name)), termsOf(options), true, listener);
-    var unused = result.whenComplete((lease, error) -> scheduler.run(acquire::cancel));
-    return result;
+    return new AsyncAcquire(this, name, options).deliver();
+  }
+
+  /**
+   * Holds a lock until the stage of some work has ended, and blocks no thread meanwhile.
+   *
+   * <p>Ending the result or one of its stages cancels the wait. Once the work has begun, it keeps
+   * the lock until its own stage ends. If that stage is cancelled or times out, the release counts
+   * as unfinished.
+   *
+   * @param <T> the result of the work
+   * @param name the name of the lock
+   * @param options its mode, TTL, wait and so on
+   * @param work starts the work, in a thread of the client, and returns the stage of its end
+   * @return after the release, the result or the exception of the work; a {@link
+   *     LeaseLostException} in place of a result if the lease was lost; or the exception of {@link
+   *     #acquire}
+   */
+  public <T> CompletableFuture<T> withLockAsync(
+      String name, LockOptions options, Function<Lease, ? extends CompletionStage<T>> work) {
+    return new AsyncAcquire(this, name, options).run(Checks.given("the work", work));
   }
 
   /**

@@ -1,0 +1,126 @@
+package holdfast;
+
+import holdfast.LockOptions.Terms;
+import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.function.Predicate;
+
+/**
+ * One acquire whose result is a future. It is called without the mutex.
+ *
+ * <p>Invariant: either the grant reaches the program, or the caller's leaving cancels the acquire,
+ * but never both. For example, a timeout that comes after the work of {@code withLockAsync} has
+ * begun ends only its own stage. The work is still running, so it keeps the lock.
+ */
+final class AsyncAcquire {
+  private final ClientState state;
+  private final Scheduler scheduler;
+  private final String prefix;
+  private final List<String> names;
+  private final Terms terms;
+  private final Delivery delivery = new Delivery();
+  private final AtomicBoolean isDecided = new AtomicBoolean();
+  private volatile LeaseFuture<?> result;
+  private volatile Acquire acquire;
+
+  AsyncAcquire(Namespace namespace, String name, LockOptions options) {
+    state = namespace.state;
+    scheduler = state.scheduler;
+    prefix = namespace.prefix();
+    names = List.of(namespace.fullName(name));
+    terms = Namespace.termsOf(options);
+  }
+
+  /** Leaves the release to the program. */
+  CompletableFuture<Lease> deliver() {
+    var future = new LeaseFuture<Lease>(this, delivery);
+    start(
+        future,
+        lease -> {
+          delivery.begin(lease);
+          return future.settle(lease, null);
+        });
+    return future;
+  }
+
+  /** Releases the lease when the work's stage has ended. */
+  <T> CompletableFuture<T> run(Function<Lease, ? extends CompletionStage<T>> work) {
+    var future = new LeaseFuture<T>(this, null);
+    start(
+        future,
+        lease -> {
+          try {
+            lease.check(); // It may have waited behind other stages.
+            var unused =
+                Checks.given("the stage of the work", work.apply(lease))
+                    .whenComplete((value, failure) -> release(lease, future, value, failure));
+          } catch (Throwable failure) {
+            release(lease, future, null, failure);
+          }
+          return true;
+        });
+    return future;
+  }
+
+  /** A stage ends from outside. It does so first, so that it keeps its own result. */
+  boolean leave(BooleanSupplier end) {
+    boolean isWaiting = isDecided.compareAndSet(false, true);
+    delivery.onLeft();
+    if (!isWaiting) {
+      return end.getAsBoolean();
+    }
+    scheduler.run(acquire::abort);
+    try {
+      return end.getAsBoolean();
+    } finally {
+      result.settle(null, new CancellationException());
+    }
+  }
+
+  /** {@code take} returns false if nobody wants the lease any more. */
+  private void start(LeaseFuture<?> future, Predicate<Lease> take) {
+    result = future;
+    acquire =
+        state.acquire(names, terms, true, (hold, error) -> submit(() -> onEnd(hold, error, take)));
+  }
+
+  private void onEnd(Hold hold, HoldfastException error, Predicate<Lease> take) {
+    if (!isDecided.compareAndSet(false, true)) {
+      return;
+    } else if (error != null) {
+      result.settle(null, error.copy());
+    } else if (!take.test(new Lease(hold, prefix))) {
+      scheduler.run(() -> hold.release(Release.Kind.UNUSED, (r, e) -> {}));
+    }
+  }
+
+  /** {@code failure} may be null. A stage that was cancelled or has timed out may still run. */
+  private <T> void release(Lease lease, LeaseFuture<T> future, T value, Throwable failure) {
+    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+    boolean mayRun = cause instanceof CancellationException || cause instanceof TimeoutException;
+    Hold hold = lease.hold;
+    Call.Listener onReleased =
+        (reply, error) -> {
+          if (error != null) {
+            scheduler.callbacks.warn("the release of " + lease + " is not confirmed", error);
+          }
+          submit(() -> future.settle(value, failure != null ? failure : hold.loss()));
+        };
+    scheduler.run(
+        () -> hold.release(mayRun ? Release.Kind.UNFINISHED : Release.Kind.FINISHED, onReleased));
+  }
+
+  /** The caller holds the mutex. After the close, only a thread of the program gets here. */
+  private void submit(Runnable task) {
+    if (!scheduler.callbacks.submit(task)) {
+      scheduler.afterUnlock(task);
+    }
+  }
+}
