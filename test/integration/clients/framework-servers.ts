@@ -15,6 +15,8 @@ export type Framework = 'django' | 'fastapi' | 'celery';
 export interface Server {
   /** Sends that many deposits for account 7 at once. Rejects if one of them is refused. */
   deposit(count: number): Promise<unknown>;
+  /** Runs a program with the server's packages, and resolves with its output. */
+  python(program: string): Promise<string>;
   /** What the server has printed. */
   output(): string;
 }
@@ -51,7 +53,7 @@ async function post(port: number): Promise<void> {
   if (!response.ok) throw new Error(`the server answered ${response.status}`);
 }
 
-interface Setting {
+export interface Setting {
   readonly teardown: Teardown;
   readonly python: string;
   readonly postgresPort: number;
@@ -89,5 +91,9 @@ export async function startServer(
     framework === 'celery'
       ? run(directory, [python, '-c', SEND_TASKS, `${count}`])
       : Promise.all(Array.from({ length: count }, () => post(port)));
-  return { deposit, output: () => daemon.output };
+  return {
+    deposit,
+    python: (program) => run(directory, [python, '-c', program]),
+    output: () => daemon.output,
+  };
 }

@@ -9,6 +9,7 @@ import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
 import { RedisServer } from '../../guards/servers/redis-server.js';
+import { testCeleryTickets } from './celery-tickets.js';
 import {
   type Framework,
   installFrameworks,
@@ -66,7 +67,9 @@ const db = new pg.Client(addressOf(postgres.port));
 await db.connect();
 teardown.teardown(() => db.end());
 await db.query(SCHEMA);
-const url = (await Cluster.start({ test: t, nodes: 1 })).httpUrl(1);
+const cluster = await Cluster.start({ test: t, nodes: 1 });
+const url = cluster.httpUrl(1);
+const setting = { teardown, python, postgresPort: postgres.port };
 
 async function start(t: Test, framework: Framework, ...edits: Edit[]): Promise<Server> {
   let text = examples('python').find((each) => each.includes(`from ${framework}`)) ?? '';
@@ -81,7 +84,7 @@ async function start(t: Test, framework: Framework, ...edits: Edit[]): Promise<S
     .replace('redis://localhost', `redis://127.0.0.1:${redis.port}`);
   await db.query('UPDATE accounts SET balance = 0');
   await db.query('DELETE FROM commits');
-  return startServer(t, { teardown, python, postgresPort: postgres.port }, framework, text);
+  return startServer(t, setting, framework, text);
 }
 
 async function numberOf(query: string): Promise<number> {
@@ -139,3 +142,7 @@ t.test('durable=True refuses the transaction of ATOMIC_REQUESTS', { timeout: 0 }
   t.match(server.output(), /A durable atomic block cannot be nested/);
   t.equal(await balanceAfter(0), 0);
 });
+
+t.test('the example of tickets strands no lock and skips no work', { timeout: 0 }, (t) =>
+  testCeleryTickets(t, setting, cluster, redis.port),
+);
