@@ -14,11 +14,11 @@ export function examples(language: string): string[] {
 }
 
 /** Puts a fragment in place of the first example's last statement, with the imports it needs. */
-export function goProgram(fragment: string): string {
+export function goProgram(fragment: string, declarations = ''): string {
   const [first = ''] = examples('go');
   if (fragment.startsWith('package main')) return fragment;
   const frame = first.slice(first.indexOf('func main'), first.indexOf('\treturn client.WithLock'));
-  const code = `${frame}{\n${fragment}}\n}\n`;
+  const code = `${frame}{\n${fragment}}\n}\n${declarations}`;
   const used = GO_PACKAGES.filter((name) => new RegExp(`\\b${path.basename(name)}\\.`).test(code));
   const driver = used.includes('database/sql') ? 'import _ "github.com/lib/pq"\n' : '';
   return `package main\n${driver}${used.map((name) => `import "${name}"\n`).join('')}${code}`;

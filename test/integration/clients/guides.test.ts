@@ -6,6 +6,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import t, { type Test } from 'tap';
+import { connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/primitives.js';
 import { buildAdapter } from '../../clients/adapters/build.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
@@ -17,6 +18,7 @@ import { javaHome, mavenJar } from '../../repo/java.js';
 import { projectFile } from '../../repo/paths.js';
 import { GO_ENVIRONMENT } from './go-environment.js';
 import { examples, goProgram, javaProgram } from './guide-examples.js';
+import { goTicketProgram, runJavaScriptTickets, TICKET_STEPS } from './ticket-examples.js';
 
 const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-guides-'));
 const directory = (name: string) => fs.mkdtempSync(path.join(scratch, name));
@@ -50,18 +52,23 @@ function go(text: string): Promise<string> {
   return run('go', ['run', file], { ...process.env, ...GO_ENVIRONMENT, ...debian });
 }
 
-/** frameworks.test.ts, guard-libraries.test.ts and guide-options.test.ts run the others. */
+/** The others run below, or in the tests frameworks, guard-libraries and guide-options. */
 function plainExamples(language: string): string[] {
-  const others = /django|celery|sqlalchemy|asyncpg|pgx|APP_TOKEN|slog/;
+  const others = /django|celery|sqlalchemy|asyncpg|pgx|APP_TOKEN|slog|startExport/;
   return examples(language).filter((text) => !others.test(text));
 }
 
-/** Returns a function that runs a program against a new node, and a database without marks. */
-async function prepare(test: Test, execute: typeof python): Promise<typeof python> {
+async function startNode(test: Test): Promise<Cluster> {
   const cluster = await Cluster.start({ test, nodes: 1 });
   await waitFor('the feature level', async () => {
     return (await cluster.status(1)).featureLevel >= FEATURE_LEVEL_UNFINISHED;
   });
+  return cluster;
+}
+
+/** Returns a function that runs a program against a new node, and a database without marks. */
+async function prepare(test: Test, execute: typeof python): Promise<typeof python> {
+  const cluster = await startNode(test);
   await db.query('DELETE FROM holdfast.marks; UPDATE accounts SET balance = 100');
   return (text) =>
     execute(
@@ -75,7 +82,7 @@ async function prepare(test: Test, execute: typeof python): Promise<typeof pytho
 
 for (const [language, execute, programs] of [
   ['Python', python, plainExamples('python')],
-  ['Go', go, plainExamples('go').map(goProgram)],
+  ['Go', go, plainExamples('go').map((text) => goProgram(text))],
 ] as const) {
   t.test(`the examples in ${language} do what the guide says`, async (t) => {
     const start = await prepare(t, execute);
@@ -86,7 +93,6 @@ for (const [language, execute, programs] of [
     t.match(output, /the leader is 10\.0\.0\.7:8080.*scheduling turn 2/s);
     t.match(output, /the watch saw granted/);
     t.match(output, /reports\/daily is staging\/reports\/daily/);
-    if (language === 'Go') t.match(output, /exporting under token \d+/);
     if (language === 'Python') {
       t.match(output, /importing feed 7 under token \d+\na second import returns None/);
       t.match(output, /the inner block has the same token: True/);
@@ -100,6 +106,15 @@ for (const [language, execute, programs] of [
     t.strictSame((await db.query('SELECT balance FROM accounts')).rows, [{ balance: 90 }]);
   });
 }
+
+t.test('the Go example of tickets strands no lock and skips no work', async (t) => {
+  t.equal(await (await prepare(t, go))(goTicketProgram()), TICKET_STEPS);
+});
+
+t.test('the JavaScript example of tickets strands no lock and skips no work', async (t) => {
+  await using client = await connect({ endpoints: (await startNode(t)).endpoints });
+  t.equal(await runJavaScriptTickets(client), TICKET_STEPS);
+});
 
 t.test('a proclaimed value shows in the snapshot of a prefix', async (t) => {
   const inPython = `import holdfast
