@@ -42,3 +42,10 @@ func (c *Config) report(activity Activity) {
 		c.OnActivity(activity)
 	}
 }
+
+// reportLater does not wait for the hook.
+func (c *Client) reportLater(activity Activity) {
+	if c.config.OnActivity != nil {
+		c.activities.post(func() { c.config.OnActivity(activity) })
+	}
+}

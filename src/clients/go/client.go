@@ -21,6 +21,7 @@ type Client struct {
 	closeOnce  sync.Once
 	goroutines sync.WaitGroup
 	claims     claims
+	activities notices
 
 	mu       sync.Mutex // Take mu after a session's mutex, never before it.
 	sessions map[sessionKey]*opening
@@ -77,6 +78,7 @@ func (c *Client) Close() (err error) {
 		}
 		c.goroutines.Wait()
 		c.interrupt()
+		c.activities.flush()
 		c.log.lines.flush()
 	})
 	return err

@@ -45,6 +45,8 @@ func (r *reloaded[T]) get() (T, error) {
 			isDue = isDue || !os.SameFile(was, is) || was.Size() != is.Size() ||
 				!was.ModTime().Equal(is.ModTime())
 			r.versions[file] = is
+		} else if r.failures == 0 {
+			isDue = true // The load names the error.
 		}
 	}
 	if !isDue {
@@ -63,67 +65,73 @@ func (r *reloaded[T]) get() (T, error) {
 }
 
 type credentials struct {
-	config *Config
-	log    *queuedLog
-	token  reloaded[string]
-	tls    reloaded[*tls.Config]
-
-	mu        sync.Mutex
-	lastToken string // This is the last result of TokenFunc.
+	config    *Config
+	tokenFile reloaded[string]
+	tlsFiles  reloaded[*tls.Config]
+	token     source[string]
+	tls       source[*tls.Config]
 }
 
 func (c *credentials) start(config *Config, log *queuedLog) error {
-	c.config, c.log = config, log
-	c.token.files, c.token.load = []string{config.TokenFile}, config.loadToken
-	c.tls.files = []string{config.CAFile, config.CertFile, config.KeyFile}
-	c.tls.load = config.loadTLS
-	if _, err := c.tls.get(); err != nil {
+	c.config = config
+	c.tokenFile.files, c.tokenFile.load = []string{config.TokenFile}, config.loadToken
+	c.tlsFiles.files = []string{config.CAFile, config.CertFile, config.KeyFile}
+	c.tlsFiles.load = config.loadTLS
+	c.token = source[string]{what: "token", timeout: config.Timeout, log: log}
+	c.tls = source[*tls.Config]{what: "TLS files", timeout: config.Timeout, log: log}
+	base, err := c.tls.get(c.tlsFiles.get)
+	if err != nil {
 		return err
 	}
-	_, err := c.token.get()
+	if ask := base.GetClientCertificate; ask != nil && config.TLS != nil {
+		own := source[*tls.Certificate]{what: "certificate", timeout: config.Timeout, log: log}
+		base.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return own.get(func() (*tls.Certificate, error) { return ask(r) })
+		}
+	}
+	_, err = c.token.get(c.tokenFile.get)
 	return err
 }
 
-// ask calls TokenFunc. If there is a token to fall back on, a silent provider must not stop a
-// renewal.
+// valuesOf has the values of a context, but does not end with it.
+type valuesOf struct {
+	context.Context
+	other context.Context
+}
+
+func (v valuesOf) Value(key any) any { return v.other.Value(key) }
+
+// ask calls TokenFunc. With a token to fall back on, the call may outlast its request.
 func (c *credentials) ask(ctx context.Context) (string, error) {
 	limit := c.config.Timeout
-	c.mu.Lock()
-	if c.lastToken != "" {
-		limit = tokenFuncTime
+	if c.token.last() != "" {
+		ctx, limit = valuesOf{context.Background(), ctx}, tokenFuncTime
 	}
-	c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return c.config.TokenFunc(ctx)
+	token, err := c.config.TokenFunc(ctx)
+	if err != nil {
+		return "", err
+	}
+	return checkToken(token, "TokenFunc")
 }
 
 // current fails only if TokenFunc has never given a token.
 func (c *credentials) current(ctx context.Context) (string, *tls.Config, *Error) {
-	config, tlsErr := c.tls.get()
-	token, err := c.token.get()
-	if c.config.TokenFunc != nil {
-		if token, err = c.ask(ctx); err == nil {
-			token, err = checkToken(token, "TokenFunc")
-		}
-		c.mu.Lock()
-		if err == nil {
-			c.lastToken = token
-		}
-		token = c.lastToken
-		c.mu.Unlock()
-		if token == "" {
-			failure := refusal{
-				Code: "UNAUTHENTICATED", Message: "TokenFunc failed: " + err.Error(),
-				Outcome: "none",
-			}
-			return "", nil, failure.toError()
-		}
+	token, config, err := c.token.last(), c.tls.last(), error(nil)
+	if c.config.CAFile != "" || c.config.CertFile != "" {
+		config, _ = c.tls.get(c.tlsFiles.get)
 	}
-	for _, err := range []error{tlsErr, err} {
-		if err != nil && ctx.Err() == nil {
-			c.log.warn("a credential cannot be reloaded, so the former one stays", "error", err)
+	if c.config.TokenFile != "" {
+		token, _ = c.token.get(c.tokenFile.get)
+	} else if c.config.TokenFunc != nil {
+		token, err = c.token.get(func() (string, error) { return c.ask(ctx) })
+	}
+	if err != nil {
+		failure := refusal{
+			Code: "UNAUTHENTICATED", Message: "TokenFunc failed: " + err.Error(), Outcome: "none",
 		}
+		return "", nil, failure.toError()
 	}
 	return token, config, nil
 }

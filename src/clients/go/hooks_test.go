@@ -34,6 +34,7 @@ func TestTheHookAndTheLoggerHearOfEachStep(t *testing.T) {
 	lease.session.renewInBackground()
 	node.scripts.Store("/renew", refuse("NO_QUORUM", ""))
 	lease.session.renewInBackground()
+	waitFor(t, "the renewals", func() bool { return len(heard) >= 6 })
 	overdue(lease)
 	for _, want := range []ActivityKind{
 		AcquireFailed, Acquired, Released, Acquired, Renewed, RenewalFailed, Lost,

@@ -244,7 +244,7 @@ func (s *session) renewInBackground() {
 	s.setAwaited(false)
 	switch {
 	case err == nil:
-		s.client.config.report(Activity{Kind: Renewed, Duration: now() - began})
+		s.client.reportLater(Activity{Kind: Renewed, Duration: now() - began})
 		s.compare()
 	case errors.Is(err, ErrLeaseLost):
 		s.end("its session has ended")
@@ -270,7 +270,6 @@ func (s *session) setAwaited(isAwaited bool) (was bool) {
 }
 
 func (s *session) reportFailure(err error, took time.Duration) {
-	config := &s.client.config
 	log := s.client.log.debug
 	s.mu.Lock()
 	s.failures++
@@ -279,7 +278,7 @@ func (s *session) reportFailure(err error, took time.Duration) {
 	}
 	s.mu.Unlock()
 	log("a renewal failed, and is repeated", "shard", s.shard, "error", err)
-	config.report(Activity{Kind: RenewalFailed, Duration: took, Err: err})
+	s.client.reportLater(Activity{Kind: RenewalFailed, Duration: took, Err: err})
 }
 
 func (s *session) renew(ctx context.Context, body object, once bool) error {

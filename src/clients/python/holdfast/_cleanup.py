@@ -4,6 +4,7 @@ A session also keeps alive a lease that no caller knows of. So every lease that 
 acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
 """
 
+import logging
 import threading
 from collections import deque
 from contextlib import suppress
@@ -106,13 +107,11 @@ class Cleanup:
             self.later(partial(start_thread, notice))
 
     def on_lost(self, hold: Hold) -> None:
-        def report() -> None:
-            log.warning("%s", error := hold.error())
-            self._session.transport.config.report(Activity("lost", hold.name, seconds, error))
-
-        # A handler may block, so it must not run while the session's lock is held.
-        seconds = _clock.now() - hold.since
-        self.notify(report)
+        transport, error = self._session.transport, hold.error()
+        transport.log.write(logging.WARNING, "%s", error)
+        if transport.config.on_activity:
+            loss = Activity("lost", hold.name, _clock.now() - hold.since, error)
+            self.notify(partial(transport.config.report, loss))
         self.release_later(hold.id, hold.asked, "unfinished")
 
     def _cancel(self, scope: Scope, acquires: list[Json]) -> None:
@@ -181,7 +180,7 @@ class Cleanup:
             try:
                 self._compare_page()
             except HoldfastError as error:
-                log.debug("the leases were not compared: %s", error)
+                self._session.transport.log.debug("the leases were not compared: %s", error)
             finally:
                 self._comparing.release()
 
@@ -190,6 +189,7 @@ class Cleanup:
         known, after = session.holds.copy(), self._after_token
         path = f"/v1/sessions/{session.id}/leases"
         request = session.request("GET", path, "leases", after_token=after)
+        request.lane = None
         page = block(session.transport.call(session.scope, request)).body
         last = self._after_token = page["next_token"] or 0
         for row in page["leases"]:
@@ -286,7 +286,7 @@ class Cleanup:
                 with suppress_refusal(LeaseLost, ClientClosed, BadRequest):
                     chore()
             except Exception as error:
-                log.debug("a cleanup failed, and will be repeated: %s", error)
+                session.transport.log.debug("a cleanup failed, and will be repeated: %s", error)
                 with suppress(ClientClosed):
                     block(session.scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
                     self._chores.append(chore)

@@ -70,6 +70,7 @@ class Reloaded(Generic[T]):
     def __init__(self, files: Iterable[FileName | None], load: Callable[[], T]) -> None:
         self._files = [file for file in files if file]
         self._load = load
+        self.is_fixed, self.fault = not self._files, ""
         self._failures, self._retry_at = 0, 0.0
         try:
             self._current = (self._version(), load())
@@ -79,18 +80,31 @@ class Reloaded(Generic[T]):
     def _version(self) -> object:
         return [(each.st_ino, each.st_ctime_ns, each.st_size) for each in map(os.stat, self._files)]
 
+    @property
+    def last(self) -> T:
+        return self._current[1]
+
+    def has_last(self) -> bool:
+        return self._current[0] is not None
+
+    def is_current(self) -> bool:
+        try:
+            return not self._failures and self._version() == self._current[0]
+        except OSError:
+            return False
+
     def get(self) -> T:
         try:
             version = self._version()
             if version != self._current[0] or (self._failures and _clock.now() >= self._retry_at):
                 self._current = (version, self._current[1])
                 self._current = (version, self._load())
-                self._failures = 0
+                self._failures, self.fault = 0, ""
         except (OSError, ValueError) as error:
             # A read can fail although the file is sound, for example when descriptors run out.
             self._retry_at = _clock.now() + (RELOAD_S if self._failures else 0)
             self._failures += 1
-            log.info("cannot reload %s, so the former content stays: %s", self._files, error)
+            self.fault = f"cannot reload {self._files}: {error}"
         return self._current[1]
 
     def forget(self) -> None:
@@ -103,17 +117,23 @@ class TokenFunction:
 
     def __init__(self, function: Callable[[], object]) -> None:
         plain_function("a token that is not text", function)
-        self._function, self._last = function, ""
+        self._function, self.last = function, ""
+        self.is_fixed, self.fault = False, ""
+
+    def has_last(self) -> bool:
+        return bool(self.last)
+
+    def is_current(self) -> bool:
+        return False
 
     def get(self) -> str:
         try:
-            self._last = _token(self._function())
+            self.last, self.fault = _token(self._function()), ""
         except Exception as error:
-            if not self._last:
-                message = f"the token function failed: {error!r}"
+            self.fault = message = f"the token function failed: {error!r}"
+            if not self.last:
                 raise Unauthenticated(message, {"code": Unauthenticated.code}) from error
-            log.warning("the token function failed, so its last token stays: %r", error)
-        return self._last
+        return self.last
 
 
 def _token(given: object) -> str:

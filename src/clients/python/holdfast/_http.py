@@ -13,7 +13,7 @@ from typing import NamedTuple
 from urllib.parse import urlencode
 
 from . import _clock, _plain_http
-from ._config import Config, Endpoint
+from ._config import Endpoint
 from ._deployment import (
     CLUSTER_HEADER,
     DETACHED,
@@ -28,6 +28,7 @@ from ._mutex import exclusive
 from ._names import Address, Name, Names
 from ._scope import Scope
 from ._sockets import is_quiet, shut_down
+from ._sources import Sources
 from ._threads import listening
 
 IDLE_MAX_S = 30
@@ -101,10 +102,10 @@ class _Idle(NamedTuple):
 
 class Connections:
     def __init__(
-        self, config: Config, names: Names, deployment: Deployment, size: Callable[[], int]
+        self, sources: Sources, names: Names, deployment: Deployment, size: Callable[[], int]
     ) -> None:
         """Idle connections are closed while the pool has more than `size` in all."""
-        self._config, self._names, self._size = config, names, size
+        self._sources, self._names, self._size = sources, names, size
         self._deployment = deployment
         self._busy: set[HTTPConnection] = set()
         self._idle: list[_Idle] = []
@@ -124,8 +125,9 @@ class Connections:
     def send(self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float) -> Reply:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
         scope.check()
-        tls = self._config.tls.get() if endpoint.scheme == "https" else None
-        token = self._config.token.get()
+        is_urgent = request.lane is None
+        tls = self._sources.tls.get(is_urgent) if endpoint.scheme == "https" else None
+        token = self._sources.token.get(is_urgent)
         connection = self._take(endpoint, tls) or _Connection(endpoint.host, endpoint.port)
         name = self._names.of(endpoint)
         is_kept, began, limit = False, _clock.now(), timeout

@@ -6,13 +6,14 @@ import os
 import threading
 from collections import deque
 from collections.abc import Iterable
+from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 
 from . import _clock
 from ._config import log
 from ._mutex import exclusive
-from ._threads import Callback, start_or_run
+from ._threads import Callback, start_thread
 
 BACKLOG_MAX = 10_000
 REPEAT_S = 60
@@ -30,7 +31,8 @@ class Notices:
     def post(self, notice: Callback) -> None:
         self._backlog.append(notice)
         if not self._running.locked():
-            start_or_run(self._run)
+            with suppress(RuntimeError):  # The next notice tries again.
+                start_thread(self._run)
 
     def _run(self) -> None:
         while self._has_work() and self._running.acquire(blocking=False):

@@ -107,7 +107,7 @@ class Job:
     def __init__(self, work: Callback) -> None:
         self.is_done = False
         self.error: BaseException | None = None
-        self._work, self._signal = work, Signal()
+        self._work, self.signal = work, Signal()
         self._begun = threading.Lock()
 
     def __call__(self, before_notice: Callback = lambda: None) -> None:
@@ -120,7 +120,7 @@ class Job:
             self.error = error
         before_notice()
         self.is_done = True
-        self._signal.notify()
+        self.signal.notify()
 
     async def join(self, scope: Scope, until: float = math.inf) -> None:
-        await scope.wait(self._signal, lambda: self.is_done, until)
+        await scope.wait(self.signal, lambda: self.is_done, until)

@@ -189,7 +189,7 @@ class Session(SessionState):
         return request
 
     def _renew(self) -> None:
-        began, config = _clock.now(), self.transport.config
+        began = _clock.now()
         if self._is_awaited:
             self._report_failure(Unavailable("no answer has come yet"), 0)
         self._is_awaited = True
@@ -207,14 +207,15 @@ class Session(SessionState):
         else:
             self._is_awaited = False
             self._on_renewed(reply)
-            config.report(Activity("renewed", "", _clock.now() - began))
+            self.transport.report_later(Activity("renewed", "", _clock.now() - began))
             self.cleanup.compare()
 
     def _report_failure(self, error: HoldfastError, seconds: float) -> None:
         self._failures += 1
         level = logging.WARNING if self._failures == 1 and self.holds else logging.DEBUG
-        log.log(level, "a renewal in the shard %s failed, and is repeated: %s", self.shard, error)
-        self.transport.config.report(Activity("renewal_failed", "", seconds, error))
+        text = "a renewal in the shard %s failed, and is repeated: %s"
+        self.transport.log.write(level, text, self.shard, error)
+        self.transport.report_later(Activity("renewal_failed", "", seconds, error))
 
     @exclusive
     def _on_renewed(self, reply: Reply) -> None:

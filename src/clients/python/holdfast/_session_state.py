@@ -85,6 +85,8 @@ class SessionState:
 
     async def renew_lease(self, scope: Scope, lease_id: str, body: Json) -> Reply:
         request = self.request("POST", f"/v1/leases/{lease_id}/renew", "fencing_token", body)
+        if scope is self.scope:
+            request.lane = None  # The search for lost leases waits behind no caller.
         return await self.transport.call(scope, request)
 
     async def verify(self, scope: Scope, hold: Hold, body: Json) -> None:

@@ -6,6 +6,7 @@ from collections import defaultdict
 from functools import partial
 
 from . import _clock
+from ._activity import Activity
 from ._config import Config, Endpoint
 from ._deployment import Deployment
 from ._errors import (
@@ -20,10 +21,11 @@ from ._errors import (
 from ._http import Connections, Reply, Request, blocking_time
 from ._lanes import LANES_MOST, Lane, Lanes
 from ._names import Names
-from ._notices import Log
+from ._notices import Log, Notices
 from ._outages import Faults, Outages, reasons_of
 from ._route import Route
 from ._scope import Scope
+from ._sources import Sources
 from ._workers import Workers
 
 ATTEMPT_S = 2
@@ -48,8 +50,12 @@ class Transport:
         self.deployment = Deployment()
         self.log = Log()
         self.outages = Outages(config, self.deployment, self.log)
-        self.connections = Connections(config, self.names, self.deployment, lambda: lanes.limit + 1)
-        self._blocking = Connections(config, self.names, self.deployment, lambda: LANES_MOST)
+        self._activities = Notices()
+        sources = Sources(config, self.log)
+        self.connections = Connections(
+            sources, self.names, self.deployment, lambda: lanes.limit + 1
+        )
+        self._blocking = Connections(sources, self.names, self.deployment, lambda: LANES_MOST)
         """Requests that block have a pool of their own, so that they leave one for a renewal."""
         self.routes: dict[str, Route] = defaultdict(lambda: Route(config.endpoints))
         self.workers = Workers()
@@ -58,6 +64,10 @@ class Transport:
     def close(self) -> None:
         self.connections.close()
         self._blocking.close()
+
+    def report_later(self, activity: Activity) -> None:
+        if self.config.on_activity:
+            self._activities.post(partial(self.config.report, activity))
 
     def skip_node(self, shard: str) -> None:
         route = self.routes[shard]

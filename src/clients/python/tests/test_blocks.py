@@ -9,7 +9,7 @@ import inspect
 import queue
 from concurrent.futures import ThreadPoolExecutor
 
-from fake_node import NodeTest, refusal
+from fake_node import NodeTest, refusal, wait_for
 
 import holdfast
 import holdfast.aio
@@ -276,7 +276,7 @@ class Losses(NodeTest):
             kinds = [heard.get().kind for _ in range(6)]
             lease._hold.lose("it was taken away")
             last = heard.get()
+            wait_for(lambda: "a renewal in the shard main failed" in "".join(logs.output))
         steps = ["acquire_failed", "acquired", "released", "acquired", "renewal_failed", "renewed"]
         self.assertEqual(kinds, steps)
         self.assertEqual((last.kind, last.name, last.seconds > 1300), ("lost", "b", True))
-        self.assertIn("a renewal in the shard main failed", "".join(logs.output))

@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from fake_node import NodeTest, refusal
+from fake_node import NodeTest, refusal, wait_for
 
 import holdfast
 from holdfast._config import Config
@@ -14,6 +14,7 @@ from holdfast._config import Config
 class Credentials(NodeTest):
     def setUp(self):
         super().setUp()
+        self.enterContext(mock.patch("holdfast._sources.SLOW_S", 120))
         self.file = Path(self.enterContext(tempfile.TemporaryDirectory()), "token")
         self.file.write_text("old")
 
@@ -50,8 +51,9 @@ class Credentials(NodeTest):
         with self.assertRaisesRegex(holdfast.Unauthenticated, "token function failed"):
             client.shards()
         client.shards()
-        with self.assertLogs("holdfast", "WARNING"):
+        with self.assertLogs("holdfast", "WARNING") as logs:
             client.shards()
+            wait_for(lambda: logs.output)
         self.assertEqual(self.node.last_token, "Bearer second")
 
     def test_a_context_takes_the_place_of_the_files_and_variables(self):
