@@ -5,7 +5,11 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"time"
 )
+
+// Close waits this long for the work of leaders to return.
+const stopTime = 2 * time.Second
 
 // Leadership is the lease of an election's leader. Release it to resign.
 type Leadership struct{ *Lease }
@@ -52,6 +56,11 @@ func (v *view) Lead(
 		isPassing := errors.Is(err, ErrLeaseLost) || isOutage
 		if err == nil {
 			err = leadership.run(ctx, func(ctx context.Context, _ *Lease) error {
+				leadership.session.beginTerm()
+				defer leadership.session.endTerm()
+				if err := leadership.Err(); err != nil {
+					return err
+				}
 				return work(ctx, leadership)
 			})
 			isPassing = errors.Is(leadership.Err(), ErrLeaseLost) || leadership.wasTaken.Load()
@@ -63,6 +72,41 @@ func (v *view) Lead(
 		sleep(ctx, backoffMax)
 		if ctx.Err() != nil {
 			return ctx.Err()
+		}
+	}
+}
+
+func (s *session) beginTerm() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.leaders++
+}
+
+func (s *session) endTerm() {
+	s.mu.Lock()
+	s.leaders--
+	mustClose := s.leaders == 0 && s.isLeftToLeaders
+	if mustClose {
+		s.isLeftToLeaders = false
+	}
+	s.mu.Unlock()
+	if mustClose {
+		_ = s.close() // Otherwise it expires.
+	}
+}
+
+// closeAfterLeaders starts no successor beside a leader that is at work. If one still is at the
+// given time, the last to return closes the session.
+func (s *session) closeAfterLeaders(until instant) error {
+	for ; ; time.Sleep(5 * time.Millisecond) {
+		s.mu.Lock()
+		isFree, isLate := s.leaders == 0, now() >= until
+		s.isLeftToLeaders = isLate && !isFree
+		s.mu.Unlock()
+		if isFree {
+			return s.close()
+		} else if isLate {
+			return nil
 		}
 	}
 }

@@ -97,6 +97,20 @@ func TestALeaderStandsAgainIfOnlyItsReleaseFindsTheLoss(t *testing.T) {
 	}
 }
 
+func TestACloseGivesALeadersLockUpOnlyAfterItsWorkHasReturned(t *testing.T) {
+	node, client := start(t)
+	err := client.Lead(background, "a", "me", func(ctx context.Context, _ *Leadership) error {
+		if client.Close() != nil || ctx.Err() == nil || node.saw("DELETE") > 0 {
+			t.Error("the work was not told, or its lock is free")
+		}
+		return nil
+	})
+	wantError(t, err, ErrClosed)
+	if node.saw("DELETE /v1/sessions") != 1 {
+		t.Fatal("the session is still open")
+	}
+}
+
 func TestASilentTokenFunctionLeavesItsLastToken(t *testing.T) {
 	var calls atomic.Int32
 	_, client := startWith(t, Config{TokenFunc: func(ctx context.Context) (string, error) {

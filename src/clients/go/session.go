@@ -56,6 +56,9 @@ type session struct {
 	fault      string
 	waits
 
+	leaders         int  // So many calls of Lead are at work.
+	isLeftToLeaders bool // The client was closed meanwhile.
+
 	// renewedAt is when the newest renewal that succeeded, or else the opening, was sent.
 	renewedAt instant
 	// triedAt is when the newest background renewal began.

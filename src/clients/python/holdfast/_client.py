@@ -180,11 +180,13 @@ class Namespace(CoreOwner):
         """
         if not callable(work) or is_async(work) or inspect.isgeneratorfunction(work):
             raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")
-        scope = Scope(self._core.scope)  # An inherited green thread must not stand from a child.
+        core = self._core
+        scope = Scope(core.scope)  # An inherited green thread must not stand from a child.
         while True:
             leadership = None
             try:
-                with self.elect(name, value, wait=wait, **options) as leadership:
+                won = self.elect(name, value, wait=wait, **options)
+                with core.terms.running(won._hold, core.close), won as leadership:
                     return work(leadership)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):

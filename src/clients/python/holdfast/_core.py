@@ -20,6 +20,7 @@ from ._arguments import (
 from ._claims import Claim, Claims
 from ._cluster import Cluster
 from ._config import Config
+from ._elections import Terms
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
 from ._ids import new_id
@@ -48,6 +49,7 @@ class Core:
         self.cluster = Cluster(self.transport, self.scope)
         self.sessions = Sessions(self.transport, self.scope)
         self.claims = Claims()
+        self.terms = Terms(self.scope)
         self.lock = threading.RLock()
         self._is_closed = False
         self._successors: list[Core] = []
@@ -69,13 +71,16 @@ class Core:
 
     @exclusive
     def close(self) -> None:
-        self._is_closed = True
+        was_closed, self._is_closed = self._is_closed, True
         self.scope.cancel()
         sessions = [each for each in self.sessions.all() if not each.cleanup.is_finished]
         for session in sessions:
             session.end("the client was closed", {"code": "SHUTTING_DOWN"})
+        if not was_closed:
+            self.terms.wait()
         for session in sessions:
-            session.cleanup.close()
+            if not self.terms.need(session):
+                session.cleanup.close()
         self.transport.close()
 
     async def get(self, scope: Scope, prefix: str, name: str) -> LockState:

@@ -1,8 +1,48 @@
-"""When a candidate stands again."""
+"""When a candidate stands again, and how a close lets its work end."""
 
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from . import _clock
 from ._config import log
 from ._errors import HoldfastError, LeaseLost, TLSError, Unavailable
 from ._lease import BaseLease
+from ._scope import Scope, block
+from ._session import Session, SessionHold
+from ._threads import Signal
+
+STOP_S = 2
+"""A close waits this long for the work of leaders to return."""
+
+
+class Terms:
+    """The leaders that are at work. Closing the session of one would start its successor."""
+
+    def __init__(self, scope: Scope) -> None:
+        self._scope, self._ended = scope, Signal()
+        self._threads: dict[SessionHold, int] = {}
+
+    @contextmanager
+    def running(self, hold: SessionHold, finish_close: Callable[[], object]) -> Iterator[None]:
+        try:
+            self._threads[hold] = threading.get_ident()
+            yield
+        finally:
+            self._threads.pop(hold, None)
+            if self._scope.is_cancelled and not self._scope.process.is_inherited():
+                self._ended.notify()
+                finish_close()
+
+    def need(self, session: Session) -> bool:
+        return any(hold.id in session.holds for hold in self._threads.copy())
+
+    def wait(self) -> None:
+        def have_ended() -> bool:
+            # Work in this thread cannot go on meanwhile.
+            return set(self._threads.copy().values()) <= {threading.get_ident()}
+
+        block(Scope(self._scope.process).wait(self._ended, have_ended, _clock.now() + STOP_S))
 
 
 def stands_again(name: str, error: HoldfastError, leadership: BaseLease | None) -> bool:

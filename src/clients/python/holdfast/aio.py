@@ -23,9 +23,10 @@ from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
 from ._hold import Hold
 from ._lease import BaseLease
-from ._scope import Scope
+from ._scope import Scope, current_task
 from ._session import SessionHold
 from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
+from ._threads import start_or_run
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
 from ._watch import Plan, election_watch, lock_watch, prefix_watch
@@ -309,16 +310,22 @@ class Namespace:
         """
         if not callable(work):
             raise BadRequest("the work must be a coroutine function")
-        scope = self._scope()
+        scope, core, task = self._scope(), self._client._core, current_task()
+        cancellations = task.cancelling()
         while True:
             leadership = None
             try:
-                async with await self.elect(name, value, wait=wait, **options) as leadership:
-                    with cancelling_on_loss(leadership._hold):
-                        return await work(leadership)
+                won = await self.elect(name, value, wait=wait, **options)
+                with core.terms.running(won._hold, lambda: start_or_run(core.close)):
+                    async with won as leadership:
+                        with cancelling_on_loss(leadership._hold):
+                            return await work(leadership)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
+                if task.cancelling() > cancellations:
+                    # The work has taken the caller's cancellation for that of the loss.
+                    raise asyncio.CancelledError from error
             await scope.call(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
 
     async def get(self, name: str) -> LockState:

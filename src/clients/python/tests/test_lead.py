@@ -1,9 +1,10 @@
 """Which errors of its work end `lead`, in both clients."""
 
 import asyncio
+from contextlib import suppress
 from unittest import mock
 
-from fake_node import NodeTest, refusal
+from fake_node import NodeTest, refusal, wait_for
 
 import holdfast
 import holdfast.aio
@@ -67,6 +68,15 @@ class Lead(NodeTest):
 
         self.assertRaises(ConnectionError, self.terms_with, fail)
 
+    def test_a_close_gives_the_lock_up_only_after_the_work_has_returned(self):
+        def work(leadership):
+            self.client.close()
+            self.assertTrue(leadership.lost.is_set())
+            self.assertEqual(self.node.saw("DELETE"), [])
+
+        self.assertRaises(holdfast.ClientClosed, self.lead, work)
+        wait_for(lambda: self.node.saw("DELETE /v1/sessions"))
+
     def test_it_takes_a_wait(self):
         self.assertEqual(self.lead(lambda _: "done", wait=5000), "done")
         self.assertLessEqual(self.node.last_wait_ms, 3_600_000)
@@ -81,3 +91,34 @@ class LeadInTask(Lead):
 
         client = holdfast.aio.Client._over(self.client)
         return asyncio.run(client.lead("a", "me", in_task, **options))
+
+    def test_a_close_waits_for_work_that_stops(self):
+        self.enterContext(mock.patch("holdfast._elections.STOP_S", 120, create=True))
+        client, closing = holdfast.aio.Client._over(self.client), []
+
+        async def work(_):
+            closing.append(asyncio.create_task(client.close()))
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.wait(closing, timeout=0.2)
+                self.assertEqual((closing[0].done(), self.node.saw("DELETE")), (False, []))
+
+        async def main():
+            with self.assertRaises(holdfast.ClientClosed):
+                await client.lead("a", "me", work)
+            await closing[0]
+            self.assertEqual(len(self.node.saw("DELETE /v1/sessions")), 1)
+
+        asyncio.run(main())
+
+    def test_the_callers_cancellation_ends_it_although_the_work_takes_it_for_a_loss(self):
+        async def work(leadership):
+            if len(self.node.acquires) == 1:
+                leadership._hold.lose("it was taken away")
+                asyncio.current_task().cancel()
+                with suppress(asyncio.CancelledError):
+                    await asyncio.Event().wait()
+
+        leading = holdfast.aio.Client._over(self.client).lead("a", "me", work)
+        self.assertRaises(asyncio.CancelledError, asyncio.run, leading)
