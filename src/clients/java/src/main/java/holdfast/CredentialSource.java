@@ -13,10 +13,21 @@ import java.util.concurrent.atomic.AtomicReference;
 final class CredentialSource<T> {
   private static final long PATIENCE = 300 * Clock.MS;
 
-  /** A call that hangs for this long no longer keeps the next one from starting. */
+  /**
+   * A call that hangs for this long no longer keeps the next one from starting. The time doubles
+   * while calls hang, so that their threads do not pile up.
+   */
   private static final long HUNG = 10 * Clock.SECOND;
 
-  private record Reading(long since, CountDownLatch done) {}
+  record Reading(long since, long hungAfter, CountDownLatch done) {
+    /** The reading that a caller at {@code now} waits for. A new one ends with {@code own}. */
+    Reading next(long now, CountDownLatch own) {
+      if (done.getCount() == 0) {
+        return new Reading(now, HUNG, own);
+      }
+      return now - since > hungAfter ? new Reading(now, 2 * hungAfter, own) : this;
+    }
+  }
 
   private record Value<T>(long since, T value) {}
 
@@ -24,7 +35,8 @@ final class CredentialSource<T> {
   private final String subject;
   private final Callable<T> source;
   private final AtomicReference<Value<T>> last = new AtomicReference<>();
-  private final AtomicReference<Reading> reading = new AtomicReference<>();
+  private final AtomicReference<Reading> reading =
+      new AtomicReference<>(new Reading(0, 0, new CountDownLatch(0)));
   private final AtomicReference<String> problem = new AtomicReference<>();
 
   /** Reads the first value, without a limit. Throws BAD_REQUEST if there is none. */
@@ -42,18 +54,16 @@ final class CredentialSource<T> {
   /** Waits only briefly for a new value, because renewals wait for the caller's connection. */
   T promptly() throws InterruptedException {
     long now = System.nanoTime();
-    Reading own = new Reading(now, new CountDownLatch(1));
-    Reading running =
-        reading.updateAndGet(
-            old -> old == null || old.done.getCount() == 0 || now - old.since > HUNG ? own : old);
-    if (running.done == own.done) {
+    var own = new CountDownLatch(1);
+    Reading running = reading.updateAndGet(old -> old.next(now, own));
+    if (running.done == own) {
       scheduler.threads.start(
           "credentials",
           () -> {
             try {
               read();
             } finally {
-              own.done.countDown();
+              own.countDown();
             }
           });
     }

@@ -182,4 +182,16 @@ class LossTest extends Site {
     lease.verify();
     until("a call of the supplier", never::hasQueuedThreads);
   }
+
+  @Test
+  void aSupplierThatHangsForADayTakesFewThreads() {
+    var reading = new CredentialSource.Reading(0, 0, new CountDownLatch(0));
+    int started = 0;
+    for (long second = 0; second < 86_400; second++) {
+      var own = new CountDownLatch(1);
+      reading = reading.next(second * Clock.SECOND, own);
+      started += reading.done() == own ? 1 : 0;
+    }
+    assertEquals(14, started);
+  }
 }
