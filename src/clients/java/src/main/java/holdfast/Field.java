@@ -7,8 +7,8 @@ import java.util.List;
  *
  * @param nested the fields of a ROW, or of each of the ROWS
  */
-record Field(int position, String name, Type type, boolean isRequired, List<Field> nested) {
-  enum Type {
+record Field(int position, String name, ValueType type, boolean isRequired, List<Field> nested) {
+  enum ValueType {
     NUMBER,
     FLAG,
     TEXT,
@@ -18,19 +18,19 @@ record Field(int position, String name, Type type, boolean isRequired, List<Fiel
     ROWS
   }
 
-  static Field required(int position, String name, Type type) {
+  static Field required(int position, String name, ValueType type) {
     return required(position, name, type, List.of());
   }
 
-  static Field required(int position, String name, Type type, List<Field> nested) {
+  static Field required(int position, String name, ValueType type, List<Field> nested) {
     return new Field(position, name, type, true, nested);
   }
 
-  static Field optional(int position, String name, Type type) {
+  static Field optional(int position, String name, ValueType type) {
     return optional(position, name, type, List.of());
   }
 
-  static Field optional(int position, String name, Type type, List<Field> nested) {
+  static Field optional(int position, String name, ValueType type, List<Field> nested) {
     return new Field(position, name, type, false, nested);
   }
 }

@@ -139,11 +139,14 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** The program relies on it, even if it now drops its reference. */
   void markReceived() {
-    Delivery delivery = hold.delivery;
-    if (delivery != null) {
-      delivery.isReceived = true;
+    try {
+      Delivery delivery = hold.delivery;
+      if (delivery != null) {
+        delivery.isReceived = true;
+      }
+    } finally {
+      Reference.reachabilityFence(this);
     }
-    Reference.reachabilityFence(this);
   }
 
   /** 0 and null leave the TTL and the metadata unchanged. Returns the reply. */

@@ -1,6 +1,6 @@
 package holdfast;
 
-import holdfast.Field.Type;
+import holdfast.Field.ValueType;
 import holdfast.Schema.GetReply;
 import holdfast.Schema.GetRequest;
 import holdfast.Schema.HolderRow;
@@ -20,18 +20,18 @@ import java.util.Objects;
  * expiry.
  */
 final class ReplyCheck {
-  private static final Map<String, Type> SHARD_RECORD =
+  private static final Map<String, ValueType> SHARD_RECORD =
       Map.of(
           "number",
-          Type.NUMBER,
+          ValueType.NUMBER,
           "state",
-          Type.TEXT,
+          ValueType.TEXT,
           "cluster_id",
-          Type.TEXT,
+          ValueType.TEXT,
           "base",
-          Type.NUMBER,
+          ValueType.NUMBER,
           "addresses",
-          Type.ROW);
+          ValueType.ROW);
 
   private ReplyCheck() {}
 
@@ -56,7 +56,7 @@ final class ReplyCheck {
       } else if (value instanceof Row inner) {
         String wrong =
             firstWrongOfAll(
-                field.nested(), field.type() == Type.ROWS ? inner.rows() : List.of(inner));
+                field.nested(), field.type() == ValueType.ROWS ? inner.rows() : List.of(inner));
         if (wrong != null) {
           return field.name() + "." + wrong;
         }
@@ -88,7 +88,7 @@ final class ReplyCheck {
     return null;
   }
 
-  private static boolean fits(Type type, Object value) {
+  private static boolean fits(ValueType type, Object value) {
     return switch (type) {
       case NUMBER -> value instanceof Long;
       case FLAG -> value instanceof Boolean;
