@@ -324,6 +324,7 @@ final class Acquire {
       onFailure(error);
       return;
     }
+    route.shard.hasGranted = true;
     state.add(hold, terms.ttlMs == 0);
     if (session != null) {
       session.add(hold);

@@ -229,8 +229,15 @@ final class ClientState {
     return true;
   }
 
-  private void await(BooleanSupplier isDone, long most) {
+  /**
+   * Blocks for at most that long, and is called without the mutex. Returns whether it is closed.
+   */
+  boolean awaitClose(long most) {
+    return await(() -> isClosed, most);
+  }
+
+  private boolean await(BooleanSupplier isDone, long most) {
     long until = Clock.now() + most;
-    Uninterruptibly.await(() -> scheduler.await(changed, isDone, until));
+    return Uninterruptibly.await(() -> scheduler.await(changed, isDone, until));
   }
 }

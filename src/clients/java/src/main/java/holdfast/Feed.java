@@ -77,7 +77,7 @@ final class Feed {
   }
 
   private boolean isOver() {
-    if (onStart != null && Clock.now() >= startBy) {
+    if (onStart != null && (Clock.now() >= startBy || state.router.refusal != null)) {
       end(route.shard.failure(null));
     }
     return error != null;

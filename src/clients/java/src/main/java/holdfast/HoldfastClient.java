@@ -48,9 +48,35 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
     return new Builder();
   }
 
-  /** {@return the id of the cluster, or of the shard that the client reached first} */
+  /**
+   * {@return the id of the cluster, or of the shard that the client reached first}
+   *
+   * @throws UnavailableException if the client connects in the background, and has not yet
+   */
   public String clusterId() {
-    return state.scheduler.get(() -> state.router.home().clusterId);
+    return state.scheduler.get(
+        () -> {
+          Shard home = state.router.home();
+          if (!state.router.isChecked) {
+            throw home.failure(null).copy();
+          }
+          return home.clusterId;
+        });
+  }
+
+  /**
+   * Checks that the client reaches a leader with a majority, for a health check. With shards, it
+   * asks each one that has granted it a lease, or else the one that it reached first.
+   *
+   * @param limit how long to try
+   * @throws HoldfastException with the present cause if it does not
+   */
+  public void ping(Duration limit) {
+    long deadline =
+        Clock.now() + Checks.ms("the limit", limit, Duration.ofMillis(1), Checks.DAY) * Clock.MS;
+    for (Shard shard : state.scheduler.get(state.router::inUse)) {
+      state.call(listener -> shard.ping(deadline, listener));
+    }
   }
 
   /**
@@ -231,6 +257,18 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
      * @throws UnavailableException if none was reached within the timeout
      */
     public HoldfastClient connect() {
+      return start(false);
+    }
+
+    /**
+     * {@return a client at once, which goes on trying to reach a leader} Until then, its calls wait
+     * or fail as in any outage. Bad settings and credentials that cannot be read still throw here.
+     */
+    public HoldfastClient connectInBackground() {
+      return start(true);
+    }
+
+    private HoldfastClient start(boolean isInBackground) {
       List<Address> given = endpoints;
       if (given == null && variable("HOLDFAST_ENDPOINTS") == null) {
         throw badRequest("give the endpoints, or set HOLDFAST_ENDPOINTS");
@@ -243,7 +281,7 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
       Dialer dialer = new Dialer(credentials(scheduler), new HostNames(threads, resolver), own);
       ClientState state =
           new ClientState(scheduler, dialer, new Router(scheduler, dialer, given, clusterId));
-      Startup.run(state, dialer, given, clusterId);
+      new Startup(state, dialer, given, clusterId).run(isInBackground);
       return new HoldfastClient(state, drainTimeout);
     }
 

@@ -30,7 +30,8 @@ final class Route {
 
   /**
    * Chooses the shard for the next request. A request that was sent is tied to its shard, so with
-   * shards this first waits for a leader, and may choose again meanwhile.
+   * shards this first waits for a leader, and may choose again meanwhile. It also waits for the
+   * checks of a client that connects in the background.
    */
   void choose(BooleanSupplier isOver, Consumer<Shard> step) {
     if (isOver.getAsBoolean()) {
@@ -38,7 +39,7 @@ final class Route {
     }
     Shard named = wanted == null ? null : router.numbered(wanted);
     shard = named == null ? router.ownerOf(name) : named;
-    if (shard.leader != null || !router.isSharded() || shard.isEnded()) {
+    if (shard.isEnded() || (router.isChecked && (shard.leader != null || !router.isSharded()))) {
       step.accept(shard);
     } else {
       shard.awaitLeader(() -> choose(isOver, step));
@@ -71,7 +72,7 @@ final class Route {
       LongFunction<Object[]> operation, Call.Kind kind, long deadline, Call.Listener listener) {
     BooleanSupplier isOver =
         () -> {
-          boolean isLate = Clock.now() >= deadline;
+          boolean isLate = Clock.now() >= deadline || router.refusal != null;
           if (isLate) {
             listener.onEnd(null, shard.failure(null));
           }

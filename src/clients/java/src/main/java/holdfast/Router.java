@@ -31,6 +31,12 @@ final class Router {
   /** The cluster id that the program has given, or null. */
   private final String wantedId;
 
+  /** True once the endpoints have passed the checks of {@link Startup}. */
+  boolean isChecked;
+
+  /** Why they have failed those checks, which is final, or null. */
+  HoldfastException refusal;
+
   private Shard home;
   private boolean isSharded;
   private long nextSurveyAt;
@@ -68,6 +74,18 @@ final class Router {
   /** The wanted id may be that of another shard, which only the map can tell. */
   boolean admitsFirst(Dialer.Link link) {
     return wantedId == null || wantedId.equals(link.clusterId()) || link.hasShards();
+  }
+
+  /** {@code failure} is null if the endpoints have passed. */
+  void onChecked(HoldfastException failure) {
+    isChecked = failure == null;
+    refusal = failure;
+  }
+
+  /** The shards that have granted a lease, or else the first one. */
+  List<Shard> inUse() {
+    List<Shard> used = current.values().stream().filter(shard -> shard.hasGranted).toList();
+    return used.isEmpty() ? List.of(home) : used;
   }
 
   void onLink(Dialer.Link link) {

@@ -32,6 +32,7 @@ final class Shard {
   /** The revision from which the shard went on after its last restore. */
   long base;
 
+  boolean hasGranted;
   Connection leader;
   private final Dialer dialer;
   private final Set<Call> calls = new LinkedHashSet<>();
@@ -71,6 +72,20 @@ final class Shard {
   private void ask(Call call) {
     call.deadline = Clock.now() + scheduler.timeout;
     send(call);
+  }
+
+  /** Makes a linearizable read, which a leader without a majority cannot answer. */
+  void ping(long deadline, Call.Listener listener) {
+    seek();
+    if (router.isChecked || ended != null) {
+      Call call = new Call(Wire.shardMap(), Call.Kind.READ, listener);
+      call.deadline = deadline;
+      send(call);
+    } else if (Clock.now() >= deadline || router.refusal != null) {
+      listener.onEnd(null, failure(null));
+    } else {
+      awaitLeader(() -> ping(deadline, listener));
+    }
   }
 
   /** Stops sending a call, without telling its listener. */
@@ -257,7 +272,9 @@ final class Shard {
   HoldfastException failure(Call call) {
     boolean isInDoubt = call != null && call.mayHaveEffect();
     HoldfastException last = call == null ? null : call.lastRefusal;
-    if (leader == null) {
+    if (router.refusal != null) {
+      return router.refusal;
+    } else if (leader == null) {
       return search.failure(isInDoubt, router.isReplaced(Clock.now()));
     } else if (last != null && !isInDoubt) {
       return last;
@@ -272,8 +289,8 @@ final class Shard {
    * Each call searches for a timeout of its own, because the client's cluster may have come back.
    */
   HoldfastException finalFailure(Call call, long since, long now) {
-    if (leader != null) {
-      return null;
+    if (leader != null || router.refusal != null) {
+      return router.refusal;
     } else if (now - since >= scheduler.timeout && router.isReplaced(now)) {
       return search.failure(call != null && call.mayHaveEffect(), true);
     }

@@ -12,25 +12,40 @@ import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 
-/** Brings a new client to a leader. It blocks, and is called without the mutex. */
+/**
+ * Brings a new client to a leader. It blocks, and is called without the mutex.
+ *
+ * <p>Invariant: no call of the program is sent before the endpoints have been checked.
+ */
 final class Startup {
   private static final int SURVEY_MS = 1_000;
 
-  private Startup() {}
+  private final ClientState state;
+  private final Scheduler scheduler;
+  private final Router router;
+  private final Dialer dialer;
+  private final List<Address> endpoints;
+  private final String wantedId;
 
-  /** Closes the client if it fails. {@code wantedId} may be null. */
-  static void run(ClientState state, Dialer dialer, List<Address> endpoints, String wantedId) {
+  /** {@code wantedId} may be null. */
+  Startup(ClientState state, Dialer dialer, List<Address> endpoints, String wantedId) {
+    this.state = state;
+    this.dialer = dialer;
+    this.endpoints = endpoints;
+    this.wantedId = wantedId;
+    scheduler = state.scheduler;
+    router = state.router;
+  }
+
+  /** Closes the client if it fails. */
+  void run(boolean isInBackground) {
     try {
       state.start();
-      Router router = state.router;
-      state.call(listener -> router.home().ask(Wire.ping(), Call.Kind.READ, listener));
-      if (state.scheduler.get(router::isSharded)) {
-        state.call(listener -> router.load(router.home(), listener));
-      }
-      if (wantedId == null) {
-        survey(state, dialer, endpoints);
-      } else if (!state.scheduler.get(() -> router.hasCluster(wantedId))) {
-        throw HoldfastException.badRequest("the endpoints are not of the cluster " + wantedId);
+      if (isInBackground) {
+        scheduler.threads.start("connect", this::runUntilReached);
+      } else {
+        reach();
+        check();
       }
     } catch (RuntimeException | Error failure) {
       state.close(0);
@@ -38,15 +53,59 @@ final class Startup {
     }
   }
 
+  private void runUntilReached() {
+    long began = Clock.now();
+    while (!tryToReach(began)) {
+      if (state.awaitClose(Clock.SECOND / 2)) {
+        return;
+      }
+    }
+    try {
+      check();
+    } catch (HoldfastException refusal) {
+      scheduler.callbacks.warn("every call will fail: " + refusal.getMessage(), null);
+      scheduler.run(() -> router.onChecked(refusal));
+    }
+  }
+
+  /** Even a refusal can pass, as when the token is created later. Calls fail with it meanwhile. */
+  private boolean tryToReach(long began) {
+    try {
+      reach();
+      return true;
+    } catch (HoldfastException failure) {
+      if (!failure.is("SHUTTING_DOWN")) {
+        scheduler.run(() -> router.home().outages.onStalled(began, Clock.now(), () -> failure));
+      }
+      return false;
+    }
+  }
+
+  private void reach() {
+    state.call(listener -> router.home().ask(Wire.ping(), Call.Kind.READ, listener));
+    if (scheduler.get(router::isSharded)) {
+      state.call(listener -> router.load(router.home(), listener));
+    }
+  }
+
+  private void check() {
+    if (wantedId == null) {
+      survey();
+    } else if (!scheduler.get(() -> router.hasCluster(wantedId))) {
+      throw HoldfastException.badRequest("the endpoints are not of the cluster " + wantedId);
+    }
+    scheduler.run(() -> router.onChecked(null));
+  }
+
   /** Two programs with endpoints of two clusters could each get the same lock from another one. */
-  private static void survey(ClientState state, Dialer dialer, List<Address> endpoints) {
+  private void survey() {
     if (endpoints.size() < 2) {
       return;
     }
     Map<Address, String> ids = new ConcurrentHashMap<>();
     var asked = new CountDownLatch(endpoints.size());
     for (Address endpoint : endpoints) {
-      state.scheduler.threads.start(
+      scheduler.threads.start(
           "dial",
           () -> {
             try {
@@ -63,11 +122,10 @@ final class Startup {
     Uninterruptibly.await(() -> asked.await(1, SECONDS));
     ids.forEach(
         (endpoint, id) -> {
-          if (!state.scheduler.get(() -> state.router.hasCluster(id))) {
+          if (!scheduler.get(() -> router.hasCluster(id))) {
             throw HoldfastException.badRequest(
                 "the endpoints are of two clusters: %s is of %s, and another is of %s"
-                    .formatted(
-                        endpoint, id, state.scheduler.get(() -> state.router.home().clusterId)));
+                    .formatted(endpoint, id, scheduler.get(() -> router.home().clusterId)));
           }
         });
   }

@@ -18,6 +18,8 @@ import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.boot.health.contributor.Health;
+import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
@@ -65,8 +67,20 @@ class SpringTest extends Site {
   @EnableSchedulerLock(defaultLockAtMostFor = "10m")
   static class Application {
     @Bean
-    HoldfastClient holdfast() {
-      return builder(NODE).connect();
+    HoldfastClient holdfast(HoldfastClient.Builder builder) {
+      return builder.connectInBackground();
+    }
+
+    @Bean
+    HealthIndicator holdfastHealthIndicator(HoldfastClient client) {
+      return () -> {
+        try {
+          client.ping(Duration.ofMillis(800));
+          return Health.up().build();
+        } catch (HoldfastException error) {
+          return Health.down(error).build();
+        }
+      };
     }
 
     @Bean
@@ -102,9 +116,10 @@ class SpringTest extends Site {
     }
   }
 
-  private ConfigurableApplicationContext start() {
+  private ConfigurableApplicationContext start(HoldfastClient.Builder builder) {
     return keep(
         new SpringApplicationBuilder(Application.class)
+            .initializers(context -> context.getBeanFactory().registerSingleton("builder", builder))
             .registerShutdownHook(false)
             .run(
                 "--prefix=" + prefix, "--spring.main.banner-mode=off", "--logging.level.root=off"));
@@ -115,10 +130,17 @@ class SpringTest extends Site {
   }
 
   @Test
-  void twoApplicationsShareAJobALeaderAndAnAggregator() throws Exception {
-    ConfigurableApplicationContext first = start();
+  void twoApplicationsStartInAnOutageAndShareAJobALeaderAndAnAggregator() throws Exception {
+    Relay relay = keep(new Relay());
+    relay.cut();
+    ConfigurableApplicationContext first = start(relay.builder());
+    var indicator = first.getBean("holdfastHealthIndicator", HealthIndicator.class);
+    assertEquals("DOWN", indicator.health().getStatus().getCode());
+    assertFalse(leads(first));
+    relay.heal();
+    until("the health check", () -> indicator.health().getStatus().getCode().equals("UP"));
     until("a leader", () -> leads(first));
-    ConfigurableApplicationContext second = start();
+    ConfigurableApplicationContext second = start(builder(NODE));
     assertTrue(runs.take() > 0);
     assertFalse(leads(second));
 
