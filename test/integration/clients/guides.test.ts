@@ -162,6 +162,7 @@ t.test('the examples in Java do what the guide says', async (t) => {
   for (const text of examples('java').filter((each) => !each.includes('@Bean'))) {
     output += await start(javaProgram(text));
   }
-  t.match(output, /under token \d+\nimported 42 rows\nlocked with token \d+\nthe leader is 10\./);
+  t.match(output, /under token \d+\nimported 42 rows\nsent under token \d+\nlocked with token/);
+  t.match(output, /the leader is 10\..*\nSHUTTING_DOWN: .*the election was closed/);
   t.strictSame((await db.query('SELECT balance FROM accounts')).rows, [{ balance: 90 }]);
 });
