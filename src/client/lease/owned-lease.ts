@@ -96,7 +96,10 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   token: number;
   revision: number;
   owedDelayMs = 0;
-  /** True while acquireInOrder has the lease, which the program has not seen yet. */
+  /**
+   * True while the program has not used the lease: acquireInOrder is still taking the other locks,
+   * or the session of a detachable lease is still being extended.
+   */
   isUnused = false;
   ttlMs: number;
   /** Kept by SessionLeases: the lease's place there, and the TTL under which it is counted. */

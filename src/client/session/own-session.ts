@@ -35,7 +35,7 @@ export function dedicate(session: SessionCore, lease: OwnedLease): void {
     void Promise.resolve()
       .then(() => lease.askedRelease?.promise)
       .then(close, close);
-  session.isShared = true;
+  session.isImplicit = true;
   lease.ownSession = {
     renew: (deadlineMs) => session.renewWith(null, deadlineMs),
     leave: (timeLeft) => leave(session, lease, timeLeft),

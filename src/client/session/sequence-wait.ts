@@ -23,7 +23,7 @@ export function takeSequence(
   result: Resolver<number>,
 ): void {
   // Whoever chose the shared session has just compared it with the clock.
-  const isLive = sessionCore.isShared ? !sessionCore.hold.hasEnded : sessionCore.isLive;
+  const isLive = sessionCore.isImplicit ? !sessionCore.hold.hasEnded : sessionCore.isLive;
   if (!isLive) result.reject(sessionOver());
   else if (sessionCore.sequences.hasCapacity) result.resolve(sessionCore.sequences.take());
   else new SequenceWait(shard, plan, sessionCore, timeLeft, result);

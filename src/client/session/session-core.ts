@@ -69,8 +69,8 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   readonly sequences = new Sequences();
   readonly hold: Hold;
   readonly secret: Uint8Array;
-  /** True for a session that the client opened for itself. */
-  isShared = false;
+  /** True if the client opened it for itself: to share among leases, or for a detachable one. */
+  isImplicit = false;
   isClosedHere = false;
   /** True once its leases are left to a successor, so that nothing here may free them. */
   isLeft = false;
@@ -130,7 +130,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
    * its waits then keep their places. Each lease has a safe deadline of its own.
    */
   get outlastsDeadline(): boolean {
-    if (!this.isShared) return false;
+    if (!this.isImplicit) return false;
     for (let link = this.#watchers.first; link !== undefined; link = link.next) {
       if (link.value.isQueued) return true;
     }
@@ -200,7 +200,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   }
 
   ensureTtl(ttlMs: number, deadlineMs: number): Promise<void> | undefined {
-    return this.isShared && ttlMs > this.#ttlMs ? this.renewWith(ttlMs, deadlineMs) : undefined;
+    return this.isImplicit && ttlMs > this.#ttlMs ? this.renewWith(ttlMs, deadlineMs) : undefined;
   }
 
   onFailed(): void {

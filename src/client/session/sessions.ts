@@ -204,7 +204,7 @@ export class Sessions {
   async openOwn(ttlMs: number | null, deadlineMs: number): Promise<SessionCore> {
     const label = this.#label === undefined ? {} : { metadata: this.#label };
     const opened = await this.open({ ...label, ...(ttlMs !== null && { ttlMs }), deadlineMs });
-    opened.isShared = true;
+    opened.isImplicit = true;
     return opened;
   }
 
