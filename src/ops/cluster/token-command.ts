@@ -16,7 +16,7 @@ const PATIENCE_MS = 500;
 const REUSE_MS_MIN = 1_000;
 const REUSE_MS_MAX = 30_000;
 
-interface Run {
+interface CommandResult {
   readonly status: number | null;
   readonly signal: string | null;
   readonly stdout: string;
@@ -24,7 +24,7 @@ interface Run {
 }
 
 /** The end of a sentence; '' if the run has printed a token. */
-function faultOf({ status, signal, stdout, error }: Run): string {
+function faultOf({ status, signal, stdout, error }: CommandResult): string {
   if (error?.code === 'ETIMEDOUT') return `did not finish within ${RUN_MS_MAX / MS_PER_S} s`;
   if (stdout.length > OUTPUT_BYTES_MAX) return 'printed too much for a token';
   if (error !== undefined) return `could not be started (${error.code})`;
@@ -45,7 +45,7 @@ function leftMsOf(token: string): number {
 }
 
 /** Leaves the event loop free for renewals. Unless awaited, the run does not delay the exit. */
-function runInBackground(line: string, options: SpawnOptions): Promise<Run> {
+function runInBackground(line: string, options: SpawnOptions): Promise<CommandResult> {
   return new Promise((resolve) => {
     const child = spawn(line, { ...options, detached: true });
     let stdout = '';
@@ -56,7 +56,7 @@ function runInBackground(line: string, options: SpawnOptions): Promise<Run> {
         // It has ended already.
       }
     };
-    const end = (result: Partial<Run>): void => {
+    const end = (result: Partial<CommandResult>): void => {
       clearTimeout(timer);
       process.off('exit', kill);
       if (result.status === undefined) kill();
@@ -113,7 +113,7 @@ export class TokenCommand {
     return this.#token;
   }
 
-  #accept(run: Run): void {
+  #accept(run: CommandResult): void {
     this.fault = faultOf(run);
     if (this.fault === '') this.#token = run.stdout.trim();
     const shareMs = (this.fault === '' && leftMsOf(this.#token) / 4) || 0;

@@ -31,7 +31,7 @@ export interface LocalOwnership extends Ownership {
 }
 
 /** The slots from `start` up to, but not including, `end`. */
-export interface Run {
+export interface SlotRange {
   readonly start: number;
   readonly end: number;
   readonly ownership: LocalOwnership;
@@ -101,7 +101,7 @@ function endOf({ cells }: Table, at: number): number {
   return cells[at + RUN_CELLS] ?? HASH_SLOTS;
 }
 
-export function* runsOf(table: Table): Generator<Run> {
+export function* runsOf(table: Table): Generator<SlotRange> {
   for (let at = 0; at < table.cells.length; at += RUN_CELLS) {
     yield {
       start: table.cells[at] as number,
@@ -115,7 +115,7 @@ export function* runsOf(table: Table): Generator<Run> {
 export function* runsOfBoth(
   table: Table,
   other: Table,
-): Generator<Run & { readonly other: LocalOwnership }> {
+): Generator<SlotRange & { readonly other: LocalOwnership }> {
   for (let start = 0; start < HASH_SLOTS; ) {
     const [at, otherAt] = [findRun(table, start), findRun(other, start)];
     const end = Math.min(endOf(table, at), endOf(other, otherAt));
@@ -125,7 +125,7 @@ export function* runsOfBoth(
 }
 
 /** Builds a table from runs in the order of their starts, and joins equal neighbours. */
-export function tableFrom(prefix: string, runs: Iterable<Omit<Run, 'end'>>): Table {
+export function tableFrom(prefix: string, runs: Iterable<Omit<SlotRange, 'end'>>): Table {
   const cells: number[] = [];
   for (const { start, ownership } of runs) {
     const { owner, previous, epoch, detourMs, detourUntil, pausedUntil, changedAt } = ownership;
@@ -145,7 +145,7 @@ export function rewrite(
   slots: HashSlotSet,
   change: (ownership: LocalOwnership, count: number) => LocalOwnership,
 ): Table {
-  const runs: Omit<Run, 'end'>[] = [];
+  const runs: Omit<SlotRange, 'end'>[] = [];
   for (const { start: first, end, ownership } of runsOf(table)) {
     for (let hashSlot = first; hashSlot < end; ) {
       const start = hashSlot;

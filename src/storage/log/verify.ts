@@ -8,7 +8,7 @@ import fs from 'node:fs';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { findConflict } from '../tail/conflict.js';
-import type { Run } from '../tail/frames.js';
+import type { TailRecords } from '../tail/frames.js';
 import { tailPath } from '../tail/tail-file.js';
 import { readWriteAheadTail, type TailOwner, WriteAheadTail } from '../tail/write-ahead-tail.js';
 import { Environment, findDamage } from './environment.js';
@@ -181,7 +181,11 @@ function storedAt(
 }
 
 /** The records that only the tail has. Throws if it leaves a gap or contradicts LMDB. */
-function onlyInTail(directory: string, found: Run, { segments, verifier }: Verified): Uint8Array[] {
+function onlyInTail(
+  directory: string,
+  found: TailRecords,
+  { segments, verifier }: Verified,
+): Uint8Array[] {
   const file = tailPath(directory);
   const next = verifier.last + 1;
   if (found.first > next) throw corruptLog(file, `index ${next} is missing before the tail`);
@@ -215,7 +219,7 @@ function extend(
  * comes first, because it may have replaced the records of a commit that failed. They are copied as
  * they are stored, so that a plain segment gets no encrypted record.
  */
-function recoverRecords(directory: string, tail: Run | null, verified: Verified): void {
+function recoverRecords(directory: string, tail: TailRecords | null, verified: Verified): void {
   const { segments, verifier } = verified;
   const segmentPath = segmentDirectory(directory, segments.at(-1)!.first);
   const next = verifier.last + 1;

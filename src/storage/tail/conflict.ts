@@ -5,7 +5,7 @@
  * and its own entry 7 is acknowledged from the tail. If the disk then loses the truncation, LMDB
  * seems to lack nothing, and a start would keep the old entry 7 instead of the acknowledged one.
  */
-import type { Run } from './frames.js';
+import type { TailRecords } from './frames.js';
 
 /**
  * Describes how the tail contradicts segments that end at `lastIndex`, or returns null. Checksums
@@ -14,7 +14,7 @@ import type { Run } from './frames.js';
  * @param storedAt reads a record from the segments; null if they no longer have it
  */
 export function findConflict(
-  { first, values }: Run,
+  { first, values }: TailRecords,
   lastIndex: number,
   storedAt: (index: number) => Uint8Array | null,
 ): string | null {

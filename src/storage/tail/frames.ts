@@ -55,14 +55,14 @@ const RECORDS = 12;
 const LENGTH_BYTES = 4;
 
 /** Consecutive records from the index `first` on, as LMDB stores them. */
-export interface Run {
+export interface TailRecords {
   readonly first: number;
   readonly values: readonly Uint8Array[];
 }
 
-export const EMPTY_RUN: Run = { first: 0, values: [] };
+export const EMPTY_RUN: TailRecords = { first: 0, values: [] };
 
-export interface TailContents extends Run {
+export interface TailContents extends TailRecords {
   /** The highest lap of any intact sector. Only its frames count. */
   readonly lap: number;
   readonly blocks: number;
@@ -74,7 +74,7 @@ function saltOf(diskId: Uint8Array, fileBlocks: number): number {
 }
 
 /** The blocks that a frame of these records needs. */
-export function blocksFor({ values }: Run): number {
+export function blocksFor({ values }: TailRecords): number {
   let bytes = RECORDS;
   for (const value of values) bytes += LENGTH_BYTES + value.length;
   return Math.ceil(bytes / BLOCK_PAYLOAD_BYTES);
@@ -104,7 +104,7 @@ export class FrameEncoder {
   }
 
   /** Encodes the frame that begins at `block`, and returns its length in bytes. */
-  encode(lap: number, block: number, run: Run, isPlain: boolean): number {
+  encode(lap: number, block: number, run: TailRecords, isPlain: boolean): number {
     const { target, view } = this;
     const blocks = blocksFor(run);
     assert(blocks <= TAIL_FRAME_BLOCKS_MAX, 'tail: a frame fits its buffer');
@@ -124,7 +124,7 @@ export class FrameEncoder {
   }
 
   /** Returns where the payload ends. */
-  private pack({ first, values }: Run): number {
+  private pack({ first, values }: TailRecords): number {
     setU64(this.payloadView, 0, first);
     this.payloadView.setUint32(COUNT, values.length);
     let at = RECORDS;
@@ -155,7 +155,7 @@ function sectorsOf(bytes: Uint8Array): Uint8Array[] {
 }
 
 /** The records of one whole frame. Null if they exceed it. */
-export function decodeFrame(frame: Uint8Array): Run | null {
+export function decodeFrame(frame: Uint8Array): TailRecords | null {
   const joined = Buffer.concat(sectorsOf(frame).map((sector) => sector.subarray(PAYLOAD)));
   const payload = new Uint8Array(joined);
   const view = viewOf(payload);
@@ -230,7 +230,7 @@ function frameBlocksAt(bytes: Uint8Array, owners: readonly number[], block: numb
 }
 
 /** Joins the frames of the newest lap, up to the first that was not written whole. */
-function decodeLap(bytes: Uint8Array, owners: readonly number[]): Run | string {
+function decodeLap(bytes: Uint8Array, owners: readonly number[]): TailRecords | string {
   const values: Uint8Array[] = [];
   let [first, block] = [0, 0];
   while (block * BLOCK_BYTES < bytes.length) {

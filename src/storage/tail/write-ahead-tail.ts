@@ -49,8 +49,8 @@ import {
   EMPTY_RUN,
   emptyTail,
   FrameEncoder,
-  type Run,
   type TailContents,
+  type TailRecords,
 } from './frames.js';
 import { TailFile, tailPath } from './tail-file.js';
 
@@ -102,7 +102,7 @@ export class WriteAheadTail {
   }
 
   /** Makes the records durable. False, with nothing written, if they do not fit. */
-  tryWrite(run: Run, isPlain: boolean): boolean {
+  tryWrite(run: TailRecords, isPlain: boolean): boolean {
     assert(run.values.length > 0, 'tail: only the end of a lap is an empty frame');
     if (blocksFor(run) > Math.min(TAIL_FRAME_BLOCKS_MAX, this.blocks - this.block)) return false;
     assert(this.block === 0 || run.first === this.nextIndex, 'tail: a frame continues its lap');
@@ -127,7 +127,7 @@ export class WriteAheadTail {
     this.file.close();
   }
 
-  private writeFrame(run: Run, isPlain: boolean): void {
+  private writeFrame(run: TailRecords, isPlain: boolean): void {
     assert(!this.isWriting, 'tail: nothing is written after a failed write');
     if (this.block === 0) this.lap += 1;
     const bytes = this.encoder.encode(this.lap, this.block, run, isPlain);

@@ -13,8 +13,8 @@ import {
   findRun,
   localOwnership,
   RUN_CELLS,
-  type Run,
   runsOfBoth,
+  type SlotRange,
   type Table,
   tableFrom,
   tableOf,
@@ -98,7 +98,7 @@ export async function readShardMap(
     pages = isChanged ? [] : [...pages, page];
     position = isChanged ? 0 : page.next_position;
   }
-  const runsByPrefix = new Map<string, Omit<Run, 'end'>[]>();
+  const runsByPrefix = new Map<string, Omit<SlotRange, 'end'>[]>();
   for (const { prefix, runs: cells } of pages.flatMap(({ tables }) => tables)) {
     const runs = runsByPrefix.get(prefix) ?? [];
     runsByPrefix.set(prefix, runs);

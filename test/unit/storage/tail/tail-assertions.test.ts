@@ -1,11 +1,11 @@
 /** The write-ahead tail refuses a caller that would break one of its invariants. */
 import fs from 'node:fs';
 import t, { type Test } from 'tap';
-import { EMPTY_RUN, type Run } from '../../../../src/storage/tail/frames.js';
+import { EMPTY_RUN, type TailRecords } from '../../../../src/storage/tail/frames.js';
 import { createTail, WriteAheadTail } from '../../../../src/storage/tail/write-ahead-tail.js';
 
 const DISK = new Uint8Array(16);
-const runAt = (first: number): Run => ({ first, values: [new Uint8Array(30)] });
+const runAt = (first: number): TailRecords => ({ first, values: [new Uint8Array(30)] });
 
 /** A tail whose lap has the record 5. */
 function tailOf(t: Test): WriteAheadTail {
