@@ -129,3 +129,12 @@ export const SHARD_SILENCE_MS = 250;
 /** The least time between two reloads of one shard's map, and of all maps. */
 export const MAP_RELOAD_GAP_MS = 100;
 export const MAP_SURVEY_GAP_MS = 1_000;
+
+/** An outage that is shorter than this, such as an election, causes no warning. */
+export const OUTAGE_QUIET_MS = 5_000;
+/** The least time between two warnings of one kind of cause. */
+export const WARNING_GAP_MS = 60_000;
+/** A failed handshake counts as the present state of its address for this long. */
+export const FAILURE_CURRENT_MS = 2 * HELLO_TIMEOUT_MS_MAX;
+/** How long a connection waits for `tls`, and then for `authToken`, if it has an earlier result. */
+export const CREDENTIAL_PATIENCE_MS = 200;

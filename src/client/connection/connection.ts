@@ -20,7 +20,7 @@ import { ErrorCode, HoldfastError } from '../errors.js';
 import { atEndOfTurn, elapsedMs, type Instant } from '../time/clock.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
-import { TokenRenewal } from './token-renewal.js';
+import { type ConnectionToken, TokenRenewal } from './token-renewal.js';
 import { reasonOf } from './unreachable.js';
 
 export interface ConnectionListener {
@@ -83,7 +83,7 @@ export class Connection {
         this.roundTripMs = clock.nowMs() - dialledAtMs;
         handshake = decoded;
         this.#startRenewal(decoded?.expiresInMs);
-        settleWith(this.#hello, reply);
+        this.#settleHello(reply);
       },
       onReply: (call, reply) => {
         // The time that an acquire has spent in a lock's queue says nothing about the connection.
@@ -190,6 +190,18 @@ export class Connection {
     if (this.isClosed) return;
     this.#protocol.close();
     this.#end(reason);
+  }
+
+  /** The refusal of an earlier token is not final, because the present one may be valid. */
+  #settleHello(reply: Reply): void {
+    const source: ConnectionToken | undefined = this.#protocol.tokenSource;
+    if (reply.code !== ErrorCode.Unauthenticated || source?.dropStandIn === undefined) {
+      settleWith(this.#hello, reply);
+      return;
+    }
+    source.dropStandIn();
+    const message = `${this.address} refused the last token, and authToken has given no new one`;
+    this.#hello.fail(new HoldfastError(ErrorCode.NoQuorum, { message }));
   }
 
   #startRenewal(expiresInMs: number | undefined): void {

@@ -6,16 +6,22 @@ import { TlsFault } from '../../wire/client/tls-faults.js';
 import type { Dial, HostNames, Transport } from '../../wire/client/transport.js';
 import type { Credentials } from './credential-options.js';
 import { checkCredentials, type DialPlan } from './credentials.js';
+import { LastGood } from './last-good.js';
+import type { ConnectionToken } from './token-renewal.js';
 
 const KEEPALIVE_MS = 10_000;
 const NAMES: HostNames = { learn: learnName, explain: withDnsFault };
 
+function sourceOf(token: LastGood<Uint8Array>, isStandIn: boolean): ConnectionToken {
+  return Object.assign(() => token.read(), isStandIn ? { dropStandIn: () => token.forget() } : {});
+}
+
 function dialOf(
-  { token, isRenewable, allowsPlainTextToken }: DialPlan,
+  { isRenewable, allowsPlainTextToken }: DialPlan,
+  token: LastGood<Uint8Array> | undefined,
   tls: DialTls | undefined,
 ): Dial {
   const needsLoopback = token !== undefined && tls === undefined && !allowsPlainTextToken;
-  const source = isRenewable ? token : undefined;
   const refuse = (socket: Socket): Socket => socket.destroy(new Error(TlsFault.PlainTextToken));
   return (endpoint, events) => {
     if (needsLoopback && isIP(endpoint.host) !== 0 && !isLoopback(endpoint.host)) {
@@ -26,8 +32,10 @@ function dialOf(
       // A host name is judged by the address that it has led to.
       else if (needsLoopback && !isLoopback(socket.remoteAddress ?? '')) refuse(socket);
       else {
-        token().then(
-          (credential) => socket.destroyed || events.onOpen(credential, source),
+        token.promptly().then(
+          ({ value, isStandIn }) =>
+            socket.destroyed ||
+            events.onOpen(value, isRenewable ? sourceOf(token, isStandIn) : undefined),
           (error: Error) => socket.destroy(error),
         );
       }
@@ -68,9 +76,12 @@ function deferred(prepare: () => Promise<Dial>): Dial {
 /** A Dial that uses these credentials on every connection. Throws BAD_REQUEST. */
 export function dialWith(credentials: Credentials = {}): Dial {
   const plan = checkCredentials(credentials);
-  const { tls } = plan;
+  const token = plan.token && new LastGood(plan.token);
+  const tls = typeof plan.tls === 'function' ? new LastGood(plan.tls) : plan.tls;
   const dial =
-    typeof tls === 'function' ? deferred(async () => dialOf(plan, await tls())) : dialOf(plan, tls);
+    tls instanceof LastGood
+      ? deferred(async () => dialOf(plan, token, (await tls.promptly()).value))
+      : dialOf(plan, token, tls);
   return Object.assign(dial, { names: NAMES });
 }
 

@@ -5,8 +5,10 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { inspect } from 'node:util';
 import t, { type Test } from 'tap';
+import { connectWith } from '../../../../src/client/connect.js';
 import { dialWith } from '../../../../src/client/connection/tcp.js';
 import { connect } from '../../../../src/client/index.js';
+import { SystemClock } from '../../../../src/client/time/clock.js';
 import { readCredentials } from '../../../../src/ops/cluster/credentials.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
 import { beginFrame, endFrame } from '../../../../src/wire/client/frame.js';
@@ -15,6 +17,7 @@ import { splitAddress } from '../../../../src/wire/client/transport.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
 import { reservePorts } from '../../../cluster/harness/ports.js';
 import { type Pem, TestCa } from '../../../cluster/harness/tls.js';
+import { waitFor } from '../../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 
 const TOKEN = 'the-secret-token';
@@ -145,4 +148,40 @@ t.test('a token file may come from any editor, and a wrong path is not shown', a
   t.notMatch(inspect(read('utf8')), TOKEN);
   t.throws(() => read('empty'), /the token is empty/);
   t.throws(() => read(TOKEN), { message: /^--auth-token-file: cannot read the file \(ENOENT\)$/ });
+});
+
+for (const [how, fail] of Object.entries({
+  hang: () => new Promise<never>(() => undefined),
+  throw: () => Promise.reject(new Error(TOKEN)),
+})) {
+  t.test(`while the functions ${how}, a connection has their last results`, async (t) => {
+    const ca = await TestCa.create();
+    const { address } = await refuser(t, await ca.node(1));
+    let works = true;
+    const dial = dialWith({
+      tls: () => (works ? { ca: ca.pair.cert } : fail()),
+      authToken: () => (works ? TOKEN : fail()),
+    });
+    for (works of [true, false, false]) {
+      let got: unknown;
+      const keep = (value: unknown): void => {
+        got ??= value;
+      };
+      const events = { onOpen: keep, onBytes: String, onDrain: String, onClose: keep };
+      const transport = dial(splitAddress(address), events);
+      await waitFor('the connection', () => got).finally(() => transport.close());
+      t.strictSame(got, new TextEncoder().encode(TOKEN));
+    }
+  });
+}
+
+t.test('the refusal of the last token is not final while the function is slow', async (t) => {
+  const { hellos, address: endpoints } = await refuser(t);
+  const late = () => waitFor('the last token', () => hellos.length > 1 && 'new');
+  const dial = dialWith({ authToken: () => (hellos.length === 0 ? 'old' : late().then(String)) });
+  for (const last of [/old$/, /new$/]) {
+    const connecting = connectWith({ endpoints }, { clock: new SystemClock(), dial });
+    await t.rejects(connecting, { code: 'UNAUTHENTICATED' });
+    t.match(hellos.at(-1), last);
+  }
 });
