@@ -98,7 +98,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   owedDelayMs = 0;
   /**
    * True while the program has not used the lease: acquireInOrder is still taking the other locks,
-   * or the session of a detachable lease is still being extended.
+   * the session of a detachable lease is still being extended, or a command's job never started.
    */
   isUnused = false;
   ttlMs: number;
