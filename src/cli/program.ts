@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import type { ErrorDetails } from '../client/errors.js';
+import { redirectWarnings } from '../client/warnings.js';
 import {
   type CommandInput,
   type CommandSpec,
@@ -242,6 +243,7 @@ export class Program {
     const { standardOutput, standardError, terminal } = this.host;
     const isJson = values['json'] === true;
     const output = new ProcessOutput(isJson, standardOutput, standardError, terminal);
+    redirectWarnings((message) => output.note(message));
     const input: CommandInput = {
       args,
       output,

@@ -26,6 +26,7 @@ import { Router } from './shards/router.js';
 import { type Clock, SystemClock } from './time/clock.js';
 import { TimeLeft } from './time/time-left.js';
 import { type TracerProvider, Tracing } from './tracing.js';
+import { type Warn, warnProcess } from './warnings.js';
 
 /** Options of connect(). */
 export interface ConnectOptions extends Credentials {
@@ -70,6 +71,8 @@ export interface ClientEnvironment {
   readonly dial?: Dial;
   /** Shared by the clients of one process. Default: the client has its own. */
   readonly leaseUsers?: LeaseUsers;
+  /** Gets the warnings of outages. Default: there are none. */
+  readonly warn?: Warn;
 }
 
 /**
@@ -156,6 +159,7 @@ export function connect(options: ConnectOptions): Promise<Client> {
       clock: PROCESS_CLOCK,
       leaseUsers: PROCESS_LEASE_USERS,
       processName: processName(),
+      warn: warnProcess,
     }),
   );
 }
@@ -176,7 +180,7 @@ export async function connectWith(
   const authToken = options.authToken ?? (process.env['HOLDFAST_AUTH_TOKEN'] || undefined);
   const dial = environment.dial ?? dialWith({ ...options, authToken });
   const tracing = tracingOf(options.tracerProvider);
-  const context = new ClientContext(environment.clock);
+  const context = new ClientContext(environment.clock, undefined, environment.warn);
   context.report = reportTo(options.onActivity, context.counters);
   const metShard = new Deferred<boolean>();
   const first = { endpoints, clusterId, onShard: () => metShard.resolve(true) };

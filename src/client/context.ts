@@ -7,10 +7,12 @@ import { type Link, LinkedList } from '../collections/linked-list.js';
 import type { Report } from './activity.js';
 import type { Sample } from './connection/time-sample.js';
 import { Counters } from './counters.js';
+import { OutageLog } from './outage-log.js';
 import { AbortWatch } from './time/abort-watch.js';
 import { Alarms } from './time/alarm.js';
 import type { Clock, Timer } from './time/clock.js';
 import { LoopDelay } from './time/loop-delay.js';
+import type { Warn } from './warnings.js';
 
 /** Something whose safe deadline may have passed while timers stood still. */
 export interface Reviewable {
@@ -23,6 +25,7 @@ export class ClientContext {
   readonly aborts: AbortWatch;
   readonly alarms: Alarms;
   readonly loopDelay: LoopDelay;
+  readonly outages: OutageLog;
   /** When the token that a node accepted last expires, on `clock.nowMs()`. */
   readonly token: { expiryMs: number };
   /** Undefined without an `onActivity` hook. */
@@ -36,11 +39,13 @@ export class ClientContext {
   constructor(
     readonly clock: Clock,
     client?: ClientContext,
+    readonly warn: Warn | undefined = client?.warn,
   ) {
     this.counters = client?.counters ?? new Counters();
     this.report = client?.report;
     this.aborts = client?.aborts ?? new AbortWatch();
     this.token = client?.token ?? { expiryMs: Number.POSITIVE_INFINITY };
+    this.outages = new OutageLog(clock, warn);
     this.alarms = new Alarms(clock);
     this.loopDelay = new LoopDelay(clock, () => this.reviewAll());
   }

@@ -194,6 +194,11 @@ export function isBadRequest(error: unknown): error is HoldfastError {
   );
 }
 
+/** True when a node of another cluster has answered in place of the client's own. */
+export function isOtherCluster(error: unknown): error is HoldfastError {
+  return isHoldfastError(error, 'BAD_REQUEST') && error.details.field === 'endpoints';
+}
+
 export function isRedirect(error: unknown): error is HoldfastError {
   return error instanceof HoldfastError && error.number === ErrorCode.WrongShard;
 }

@@ -258,7 +258,12 @@ export class Namespace {
     const signal = checkSignal(checkOptions('observe', options, ['signal']).signal);
     const items = this.watch(name, { signal, snapshot: true, recovers: true });
     const get = (): Promise<LockView> => this.get(name);
-    return observe(items, () => readUntilAnswered(this.#router.mapCache.context, get, signal));
+    const router = this.#router;
+    return observe(items, () =>
+      readUntilAnswered(router.mapCache.context, get, signal, (error) =>
+        router.ownerOf(fullName(this.#prefix, name)).context.outages.reportRetry(error),
+      ),
+    );
   }
 
   #watch(target: Target, options: WatchOptions): AsyncIterable<WatchItem> {

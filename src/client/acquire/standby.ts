@@ -101,6 +101,7 @@ export class Standby implements Resolver<OwnedLease> {
       // The refusal does not have the cluster's limit, so halving finds it.
       this.#waitMsMax = Math.min(WAIT_PART_MS, Math.floor(this.#waitMsMax / 2));
     } else if (this.#elapsedMs < plan.waitMs) {
+      this.router.ownerOf(plan.name).context.outages.reportRetry(error);
       await this.#pause();
     }
     mapCache.checkOpen();

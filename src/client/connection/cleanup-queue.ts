@@ -10,7 +10,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CLEANUP_TASKS_MAX, RETRY_BACKOFF_MS, RETRY_BACKOFF_MS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
-import { ErrorCode, HoldfastError, isRedirect } from '../errors.js';
+import { ErrorCode, HoldfastError, isOtherCluster, isRedirect } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import type { Binding } from './call.js';
 import type { Leader } from './leader.js';
@@ -107,7 +107,9 @@ export class CleanupQueue {
   }
 
   #onFailed(task: CleanupTask, error: unknown): void {
-    if (isOpen(error) && !this.#isClosed) {
+    // The client's own cluster may return, where a session would keep what this task gives back.
+    const mayReturn = this.#onDrained === undefined && isOtherCluster(error);
+    if ((mayReturn || isOpen(error)) && !this.#isClosed) {
       this.#pause(task, error);
       return;
     }

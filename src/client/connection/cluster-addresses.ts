@@ -6,8 +6,13 @@
  */
 import type { Handshake } from '../../wire/client/handshake.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
-import { ADDRESS_AVOID_MS, HELLO_TIMEOUT_MS, HELLO_TIMEOUT_MS_MAX } from '../bounds.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
+import {
+  ADDRESS_AVOID_MS,
+  FAILURE_CURRENT_MS,
+  HELLO_TIMEOUT_MS,
+  HELLO_TIMEOUT_MS_MAX,
+} from '../bounds.js';
+import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import type { Clock } from '../time/clock.js';
 import { ClusterPin } from './cluster-pin.js';
 
@@ -21,10 +26,23 @@ export interface AddressPlan {
   readonly onShard?: () => void;
 }
 
+/** A node of another cluster. */
+interface Stranger {
+  readonly error: HoldfastError;
+  readonly isShard: boolean;
+}
+
+/** All shards of a client. */
+export interface Deployment {
+  /** Asks the other shards about this one. */
+  survey(): void;
+  replacementError(): HoldfastError | undefined;
+}
+
 interface Failure {
   readonly atMs: number;
   /** Set when the address answered as a node of another cluster. */
-  readonly foreign: HoldfastError | undefined;
+  readonly foreign: Stranger | undefined;
 }
 
 export class ClusterAddresses {
@@ -33,6 +51,7 @@ export class ClusterAddresses {
   readonly cluster: ClusterPin;
   /** True for a shard, whose addresses a restored cluster may take over before it has rejoined. */
   isReplaceable = false;
+  deployment: Deployment | undefined;
   /** True once a node of this cluster has answered as a shard. */
   isShard = false;
   readonly #plan: AddressPlan;
@@ -102,15 +121,16 @@ export class ClusterAddresses {
   ): HoldfastError | undefined {
     const message = this.cluster.mismatch(address, handshake.clusterId)?.message;
     if (handshake.shard !== undefined) this.#plan.onShard?.();
-    if (message !== undefined && this.isReplaceable) {
-      this.fail(address);
-      const advice = 'if this shard was restored, run holdfast shard rejoin';
-      return new HoldfastError(ErrorCode.NoQuorum, { message: `${message}; ${advice}` });
-    }
     if (message !== undefined) {
-      const foreign = new HoldfastError(ErrorCode.BadRequest, { message, retryable: false });
+      const error = badRequest('endpoints', message);
+      const foreign = { error, isShard: handshake.shard !== undefined };
       this.#failures.set(address, { atMs: this.#clock.nowMs(), foreign });
-      return foreign;
+      if (!this.isReplaceable) return error;
+      const advice = 'if this shard was restored, run holdfast shard rejoin';
+      return new HoldfastError(ErrorCode.NoQuorum, {
+        message: `${message}; ${advice}`,
+        cause: error,
+      });
     }
     this.#helloMs = Math.min(Math.max(HELLO_TIMEOUT_MS, 2 * tookMs), HELLO_TIMEOUT_MS_MAX);
     this.isShard ||= handshake.shard !== undefined;
@@ -131,9 +151,19 @@ export class ClusterAddresses {
 
   /** An error if every given endpoint belongs to another cluster and no other address answers. */
   get foreignError(): HoldfastError | undefined {
+    if (this.isReplaceable) return this.deployment?.replacementError();
     if (![...this.#all.keys()].every((address) => this.#failures.has(address))) return undefined;
     const errors = [...this.#given.keys()].map((address) => this.#failures.get(address)?.foreign);
-    return errors.includes(undefined) ? undefined : errors[0];
+    return errors.includes(undefined) ? undefined : errors[0]?.error;
+  }
+
+  /** True if the latest handshake at every address has failed, and none of them is old. */
+  get isUnreached(): boolean {
+    return [...this.#all.keys()].every((at) => this.#hasFailedLately(at, FAILURE_CURRENT_MS));
+  }
+
+  strangerAt(endpoint: Endpoint): Stranger | undefined {
+    return this.#failures.get(formatEndpoint(endpoint))?.foreign;
   }
 
   /** True when the user gave this address, or a node has answered there. */
@@ -163,9 +193,9 @@ export class ClusterAddresses {
     return addresses.reduce((oldest, other) => (atMs(other) < atMs(oldest) ? other : oldest));
   }
 
-  #hasFailedLately(address: string): boolean {
+  #hasFailedLately(address: string, withinMs = ADDRESS_AVOID_MS): boolean {
     const failure = this.#failures.get(address);
-    return failure !== undefined && this.#clock.nowMs() - failure.atMs < ADDRESS_AVOID_MS;
+    return failure !== undefined && this.#clock.nowMs() - failure.atMs < withinMs;
   }
 }
 

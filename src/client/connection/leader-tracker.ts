@@ -6,11 +6,12 @@ import { isAdvertised } from '../../wire/client/handshake.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { LEARN_NAMES_MS, SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
-import type { HoldfastError } from '../errors.js';
+import { ErrorCode, HoldfastError, isOtherCluster } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import type { Connection, ConnectionListener } from './connection.js';
 import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
 import { fullJitterMs } from './retry-budget.js';
+import type { Findings } from './search-findings.js';
 
 export interface TrackerEvents {
   /** Receives the events of the connections to the leader and the follower. */
@@ -55,6 +56,7 @@ export class LeaderTracker {
         this.#learnNames(isAdvertised(handshake, connection.address));
         this.#search = undefined;
         this.mustServe = false;
+        this.#context.outages.leaderless = undefined;
         connection.listener = this.#events.listener;
         this.leader = connection;
         this.#events.onFound(connection);
@@ -62,8 +64,10 @@ export class LeaderTracker {
       onFailed: (findings, follower) => {
         this.#search = undefined;
         this.#context.counters.seekFailures += 1;
-        const { wasReached, shardName } = this.#target.addresses;
-        this.#events.onSearchFailed(findings.toError(wasReached, shardName), follower);
+        const cause = findings.toCause(this.#target.addresses.shardName);
+        this.#context.outages.leaderless = cause;
+        const replaced = follower === undefined ? this.#target.addresses.foreignError : undefined;
+        this.#events.onSearchFailed(replaced ?? this.#errorOf(findings, cause.message), follower);
       },
     });
     this.#search.start();
@@ -124,6 +128,14 @@ export class LeaderTracker {
     };
     if (isInside) learn();
     else this.#context.after(LEARN_NAMES_MS, learn);
+  }
+
+  /** A node of another cluster is only an outage while the client's own may be elsewhere. */
+  #errorOf(findings: Findings, message: string): HoldfastError {
+    const { wasReached, shardName } = this.#target.addresses;
+    const error = findings.toError(wasReached, shardName);
+    const isOutage = findings.hasStranger && (error.code === 'NO_QUORUM' || isOtherCluster(error));
+    return isOutage ? new HoldfastError(ErrorCode.NoQuorum, { message }) : error;
   }
 
   get #canSearch(): boolean {

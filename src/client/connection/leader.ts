@@ -62,6 +62,8 @@ export class Leader implements ConnectionListener {
   readonly #calls = new LinkedList<Call>();
   readonly #waiting = new WaitingCalls();
   #liveness: LivenessMonitor | undefined;
+  /** Since when searches have been failing while an acquire waits. */
+  #outageSinceMs: number | undefined;
   #isClosed = false;
   #closedError = clientClosed;
   /** The default reason why calls wait. They share one error, because there may be many. */
@@ -354,6 +356,7 @@ export class Leader implements ConnectionListener {
   }
 
   #onLeaderFound(connection: Connection): void {
+    this.#outageSinceMs = undefined;
     // Calls that the former leader has not answered are resent under the same request ids.
     const former = this.#tracker.follower?.takeUnanswered() ?? [];
     this.#sessions.moveTo(connection);
@@ -376,8 +379,22 @@ export class Leader implements ConnectionListener {
     this.#waiting.explain(error);
     if (follower !== undefined) this.#dispatchReads();
     else if (!error.retryable) for (const call of this.#waiting.takeAll()) failWith(call, error);
+    this.#reportOutage();
     // An idle client searches again at its next call.
     if (!this.#calls.isEmpty || this.#sessions.hasSessions) this.#tracker.seekLater();
+  }
+
+  /** A wait has no deadline at which its caller would learn of the outage. */
+  #reportOutage(): void {
+    const { clock, outages } = this.#context;
+    const calls = this.#calls.toArray();
+    if (calls.some(({ spec }) => spec.isOwnWork !== true)) this.addresses.deployment?.survey();
+    if (outages.leaderless !== undefined && calls.some(({ hasWaited }) => hasWaited)) {
+      this.#outageSinceMs ??= clock.nowMs();
+      outages.report(outages.leaderless, this.#outageSinceMs);
+    } else {
+      this.#outageSinceMs = undefined;
+    }
   }
 }
 

@@ -273,7 +273,8 @@ export class NodeSearch implements ConnectionListener {
     const { address } = connection;
     const error = asHoldfastError(thrown);
     if (isSilence(error)) {
-      this.#plan.addresses.fail(address);
+      // A node may have answered at another address of the same host name.
+      if (this.#findings.at.get(address)?.kind !== 'other') this.#plan.addresses.fail(address);
       this.#hasTimedOut ||= error.number === ErrorCode.DeadlinePassed;
     }
     const isSilent = isSilence(error) && reason !== undefined;

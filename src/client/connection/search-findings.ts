@@ -1,7 +1,8 @@
 /** What a search has learned of each address, and the error that best explains its failure. */
 import type { Handshake } from '../../wire/client/handshake.js';
 import { adviceFor } from '../../wire/client/tls-faults.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
+import { ErrorCode, HoldfastError, isOtherCluster } from '../errors.js';
+import type { Cause } from '../outage-log.js';
 import { describeSilentNodes, REFUSED, type SilentNode } from './unreachable.js';
 
 /** Why the wanted node was not found at an address. */
@@ -63,6 +64,27 @@ export class Findings {
       details: { silent },
       retryable: !isTlsFault || wasEverReached,
     });
+  }
+
+  /** The failure as an outage. Its kind does not depend on the order of the attempts. */
+  toCause(shardName: string): Cause {
+    const answers = [...this.at.values()].filter(({ kind }) => kind !== 'silent');
+    const parts = answers.map(({ error }) => error.message);
+    if (this.#silent.length > 0) parts.push(describeSilentNodes(this.#silent));
+    const kinds =
+      answers.length > 0
+        ? answers.map(({ error }) => error.code)
+        : this.#silent.map(({ reason }) => reason);
+    const message = `${shardName && `the shard ${shardName}: `}${parts.join('; ')}`;
+    return {
+      kind: this.hasStranger ? 'other cluster' : [...new Set(kinds)].sort().join(),
+      message,
+    };
+  }
+
+  /** True if a node of another cluster has answered. */
+  get hasStranger(): boolean {
+    return [...this.at.values()].some(({ error }) => isOtherCluster(error.cause ?? error));
   }
 
   /** Keeps the latest error, but a permanent error does not replace a retryable one. */

@@ -25,6 +25,7 @@ import { markHandled } from '../mark-handled.js';
 import type { Resolver } from '../results.js';
 import type { Timer } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
+import { replacementError } from './replacement.js';
 import { Shard, type ShardPlan } from './shard.js';
 
 const UTF8 = new TextEncoder();
@@ -54,6 +55,7 @@ export class ShardMapCache {
   isSharded = false;
   isClosed = false;
   readonly #plan: ShardPlan;
+  readonly #endpoints: readonly Endpoint[];
   /** The shards in use, indexed by their numbers. */
   #current: (Shard | undefined)[];
   #home = 0;
@@ -69,6 +71,7 @@ export class ShardMapCache {
   constructor(plan: ShardPlan, first: AddressPlan) {
     this.context = plan.context;
     this.#plan = plan;
+    this.#endpoints = first.endpoints;
     this.opened = [new Shard(plan, first)];
     this.#current = [...this.opened];
   }
@@ -225,7 +228,7 @@ export class ShardMapCache {
     if (record === undefined || record.state === 'removed') return undefined;
     const clusterId = record.cluster_id;
     const shard = new Shard(this.#plan, { clusterId, endpoints: this.#given.get(clusterId) ?? [] });
-    describe(shard, record);
+    this.#describe(shard, record);
     this.#current[number] = shard;
     this.opened.push(shard);
     if (this.isClosed) {
@@ -258,7 +261,7 @@ export class ShardMapCache {
         // A removed shard can still answer the requests that were sent to it.
         this.context.after(isRestored ? 0 : REQUEST_DEADLINE_MAX_MS, () => shard.retire());
       } else {
-        describe(shard, record);
+        this.#describe(shard, record);
       }
     }
     for (const wait of this.#waits) {
@@ -267,13 +270,21 @@ export class ShardMapCache {
       wait.resolve(undefined);
     }
   }
-}
 
-function describe(shard: Shard, { number, name, addresses }: ShardRecord): void {
-  shard.number = number;
-  shard.name = name;
-  shard.leader.addresses.shardName = name;
-  shard.leader.addresses.setListed(addresses.flatMap((each) => parseEndpoint(each) ?? []));
+  #describe(shard: Shard, { number, name, addresses }: ShardRecord): void {
+    shard.number = number;
+    shard.name = name;
+    shard.leader.addresses.shardName = name;
+    shard.leader.addresses.setListed(addresses.flatMap((each) => parseEndpoint(each) ?? []));
+    shard.leader.addresses.deployment ??= {
+      survey: () => this.suspect(shard),
+      replacementError: () =>
+        replacementError(
+          this.live.map(({ leader }) => leader.addresses),
+          this.#endpoints,
+        ),
+    };
+  }
 }
 
 /** Merges the map that the cluster `clusterId` gave. Throws BAD_REQUEST `endpoints`. */

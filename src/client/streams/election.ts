@@ -15,6 +15,7 @@ import type { Lease } from '../lease/lease.js';
 import type { LockView } from '../lock-view.js';
 import { checked, ignore, markHandled } from '../mark-handled.js';
 import { checkValue } from '../options.js';
+import { OUTAGES } from '../outage-log.js';
 import type { HolderView, TermsView } from '../row-views.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import type { WatchItem } from './watch.js';
@@ -120,9 +121,6 @@ export async function* observe(
   }
 }
 
-/** A read gives up with these only when its deadline has passed, so repeating it does not spin. */
-const OUTAGES: readonly string[] = ['DEADLINE_PASSED', 'NO_QUORUM', 'SHARD_MOVING'];
-
 /**
  * Repeats `read` for as long as nobody answers it, because an observer outlasts an outage as its
  * watch does. Resolves with undefined as soon as `signal` aborts.
@@ -131,6 +129,7 @@ export async function readUntilAnswered(
   context: ClientContext,
   read: () => Promise<LockView>,
   signal: AbortSignal | undefined,
+  onRetry: (error: HoldfastError) => void,
 ): Promise<LockView | undefined> {
   const patience = {
     what: 'the read of an election',
@@ -144,6 +143,7 @@ export async function readUntilAnswered(
     } catch (error) {
       if (signal?.aborted === true) return undefined;
       if (!(error instanceof HoldfastError && OUTAGES.includes(error.code))) throw error;
+      onRetry(error);
     }
   }
 }

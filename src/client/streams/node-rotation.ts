@@ -12,6 +12,7 @@ export class NodeRotation {
   /** The address that was dialled last. */
   address: string | undefined;
   #search: NodeSearch | undefined;
+  #outageSinceMs: number | undefined;
 
   constructor(
     private readonly context: ClientContext,
@@ -32,12 +33,18 @@ export class NodeRotation {
       onFound: (connection, handshake) => {
         connection.listener = this.listener;
         this.connection = connection;
+        this.#outageSinceMs = undefined;
         onOpen(connection, handshake);
       },
       onFailed: (findings) => {
         const finding = findings.at.get(address);
         // The search has recorded a node of another cluster as such.
         if (finding?.kind !== 'other' || finding.handshake === null) plan.addresses.fail(address);
+        this.#outageSinceMs ??= this.context.clock.nowMs();
+        this.context.outages.report(
+          findings.toCause(plan.addresses.shardName),
+          this.#outageSinceMs,
+        );
         onFailed(finding);
       },
     });

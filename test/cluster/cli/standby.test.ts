@@ -59,6 +59,16 @@ t.test('--wait forever waits for a cluster that is down, and then for the lock',
   t.equal((await elect.ended).status, 0);
 });
 
+t.test('a queued wait reports an outage in a line of the command', async (t) => {
+  await client.acquire('queued', LONG);
+  const lock = new Cli(t, ['lock', 'queued', '--wait', 'forever', '--', 'true'], ENDPOINTS);
+  await waitFor('the wait', async () => (await client.get('queued')).waiters === 1);
+  await cluster.kill(1);
+  const hasNote = () => /^holdfast: waiting for the cluster: .*refused/m.test(lock.err);
+  await waitFor('the note', hasNote).finally(() => cluster.restart(1));
+  t.notMatch(lock.err, /Warning/);
+});
+
 t.test('every audit event has a time of day, also one from before a restart', async (t) => {
   const listed = await runCli(t, ['audit', '--from', 'oldest', '--json'], ENDPOINTS);
   const lines = listed.out.trim().split('\n');
