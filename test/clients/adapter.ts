@@ -17,7 +17,13 @@ export type Feature =
   | 'checked_replays'
   | 'namespaces'
   | 'prefix_watches'
-  | 'tickets';
+  | 'tickets'
+  | 'standby'
+  | 'lead'
+  | 'warnings'
+  | 'callbacks'
+  | 'token_function'
+  | 'threads';
 
 /** The members of all results and stream items. Each operation sets only its own. */
 export interface Result {
@@ -38,6 +44,7 @@ export interface Result {
   readonly names: string[];
   readonly relative_names: string[];
   readonly ticket: string;
+  readonly message: string;
 }
 
 export interface Operation {
@@ -45,6 +52,7 @@ export interface Operation {
   /** What a stream has delivered so far. */
   readonly items: Result[];
   readonly result: Promise<Result>;
+  readonly hasEnded: boolean;
 }
 
 /** An error that the client reported, as opposed to a failure of the adapter or of a check. */
@@ -52,6 +60,7 @@ export class ClientError extends Error {
   constructor(
     readonly code: string,
     message: string,
+    readonly field?: string,
   ) {
     super(message);
   }
@@ -159,11 +168,15 @@ export class Adapter {
       if (this.failure) reject(this.failure);
       else this.pending.set(id, { items, resolve, reject });
     });
-    result.catch(() => undefined); // a scenario may await it later, or never
+    const operation = { id, items, result, hasEnded: false };
+    const end = (): void => {
+      operation.hasEnded = true;
+    };
+    result.then(end, end); // a scenario may await it later, or never
     // Some line readers, Node's among them, also end a line at U+2028.
     const line = JSON.stringify({ id, op, ...fields }).replaceAll('\u2028', '\\u2028');
     this.peer.input.write(`${line}\n`);
-    return { id, items, result };
+    return operation;
   }
 
   call(op: string, fields: object = {}): Promise<Result> {
@@ -179,7 +192,7 @@ export class Adapter {
     const pending = this.pending.get(id);
     if (result && !pending) this.inheritedResults.push(id);
     if (item) pending?.items.push(item);
-    else if (error?.code) pending?.reject(new ClientError(error.code, error.message));
+    else if (error?.code) pending?.reject(new ClientError(error.code, error.message, error.field));
     else if (error) pending?.reject(new Error(`an error without a code: ${error.message}`));
     else pending?.resolve(result);
     if (!item) this.pending.delete(id);

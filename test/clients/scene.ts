@@ -14,7 +14,7 @@ import type { TestClock } from '../cluster/harness/test-clock.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { LONG, type Sharded } from '../cluster/shards/sharded.js';
 import { Adapter, type Feature, type Operation, type Protocol } from './adapter.js';
-import { endpointsOf, startRelays } from './relay/relays.js';
+import { endpointsOf, type Route, startRelays } from './relay/relays.js';
 import { type Gate, Traffic } from './relay/traffic.js';
 
 /** A TTL or wait that no scenario runs out of. */
@@ -224,6 +224,11 @@ export class Scene {
 
   async reached(gate: Gate): Promise<void> {
     await waitFor('a message at the relay', () => gate.calls.length > 0, PATIENCE_MS);
+  }
+
+  /** Breaks all connections of the clients, and changes where their endpoints lead. */
+  async reroute(route: Route): Promise<void> {
+    await (await this.relays!).reroute(route);
   }
 
   close(): void {

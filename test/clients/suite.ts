@@ -9,11 +9,13 @@ import { FAILURES } from './scenarios/failures.js';
 import { FEATURES } from './scenarios/features.js';
 import { LEASES } from './scenarios/leases.js';
 import { NAMESPACES } from './scenarios/namespaces.js';
+import { OUTAGES } from './scenarios/outages.js';
 import { PROCESSES } from './scenarios/processes.js';
 import { REQUESTS } from './scenarios/requests.js';
 import { SECURED } from './scenarios/secured.js';
 import { STREAMS } from './scenarios/streams.js';
 import { TICKETS } from './scenarios/tickets.js';
+import { USER_CODE } from './scenarios/user-code.js';
 import { WAITS } from './scenarios/waits.js';
 import { LONG_MS, NotApplicable, type Scenario, Scene, type Subject } from './scene.js';
 import type { Teardown } from './teardown.js';
@@ -31,7 +33,9 @@ export const SCENARIOS = [
   TICKETS,
   CROWDS,
   PROCESSES,
+  OUTAGES,
   SECURED,
+  USER_CODE,
 ].flat();
 
 /** A scenario that takes longer hangs. */

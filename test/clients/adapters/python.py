@@ -4,13 +4,14 @@ Each request runs in a thread of its own, except that an abortable acquire is a 
 """
 
 import json
+import logging
 import os
 import select
 import sys
 import threading
 import time
 from contextlib import closing, contextmanager
-from functools import reduce
+from functools import partial, reduce
 
 import holdfast
 import holdfast._clock
@@ -22,6 +23,8 @@ DURATIONS = {
     "hold_ms_max": "max_hold",
     "lock_delay_ms": "lock_delay",
 }
+FEATURES = ["namespaces", "prefix_watches", "tickets"]
+FEATURES += ["standby", "lead", "warnings", "callbacks", "token_function"]
 writing = threading.Lock()
 
 
@@ -33,7 +36,13 @@ def send(request, **message):
 def options_of(request):
     options = {name: request[key] / 1000 for key, name in DURATIONS.items() if key in request}
     options |= {key: request.get(key) for key in ("metadata", "permits", "capacity", "detachable")}
+    if request.get("wait_ms") == -1:
+        options["wait"] = None
     return options | {"shared": request.get("mode") == "shared"}
+
+
+def hang():
+    threading.Event().wait()
 
 
 class Aborted(Exception):
@@ -45,7 +54,8 @@ def reporting_errors(request):
     try:
         yield
     except holdfast.HoldfastError as error:
-        send(request, error={"code": error.code, "message": str(error)})
+        field = error.details.get("field", "")
+        send(request, error={"code": error.code, "message": str(error), "field": field})
     except Aborted:
         send(request, error={"code": "CANCELLED", "message": "the call was aborted"})
     except Exception as error:
@@ -74,6 +84,7 @@ class Adapter:
         self.leases = {}
         self.aborts = {}
         self.tasks = None
+        self.is_token_hung = False
         self.unread = b""
 
     def run(self):
@@ -98,7 +109,7 @@ class Adapter:
             send(request, result=getattr(self, request["op"])(request) or {})
 
     def hello(self, _):
-        return {"protocol": "http", "features": ["namespaces", "prefix_watches", "tickets"]}
+        return {"protocol": "http", "features": [*FEATURES]}
 
     def clock(self, _):
         return {"clock_ms": holdfast._clock.now() * 1000}
@@ -106,8 +117,27 @@ class Adapter:
     def connect(self, request):
         options = {key: value for key, value in request.items() if key.endswith("_file")}
         options["timeout"] = request["deadline_ms"] / 1000
+        if request.get("token_function"):
+            options["token"] = partial(self.read_token, options.pop("token_file"))
+        if request.get("hung_hook"):
+            options["on_activity"] = lambda activity: activity.kind == "acquired" or hang()
         self.client = holdfast.Client(request["endpoints"], **options)
         self.arguments = request["endpoints"], options
+
+    def read_token(self, file):
+        if self.is_token_hung:
+            hang()
+        with open(file) as text:
+            return text.read().strip()
+
+    def hang_token(self, _):
+        self.is_token_hung = True
+
+    def warnings(self, request):
+        handler = logging.Handler(logging.WARNING)
+        handler.emit = lambda record: send(request, item={"message": handler.format(record)})
+        logging.getLogger("holdfast").addHandler(handler)
+        hang()
 
     def view(self, request):
         return reduce(holdfast.Namespace.namespace, request.get("namespace", []), self.client)
@@ -136,6 +166,14 @@ class Adapter:
         lease = self.view(request).elect(request["name"], request["value"], **options_of(request))
         return self.keep(request, lease)
 
+    def lead(self, request):
+        def work(leadership):
+            send(request, item={"token": leadership.token})
+            leadership.lost.wait()
+            send(request, item={"token": 0})
+
+        self.view(request).lead(request["name"], request["value"], work, **options_of(request))
+
     def state(self, request):
         lease = self.leases[request["lease"]]
         return {"held": lease.state == "held", "remaining_ms": lease.remaining() * 1000}
@@ -151,6 +189,11 @@ class Adapter:
     def on_lost(self, request):
         self.leases[request["lease"]].lost.wait()
         send(request, item={})
+
+    def hang_on_lost(self, request):
+        self.leases[request["lease"]].on_lost(lambda _: send(request, item={}) or hang())
+        send(request, item={})
+        hang()
 
     def release(self, request):
         released = self.leases[request["lease"]].release()

@@ -35,7 +35,7 @@ import python as plain  # noqa: E402
 class Adapter(plain.Adapter):
     def hello(self, request):
         hello = super().hello(request)
-        hello["features"] += ["fork"] if GREEN else ["fork", "fork_from_c", "tasks"]
+        hello["features"] += ["fork"] if GREEN else ["fork", "fork_from_c", "tasks", "threads"]
         return hello
 
     def start(self, request):

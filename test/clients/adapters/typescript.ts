@@ -4,7 +4,13 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type pg from 'pg';
 import { optionOfField } from '../../../src/client/field-options.js';
-import { type Client, connect, type Lease, type Namespace } from '../../../src/client/index.js';
+import {
+  type Client,
+  connect,
+  type HoldfastError,
+  type Lease,
+  type Namespace,
+} from '../../../src/client/index.js';
 import { SystemClock } from '../../../src/client/time/clock.js';
 
 interface Request {
@@ -16,6 +22,8 @@ interface Request {
   readonly cert_file?: string;
   readonly key_file?: string;
   readonly token_file?: string;
+  readonly hung_hook?: boolean;
+  readonly wait_ms?: number;
   readonly names: string[];
   readonly name: string;
   readonly value: string;
@@ -29,13 +37,24 @@ interface Request {
 }
 
 const OPTION_FIELDS = /^(.*_ms.*|mode|permits|capacity|metadata|detachable)$/;
+const FEATURES = [
+  'namespaces',
+  'prefix_watches',
+  'tickets',
+  'standby',
+  'warnings',
+  'callbacks',
+  'token_function',
+];
 const leases = new Map<number, Lease>();
 const aborts = new Map<number, AbortController>();
 let client: Client;
 let deadlineMs: number;
+let isTokenHung = false;
 let pool: pg.Pool | undefined;
 
 const send = (message: object) => console.log(JSON.stringify(message));
+const hang = () => new Promise<never>(() => undefined);
 const read = (file?: string) => file && readFileSync(file, 'utf8').trim();
 const isHeld = ({ state }: Lease) => state !== 'lost' && state !== 'released';
 
@@ -46,6 +65,7 @@ function viewOf({ namespace = [] }: Request) {
 function optionsOf(request: Request) {
   const fields = Object.entries(request).filter(([field]) => OPTION_FIELDS.test(field));
   const options = fields.map(([field, value]) => [optionOfField(field), value]);
+  if (request.wait_ms === -1) options.push(['waitMs', Number.POSITIVE_INFINITY]);
   return { ...Object.fromEntries(options), deadlineMs, signal: aborts.get(request.id)?.signal };
 }
 
@@ -55,13 +75,31 @@ function keep({ id }: Request, lease: Lease) {
 }
 
 const OPERATIONS: Record<string, (request: Request, lease: Lease, view: Namespace) => unknown> = {
-  hello: () => ({ protocol: 'binary', features: ['namespaces', 'prefix_watches', 'tickets'] }),
+  hello: () => ({ protocol: 'binary', features: FEATURES }),
   clock: () => ({ clock_ms: new SystemClock().read().uptimeMs }),
-  async connect({ endpoints, deadline_ms, ca_file, cert_file, key_file, token_file }) {
+  async connect({ endpoints, deadline_ms, ca_file, cert_file, key_file, token_file, hung_hook }) {
     deadlineMs = deadline_ms;
     const tls = ca_file ? { ca: read(ca_file), cert: read(cert_file), key: read(key_file) } : false;
-    const authToken = token_file && (() => read(token_file)!);
-    client = await connect({ endpoints, deadlineMs, tls, authToken });
+    const authToken = token_file && (() => (isTokenHung ? hang() : read(token_file)!));
+    const hook = hung_hook && { onActivity: hang };
+    client = await connect({ endpoints, deadlineMs, tls, authToken, ...hook });
+  },
+  hang_token() {
+    isTokenHung = true;
+  },
+  warnings({ id }) {
+    process.on('warning', ({ name, message }) => {
+      if (name === 'HoldfastWarning') send({ id, item: { message } });
+    });
+    return hang();
+  },
+  hang_on_lost({ id }, { signal }) {
+    const tell = () => {
+      send({ id, item: {} });
+      return hang();
+    };
+    signal.addEventListener('abort', tell);
+    return tell();
   },
   async acquire(request, _, view) {
     const { names } = request;
@@ -131,8 +169,8 @@ async function serve(request: Request): Promise<void> {
     const result = await OPERATIONS[op]!(request, leases.get(request.lease)!, viewOf(request));
     send({ id, result: result ?? {} });
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    send({ id, error: { code, message } });
+    const { code, message, details } = error as Partial<HoldfastError>;
+    send({ id, error: { code, message, field: details?.field ?? '' } });
   }
   aborts.delete(id);
 }

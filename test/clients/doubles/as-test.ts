@@ -18,6 +18,8 @@ const LEFT_OUT: Record<string, string> = {
   'many-waiters': 'a double answers each wait on its own connection',
   'many-tasks': 'a double answers each wait on its own connection',
   'ticket-failover': 'a double is one node',
+  'replaced-cluster': 'it needs a second cluster',
+  'outage-warnings': 'it needs a second cluster',
   failover: 'a double is one node',
   'policy-hold': 'a double has no policies',
   'session-ended': "a double has no administrator's calls besides the forced release",

@@ -1,12 +1,15 @@
 /** Starts one relay for each node of a cluster. */
 import { once } from 'node:events';
-import type { Socket } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import type { Cluster } from '../../cluster/harness/cluster.js';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import type { Protocol } from '../adapter.js';
 import { binaryRelay } from './binary-relay.js';
 import { httpRelay } from './http-relay.js';
 import type { Traffic } from './traffic.js';
+
+/** The endpoint that the relay of a node leads to. With null, it refuses connections. */
+export type Route = (own: string, nodeId: number) => string | null;
 
 export function endpointAt(protocol: Protocol, port: number): string {
   return `${protocol === 'http' ? 'http://' : ''}127.0.0.1:${port}`;
@@ -32,16 +35,28 @@ export async function startRelays(protocol: Protocol, cluster: Cluster, traffic:
     // One more turn of the event loop reads the ends of the connections that this one replaces.
     setImmediate(() => setImmediate(count));
   };
-  const servers = targets.map((target, at) => {
-    const relay = protocol === 'http' ? httpRelay : binaryRelay;
-    const server = relay(traffic, at + 1, Number(target.split(':').at(-1)), addresses);
-    server.on('connection', onConnection);
-    return server.listen(ports[at], '127.0.0.1');
-  });
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const close = (): void => {
+  let servers: Server[] = [];
+  let isClosed = false;
+  const stop = (): void => {
     for (const server of servers) server.close();
     for (const socket of sockets) socket.destroy();
   };
-  return { endpoints, close };
+  const reroute = async (route: Route): Promise<void> => {
+    stop();
+    servers = targets.flatMap((own, at) => {
+      const target = route(own, at + 1);
+      if (target === null || isClosed) return [];
+      const relay = protocol === 'http' ? httpRelay : binaryRelay;
+      const server = relay(traffic, at + 1, Number(target.split(':').at(-1)), addresses);
+      server.on('connection', onConnection);
+      return server.listen(ports[at], '127.0.0.1');
+    });
+    await Promise.all(servers.map((server) => once(server, 'listening')));
+  };
+  const close = (): void => {
+    isClosed = true;
+    stop();
+  };
+  await reroute((own) => own);
+  return { endpoints, reroute, close };
 }

@@ -34,6 +34,9 @@ type request struct {
 	HoldMsMin   int64  `json:"hold_ms_min"`
 	HoldMsMax   int64  `json:"hold_ms_max"`
 	LockDelayMs int64  `json:"lock_delay_ms"`
+
+	TokenFunction bool `json:"token_function"`
+	HungHook      bool `json:"hung_hook"`
 }
 
 var (
@@ -73,8 +76,12 @@ func (r request) view() *holdfast.Namespace {
 }
 
 func (r request) options() []holdfast.Option {
+	wait := ms(r.WaitMs)
+	if wait < 0 {
+		wait = holdfast.Forever
+	}
 	options := []holdfast.Option{
-		holdfast.WithTTL(ms(r.TTLMs)), holdfast.WithWait(ms(r.WaitMs)),
+		holdfast.WithTTL(ms(r.TTLMs)), holdfast.WithWait(wait),
 		holdfast.WithMinHold(ms(r.HoldMsMin)), holdfast.WithLockDelay(ms(r.LockDelayMs)),
 	}
 	if r.HoldMsMax != 0 {
@@ -145,15 +152,27 @@ func (r request) spin() object {
 func (r request) run(ctx context.Context) (_ object, err error) {
 	switch r.Op {
 	case "hello":
-		features := []string{"namespaces", "prefix_watches", "tickets"}
+		features := []string{
+			"namespaces", "prefix_watches", "tickets", "standby", "lead", "warnings", "callbacks",
+			"token_function", "threads",
+		}
 		return object{"protocol": "http", "features": features}, nil
 	case "clock":
 		return object{"clock_ms": clientClock().Milliseconds()}, nil
 	case "connect":
-		client, err = holdfast.Connect(ctx, holdfast.Config{
-			Endpoints: r.Endpoints, Timeout: ms(r.DeadlineMs), TokenFile: r.TokenFile,
-			CAFile: r.CAFile, CertFile: r.CertFile, KeyFile: r.KeyFile,
-		})
+		client, err = holdfast.Connect(ctx, r.config())
+	case "warnings":
+		warnings.Store(&r)
+		hang()
+	case "hang_token":
+		isTokenHung.Store(true)
+	case "hang_on_lost":
+		r.send("item", object{})
+		<-r.lease().Done()
+		r.send("item", object{})
+		hang()
+	case "lead":
+		err = r.view().Lead(ctx, r.Name, r.Value, r.work, r.options()...)
 	case "acquire":
 		return r.keep(r.view().AcquireAll(ctx, r.Names, r.options()...))
 	case "elect":

@@ -87,7 +87,17 @@ public final class Adapter {
   private Map<String, ?> run() throws Exception {
     switch (text("op")) {
       case "hello" -> {
-        List<String> features = List.of("namespaces", "tasks", "checked_replays");
+        List<String> features =
+            List.of(
+                "namespaces",
+                "tasks",
+                "checked_replays",
+                "standby",
+                "lead",
+                "warnings",
+                "callbacks",
+                "token_function",
+                "threads");
         return Map.of("protocol", "binary", "features", features);
       }
       case "clock" -> {
@@ -124,6 +134,13 @@ public final class Adapter {
         loss.join();
         send("item", Map.of());
       }
+      case "hang_on_lost" -> {
+        lease().onLost(loss -> tellAndHang());
+        tellAndHang();
+      }
+      case "hang_token" -> Hooks.isTokenHung = true;
+      case "warnings" -> Hooks.followWarnings(line -> send("item", Map.of("message", line)));
+      case "lead" -> view().lead(text("name"), text("value"), options(), this::work);
       case "watch" -> watch();
       case "observe" -> observe();
       case "close" -> client.close();
@@ -138,7 +155,14 @@ public final class Adapter {
             .endpoints(list("endpoints").toArray(String[]::new))
             .timeout(ms("deadline_ms"));
     path("ca_file").ifPresent(builder::caFile);
-    path("token_file").ifPresent(builder::tokenFile);
+    if (fields.containsKey("token_function")) {
+      builder.tokenSupplier(() -> Hooks.token(Path.of(text("token_file"))));
+    } else {
+      path("token_file").ifPresent(builder::tokenFile);
+    }
+    if (fields.containsKey("hung_hook")) {
+      builder.onActivity(Hooks::hangUnlessAcquired);
+    }
     path("cert_file").ifPresent(cert -> builder.certificate(cert, Path.of(text("key_file"))));
     client = builder.connect();
   }
@@ -147,7 +171,7 @@ public final class Adapter {
     LockOptions options =
         LockOptions.defaults()
             .withTtl(ms("ttl_ms"))
-            .withWait(ms("wait_ms"))
+            .withWait(number("wait_ms") < 0 ? LockOptions.FOREVER : ms("wait_ms"))
             .withMinHold(ms("hold_ms_min"))
             .withLockDelay(ms("lock_delay_ms"));
     options = number("hold_ms_max") == 0 ? options : options.withMaxHold(ms("hold_ms_max"));
@@ -157,6 +181,21 @@ public final class Adapter {
       case "semaphore" -> options.withPermits((int) number("permits"), (int) number("capacity"));
       default -> options;
     };
+  }
+
+  private void tellAndHang() {
+    send("item", Map.of());
+    Hooks.hang();
+  }
+
+  private Object work(Lease leadership) throws InterruptedException {
+    send("item", Map.of("token", leadership.token()));
+    try {
+      Thread.sleep(Long.MAX_VALUE);
+      return null;
+    } finally {
+      send("item", Map.of("token", 0));
+    }
   }
 
   private long spin() {
