@@ -1,6 +1,7 @@
 /** Which failures end a wait without a limit, and what the client says of the others. */
 import t from 'tap';
 import { connectWith } from '../../../../src/client/connect.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { LoneShard, loneShards } from '../shards/lone-shards.js';
 
 const FOREVER = { waitMs: Number.POSITIVE_INFINITY, ttlMs: 300_000 };
@@ -98,7 +99,8 @@ t.test('each cause is a warning once a minute, and a short outage is none', asyn
     route(main.address, to);
     await clock.advance(10_000);
   }
-  t.match(warnings, { length: 2, 0: /ECONNRESET/, 1: /is of cluster/ });
+  matchExactly(t, warnings, [/ECONNRESET/, /is of cluster/]);
+  t.equal(warnings.length, 2);
   await clock.advance(20_000);
   t.equal(warnings.length, 3);
 });
