@@ -28,9 +28,10 @@ function timeoutOf(scene: Scene): number {
 /** Waits for what a client owes after a call timeout. The skips only shorten that wait. */
 async function afterTimeout(scene: Scene, owed: [what: string, isSo: () => boolean][]) {
   const done = Promise.all(owed.map(([what, isSo]) => waitFor(what, isSo, PATIENCE_MS)));
-  for (let skips = 0; skips < 3 && !scene.isRealTime; skips += 1) {
-    if (await Promise.race([done, delay(700)])) return;
-    await scene.pass(timeoutOf(scene));
+  for (let skips = 0; skips < 8 && !scene.isRealTime; skips += 1) {
+    if (await Promise.race([done, delay(500)])) return;
+    // A whole timeout would end a call before the attempt at which it warns.
+    await scene.pass(0.55 * timeoutOf(scene));
   }
   await done;
 }
