@@ -36,7 +36,7 @@ def send(request, **message):
 def options_of(request):
     options = {name: request[key] / 1000 for key, name in DURATIONS.items() if key in request}
     options |= {key: request.get(key) for key in ("metadata", "permits", "capacity", "detachable")}
-    if request.get("wait_ms") == -1:
+    if request.get("forever"):
         options["wait"] = None
     return options | {"shared": request.get("mode") == "shared"}
 

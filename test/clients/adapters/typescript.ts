@@ -23,7 +23,7 @@ interface Request {
   readonly key_file?: string;
   readonly token_file?: string;
   readonly hung_hook?: boolean;
-  readonly wait_ms?: number;
+  readonly forever?: boolean;
   readonly names: string[];
   readonly name: string;
   readonly value: string;
@@ -65,7 +65,7 @@ function viewOf({ namespace = [] }: Request) {
 function optionsOf(request: Request) {
   const fields = Object.entries(request).filter(([field]) => OPTION_FIELDS.test(field));
   const options = fields.map(([field, value]) => [optionOfField(field), value]);
-  if (request.wait_ms === -1) options.push(['waitMs', Number.POSITIVE_INFINITY]);
+  if (request.forever) options.push(['waitMs', Number.POSITIVE_INFINITY]);
   return { ...Object.fromEntries(options), deadlineMs, signal: aborts.get(request.id)?.signal };
 }
 

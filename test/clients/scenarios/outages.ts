@@ -8,7 +8,7 @@ import type { Adapter, Operation } from '../adapter.js';
 import { endpointsOf } from '../relay/relays.js';
 import { LONG_MS, PATIENCE_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
 
-const UNLIMITED = { wait_ms: -1 };
+const UNLIMITED = { wait_ms: 0, forever: true };
 const WAITERS = 50;
 const WARNINGS_PER_MINUTE_MAX = 5;
 const OTHER_CLUSTER = /(other|is of|is of the|client's) cluster/i;

@@ -20,7 +20,7 @@ type request struct {
 	ID, Lease, Target, Permits, Capacity int
 	Op, Name, Value, Mode, Metadata      string
 	Database, SQL, Ticket                string
-	Detachable                           bool
+	Detachable, Forever                  bool
 	Endpoints, Names, Namespace          []string
 	Revision                             int64
 
@@ -77,7 +77,7 @@ func (r request) view() *holdfast.Namespace {
 
 func (r request) options() []holdfast.Option {
 	wait := ms(r.WaitMs)
-	if wait < 0 {
+	if r.Forever {
 		wait = holdfast.Forever
 	}
 	options := []holdfast.Option{

@@ -171,7 +171,7 @@ public final class Adapter {
     LockOptions options =
         LockOptions.defaults()
             .withTtl(ms("ttl_ms"))
-            .withWait(number("wait_ms") < 0 ? LockOptions.FOREVER : ms("wait_ms"))
+            .withWait(fields.containsKey("forever") ? LockOptions.FOREVER : ms("wait_ms"))
             .withMinHold(ms("hold_ms_min"))
             .withLockDelay(ms("lock_delay_ms"));
     options = number("hold_ms_max") == 0 ? options : options.withMaxHold(ms("hold_ms_max"));
