@@ -109,3 +109,48 @@ func TestAMissingTokenFileGivesAWarning(t *testing.T) {
 		return len(logged) > 0 && strings.Contains(<-logged, "cannot read the token")
 	})
 }
+
+func TestCallersThatBlockInTokenFuncAffectNoOtherRequest(t *testing.T) {
+	type tokenKey struct{}
+	var b blocker
+	node, client := startWith(t, Config{TokenFunc: func(ctx context.Context) (string, error) {
+		if token, ok := ctx.Value(tokenKey{}).(string); ok {
+			b.block()
+			return token, nil
+		}
+		return "service", nil
+	}})
+	lease, err := client.Acquire(background, "a")
+	wantError(t, err, nil)
+	b.isOn.Store(true)
+	defer b.isOn.Store(false)
+	ctx, lanes := context.WithValue(background, tokenKey{}, "alice"), client.lanes.limit()
+	for count := 0; count < lanes; count++ {
+		go func() { _, _ = client.Acquire(ctx, newKey()) }()
+	}
+	waitFor(t, "the callers", func() bool {
+		if node.saw("acquire") > 1 {
+			t.Fatal("a request was sent without its caller's token")
+		}
+		return int(b.calls.Load()) == lanes
+	})
+	node.scripts.Store("/leases/a/renew", refuse("STALE_LEASE", "forced"))
+	go lease.session.renewInBackground()
+	waitFor(t, "the loss", func() bool { return lease.Err() != nil })
+}
+
+func TestAPanicOfTokenFuncReachesOnlyItsCaller(t *testing.T) {
+	var isBroken atomic.Bool
+	_, client := startWith(t, Config{TokenFunc: func(context.Context) (string, error) {
+		if isBroken.Load() {
+			panic("no vault")
+		}
+		return "made", nil
+	}})
+	lease, err := client.Acquire(background, "a")
+	wantError(t, err, nil)
+	isBroken.Store(true)
+	lease.session.renewInBackground()
+	defer func() { _ = recover() }()
+	t.Error("no panic, but", lease.Verify(background))
+}

@@ -64,7 +64,7 @@ func isFinal(err error) bool {
 
 // close frees the leases and waits of a session that has ended in this process.
 func (s *session) close() error {
-	closing := context.WithValue(context.Background(), closingKey{}, true)
+	closing := context.WithValue(backgroundRoot, closingKey{}, true)
 	ctx, cancel := context.WithTimeout(closing, closeTime)
 	defer cancel()
 	r := s.request("DELETE", "/v1/sessions/"+s.id, "closed", nil, nil)
@@ -136,6 +136,7 @@ func (s *session) compare() {
 		}
 	}
 	r := s.request("GET", "/v1/sessions/"+s.id+"/leases", "leases", nil, &page)
+	r.priority = laneless // Callers may keep all lanes while their source of credentials blocks.
 	r.query.Set("after_token", fmt.Sprint(s.afterToken))
 	if s.client.call(s.ctx, r) != nil {
 		return

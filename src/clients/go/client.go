@@ -41,7 +41,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 	if err := c.transport.start(config); err != nil {
 		return nil, err
 	}
-	c.closed, c.stop = context.WithCancel(context.Background())
+	c.closed, c.stop = context.WithCancel(backgroundRoot)
 	if err := c.checkCluster(ctx); err != nil {
 		_ = c.Close()
 		return nil, err

@@ -79,33 +79,28 @@ func (c *credentials) start(config *Config, log *queuedLog) error {
 	c.tlsFiles.load = config.loadTLS
 	c.token = source[string]{what: "token", timeout: config.Timeout, log: log}
 	c.tls = source[*tls.Config]{what: "TLS files", timeout: config.Timeout, log: log}
-	base, err := c.tls.get(c.tlsFiles.get)
+	base, err := c.tls.get(false, c.tlsFiles.get)
 	if err != nil {
 		return err
 	}
 	if ask := base.GetClientCertificate; ask != nil && config.TLS != nil {
 		own := source[*tls.Certificate]{what: "certificate", timeout: config.Timeout, log: log}
 		base.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return own.get(func() (*tls.Certificate, error) { return ask(r) })
+			return own.get(true, func() (*tls.Certificate, error) { return ask(r) })
 		}
 	}
-	_, err = c.token.get(c.tokenFile.get)
+	_, err = c.token.get(false, c.tokenFile.get)
 	return err
 }
 
-// valuesOf has the values of a context, but does not end with it.
-type valuesOf struct {
-	context.Context
-	other context.Context
-}
-
-func (v valuesOf) Value(key any) any { return v.other.Value(key) }
-
-// ask calls TokenFunc. With a token to fall back on, the call may outlast its request.
+// ask calls TokenFunc, which gets less time if there is a token to fall back on.
 func (c *credentials) ask(ctx context.Context) (string, error) {
 	limit := c.config.Timeout
 	if c.token.last() != "" {
-		ctx, limit = valuesOf{context.Background(), ctx}, tokenFuncTime
+		limit = tokenFuncTime
+	}
+	if isBackground(ctx) {
+		ctx = context.Background() // The call may outlast its request.
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -120,12 +115,12 @@ func (c *credentials) ask(ctx context.Context) (string, error) {
 func (c *credentials) current(ctx context.Context) (string, *tls.Config, *Error) {
 	token, config, err := c.token.last(), c.tls.last(), error(nil)
 	if c.config.CAFile != "" || c.config.CertFile != "" {
-		config, _ = c.tls.get(c.tlsFiles.get)
+		config, _ = c.tls.get(isBackground(ctx), c.tlsFiles.get)
 	}
 	if c.config.TokenFile != "" {
-		token, _ = c.token.get(c.tokenFile.get)
+		token, _ = c.token.get(isBackground(ctx), c.tokenFile.get)
 	} else if c.config.TokenFunc != nil {
-		token, err = c.token.get(func() (string, error) { return c.ask(ctx) })
+		token, err = c.token.get(isBackground(ctx), func() (string, error) { return c.ask(ctx) })
 	}
 	if err != nil {
 		failure := refusal{

@@ -314,6 +314,9 @@ func (s *session) renewLease(
 	ctx context.Context, id string, body object,
 ) (renewal period, sentAt instant, err error) {
 	r := s.request("POST", "/v1/leases/"+id+"/renew", "fencing_token", body, &renewal)
+	if isBackground(ctx) {
+		r.priority = laneless // The search for lost leases waits behind no caller.
+	}
 	err = s.client.call(ctx, r)
 	return renewal, r.sentAt, err
 }

@@ -23,7 +23,7 @@ from ._errors import (
     suppress_refusal,
 )
 from ._hold import Hold, ReleaseKind
-from ._scope import Scope, block
+from ._scope import BackgroundScope, Scope, block
 from ._session_state import SessionState
 from ._threads import Callback, start_thread
 from ._transport import BACKOFF_MAX_S
@@ -43,6 +43,10 @@ _FINAL = LeaseLost | BadRequest
 
 def _has_delay(asked: Json) -> bool:
     return bool(asked.get("lock_delay_ms") or asked.get("hold_ms_min"))
+
+
+def closing_scope(ended: Scope) -> Scope:
+    return BackgroundScope(ended.process, _clock.now() + CLOSE_S)
 
 
 class Cleanup:
@@ -224,9 +228,9 @@ class Cleanup:
         session = self._session
         if session.is_detached:
             return
-        holds, process, self.is_closed = list(session.holds.values()), session.scope.process, True
+        holds, self.is_closed = list(session.holds.values()), True
         # Closing the session would treat each grant as unfinished work, and apply its delays.
-        scope = Scope(process, _clock.now() + CLOSE_S)
+        scope = closing_scope(session.scope)
         acquires = [each.asked for each in list(session.pending.values()) if _has_delay(each.asked)]
         for at in range(0, len(acquires), CANCELS_MAX):
             with suppress(HoldfastError):
@@ -240,7 +244,7 @@ class Cleanup:
             request.query["unfinished"] = "true"
         request.lane = None
         try:
-            block(session.transport.call(Scope(process, _clock.now() + CLOSE_S), request))
+            block(session.transport.call(closing_scope(session.scope), request))
         except HoldfastError as error:
             log.info("the session was not closed, so it is left to expire: %s", error)
         self.is_finished = True

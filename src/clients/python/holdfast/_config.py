@@ -87,12 +87,6 @@ class Reloaded(Generic[T]):
     def has_last(self) -> bool:
         return self._current[0] is not None
 
-    def is_current(self) -> bool:
-        try:
-            return not self._failures and self._version() == self._current[0]
-        except OSError:
-            return False
-
     def get(self) -> T:
         try:
             version = self._version()
@@ -123,17 +117,16 @@ class TokenFunction:
     def has_last(self) -> bool:
         return bool(self.last)
 
-    def is_current(self) -> bool:
-        return False
-
     def get(self) -> str:
         try:
-            self.last, self.fault = _token(self._function()), ""
+            token = _token(self._function())
         except Exception as error:
             self.fault = message = f"the token function failed: {error!r}"
             if not self.last:
                 raise Unauthenticated(message, {"code": Unauthenticated.code}) from error
-        return self.last
+            return self.last
+        self.last, self.fault = token, ""
+        return token
 
 
 def _token(given: object) -> str:

@@ -125,9 +125,8 @@ class Connections:
     def send(self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float) -> Reply:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
         scope.check()
-        is_urgent = request.lane is None
-        tls = self._sources.tls.get(is_urgent) if endpoint.scheme == "https" else None
-        token = self._sources.token.get(is_urgent)
+        tls = self._sources.tls.get(scope.is_background) if endpoint.scheme == "https" else None
+        token = self._sources.token.get(scope.is_background)
         connection = self._take(endpoint, tls) or _Connection(endpoint.host, endpoint.port)
         name = self._names.of(endpoint)
         is_kept, began, limit = False, _clock.now(), timeout

@@ -44,6 +44,8 @@ def current_task() -> Any:
 class Scope:
     """Cancelling a scope ends the calls in it and in the scopes below it with `ClientClosed`."""
 
+    is_background = False
+
     def __init__(self, parent: "Scope | Process", deadline: float = math.inf) -> None:
         self.deadline = deadline
         self.process: Process = parent.process if isinstance(parent, Scope) else parent
@@ -99,6 +101,12 @@ class Scope:
         with listening(gate.open, signals):
             if (left := seconds()) > 0:
                 gate.wait(left)
+
+
+class BackgroundScope(Scope):
+    """Its requests wait only briefly for credentials. Scopes below it do not inherit that."""
+
+    is_background = True
 
 
 class Job:

@@ -8,7 +8,7 @@ from ._hold import Hold
 from ._http import Reply, Request
 from ._mutex import Gate, exclusive
 from ._pending import Pending
-from ._scope import Scope
+from ._scope import BackgroundScope, Scope
 from ._transport import Transport
 
 
@@ -17,7 +17,7 @@ class SessionState:
         self.shard = shard
         self.id: str = opened["session_id"]
         self.lock = threading.RLock()
-        self.scope = Scope(parent)
+        self.scope: Scope = BackgroundScope(parent)
         self.fault = "no renewal was answered"
         self.transport = transport
         self._secret: str = opened["secret"]

@@ -55,7 +55,6 @@ class BlockingCode(NodeTest):
         with self.assertLogs("holdfast", "WARNING") as logs:
             self.renew_and_lose(lease)
             wait_for(lambda: "does not return" in "".join(logs.output))
-        self.client.get("a")
         self.assertEqual(self.node.last_token, "Bearer old")
         self.gate.set()
         wait_for(lambda: self.client.get("a") and self.node.last_token == "Bearer new")

@@ -1,7 +1,9 @@
 """Credentials that change, and the caller's own sources of them."""
 
+import queue
 import ssl
 import tempfile
+import threading
 from pathlib import Path
 from unittest import mock
 
@@ -55,6 +57,22 @@ class Credentials(NodeTest):
             client.shards()
             wait_for(lambda: logs.output)
         self.assertEqual(self.node.last_token, "Bearer second")
+
+    def test_a_caller_gets_its_token_in_its_own_thread(self):
+        client = holdfast.Client(
+            self.node.url, token=lambda: str(threading.get_ident()), timeout=600
+        )
+        self.enterContext(client).get("a")
+        self.assertEqual(self.node.last_token, f"Bearer {threading.get_ident()}")
+
+    def test_no_thread_waits_on_a_queue_from_before_a_patch_by_gevent(self):
+        native = mock.Mock(wraps=queue.SimpleQueue())
+        with mock.patch("queue.SimpleQueue", lambda: native):
+            client = holdfast.Client(self.node.url, token_file=self.file, timeout=600)
+        with client:
+            lease = client.acquire("a")
+            lease._hold.session._renew()
+        native.get.assert_not_called()
 
     def test_a_context_takes_the_place_of_the_files_and_variables(self):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
