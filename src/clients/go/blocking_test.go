@@ -154,3 +154,42 @@ func TestAPanicOfTokenFuncReachesOnlyItsCaller(t *testing.T) {
 	defer func() { _ = recover() }()
 	t.Error("no panic, but", lease.Verify(background))
 }
+
+func TestASlowCertificateFunctionReplacesARefusedCertificate(t *testing.T) {
+	var isRotated atomic.Bool
+	node := &fakeNode{}
+	node.Server = httptest.NewUnstartedServer(node)
+	node.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
+	node.TLS.VerifyConnection = func(state tls.ConnectionState) error {
+		if isRotated.Load() && len(state.PeerCertificates) == 0 {
+			return os.ErrPermission
+		}
+		return nil
+	}
+	node.StartTLS()
+	defer node.Close()
+	own := &tls.Config{RootCAs: x509.NewCertPool()}
+	own.RootCAs.AddCert(node.Certificate())
+	own.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if !isRotated.Load() {
+			return &tls.Certificate{}, nil
+		}
+		sleep(r.Context(), 3*sourceSlowTime)
+		return &node.TLS.Certificates[0], r.Context().Err()
+	}
+	config := Config{Endpoints: []string{node.URL}, TLS: own, Timeout: time.Hour}
+	client, err := Connect(background, config)
+	wantError(t, err, nil)
+	defer client.Close()
+	lease, err := client.Acquire(background, "a")
+	wantError(t, err, nil)
+	isRotated.Store(true)
+	defer isRotated.Store(false)
+	client.pool.dropIdle()
+	for attempts := 0; node.saw("/sessions/s/renew") == 0; attempts++ {
+		if attempts == 10 {
+			t.Fatal("no renewal had the new certificate")
+		}
+		lease.session.renewInBackground()
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -70,6 +71,12 @@ type credentials struct {
 	tlsFiles  reloaded[*tls.Config]
 	token     source[string]
 	tls       source[*tls.Config]
+
+	certificate source[*tls.Certificate]
+	// The context of GetClientCertificate ends with its handshake, so a slow call delivers only if
+	// the handshake waits for it. The next one does so after a bounded one has led to a failure.
+	boundedHandshakes atomic.Int64
+	needsCertificate  atomic.Bool
 }
 
 func (c *credentials) start(config *Config, log *queuedLog) error {
@@ -84,9 +91,15 @@ func (c *credentials) start(config *Config, log *queuedLog) error {
 		return err
 	}
 	if ask := base.GetClientCertificate; ask != nil && config.TLS != nil {
-		own := source[*tls.Certificate]{what: "certificate", timeout: config.Timeout, log: log}
+		c.certificate = source[*tls.Certificate]{
+			what: "certificate", timeout: config.Timeout, log: log,
+		}
 		base.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return own.get(true, func() (*tls.Certificate, error) { return ask(r) })
+			isBounded := isBackground(r.Context()) && !c.needsCertificate.Swap(false)
+			if isBounded {
+				c.boundedHandshakes.Add(1)
+			}
+			return c.certificate.get(isBounded, func() (*tls.Certificate, error) { return ask(r) })
 		}
 	}
 	_, err = c.token.get(false, c.tokenFile.get)

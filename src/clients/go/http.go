@@ -113,7 +113,12 @@ func (c *connections) send(
 	token, config, fault := c.credentials.current(ctx)
 	defer time.AfterFunc(timeout, cancel).Stop()
 	if fault == nil {
+		handshakes := c.credentials.boundedHandshakes.Load()
 		fault = c.sendWith(ctx, token, config, r)
+		mayBeRefused := fault != nil && (fault.refusal.Code == "" || fault.Is(ErrUnauthenticated))
+		if mayBeRefused && c.credentials.boundedHandshakes.Load() > handshakes {
+			c.credentials.needsCertificate.Store(true)
+		}
 	}
 	if r.stream == nil {
 		r.endStream()
