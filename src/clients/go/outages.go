@@ -68,7 +68,8 @@ func (t *transport) noteFault(r *request, seen faults) (endsWait bool) {
 // failure returns the error of a call that has given up.
 func (t *transport) failure(ctx context.Context, r *request, seen faults) error {
 	// A load balancer may lead to our nodes and to others in turn.
-	isGone := now()-instant(t.answeredAt.Load()) >= t.config.Timeout/2
+	since := t.foreignSince.Load()
+	isGone := since > t.answeredAt.Load() && now()-instant(since) >= t.config.Timeout/2
 	if r.once || !isGone || !t.areForeign(seen) {
 		return seen.failure(ctx, r, t.config.hasToken())
 	}

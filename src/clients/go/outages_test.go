@@ -184,3 +184,13 @@ func TestAnOutageOfManyWaitsGivesOneWarningForEachCause(t *testing.T) {
 		t.Fatal(lines)
 	}
 }
+
+func TestAnotherClusterThatAnswersBrieflyInAnOutageIsNoReplacement(t *testing.T) {
+	node, client := start(t)
+	r, seen := &request{endpoint: node.URL}, faults{node.URL: explain(errOtherCluster)}
+	client.answeredAt.Store(int64(now() - time.Hour))
+	client.foreignSince.Store(int64(now()))
+	wantError(t, client.failure(background, r, seen), ErrUnavailable)
+	client.foreignSince.Store(int64(now() - client.config.Timeout/2))
+	wantError(t, client.failure(background, r, seen), ErrBadRequest)
+}

@@ -56,7 +56,8 @@ class Outages:
     def replacement(self, request: Request, faults: Faults) -> Replaced | None:
         """Return the error of a call that has given up, unless the cause is an outage."""
         # A load balancer may lead to our nodes and to others in turn.
-        is_gone = _clock.now() - self._deployment.answered_at >= self._config.timeout / 2
+        since = max(self._deployment.answered_at, self._foreign_since)
+        is_gone = _clock.now() - since >= self._config.timeout / 2
         if not is_gone or not self._are_foreign(faults):
             return None
         message = (

@@ -99,6 +99,14 @@ class Endings(OutageTest):
         self.replace()
         self.assert_replaced(self.pool.submit(next, watch))
 
+    def test_another_cluster_that_answers_briefly_in_an_outage_ends_no_wait(self):
+        def answer():
+            self.skipped += 50
+            return THEIRS if 500 <= self.skipped <= 650 else {"page": "of a proxy"}
+
+        self.node.scripts = {"/": answer}
+        self.assertIsNone(self.error_of(self.pool.submit(self.client.acquire, "a", wait=None)))
+
     def test_a_shard_that_has_not_rejoined_is_an_outage(self):
         self.replace(DETACHED)
         self.assertIsNone(self.error_of(self.pool.submit(self.client.lead, "a", "me", print)))
