@@ -19,6 +19,9 @@ const (
 
 var closeTime = 2 * time.Second
 
+// closing is the context of the requests that a closed client may still send.
+var closing = context.WithValue(backgroundRoot, closingKey{}, true)
+
 type releaseKind string
 
 const (
@@ -62,25 +65,34 @@ func isFinal(err error) bool {
 	return err == nil || errors.Is(err, ErrLeaseLost) || isInvalid(err)
 }
 
+// cancelWaits begins the close of a session that has ended in this process.
+func (s *session) cancelWaits(ctx context.Context, isChosen func(terms) bool) {
+	var acquires []terms
+	s.mu.Lock()
+	for _, p := range s.pending {
+		if isChosen(p.terms) {
+			acquires = append(acquires, p.terms)
+		}
+	}
+	s.mu.Unlock()
+	for ; len(acquires) > 0; acquires = acquires[lesser(len(acquires), cancelsMax):] {
+		batch := acquires[:lesser(len(acquires), cancelsMax)]
+		s.withdrawAll(ctx, batch, func(chore func() error) { _ = chore() })
+	}
+}
+
 // close frees the leases and waits of a session that has ended in this process.
 func (s *session) close() error {
-	closing := context.WithValue(backgroundRoot, closingKey{}, true)
 	ctx, cancel := context.WithTimeout(closing, closeTime)
 	defer cancel()
 	r := s.request("DELETE", "/v1/sessions/"+s.id, "closed", nil, nil)
 	r.timeout, r.priority = lesser(closeTime, s.client.config.Timeout), laneless
 	// Closing the session would treat each grant as unfinished work, and apply its delays.
-	var acquires []terms
 	var leases []*Lease
 	s.mu.Lock()
 	if s.isDetached {
 		s.mu.Unlock()
 		return nil
-	}
-	for _, p := range s.pending {
-		if p.LockDelayMs+p.HoldMsMin > 0 {
-			acquires = append(acquires, p.terms)
-		}
 	}
 	for _, l := range s.leases {
 		if l.terms.LockDelayMs > 0 && l.isFinished {
@@ -90,10 +102,7 @@ func (s *session) close() error {
 		}
 	}
 	s.mu.Unlock()
-	for ; len(acquires) > 0; acquires = acquires[lesser(len(acquires), cancelsMax):] {
-		batch := acquires[:lesser(len(acquires), cancelsMax)]
-		s.withdrawAll(ctx, batch, func(chore func() error) { _ = chore() })
-	}
+	s.cancelWaits(ctx, func(t terms) bool { return t.LockDelayMs+t.HoldMsMin > 0 })
 	for _, l := range leases {
 		_ = s.release(ctx, l.grant.ID, l.terms, finished)
 	}

@@ -52,8 +52,8 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 // Close ends all calls, watches and goroutines, and gives up all locks. Leases that are still held
 // become lost. After an error, the cluster frees the locks when their leases expire.
 //
-// It waits up to 2 s for the work of Lead to return. Work that takes longer keeps the locks of its
-// session until it returns or they expire.
+// It waits up to 2 s for the work of Lead to return. Work that takes longer keeps the leader's
+// lock until it returns or the lease expires.
 func (c *Client) Close() (err error) {
 	c.closeOnce.Do(func() {
 		var sessions []*session
@@ -74,9 +74,9 @@ func (c *Client) Close() (err error) {
 			s.end("the client was closed")
 		}
 		c.interrupt()
-		until := now() + stopTime
+		awaitLeaders(sessions)
 		for _, s := range sessions {
-			if failure := s.closeAfterLeaders(until); failure != nil {
+			if failure := s.closeExceptLeaders(); failure != nil {
 				err = failure
 			}
 		}

@@ -55,14 +55,7 @@ func (v *view) Lead(
 		isOutage := errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS)
 		isPassing := errors.Is(err, ErrLeaseLost) || isOutage
 		if err == nil {
-			err = leadership.run(ctx, func(ctx context.Context, _ *Lease) error {
-				leadership.session.beginTerm()
-				defer leadership.session.endTerm()
-				if err := leadership.Err(); err != nil {
-					return err
-				}
-				return work(ctx, leadership)
-			})
+			err = leadership.serve(ctx, work)
 			isPassing = errors.Is(leadership.Err(), ErrLeaseLost) || leadership.wasTaken.Load()
 		}
 		if !isPassing {
@@ -76,37 +69,78 @@ func (v *view) Lead(
 	}
 }
 
-func (s *session) beginTerm() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.leaders++
+// serve runs one term. If the client is closed meanwhile, it frees the lock before it returns.
+func (l *Leadership) serve(
+	ctx context.Context, work func(context.Context, *Leadership) error,
+) error {
+	l.isAtWork.Store(true)
+	defer func() {
+		l.isAtWork.Store(false)
+		if c := l.session.client; c.closed.Err() != nil {
+			_ = c.Close()                      // This waits for the close that is under way.
+			_ = l.session.closeExceptLeaders() // After an error, the lease expires.
+		}
+	}()
+	return l.run(ctx, func(ctx context.Context, _ *Lease) error {
+		if err := l.Err(); err != nil {
+			return err
+		}
+		return work(ctx, l)
+	})
 }
 
-func (s *session) endTerm() {
-	s.mu.Lock()
-	s.leaders--
-	mustClose := s.leaders == 0 && s.isLeftToLeaders
-	if mustClose {
-		s.isLeftToLeaders = false
-	}
-	s.mu.Unlock()
-	if mustClose {
-		_ = s.close() // Otherwise it expires.
-	}
-}
-
-// closeAfterLeaders starts no successor beside a leader that is at work. If one still is at the
-// given time, the last to return closes the session.
-func (s *session) closeAfterLeaders(until instant) error {
-	for ; ; time.Sleep(5 * time.Millisecond) {
+func haveLeader(sessions ...*session) (found bool) {
+	for _, s := range sessions {
 		s.mu.Lock()
-		isFree, isLate := s.leaders == 0, now() >= until
-		s.isLeftToLeaders = isLate && !isFree
+		for _, l := range s.leases {
+			found = found || l.isAtWork.Load()
+		}
 		s.mu.Unlock()
-		if isFree {
-			return s.close()
-		} else if isLate {
-			return nil
+	}
+	return found
+}
+
+// awaitLeaders gives leaders time to stop. No wait of the closed client may be granted meanwhile.
+func awaitLeaders(sessions []*session) {
+	if !haveLeader(sessions...) {
+		return
+	}
+	until := now() + stopTime
+	ctx, cancel := context.WithTimeout(closing, closeTime)
+	defer cancel()
+	for _, s := range sessions {
+		s.cancelWaits(ctx, func(terms) bool { return true })
+	}
+	for haveLeader(sessions...) && now() < until {
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+// closeExceptLeaders starts no successor beside a leader that is at work. While there is one, the
+// session stays open, and only its other leases are freed.
+func (s *session) closeExceptLeaders() (err error) {
+	if !haveLeader(s) {
+		s.closeOnce.Do(func() { err = s.close() })
+		return err
+	}
+	others := map[*Lease]releaseKind{}
+	s.mu.Lock()
+	for _, l := range s.leases {
+		if l.isAtWork.Load() || s.isDetached {
+			continue
+		}
+		others[l] = unfinished
+		if l.isFinished {
+			others[l] = finished
 		}
 	}
+	s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(closing, closeTime)
+	defer cancel()
+	for l, kind := range others {
+		if failure := s.release(ctx, l.grant.ID, l.terms, kind); !isFinal(failure) {
+			err = failure
+		}
+	}
+	return err
 }

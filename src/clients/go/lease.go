@@ -47,6 +47,7 @@ type Lease struct {
 	grant    grant
 	done     chan struct{}
 	wasTaken atomic.Bool // The release has found that the cluster had ended the lease by force.
+	isAtWork atomic.Bool // Lead is running its work under this lease.
 
 	// The session's mutex protects the following fields.
 	renewedAt  instant // The acquire, or the newest renewal that succeeded, was sent at this time.

@@ -56,8 +56,7 @@ type session struct {
 	fault      string
 	waits
 
-	leaders         int  // So many calls of Lead are at work.
-	isLeftToLeaders bool // The client was closed meanwhile.
+	closeOnce sync.Once // Close and the last leader to return both try to close the session.
 
 	// renewedAt is when the newest renewal that succeeded, or else the opening, was sent.
 	renewedAt instant

@@ -7,6 +7,7 @@ acquire whose outcome is unknown, must be cleaned up for as long as the session 
 import logging
 import threading
 from collections import deque
+from collections.abc import Callable, Container
 from contextlib import suppress
 from functools import partial
 
@@ -223,22 +224,37 @@ class Cleanup:
                 self.release_later(lease_id, row, "unused")
         session.resend()
 
-    def close(self) -> None:
-        """Free the leases and waits of a session that has ended in this process."""
+    def cancel_waits(self, scope: Scope, is_chosen: Callable[[Json], bool] = bool) -> None:
+        """Begin the close of a session that has ended in this process."""
+        self.is_closed = True
+        pending = list(self._session.pending.values())
+        acquires = [each.asked for each in pending if is_chosen(each.asked)]
+        for at in range(0, len(acquires), CANCELS_MAX):
+            with suppress(HoldfastError):
+                self._cancel(scope, acquires[at : at + CANCELS_MAX])
+
+    def _release_all(self, scope: Scope, holds: list[Hold]) -> None:
+        for hold in holds:
+            with suppress(HoldfastError):
+                block(self.release(scope, hold.id, hold.asked, hold.kind))
+
+    def close(self, kept: Container[Hold] = ()) -> None:
+        """Free the leases and waits of a session that has ended in this process.
+
+        If it has a lease that must be kept, it stays open, and only its other leases are freed.
+        """
         session = self._session
         if session.is_detached:
             return
         holds, self.is_closed = list(session.holds.values()), True
-        # Closing the session would treat each grant as unfinished work, and apply its delays.
         scope = closing_scope(session.scope)
-        acquires = [each.asked for each in list(session.pending.values()) if _has_delay(each.asked)]
-        for at in range(0, len(acquires), CANCELS_MAX):
-            with suppress(HoldfastError):
-                self._cancel(scope, acquires[at : at + CANCELS_MAX])
-        for hold in holds:
-            if hold.kind != "unfinished" and _has_delay(hold.asked):
-                with suppress(HoldfastError):
-                    block(self.release(scope, hold.id, hold.asked, hold.kind))
+        if any(each in kept for each in holds):
+            self._release_all(scope, [each for each in holds if each not in kept])
+            return
+        # Closing the session would treat each grant as unfinished work, and apply its delays.
+        self.cancel_waits(scope, _has_delay)
+        finished = [each for each in holds if each.kind != "unfinished" and _has_delay(each.asked)]
+        self._release_all(scope, finished)
         request = session.request("DELETE", f"/v1/sessions/{session.id}", "closed")
         if any(hold.kind == "unfinished" and hold.asked.get("lock_delay_ms") for hold in holds):
             request.query["unfinished"] = "true"

@@ -186,8 +186,12 @@ class Namespace(CoreOwner):
             leadership = None
             try:
                 won = self.elect(name, value, wait=wait, **options)
-                with core.terms.running(won._hold, core.close), won as leadership:
-                    return work(leadership)
+                try:
+                    with core.terms.running(won._hold), won as leadership:
+                        return work(leadership)
+                finally:
+                    if core.terms.is_closing():
+                        core.close()
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise

@@ -18,6 +18,7 @@ from ._arguments import (
     wait_of,
 )
 from ._claims import Claim, Claims
+from ._cleanup import closing_scope
 from ._cluster import Cluster
 from ._config import Config
 from ._elections import Terms
@@ -76,11 +77,13 @@ class Core:
         sessions = [each for each in self.sessions.all() if not each.cleanup.is_finished]
         for session in sessions:
             session.end("the client was closed", {"code": "SHUTTING_DOWN"})
-        if not was_closed:
+        if not was_closed and self.terms.holds():
+            scope = closing_scope(self.scope)
+            for session in sessions:
+                session.cleanup.cancel_waits(scope)
             self.terms.wait()
         for session in sessions:
-            if not self.terms.need(session):
-                session.cleanup.close()
+            session.cleanup.close(self.terms.holds())
         self.transport.close()
 
     async def get(self, scope: Scope, prefix: str, name: str) -> LockState:

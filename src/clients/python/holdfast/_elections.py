@@ -1,7 +1,7 @@
 """When a candidate stands again, and how a close lets its work end."""
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from . import _clock
@@ -9,7 +9,7 @@ from ._config import log
 from ._errors import HoldfastError, LeaseLost, TLSError, Unavailable
 from ._lease import BaseLease
 from ._scope import Scope, block
-from ._session import Session, SessionHold
+from ._session import SessionHold
 from ._threads import Signal
 
 STOP_S = 2
@@ -24,18 +24,21 @@ class Terms:
         self._threads: dict[SessionHold, int] = {}
 
     @contextmanager
-    def running(self, hold: SessionHold, finish_close: Callable[[], object]) -> Iterator[None]:
+    def running(self, hold: SessionHold) -> Iterator[None]:
         try:
             self._threads[hold] = threading.get_ident()
             yield
         finally:
             self._threads.pop(hold, None)
-            if self._scope.is_cancelled and not self._scope.process.is_inherited():
+            if self.is_closing():
                 self._ended.notify()
-                finish_close()
 
-    def need(self, session: Session) -> bool:
-        return any(hold.id in session.holds for hold in self._threads.copy())
+    def is_closing(self) -> bool:
+        """If so, a leader whose work has ended must repeat the close, which frees its lock."""
+        return self._scope.is_cancelled and not self._scope.process.is_inherited()
+
+    def holds(self) -> set[SessionHold]:
+        return set(self._threads.copy())
 
     def wait(self) -> None:
         def have_ended() -> bool:

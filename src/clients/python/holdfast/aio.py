@@ -26,7 +26,6 @@ from ._lease import BaseLease
 from ._scope import Scope, current_task
 from ._session import SessionHold
 from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
-from ._threads import start_or_run
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
 from ._watch import Plan, election_watch, lock_watch, prefix_watch
@@ -316,10 +315,15 @@ class Namespace:
             leadership = None
             try:
                 won = await self.elect(name, value, wait=wait, **options)
-                with core.terms.running(won._hold, lambda: start_or_run(core.close)):
-                    async with won as leadership:
-                        with cancelling_on_loss(leadership._hold):
-                            return await work(leadership)
+                try:
+                    with core.terms.running(won._hold):
+                        async with won as leadership:
+                            with cancelling_on_loss(leadership._hold):
+                                return await work(leadership)
+                finally:
+                    # The program may exit next. A task that is being collected cannot wait.
+                    if core.terms.is_closing() and current_task() is task:
+                        await in_thread(core.close)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise

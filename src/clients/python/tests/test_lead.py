@@ -1,6 +1,8 @@
 """Which errors of its work end `lead`, in both clients."""
 
 import asyncio
+import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from unittest import mock
 
@@ -76,6 +78,26 @@ class Lead(NodeTest):
 
         self.assertRaises(holdfast.ClientClosed, self.lead, work)
         wait_for(lambda: self.node.saw("DELETE /v1/sessions"))
+
+    def test_a_close_keeps_only_the_lock_of_a_leader_at_work(self):
+        other = self.client.acquire("other")
+        self.node.busy.add("busy")
+        self.enterContext(ThreadPoolExecutor()).submit(self.client.acquire, "busy", wait=None)
+        wait_for(lambda: self.node.streams)
+
+        def work(_):
+            self.client.close()
+            self.assertTrue(other.lost.is_set())
+            freed = " ".join(self.node.saw("DELETE"))
+            self.assertRegex(freed, r"^DELETE /v1/requests/\S+ DELETE /v1/leases/other$")
+
+        self.assertRaises(holdfast.ClientClosed, self.lead, work)
+
+    def test_it_returns_after_a_close_only_when_its_lock_is_free(self):
+        answered = []
+        self.node.scripts["DELETE /v1/sessions"] = lambda: answered.append(time.sleep(0.2))
+        self.assertRaises(holdfast.ClientClosed, self.lead, lambda _: self.client.close())
+        self.assertTrue(answered)
 
     def test_it_takes_a_wait(self):
         self.assertEqual(self.lead(lambda _: "done", wait=5000), "done")
