@@ -12,10 +12,11 @@ from functools import partial
 
 from . import _clock
 from ._config import log
-from ._mutex import exclusive
-from ._threads import Callback, start_thread
+from ._mutex import Gate, exclusive
+from ._threads import Callback, start_or_run, start_thread
 
 BACKLOG_MAX = 10_000
+FLUSH_S = 1
 REPEAT_S = 60
 """A warning with the same topic and kind of cause is repeated after this time."""
 
@@ -33,6 +34,14 @@ class Notices:
         if not self._running.locked():
             with suppress(RuntimeError):  # The next notice tries again.
                 start_thread(self._run)
+
+    def flush(self) -> None:
+        """Wait for the backlog, but not for a callback that blocks."""
+        if self._backlog or self._running.locked():
+            gate = Gate()
+            self._backlog.append(gate.open)
+            start_or_run(self._run)
+            gate.wait(FLUSH_S)
 
     def _run(self) -> None:
         while self._has_work() and self._running.acquire(blocking=False):
@@ -58,6 +67,9 @@ class Log:
         if log.isEnabledFor(level):
             shown = map(_printable, values)
             self._notices.post(partial(copy_context().run, log.log, level, text, *shown))
+
+    def flush(self) -> None:
+        self._notices.flush()
 
     def debug(self, text: str, *values: object) -> None:
         self.write(logging.DEBUG, text, *values)

@@ -64,6 +64,8 @@ class Transport:
     def close(self) -> None:
         self.connections.close()
         self._blocking.close()
+        self._activities.flush()
+        self.log.flush()
 
     def report_later(self, activity: Activity) -> None:
         if self.config.on_activity:

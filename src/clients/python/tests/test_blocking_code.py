@@ -3,6 +3,7 @@
 import logging
 import tempfile
 import threading
+import time
 from pathlib import Path
 from unittest import mock
 
@@ -50,6 +51,25 @@ class BlockingCode(NodeTest):
         with mock.patch.object(log, "handle", self.block):
             self.renew_and_lose(lease)
             wait_for(lambda: "lost" in heard)
+
+    def test_a_close_waits_for_queued_activities_and_log_messages(self):
+        self.enterContext(mock.patch("holdfast._notices.FLUSH_S", 120, create=True))
+        heard = []
+
+        def hear(what):
+            time.sleep(0.2)
+            heard.append(what)
+
+        lease = self.acquire(on_activity=lambda a: a.name or hear(a.kind))
+        with mock.patch.object(logging.getLogger("holdfast"), "handle", lambda _: hear("log")):
+            lease._hold.session._renew()
+            self.client.close()
+            self.assertEqual(set(heard), {"renewed", "log"})
+
+    def test_a_close_gives_up_on_a_hook_that_blocks(self):
+        lease = self.acquire(on_activity=lambda a: a.name or self.block())
+        lease._hold.session._renew()
+        self.client.close()
 
     def outlast_source(self, lease):
         with self.assertLogs("holdfast", "WARNING") as logs:
