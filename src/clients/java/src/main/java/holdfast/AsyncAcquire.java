@@ -111,10 +111,18 @@ final class AsyncAcquire {
           if (error != null) {
             scheduler.callbacks.warn("the release of " + lease + " is not confirmed", error);
           }
-          submit(() -> future.settle(value, failure != null ? failure : hold.loss()));
+          submit(() -> future.settle(value, lossOr(hold, failure)));
         };
     scheduler.run(
         () -> hold.release(mayRun ? Release.Kind.UNFINISHED : Release.Kind.FINISHED, onReleased));
+  }
+
+  private static Throwable lossOr(Hold hold, Throwable failure) {
+    LeaseLostException loss = hold.loss();
+    if (loss != null && failure != null) {
+      loss.addSuppressed(failure);
+    }
+    return loss != null ? loss : failure;
   }
 
   /** The caller holds the mutex. After the close, only a thread of the program gets here. */

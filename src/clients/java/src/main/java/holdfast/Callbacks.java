@@ -55,7 +55,7 @@ final class Callbacks {
   }
 
   void announceLoss(Runnable listener) {
-    losses.submit(guarded(listener, "a listener failed"));
+    losses.submit(guarded(() -> InterruptWitness.unseen(listener), "a listener failed"));
   }
 
   /** An interrupt can block, because it closes the channel that its thread waits for. */

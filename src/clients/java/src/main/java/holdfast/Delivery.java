@@ -16,6 +16,11 @@ final class Delivery {
   /** The program has joined the future, used the lease, or run a stage that depends on it. */
   volatile boolean isReceived;
 
+  /**
+   * A stage has failed or was ended, or belongs to another future, where the client cannot see it.
+   */
+  volatile boolean mayBeSkipped;
+
   /** A stage was ended from outside, so a result no longer shows that a stage has run. */
   private volatile boolean isLeft;
 
@@ -47,7 +52,7 @@ final class Delivery {
       return;
     }
     hold.delivery = null;
-    if (isReceived) {
+    if (isReceived || !mayBeSkipped) {
       String message =
           "the program has dropped its lease on \"%s\", which stays held until the client is closed";
       hold.state.scheduler.callbacks.warn(message.formatted(hold.names.get(0)), null);
@@ -61,6 +66,8 @@ final class Delivery {
       return false;
     } else if (!stage.isCompletedExceptionally() && !isLeft) {
       isReceived = true;
+    } else {
+      mayBeSkipped = true;
     }
     return true;
   }

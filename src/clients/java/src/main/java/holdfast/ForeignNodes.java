@@ -14,13 +14,16 @@ import java.util.Map;
  * back and name the new main. So a foreign node with shards counts only if every shard is foreign.
  */
 final class ForeignNodes {
-  /** The addresses whose last answer was that of another cluster, and whether that has shards. */
-  private final Map<Address, Boolean> foreign = new HashMap<>();
+  private record Node(boolean hasShards, long since) {}
+
+  /** The addresses whose last answer was that of another cluster. */
+  private final Map<Address, Node> foreign = new HashMap<>();
 
   private long ownAnsweredAt;
 
   void onForeign(Address address, boolean hasShards) {
-    foreign.put(address, hasShards);
+    foreign.merge(
+        address, new Node(hasShards, Clock.now()), (old, now) -> new Node(hasShards, old.since));
   }
 
   void onOwn(Address address) {
@@ -32,19 +35,21 @@ final class ForeignNodes {
     foreign.remove(address);
   }
 
-  /**
-   * A load balancer may lead to both clusters, so no own node may have answered after {@code
-   * since}.
-   */
-  boolean haveReplaced(Shard home, Collection<Shard> shards, long since) {
-    return ownAnsweredAt <= since
-        && isForeign(home)
+  /** A load balancer may lead to both clusters, or to the other one for a moment. */
+  boolean haveReplaced(Shard home, Collection<Shard> shards, long now, long timeout) {
+    long since = now - timeout / 2;
+    return ownAnsweredAt <= now - timeout
+        && isForeign(home, since)
         && shards.stream().allMatch(shard -> shard.leader == null)
-        && (!foreign.containsValue(true) || shards.stream().allMatch(this::isForeign));
+        && (foreign.values().stream().noneMatch(Node::hasShards)
+            || shards.stream().allMatch(shard -> isForeign(shard, since)));
   }
 
-  private boolean isForeign(Shard shard) {
+  private boolean isForeign(Shard shard, long since) {
     List<Address> endpoints = shard.search.endpoints();
-    return !endpoints.isEmpty() && foreign.keySet().containsAll(endpoints);
+    return !endpoints.isEmpty()
+        && endpoints.stream()
+            .map(foreign::get)
+            .allMatch(node -> node != null && node.since <= since);
   }
 }

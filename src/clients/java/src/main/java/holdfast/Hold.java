@@ -64,10 +64,11 @@ final class Hold {
   /** Null if nothing renews the lease. */
   private final Session session;
 
-  private final long heldSince = Clock.now();
+  final long heldSince = Clock.now();
   private final List<Consumer<LeaseLostException>> listeners = new ArrayList<>();
   private volatile boolean isEnded;
   private volatile LeaseLostException loss;
+  private long lostAt;
   private boolean isReleaseSent;
   private boolean isLetGo;
 
@@ -174,6 +175,7 @@ final class Hold {
       return;
     }
     loss = lossOf(code, reason);
+    lostAt = Clock.now();
     end(Activity.Kind.LOST);
     Callbacks callbacks = state.scheduler.callbacks;
     if (interruptible != null) {
@@ -202,9 +204,10 @@ final class Hold {
 
   /**
    * An interrupt from this time on may have come with the loss. The work has outlived earlier ones.
+   * A loss that only the release has found may be as old as a TTL.
    */
   long inDoubtSince() {
-    return Math.max(heldSince, renewedAt - ttlMs * Clock.MS);
+    return Math.max(heldSince, lostAt != 0 ? lostAt - Clock.SECOND : renewedAt - ttlMs * Clock.MS);
   }
 
   /** Is called without the mutex. */

@@ -5,6 +5,7 @@ import java.nio.channels.Selector;
 import java.nio.channels.spi.AbstractSelectableChannel;
 import java.nio.channels.spi.AbstractSelector;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * Notes when another thread of the program interrupts this one. It needs no mutex.
@@ -22,6 +23,9 @@ import java.util.Set;
 final class InterruptWitness extends AbstractSelector {
   private static final ThreadLocal<InterruptWitness> ENTERED = new ThreadLocal<>();
   private static final ThreadLocal<Boolean> IS_SENDING = new ThreadLocal<>();
+
+  /** How many of the nested calls the client has interrupted. */
+  final AtomicInteger interruptedCalls = new AtomicInteger();
 
   private final Thread thread = Thread.currentThread();
   private volatile long seenAt = Long.MIN_VALUE;
@@ -49,11 +53,11 @@ final class InterruptWitness extends AbstractSelector {
     }
   }
 
-  /** Sends an interrupt of the client, which no witness notes. */
-  static void interrupt(Thread target) {
+  /** Runs the news of a loss or a close, whose interrupts no witness notes. */
+  static void unseen(Runnable news) {
     IS_SENDING.set(true);
     try {
-      target.interrupt();
+      news.run();
     } finally {
       IS_SENDING.remove();
     }

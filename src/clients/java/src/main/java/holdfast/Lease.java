@@ -29,11 +29,12 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** {@return the full name of the lock, or the first of a set} */
   public String name() {
-    return hold.names.get(0);
+    return names().get(0);
   }
 
   /** {@return the full names of all its locks} */
   public List<String> names() {
+    markReceived();
     return hold.names;
   }
 
@@ -44,11 +45,12 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** {@return {@link #names()} without the prefix of the namespace} */
   public List<String> relativeNames() {
-    return hold.names.stream().map(name -> name.substring(prefix.length())).toList();
+    return names().stream().map(name -> name.substring(prefix.length())).toList();
   }
 
   /** {@return how it holds its lock} */
   public Mode mode() {
+    markReceived();
     return hold.mode;
   }
 
@@ -134,7 +136,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   @Override
   public String toString() {
-    return "Lease[name=" + name() + ", token=" + hold.grant.token() + "]";
+    return "Lease[name=" + name() + ", token=" + token() + "]";
   }
 
   /** The program relies on it, even if it now drops its reference. */

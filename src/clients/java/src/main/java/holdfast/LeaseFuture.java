@@ -38,6 +38,15 @@ final class LeaseFuture<T> extends CompletableFuture<T> {
     return stage;
   }
 
+  /** Another future calls this when it composes this one. */
+  @Override
+  public CompletableFuture<T> toCompletableFuture() {
+    if (delivery != null) {
+      delivery.mayBeSkipped = true;
+    }
+    return this;
+  }
+
   @Override
   public boolean complete(T value) {
     return leave(() -> super.complete(value));

@@ -86,16 +86,18 @@ final class LockedWork {
     guard.lock();
     try {
       if (isInside) {
-        wasFlagSet |= !hasSent && thread.isInterrupted();
+        if (!hasSent && witness.interruptedCalls.getAndIncrement() == 0) {
+          wasFlagSet = thread.isInterrupted() && witness.hasSeenSince(hold.heldSince);
+        }
         hasSent = true;
-        InterruptWitness.interrupt(thread);
+        InterruptWitness.unseen(thread::interrupt);
       }
     } finally {
       guard.unlock();
     }
   }
 
-  /** Returns whether the client has interrupted the work. Only the program's interrupts remain. */
+  /** Returns whether the client has interrupted the work. It takes that interrupt back. */
   private boolean leave() {
     guard.lock();
     try {
@@ -110,7 +112,10 @@ final class LockedWork {
     Thread.interrupted();
     Scheduler scheduler = hold.state.scheduler;
     scheduler.run(this::endAfterStop);
-    if (wasFlagSet || witness.hasSeenSince(scheduler.get(hold::inDoubtSince))) {
+    boolean isOuterInterrupted = witness.interruptedCalls.decrementAndGet() > 0;
+    if (isOuterInterrupted
+        || wasFlagSet
+        || witness.hasSeenSince(scheduler.get(hold::inDoubtSince))) {
       thread.interrupt();
     }
     return true;

@@ -139,8 +139,9 @@ public sealed class Namespace permits HoldfastClient {
    *
    * <p>Prefer {@link #withLockAsync}, because a stage that never runs cannot release the lease.
    * Ending the result or one of its stages cancels the wait, but ending a stage that only composes
-   * it does not. If the program never receives the lease, it is released as unfinished once the
-   * garbage collector has found it. Keep a reference for as long as you rely on it.
+   * it does not. If such a stage may have been skipped, and none of the lease's methods was called,
+   * it is released as unfinished once the garbage collector has found it. Keep a reference for as
+   * long as you rely on it.
    *
    * @param name the name of the lock
    * @param options its mode, TTL, wait and so on
@@ -162,7 +163,7 @@ public sealed class Namespace permits HoldfastClient {
    * @param options its mode, TTL, wait and so on
    * @param work starts the work, in a thread of the client, and returns the stage of its end
    * @return after the release, the result or the exception of the work; a {@link
-   *     LeaseLostException} in place of a result if the lease was lost; or the exception of {@link
+   *     LeaseLostException} in place of either if the lease was lost; or the exception of {@link
    *     #acquire}
    */
   public <T> CompletableFuture<T> withLockAsync(

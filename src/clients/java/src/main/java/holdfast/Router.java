@@ -98,7 +98,7 @@ final class Router {
 
   /** Whether only another cluster has answered for a whole timeout. */
   boolean isReplaced(long now) {
-    return foreignNodes.haveReplaced(home, current.values(), now - scheduler.timeout);
+    return foreignNodes.haveReplaced(home, current.values(), now, scheduler.timeout);
   }
 
   void onLeader(Shard shard, Dialer.Link link) {

@@ -69,8 +69,13 @@ class AsyncTest extends Site {
         .thenCompose(lock -> client.acquireAsync(lock, LONG))
         .thenApply(Lease::token)
         .join();
-    for (String lock : List.of("joined", "run", "token")) {
-      untilCollected(prefix + lock, "stays held");
+    CompletableFuture.allOf(client.acquireAsync(prefix + "all", LONG)).join();
+    CompletableFuture.supplyAsync(() -> prefix + "logged")
+        .thenCompose(lock -> client.acquireAsync(lock, LONG))
+        .thenApply(Lease::toString)
+        .join();
+    for (String lock : List.of("joined", "run", "token", "all", "logged")) {
+      untilCollected(prefix + lock, "lease on");
       assertEquals(1, rival.get(prefix + lock).holders().size());
     }
   }
@@ -182,5 +187,21 @@ class AsyncTest extends Site {
     relay.heal();
     assertEquals("done", result.get());
     untilFree();
+  }
+
+  @Test
+  void aLossIsNotHiddenByWorkThatItHasStopped() {
+    var stage = new CompletableFuture<Void>();
+    var result =
+        client.withLockAsync(
+            name,
+            LONG,
+            lease -> {
+              lease.onLost(loss -> stage.cancel(true));
+              lose(lease);
+              return stage;
+            });
+    assertTrue(failureOf(result) instanceof LeaseLostException);
+    assertEquals(1, failureOf(result).getSuppressed().length);
   }
 }

@@ -6,7 +6,9 @@ import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.util.List;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -167,5 +169,64 @@ class ElectionTest extends Site {
     standby.get();
     untilQueued(0);
     leadUntilClosed(election).get();
+  }
+
+  @Test
+  void theLossOfANestedLockNeitherEndsTheElectionNorUsesUpItsInterrupt() throws Exception {
+    Work<Lease, Void, RuntimeException> inner =
+        lease -> {
+          terms.add(lease);
+          while (!cleanUp.tryAcquire()) {
+            Thread.onSpinWait(); // Like socket I/O, this leaves the flag set.
+          }
+          return null;
+        };
+    LockOptions options = LONG.withInterruptOnLoss();
+    Task<String> leader =
+        lead(
+            () -> {
+              assertCode("LEASE_EXPIRED", () -> client.withLock(prefix + "inner", options, inner));
+              assertTrue(Thread.currentThread().isInterrupted());
+            });
+    Lease term = terms.take();
+    for (Lease lease : List.of(terms.take(), term)) {
+      lose(lease);
+      rival.acquire(lease.name(), LONG).release();
+    }
+    cleanUp.release();
+    assertEquals("led again", leader.get());
+  }
+
+  @Test
+  void anInterruptFromAListenerBelongsToTheLoss() throws Exception {
+    Task<String> leader = lead(cleanUp::acquireUninterruptibly);
+    Lease term = terms.take();
+    var told = new CompletableFuture<Void>();
+    term.onLost(
+        loss -> {
+          leader.thread().interrupt();
+          told.complete(null);
+        });
+    lose(term);
+    told.get();
+    untilFree();
+    cleanUp.release();
+    assertEquals("led again", leader.get());
+  }
+
+  @Test
+  void anInterruptThatTheWorkHasOutlivedDoesNotReturnWithALoss() throws Exception {
+    Task<String> leader =
+        lead(
+            () -> {
+              assertThrows(InterruptedException.class, never::acquire);
+              cleanUp.acquire();
+            });
+    Lease term = terms.take();
+    leader.thread().interrupt();
+    until("the next job", cleanUp::hasQueuedThreads);
+    Thread.sleep(1_100);
+    lose(term);
+    assertEquals("led again", leader.get());
   }
 }

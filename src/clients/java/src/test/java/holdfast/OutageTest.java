@@ -1,5 +1,6 @@
 package holdfast;
 
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
@@ -66,5 +67,20 @@ class OutageTest extends Site {
           outlast(own, TIMEOUT_AND_MORE);
           return warnings.count("still waiting", cause) > 0;
         });
+  }
+
+  @Test
+  void aBriefForeignAnswerAfterALongOutageIsNoReplacement() throws Exception {
+    Relay relay = keep(new Relay());
+    ClientState state = connect(relay.builder()).state;
+    relay.cut();
+    Shard home = state.router.home();
+    until("the outage", () -> state.scheduler.get(() -> home.leader == null));
+    var nodes = new ForeignNodes();
+    long before = Clock.now();
+    nodes.onForeign(home.search.endpoints().get(0), false);
+    long timeout = Clock.SECOND;
+    assertFalse(nodes.haveReplaced(home, List.of(home), before, timeout));
+    assertTrue(nodes.haveReplaced(home, List.of(home), Clock.now() + timeout, timeout));
   }
 }
