@@ -177,8 +177,7 @@ export class Namespace {
    * Rejects STALE_TICKET if it was used or its lease has ended, and BAD_REQUEST if it is malformed.
    * After UNKNOWN_OUTCOME it may be used up, and its lease then expires.
    *
-   * @example
-   * await using lease = await client.resume(job.ticket);
+   * A stale ticket does not mean that the work is done. See "Passing a lock on" in Patterns.
    */
   resume(ticket: string, options: CallOptions = {}): Promise<Lease> {
     return markHandled(this.#locking.resume(ticket, options));

@@ -242,9 +242,7 @@ export class Lease implements AsyncDisposable {
    * `client.resume`, which is a secret. The lease then counts as released here, but keeps its lock
    * for one TTL. Rejects as renew does, and then passes nothing on.
    *
-   * @example
-   * const lease = await client.acquire('orders/7', { detachable: true, ttlMs: 600_000 });
-   * await queue.add({ order: 7, ticket: await lease.detach() });
+   * Resume and release a ticket that you cannot hand over. See "Passing a lock on" in Patterns.
    */
   detach(options: CallOptions = {}): Promise<string> {
     return markHandled(this.#detach(options));

@@ -26,7 +26,7 @@ const program = new Command('npm run contention --')
 const flags = program.opts<{ seconds: number; unguarded?: true }>();
 if (!(flags.seconds >= 1)) program.error('--seconds must be a number of at least 1');
 
-const CLIENTS = [...LANGUAGES, 'python-gevent'] as const;
+const CLIENTS = [...LANGUAGES, 'java-newest', 'python-gevent'] as const;
 const FORK_GAP_MS = 4_000;
 /** So many children live at a time. Each outlives the time after which an idle session closes. */
 const CHILDREN_MAX = 9;
@@ -51,14 +51,14 @@ async function startDatabase(test: Teardown) {
   return { url, pool };
 }
 
-/** Each language has one worker with a token, and one with a certificate; gevent has the first. */
+/** Each language has a worker with a token, and one with a certificate. Variants have the first. */
 async function startWorkers(test: Teardown, shards: Sharded, database: string) {
   const tenant = await createTenant(shards, await shards.connect(), LOCK);
   const workers: Worker[] = [];
   for (const language of CLIENTS) {
     const command = await buildAdapter(language, test.directory(), { hasPostgres: true });
     const logins = [tenant.withToken, tenant.withCertificate];
-    for (const login of language === 'python-gevent' ? logins.slice(0, 1) : logins) {
+    for (const login of language.includes('-') ? logins.slice(0, 1) : logins) {
       const client = new Adapter(command);
       test.teardown(() => client.signal('SIGKILL'));
       const endpoints = endpointsOf((await client.call('hello')).protocol, shards.main);
