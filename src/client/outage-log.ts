@@ -20,7 +20,7 @@ export class OutageLog {
   readonly #warnedAtMs = new Map<string, number>();
 
   constructor(
-    private readonly clock: Clock,
+    private readonly clock: Pick<Clock, 'nowMs'>,
     private readonly warn: Warn | undefined,
   ) {}
 

@@ -10,6 +10,8 @@ import { isOpen } from '../../client/connection/cleanup-queue.js';
 import type { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { connect } from '../../client/index.js';
+import { OutageLog } from '../../client/outage-log.js';
+import { monotonicMs } from '../../client/time/clock.js';
 import { assert } from '../../collections/assert.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { HOPELESS_MS, isHopeless, withAdvice } from '../terminal/error-hints.js';
@@ -19,7 +21,7 @@ import type { ClusterOptions } from './cluster-options.js';
 /** What a command needs before it can start: a leader or, for a read, any node. */
 export type Need = 'leader' | 'node';
 
-/** With these, a command waits for a cluster that is down, and says so once. */
+/** With these, a command waits for a cluster that is down, and says why. */
 export interface StandbyNotes {
   note(text: string): void;
 }
@@ -62,13 +64,16 @@ export class ClientHolder {
   }
 
   private async awaitCluster(signal: AbortSignal): Promise<Client> {
-    for (let isFirst = true; ; isFirst = false) {
+    const log = new OutageLog({ nowMs: monotonicMs }, (text) => this.standby?.note(text));
+    for (;;) {
       try {
         return await this.find();
       } catch (error) {
         const isDown = isHoldfastError(error) && isOpen(error);
         if (this.standby === undefined || !isDown || signal.aborted) throw error;
-        if (isFirst) this.standby.note(`waiting for the cluster: ${error.message}`);
+        const reasons = new Set(error.details.silent?.map(({ reason }) => reason).sort());
+        const kind = [error.code, ...reasons].join();
+        log.report({ kind, message: error.message }, Number.NEGATIVE_INFINITY);
         await delay(SEEK_BACKOFF_MS_MAX);
       }
     }

@@ -1,10 +1,12 @@
 /** `holdfast lock` in a crontab and as a hot standby, and the audit stream's time of day. */
+import net from 'node:net';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
+import { reservePorts } from '../harness/ports.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const WHO = { actor: 'test', reason: 'a test' };
@@ -57,6 +59,23 @@ t.test('--wait forever waits for a cluster that is down, and then for the lock',
   await waitFor('the election', () => /me leads/.test(elect.out) || null);
   elect.signal('SIGTERM');
   t.equal((await elect.ended).status, 0);
+});
+
+t.test('before its first connection, a wait reports each new cause', async (t) => {
+  const [port = 0] = await reservePorts(1);
+  const words = ['lock', 'a', '--wait', 'forever', '--timeout', '1s', '--', 'true'];
+  const lock = new Cli(t, words, { HOLDFAST_ENDPOINTS: `127.0.0.1:${port}` });
+  await waitFor('the first note', () => /waiting for the cluster.*refused/.test(lock.err));
+  const other = net.createServer((socket) =>
+    socket
+      .on('error', () => undefined)
+      .resume()
+      .end(),
+  );
+  t.teardown(() => void other.close());
+  other.listen(port, '127.0.0.1');
+  await waitFor('the new cause', () => /waiting for the cluster.*does not speak/.test(lock.err));
+  t.match(lock.err, /refused.*does not speak/s);
 });
 
 t.test('a queued wait reports an outage in a line of the command', async (t) => {
