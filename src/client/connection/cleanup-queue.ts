@@ -10,7 +10,13 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CLEANUP_TASKS_MAX, RETRY_BACKOFF_MS, RETRY_BACKOFF_MS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
-import { ErrorCode, HoldfastError, isOtherCluster, isRedirect } from '../errors.js';
+import {
+  ErrorCode,
+  HoldfastError,
+  isHoldfastError,
+  isOtherCluster,
+  isRedirect,
+} from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import type { Binding } from './call.js';
 import type { Leader } from './leader.js';
@@ -38,7 +44,11 @@ export class CleanupQueue {
   #onDrained: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(context: ClientContext, leader: Leader) {
+  constructor(
+    context: ClientContext,
+    leader: Leader,
+    private readonly hasSession: () => boolean,
+  ) {
     this.#context = context;
     this.#leader = leader;
   }
@@ -107,8 +117,9 @@ export class CleanupQueue {
   }
 
   #onFailed(task: CleanupTask, error: unknown): void {
-    // The client's own cluster may return, where a session would keep what this task gives back.
-    const mayReturn = this.#onDrained === undefined && isOtherCluster(error);
+    // If the cluster or valid credentials return, a session would keep what this task gives back.
+    const isShutOut = isOtherCluster(error) || isHoldfastError(error, 'UNAUTHENTICATED');
+    const mayReturn = isShutOut && this.#onDrained === undefined && this.hasSession();
     if ((mayReturn || isOpen(error)) && !this.#isClosed) {
       this.#pause(task, error);
       return;

@@ -20,7 +20,7 @@ import { ErrorCode, HoldfastError } from '../errors.js';
 import { atEndOfTurn, elapsedMs, type Instant } from '../time/clock.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
-import { type ConnectionToken, TokenRenewal } from './token-renewal.js';
+import { TokenRenewal } from './token-renewal.js';
 import { reasonOf } from './unreachable.js';
 
 export interface ConnectionListener {
@@ -55,6 +55,8 @@ export class Connection {
   #renewal: TokenRenewal | undefined;
   /** The hello that presents a new token. The listener never sees it. */
   #renewing: Call | undefined;
+  readonly #sources: { isRefused: boolean }[] = [];
+  #hasStandIn = false;
   #batch: Call[] = [];
   #heardAtMs: number;
   /** When the first call was sent that the bytes being read have answered. */
@@ -77,7 +79,15 @@ export class Connection {
     this.#provenAt = this.#writtenAt;
     const dialledAtMs = this.#writtenAt.awakeMs;
     this.#heardAtMs = dialledAtMs;
-    this.#protocol = new ProtocolConnection<Call>(options, {
+    const onCredential = (source: { isRefused: boolean }, isStandIn: boolean): void => {
+      this.#sources.push(source);
+      this.#hasStandIn ||= isStandIn;
+    };
+    const reporting: ConnectionOptions = {
+      ...options,
+      dial: (to, events) => options.dial(to, { ...events, onCredential }),
+    };
+    this.#protocol = new ProtocolConnection<Call>(reporting, {
       onHandshake: (reply, decoded) => {
         this.hasReplied = true;
         this.roundTripMs = clock.nowMs() - dialledAtMs;
@@ -192,15 +202,15 @@ export class Connection {
     this.#end(reason);
   }
 
-  /** The refusal of an earlier token is not final, because the present one may be valid. */
+  /** The refusal of an earlier credential is not final, because the present one may be valid. */
   #settleHello(reply: Reply): void {
-    const source: ConnectionToken | undefined = this.#protocol.tokenSource;
-    if (reply.code !== ErrorCode.Unauthenticated || source?.dropStandIn === undefined) {
+    const isRefused = reply.code === ErrorCode.Unauthenticated;
+    for (const source of this.#sources) source.isRefused = isRefused;
+    if (!isRefused || !this.#hasStandIn) {
       settleWith(this.#hello, reply);
       return;
     }
-    source.dropStandIn();
-    const message = `${this.address} refused the last token, and authToken has given no new one`;
+    const message = `${this.address} refused the last credentials, and no new ones have come`;
     this.#hello.fail(new HoldfastError(ErrorCode.NoQuorum, { message }));
   }
 

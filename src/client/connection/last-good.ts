@@ -11,6 +11,8 @@ export interface Credential<Value> {
 }
 
 export class LastGood<Value> {
+  /** From a refused hello until an accepted one, connections wait for the function. */
+  isRefused = false;
   #last: Value | undefined;
   #reads = 0;
   /** The number of the newest read that has succeeded. #answered <= #reads. */
@@ -39,7 +41,7 @@ export class LastGood<Value> {
   promptly(): Promise<Credential<Value>> {
     const fresh = this.read().then((value) => ({ value, isStandIn: false }));
     const last = this.#last;
-    if (last === undefined) return fresh;
+    if (last === undefined || this.isRefused) return fresh;
     return new Promise((resolve) => {
       const standIn = (): void => resolve({ value: this.#last ?? last, isStandIn: true });
       const onOverdue = (): void => {
@@ -55,10 +57,5 @@ export class LastGood<Value> {
       const timer = setTimeout(onOverdue, this.#isOverdue ? 0 : CREDENTIAL_PATIENCE_MS);
       void fresh.then(resolve, onFailed).finally(() => clearTimeout(timer));
     });
-  }
-
-  /** A node has refused the stand-in, so the next connection waits for the function. */
-  forget(): void {
-    this.#last = undefined;
   }
 }

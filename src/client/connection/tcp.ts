@@ -7,14 +7,9 @@ import type { Dial, HostNames, Transport } from '../../wire/client/transport.js'
 import type { Credentials } from './credential-options.js';
 import { checkCredentials, type DialPlan } from './credentials.js';
 import { LastGood } from './last-good.js';
-import type { ConnectionToken } from './token-renewal.js';
 
 const KEEPALIVE_MS = 10_000;
 const NAMES: HostNames = { learn: learnName, explain: withDnsFault };
-
-function sourceOf(token: LastGood<Uint8Array>, isStandIn: boolean): ConnectionToken {
-  return Object.assign(() => token.read(), isStandIn ? { dropStandIn: () => token.forget() } : {});
-}
 
 function dialOf(
   { isRenewable, allowsPlainTextToken }: DialPlan,
@@ -33,9 +28,11 @@ function dialOf(
       else if (needsLoopback && !isLoopback(socket.remoteAddress ?? '')) refuse(socket);
       else {
         token.promptly().then(
-          ({ value, isStandIn }) =>
-            socket.destroyed ||
-            events.onOpen(value, isRenewable ? sourceOf(token, isStandIn) : undefined),
+          ({ value, isStandIn }) => {
+            if (socket.destroyed) return;
+            events.onCredential?.(token, isStandIn);
+            events.onOpen(value, isRenewable ? () => token.read() : undefined);
+          },
           (error: Error) => socket.destroy(error),
         );
       }
@@ -80,7 +77,13 @@ export function dialWith(credentials: Credentials = {}): Dial {
   const tls = typeof plan.tls === 'function' ? new LastGood(plan.tls) : plan.tls;
   const dial =
     tls instanceof LastGood
-      ? deferred(async () => dialOf(plan, token, (await tls.promptly()).value))
+      ? deferred(async () => {
+          const { value, isStandIn } = await tls.promptly();
+          return (endpoint, events) => {
+            events.onCredential?.(tls, isStandIn);
+            return dialOf(plan, token, value)(endpoint, events);
+          };
+        })
       : dialOf(plan, token, tls);
   return Object.assign(dial, { names: NAMES });
 }

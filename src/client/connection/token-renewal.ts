@@ -17,11 +17,6 @@ import type { Timer } from '../time/clock.js';
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 3_600_000;
 
-export interface ConnectionToken extends TokenSource {
-  /** Present if the connection began with an earlier token, because the source gave none. */
-  readonly dropStandIn?: () => void;
-}
-
 export class TokenRenewal {
   readonly #context: ClientContext;
   readonly #source: TokenSource;

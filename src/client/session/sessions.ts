@@ -39,6 +39,10 @@ export class Sessions {
     );
   }
 
+  get isAnyLive(): boolean {
+    return [...this.#open].some(({ isLive }) => isLive);
+  }
+
   /** True if the shared session outlives a lease with this TTL. Null stands for the usual one. */
   isShort(ttlMs: number | null): boolean {
     return (ttlMs ?? SHARED_SESSION_TTL_MS) < (this.#shared?.ttlMs ?? SHARED_SESSION_TTL_MS);

@@ -43,7 +43,7 @@ export class Shard implements ShardServices {
     const addresses = new ClusterAddresses(context.clock, at);
     this.context = context;
     this.leader = new Leader(context, { dial, addresses, clientName, tracing });
-    this.cleanup = new CleanupQueue(context, this.leader);
+    this.cleanup = new CleanupQueue(context, this.leader, () => this.sessions.isAnyLive);
     this.parking = new Parking(context, { dial, addresses, clientName }, this.leader);
     this.releases = new Releases(context, this.leader, this.cleanup, plan.leaseUsers);
     this.yields = new YieldRequests(context, this.leader);

@@ -21,6 +21,8 @@ export interface TransportEvents {
   onOpen(credential?: Uint8Array, source?: TokenSource): void;
   /** The host name has these further addresses, besides the one that has accepted. */
   onOtherAddresses?(ips: readonly string[]): void;
+  /** The connection uses a credential whose source wants to know if the node refuses it. */
+  onCredential?(source: { isRefused: boolean }, isStandIn: boolean): void;
   /** The callee may keep `bytes`. */
   onBytes(bytes: Uint8Array): void;
   /** The transport accepts writes again, after write returned false. */

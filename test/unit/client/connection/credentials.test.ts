@@ -2,9 +2,11 @@
 
 import { once } from 'node:events';
 import net from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import tls from 'node:tls';
 import { inspect } from 'node:util';
 import t, { type Test } from 'tap';
+import { CREDENTIAL_PATIENCE_MS } from '../../../../src/client/bounds.js';
 import { connectWith } from '../../../../src/client/connect.js';
 import { dialWith } from '../../../../src/client/connection/tcp.js';
 import { connect } from '../../../../src/client/index.js';
@@ -175,13 +177,26 @@ for (const [how, fail] of Object.entries({
   });
 }
 
-t.test('the refusal of the last token is not final while the function is slow', async (t) => {
-  const { hellos, address: endpoints } = await refuser(t);
-  const late = () => waitFor('the last token', () => hellos.length > 1 && 'new');
-  const dial = dialWith({ authToken: () => (hellos.length === 0 ? 'old' : late().then(String)) });
-  for (const last of [/old$/, /new$/]) {
-    const connecting = connectWith({ endpoints }, { clock: new SystemClock(), dial });
-    await t.rejects(connecting, { code: 'UNAUTHENTICATED' });
-    t.match(hellos.at(-1), last);
-  }
-});
+for (const kind of ['authToken', 'tls'] as const) {
+  t.test(`a refused last result of ${kind} is not final, and is not tried again`, async (t) => {
+    const ca = await TestCa.create();
+    const { hellos, address: endpoints } = await refuser(t, await ca.node(1));
+    const values = { authToken: TOKEN, tls: { ca: ca.pair.cert } };
+    let slowly = async (): Promise<unknown> => undefined;
+    const dial = dialWith({ ...values, [kind]: () => slowly().then(() => values[kind]) });
+    await new Promise<void>((onClose) => {
+      const events = { onBytes: String, onDrain: String, onClose: () => onClose() };
+      const first = dial(splitAddress(endpoints), { ...events, onOpen: () => first.close() });
+    });
+    slowly = () =>
+      waitFor('a hello', () => hellos.length > 0).then(() => delay(CREDENTIAL_PATIENCE_MS + 50));
+    for (const count of [2, 3]) {
+      const connecting = connectWith(
+        { endpoints, deadlineMs: 60_000 },
+        { clock: new SystemClock(), dial },
+      );
+      await t.rejects(connecting, { code: 'UNAUTHENTICATED' });
+      t.equal(hellos.length, count);
+    }
+  });
+}

@@ -1,6 +1,11 @@
 /** Which failures end a wait without a limit, and what the client says of the others. */
 import t from 'tap';
+import { Client } from '../../../../src/client/client.js';
 import { connectWith } from '../../../../src/client/connect.js';
+import { ErrorCode } from '../../../../src/schema/errors.js';
+import { beginFrame, endFrame } from '../../../../src/wire/client/frame.js';
+import { encodeRefusal } from '../../../../src/wire/client/reply.js';
+import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 import { LoneShard, loneShards } from '../shards/lone-shards.js';
 
@@ -55,6 +60,36 @@ t.test('a wait that another cluster has ended is cancelled when its own returns'
   route(main.address, main);
   await clock.advance(3_000);
   t.equal((await run(client.get('a/1'))).waiters, 0);
+});
+
+t.test('a cancel and a release outlast a brief refusal of the credentials', async (t) => {
+  const { clock, network, main, route, ends, follow, client, run } = await standby(false);
+  const lease = await run(client.acquire('b'));
+  route(main.address);
+  network.servers.set(main.address, {
+    onHangUp: () => undefined,
+    onRequest: ({ wire, correlation }) => {
+      const out = new OutBuffer();
+      const position = beginFrame(out);
+      encodeRefusal(out, correlation, ErrorCode.Unauthenticated);
+      endFrame(out, position, 1);
+      wire.send(out.take());
+    },
+  });
+  follow(lease.release());
+  await clock.advance(3_000);
+  t.strictSame(ends, Array(2).fill('UNAUTHENTICATED undefined'));
+  route(main.address, main);
+  await clock.advance(3_000);
+  t.equal((await run(client.get('a/1'))).waiters, 0);
+  t.equal((await run(client.get('b'))).holder, null);
+});
+
+t.test('a cancel at another cluster ends with the session', async (t) => {
+  const { clock, main, stranger, route, client } = await standby(false);
+  route(main.address, stranger);
+  await clock.advance(310_000);
+  t.equal(Client.routerOf(client).home.cleanup.count, 0);
 });
 
 for (const how of ['restored', 'replaced by a cluster without shards']) {
