@@ -81,7 +81,7 @@ public class FencedLock implements Lock {
     Owners.Entry entry = entry();
     try {
       if (owners.leave(entry)) {
-        entry.lease.close();
+        release(entry.lease);
       } else {
         entry.lease.check();
       }
@@ -128,6 +128,10 @@ public class FencedLock implements Lock {
   @Override
   public String toString() {
     return "FencedLock[name=" + fullName + "]";
+  }
+
+  void release(Lease lease) {
+    lease.close();
   }
 
   void lockWith(LockOptions chosen) {

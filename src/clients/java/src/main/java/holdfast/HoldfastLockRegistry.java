@@ -2,13 +2,15 @@ package holdfast;
 
 import java.time.Duration;
 import java.util.ConcurrentModificationException;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.UUID;
 import org.springframework.integration.support.locks.DistributedLock;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 
 /**
  * Gives Spring Integration 7 its locks, for leader election, aggregators and {@code executeLocked}.
- * It needs {@code spring-integration-scheduler} on the class path.
+ * It needs {@code spring-integration-core} on the class path.
  *
  * <p>The locks are always renewed, and a key takes no memory while nobody holds or awaits it.
  */
@@ -18,6 +20,9 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry<Distrib
 
   private final Namespace namespace;
   private final LockOptions options;
+
+  /** By error code. */
+  private final Map<String, Long> quietUntil = new HashMap<>();
 
   /**
    * Makes a registry whose locks have a lock delay of 1 s.
@@ -46,7 +51,7 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry<Distrib
     if (key instanceof String
         || key instanceof UUID
         || (key instanceof Number && key.getClass().getName().startsWith("java."))) {
-      return new RegistryLock(namespace, key.toString(), options);
+      return new RegistryLock(this, key.toString());
     }
     String kind = key == null ? "null" : "a " + key.getClass().getName();
     throw new IllegalArgumentException("the key is " + kind + "; give a string, UUID or number");
@@ -64,10 +69,43 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry<Distrib
     obtain(key).lease().renew(options.withTtl(ttl).terms.ttlMs, null);
   }
 
+  /** The leader initiator tries again for ever, and logs the cause only at the debug level. */
+  private void warnOf(HoldfastException failure) {
+    Scheduler scheduler = namespace.state.scheduler;
+    scheduler.run(
+        () -> {
+          if (!failure.is("SHUTTING_DOWN")
+              && Clock.now() >= quietUntil.getOrDefault(failure.code(), 0L)) {
+            quietUntil.put(failure.code(), Clock.now() + OutageLog.REPEAT);
+            scheduler.callbacks.warn(
+                "a lock of the registry failed: " + failure.getMessage(), null);
+          }
+        });
+  }
+
   /** A lock of the registry. */
   public static final class RegistryLock extends FencedLock implements DistributedLock {
-    private RegistryLock(Namespace namespace, String name, LockOptions options) {
-      super(namespace, name, options);
+    private final HoldfastLockRegistry registry;
+
+    private RegistryLock(HoldfastLockRegistry registry, String name) {
+      super(registry.namespace, name, registry.options);
+      this.registry = registry;
+    }
+
+    @Override
+    boolean tryLockWith(Duration wait, LockOptions chosen) throws InterruptedException {
+      try {
+        return super.tryLockWith(wait, chosen);
+      } catch (HoldfastException failure) {
+        registry.warnOf(failure);
+        throw failure;
+      }
+    }
+
+    /** The leader initiator announces its resignation only after the unlock. */
+    @Override
+    void release(Lease lease) {
+      lease.closeWithin(lease.remaining());
     }
 
     @Override

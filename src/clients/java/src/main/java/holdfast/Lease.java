@@ -108,12 +108,12 @@ public sealed class Lease implements AutoCloseable permits Leadership {
    *     background
    */
   public void release() {
-    release(Release.Kind.FINISHED);
+    release(Release.Kind.FINISHED, null);
   }
 
   /** As {@link #release()}, for work that may still be under way. The lock delay follows. */
   public void releaseUnfinished() {
-    release(Release.Kind.UNFINISHED);
+    release(Release.Kind.UNFINISHED, null);
   }
 
   /**
@@ -123,8 +123,13 @@ public sealed class Lease implements AutoCloseable permits Leadership {
    */
   @Override
   public void close() {
+    closeWithin(null);
+  }
+
+  /** With a {@code limit}, it waits no longer, and the release goes on in the background. */
+  void closeWithin(Duration limit) {
     try {
-      release();
+      release(Release.Kind.FINISHED, limit);
     } catch (LeaseLostException lost) {
       throw lost;
     } catch (HoldfastException failure) {
@@ -163,15 +168,23 @@ public sealed class Lease implements AutoCloseable permits Leadership {
     }
   }
 
-  private void release(Release.Kind kind) {
+  private void release(Release.Kind kind, Duration limit) {
     markReceived();
-    boolean[] isFirst = {false};
-    hold.state.call(
-        listener -> {
-          isFirst[0] = hold.letGo();
-          hold.release(kind, listener);
-        });
-    if (isFirst[0] && hold.loss() != null) {
+    Scheduler scheduler = hold.state.scheduler;
+    var result = new Result<Row>(scheduler);
+    boolean isFirst =
+        scheduler.get(
+            () -> {
+              boolean isNews = hold.letGo();
+              hold.release(kind, result::settle);
+              return isNews;
+            });
+    if (limit == null || Uninterruptibly.await(() -> result.isDoneWithin(limit.toNanos()))) {
+      result.join();
+    } else if (hold.loss() == null) {
+      throw HoldfastException.of("UNKNOWN_OUTCOME", "no answer came while it was held", true);
+    }
+    if (isFirst && hold.loss() != null) {
       throw hold.loss();
     }
   }

@@ -9,7 +9,7 @@ import java.util.function.Supplier;
  * of cause is logged once a minute.
  */
 final class OutageLog {
-  private static final long REPEAT = 60 * Clock.SECOND;
+  static final long REPEAT = 60 * Clock.SECOND;
 
   private final Scheduler scheduler;
   private final Shard shard;

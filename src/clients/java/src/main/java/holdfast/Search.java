@@ -171,7 +171,11 @@ final class Search {
     return shard.clusterId == null
         ? new Fault(Kind.REFUSED, "BAD_REQUEST", reason)
         : new Fault(
-            Kind.FOREIGN, reason + "; if that was replaced or restored, create a new client");
+            Kind.FOREIGN,
+            reason
+                + (link.hasShards()
+                    ? "; a restored shard needs holdfast shard rejoin"
+                    : "; if that was replaced or restored, create a new client"));
   }
 
   private void onFault(Address address, Fault fault) {

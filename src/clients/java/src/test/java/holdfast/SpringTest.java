@@ -190,4 +190,37 @@ class SpringTest extends Site {
     rival.acquire(name, LONG).release();
     assertTrue(System.nanoTime() - began >= 990 * Clock.MS, "no lock delay follows");
   }
+
+  @Test
+  void anUnlockInAnOutageReturnsBeforeARivalCanLead() throws Exception {
+    Relay relay = keep(new Relay());
+    HoldfastClient own = connect(relay.builder().timeout(Duration.ofHours(1)));
+    keep(relay::heal);
+    var lock = new HoldfastLockRegistry(own, LONG).obtain(name);
+    var leader =
+        inThread(
+            () -> {
+              lock.lock();
+              relay.cut();
+              lock.lease().hold.deadline = Clock.now() + Clock.SECOND;
+              lock.unlock();
+              return null;
+            });
+    until("the unlock to end", leader.result()::isDone);
+    relay.heal();
+    untilFree();
+  }
+
+  @Test
+  void aRefusalThatTheInitiatorWouldSwallowIsAWarning() throws Exception {
+    Warnings warnings = keep(new Warnings());
+    holdfast(NODE, "admin", "disable", name);
+    var registry = new HoldfastLockRegistry(client);
+    for (int attempt = 0; attempt < 3; attempt++) {
+      assertCode("DISABLED", () -> registry.obtain(name).tryLock(Duration.ZERO, PATIENCE));
+    }
+    client.state.scheduler.callbacks.warn(prefix + "end", null);
+    until("the log", () -> warnings.count(prefix + "end") > 0);
+    assertEquals(1, warnings.count("DISABLED", name));
+  }
 }
