@@ -30,4 +30,11 @@ export const GO: Plants = {
     ['lease.go', RELEASE_LOST, RELEASE_LOST.replace('unfinished', 'finished')],
   ],
   'the check for forced releases': [['session.go', 's.compare()', '']],
+  'a thread of its own for the hook': [
+    [
+      'session.go',
+      'began := now()\n\tif s.setAwaited',
+      'began := now(); s.client.config.report(Activity{Kind: Renewed}); if s.setAwaited',
+    ],
+  ],
 };

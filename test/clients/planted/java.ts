@@ -39,4 +39,5 @@ export const JAVA: Plants = {
     patch('Hold', RELEASE_LOST, RELEASE_LOST.replace('UNFINISHED', 'FINISHED')),
   ],
   'the check for forced releases': [patch('Session', ' compare();', '')],
+  'a thread of its own for the hook': [patch('Callbacks', 'losses.submit(', 'reports.execute(')],
 };

@@ -50,4 +50,7 @@ export const PYTHON: Plants = {
     [CLEANUP, RELEASE_LOST, RELEASE_LOST.replace('unfinished', '')],
   ],
   'the check for forced releases': [[SESSION, 'self.cleanup.compare()', 'pass']],
+  'a thread of its own for the hook': [
+    [CLEANUP, 'start_thread(notice)', 'self._session.transport._activities.post(notice)'],
+  ],
 };
