@@ -20,7 +20,7 @@ export const OMISSIONS = {
   'the release of a lost lease': ['lost-unfinished', /for a release|no lock delay/],
   'marking that release as unfinished': ['lost-unfinished', /no lock delay/],
   'the check for forced releases': ['forced-release', /signal of a lost lease/],
-  'a thread of its own for the hook': ['hung-callbacks', /a renewal while|of the first loss/],
+  'a thread of its own for the hook': ['hung-callbacks', /a renewal while|of the \w+ loss/],
 } as const;
 
 export type Omission = keyof typeof OMISSIONS;
