@@ -73,6 +73,7 @@ export function campaignPreVote(state: RaftState): void {
  * with a different or shorter log.
  */
 export function campaign(state: RaftState, isTransfer: boolean): void {
+  assert(state.lostIndex <= state.log.lastIndex, 'campaign: no acknowledged entry is missing');
   leaveRole(state);
   state.role = Role.Candidate;
   state.leaderId = 0;
@@ -113,7 +114,8 @@ export function handleVoteRequest(state: RaftState, message: Message): void {
     state.votedFor === message.from ||
     (state.votedFor === 0 && state.leaderId === 0) ||
     (isPreVote && message.term > state.term);
-  const granted = mayVote && state.log.isUpToDate(message.index, message.logTerm);
+  const isUpToDate = state.log.isUpToDate(message.index, message.logTerm);
+  const granted = mayVote && isUpToDate && message.index >= state.lostIndex;
   const kind = isPreVote ? MessageKind.PreVoteReply : MessageKind.VoteReply;
   const reply = newMessage(state, kind, message.from);
   reply.reject = !granted;

@@ -80,6 +80,7 @@ function putInForce(state: RaftState): void {
  * its own vote.
  */
 export function mayCampaign(state: RaftState): boolean {
+  if (state.lostIndex > state.log.lastIndex) return false;
   if (state.isVoter) return true;
   const before = state.memberships[state.memberships.length - 2];
   if (before === undefined || membershipIndex(state) <= state.commitIndex) return false;

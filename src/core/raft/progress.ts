@@ -20,6 +20,8 @@ export class Progress {
   isActive = false;
   /** The value of isActive at the last CheckQuorum. Only the host reads it. */
   wasActive = false;
+  /** Its last heartbeat reply says that matchIndex is no longer true. Only the host reads it. */
+  hasLostEntries = false;
   /** Probe only: an append is out; the next goes after an answer or a heartbeat's answer. */
   isProbeSent = false;
   /** The heartbeat interval has passed: one answer may send again what may have been lost. */

@@ -143,6 +143,10 @@ export class Raft {
   get commitIndex(): number {
     return this.state.commitIndex;
   }
+  /** True while this node lacks entries that it has acknowledged. */
+  get hasLostEntries(): boolean {
+    return this.state.lostIndex > this.state.log.lastIndex;
+  }
   get durableIndex(): number {
     return this.state.durableIndex;
   }
@@ -424,6 +428,7 @@ export class Raft {
     const state = this.state;
     const progress = progressOf(state, message.from);
     if (progress === undefined) return;
+    progress.hasLostEntries = message.reject;
     const mayResend = progress.onHeartbeatReply();
     if (mayResend && progress.state === ProgressState.Snapshot) {
       offerAgain(state, progress);

@@ -182,8 +182,12 @@ function handleMatch(state: RaftState, progress: Progress, matchIndex: number): 
 
 /** Follower: learns the commit index and confirms the read round. */
 export function handleHeartbeat(state: RaftState, message: Message): void {
-  advanceCommit(state, Math.min(message.commit, state.log.lastIndex));
   const reply = newMessage(state, MessageKind.HeartbeatReply, message.from);
+  // The leader caps `commit` at what this node has acknowledged. A shorter log is an old copy,
+  // whose last entries may have been replaced since.
+  reply.reject = message.commit > state.log.lastIndex;
+  if (reply.reject) state.lostIndex = Math.max(state.lostIndex, message.commit);
+  else advanceCommit(state, message.commit);
   reply.context = message.context;
   sendNow(state, reply);
 }

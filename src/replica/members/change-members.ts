@@ -77,7 +77,8 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
 function countHeard({ raft }: BatchContext, next: Members): { heard: number; unsure: number } {
   let heard = next.voters.includes(raft.nodeId) ? 1 : 0;
   let unsure = 0;
-  for (const { nodeId, matchIndex, isActive, wasActive } of raft.progress) {
+  for (const { nodeId, matchIndex, isActive, wasActive, hasLostEntries } of raft.progress) {
+    if (hasLostEntries) continue;
     // Just after a CheckQuorum no follower is active until its next reply.
     if (!(isActive || wasActive) || !next.voters.includes(nodeId)) continue;
     // A new leader marks all followers active; only a match in its term proves contact.

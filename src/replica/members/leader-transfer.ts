@@ -12,8 +12,8 @@ export function transferLeadership(state: BaseContext): void {
 
 /** The other voter that passes `mayLead` and reached the highest match index first; 0 for none. */
 export function mostAdvanced({ raft }: BaseContext, mayLead: (nodeId: number) => boolean): number {
-  const fit = raft.progress.filter(({ nodeId }) => {
-    return raft.members.voters.includes(nodeId) && mayLead(nodeId);
+  const fit = raft.progress.filter(({ nodeId, hasLostEntries }) => {
+    return !hasLostEntries && raft.members.voters.includes(nodeId) && mayLead(nodeId);
   });
   fit.sort(
     (left, right) => right.matchIndex - left.matchIndex || left.matchOrder - right.matchOrder,
