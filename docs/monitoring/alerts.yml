@@ -65,6 +65,27 @@ groups:
         annotations:
           summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A node runs, but is cut off from the leader or cannot keep up."
           runbook: docs/operations/runbooks.md#a-node-is-not-ready
+      - alert: HoldfastPeerLinkDown
+        # A node that no other node reaches is down or not ready, and has an alert of its own.
+        expr: >-
+          (holdfast_peer_link_up == 0) * on (cluster, instance) group_left (shard) holdfast:node_shard
+          and on (cluster, shard, peer)
+          (holdfast_peer_link_up == 1) * on (cluster, instance) group_left (shard) holdfast:node_shard
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A node cannot reach another one, so the cluster tolerates fewer failures."
+          runbook: docs/operations/runbooks.md#a-link-between-nodes-is-down
+      - alert: HoldfastEntriesLost
+        expr: >-
+          (holdfast_lost_entries == 1)
+          * on (cluster, instance) group_left (shard) holdfast:node_shard
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A node has lost entries that it had acknowledged."
+          runbook: docs/operations/runbooks.md#a-node-has-lost-entries
       - alert: HoldfastNothingGranted
         expr: >-
           max by (cluster, shard) (holdfast_restore_grace_seconds * on (cluster, instance) group_left (shard) holdfast:node_shard) > 0

@@ -230,3 +230,6 @@ export const SYNC_JOURNAL_MAX = 4_096;
 export const SYNC_TENANT_CHANGES_MAX = 1_024;
 /** The journal may have this many times as many, with those that only a merge still needs. */
 export const SYNC_RETAINED_FACTOR = 4;
+
+/** A follower whose state is older than this adds nothing to the failures that are tolerated. */
+export const STALLED_AGE_MS = 5_000;

@@ -156,6 +156,8 @@ export interface PeerPort {
   send(message: Message): void;
   /** The feature level that a member has announced on the link that is up; 0 without a link. */
   levelOf(nodeId: number): number;
+  /** Whether the link on which this node sends to a member is up. Absent if that is not known. */
+  reaches?(nodeId: number): boolean;
   /** End of turn: one write for each peer that got messages. */
   flush(): void;
 }

@@ -2,6 +2,7 @@
 import { whyNotReady } from '../gateway/http/node-routes.js';
 import type { Logger } from '../observe/logger.js';
 import type { Health } from '../replica/read/status.js';
+import { IMPAIRMENTS } from '../views/tolerance.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 
 /** The part of a replica that is watched. */
@@ -35,7 +36,8 @@ export class ChangeLog {
   private role: Health['role'] = 'follower';
   private leaderId = 0;
   /** A node starts unready, which needs no line. */
-  private isReady = false;
+  isReady = false;
+  private hasLostEntries = false;
   private featureLevel = 0;
 
   constructor(
@@ -56,6 +58,10 @@ export class ChangeLog {
   /** Readiness also changes as time passes. */
   onTick(replica: Watched): void {
     const health = replica.health();
+    if (health.hasLostEntries && !this.hasLostEntries) {
+      this.logger.error({}, `this node ${IMPAIRMENTS.lost_entries}`);
+    }
+    this.hasLostEntries = health.hasLostEntries === true;
     const reason = whyNotReady(health);
     if (this.isReady !== (reason === '')) {
       this.isReady = reason === '';

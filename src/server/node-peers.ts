@@ -7,6 +7,7 @@ import type { Logger } from '../observe/logger.js';
 import type { NewestMembers } from '../replica/base/membership-view.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { membersResponse, peersOf } from './bootstrap/peer-port.js';
+import { FirstLinks } from './first-links.js';
 import { MemberAddresses } from './member-addresses.js';
 import type { ServeOptions } from './serve-options.js';
 import { Zones } from './zones.js';
@@ -18,6 +19,7 @@ export class NodePeers {
   readonly addresses: MemberAddresses;
   readonly zones: Zones;
   readonly links: PeerLinks;
+  readonly firstLinks: FirstLinks;
   readonly forwarding: Forwarding;
 
   constructor(
@@ -38,6 +40,7 @@ export class NodePeers {
       addresses,
       onNote: (text, needsOperator) => logger[needsOperator ? 'warn' : 'info']({}, text),
     });
+    this.firstLinks = new FirstLinks(this.links, logger, () => performance.now());
     const { credentials } = parts;
     this.forwarding = {
       clusterId: hexOf(clusterId),
@@ -52,6 +55,9 @@ export class NodePeers {
   onMembers({ records, committed }: NewestMembers): void {
     this.addresses.setMembers(records, committed.membersIndex);
     this.zones.onMembers(records);
+    this.firstLinks.voters = records
+      .filter(({ nodeId, isLearner }) => !isLearner && nodeId !== this.options.nodeId)
+      .map(({ nodeId }) => nodeId);
     this.links.setMembers(peersOf(records), membersResponse(committed));
   }
 
@@ -61,5 +67,6 @@ export class NodePeers {
     this.addresses.checkFlags();
     this.zones.checkOwn(this.options.nodeId, this.options.zone);
     this.links.start();
+    this.firstLinks.start();
   }
 }

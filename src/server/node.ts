@@ -154,6 +154,7 @@ export class Node {
       freeMib: () => disk.space.freeMib,
       lacksInodes: () => disk.space.lacksInodes,
       version: this.version,
+      awaitedVoters: () => this.peers.firstLinks.awaited,
       httpPort: options.http?.port,
       transportStatus: () => ({ ...security.status(), encrypted: disk.encryption !== null }),
     });
@@ -185,7 +186,8 @@ export class Node {
 
   get readiness(): Readiness {
     const health = this.replica.health();
-    const isCatchingUp = health.leaderId !== 0 && !health.isCertificateExpired;
+    const isCatchingUp =
+      health.leaderId !== 0 && !health.isCertificateExpired && !health.hasLostEntries;
     return { reason: whyNotReady(health), isCatchingUp };
   }
 
@@ -230,6 +232,7 @@ export class Node {
     this.metrics.loopDelays.record(ticks, lateMs);
     this.replica.runTimers();
     this.changes.onTick(this.replica);
+    if (this.changes.isReady) this.peers.firstLinks.end();
     const records = this.replica.scrubMemory(ticks * MEMORY_SCRUB_SLOTS_PER_TICK);
     if (records > 0) this.logger.error({ records }, 'memory is damaged: start this node again');
   }

@@ -9,11 +9,12 @@ function statusGauge(name: string, help: string, key: string = name): Family<Sum
   return gauge(`holdfast_${name}`, help, ({ counters }) => counters[key] ?? 0);
 }
 
-function matchIndexes({ counters }: Summary): Sample[] {
-  return Object.entries(counters).flatMap(([key, value]) => {
-    const peer = /^match_index_(\d+)$/.exec(key)?.[1];
-    return peer === undefined ? [] : [{ labels: { peer }, value }];
-  });
+/** The counters whose names are `prefix` and a node id. */
+function byPeer(prefix: string): (summary: Summary) => Sample[] {
+  return ({ counters }) =>
+    Object.entries(counters)
+      .filter(([key]) => key.startsWith(prefix))
+      .map(([key, value]) => ({ labels: { peer: key.slice(prefix.length) }, value }));
 }
 
 export const STATUS_METRICS: readonly Family<Summary>[] = [
@@ -58,8 +59,14 @@ export const STATUS_METRICS: readonly Family<Summary>[] = [
   gauge(
     'holdfast_match_index',
     'Last index that the leader knows a peer to have on disk.',
-    matchIndexes,
+    byPeer('match_index_'),
   ),
+  gauge(
+    'holdfast_peer_link_up',
+    '1 while this node reaches the peer port of a member.',
+    byPeer('link_'),
+  ),
+  statusGauge('lost_entries', '1 while this node lacks entries that it had acknowledged.'),
   gauge('holdfast_term', 'Raft term.', ({ term }) => term),
   gauge('holdfast_leader', '1 when this node leads.', ({ role }) => Number(role === 'leader')),
   gauge(

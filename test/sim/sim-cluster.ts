@@ -485,6 +485,7 @@ export class SimCluster {
           this.network.send(message);
         },
         levelOf: (nodeId) => this.announcedBy(this.node(nodeId)),
+        reaches: (nodeId) => !this.network.isCut(node.nodeId, nodeId),
         flush: () => undefined,
       },
       clock: { nowUs: () => world.nowUs * node.clockRate },

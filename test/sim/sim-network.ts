@@ -139,7 +139,7 @@ export class SimNetwork {
     this.owner.deliver(message);
   }
 
-  private isCut(from: number, to: number): boolean {
+  isCut(from: number, to: number): boolean {
     return this.cut.has(from * 64 + to);
   }
 }

@@ -198,7 +198,8 @@ export const statusCommand: CommandSpec = {
   details:
     'Queries the endpoints and every member that they report. The first line says how many ' +
     'voters answer, whether the cluster serves, and how many more voters may fail. Missing ' +
-    'members and the grace period of a restore follow the table. Exits with 0 if a leader is ' +
+    'members, broken links between nodes ' +
+    'and the grace period of a restore follow the table. Exits with 0 if a leader is ' +
     'serving, 69 if none is, and 1 if two nodes applied the same entries but have different ' +
     'digests. The revision is the number of the last event of any lock. Cluster time is the ' +
     'clock for leases and waits; it stands still while there are none to time. The level is the ' +
@@ -209,7 +210,8 @@ export const statusCommand: CommandSpec = {
   options: [
     toggle(
       'require-healthy',
-      'exit with 1 if any member is missing, follows no leader or has an expired certificate, ' +
+      'exit with 1 if any member is missing, follows no leader, cannot reach another, cannot ' +
+        'keep up, is low on disk space or has an expired certificate, ' +
         'or if shards have differed for 10 s',
     ),
     ...CLUSTER_OPTIONS,

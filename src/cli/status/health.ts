@@ -1,6 +1,15 @@
 /** Judges a cluster by its nodes' answers: who is up, and how many more voters may fail. */
 import type { NodeStatus, StatusMember } from '../../ops/cluster/node-status.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
+import {
+  type BrokenLink,
+  brokenLinks,
+  describeLink,
+  failuresTolerated,
+  IMPAIRMENTS,
+  type Impairment,
+  impairmentOf,
+} from '../../views/tolerance.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { describeGrace, SHORTEN_GRACE_HINT } from '../grace-text.js';
 import { newestOf, type SurveyedNode, statusesOf } from './survey.js';
@@ -14,6 +23,10 @@ export interface Health {
   readonly missing: readonly StatusMember[];
   /** Members that answer but do not follow the serving leader, so they add to no majority. */
   readonly detached: readonly StatusMember[];
+  /** Members that answer, but on which the next grant could not rely. */
+  readonly impaired: readonly { readonly member: StatusMember; readonly reason: Impairment }[];
+  /** Only those between members that answer. */
+  readonly brokenLinks: readonly BrokenLink[];
   /** Rows that belong to no member. */
   readonly strangers: readonly SurveyedNode[];
   /** Null without a leader, or if the cluster serves through voters that do not answer here. */
@@ -36,6 +49,14 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
   });
   const majority = Math.floor(voters(members) / 2) + 1;
   const spare = voters(members) - voters(missing) - voters(detached) - majority;
+  const running = members
+    .filter((member) => !member.isLearner && !detached.includes(member))
+    .flatMap((member) => answerOf(member) ?? []);
+  const impaired = members.flatMap((member) => {
+    const answer = answerOf(member);
+    const reason = answer && impairmentOf(answer);
+    return reason === undefined ? [] : { member, reason };
+  });
   const isMember = (row: SurveyedNode): boolean =>
     members.some(({ nodeId }) => nodeId === row.nodeId);
   return {
@@ -43,15 +64,19 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
     members,
     missing,
     detached,
+    impaired,
+    brokenLinks: brokenLinks(members.flatMap((member) => answerOf(member) ?? [])),
     strangers: newest === undefined ? [] : rows.filter((row) => !isMember(row)),
-    failuresTolerated: leader === 0 || spare < 0 ? null : spare,
+    failuresTolerated:
+      leader === 0 || spare < 0 ? null : failuresTolerated(running, voters(members)),
     graceMsLeft: newest?.counters['grace_ms_left'] ?? 0,
   };
 }
 
-/** True if the cluster serves, and every member answers and follows the leader. */
-export function isHealthy({ leader, missing, detached }: Health): boolean {
-  return leader !== 0 && missing.length === 0 && detached.length === 0;
+/** True if the cluster serves, and all members follow its leader, keep up and reach each other. */
+export function isHealthy(health: Health): boolean {
+  const faults = [health.missing, health.detached, health.impaired, health.brokenLinks];
+  return health.leader !== 0 && faults.every(({ length }) => length === 0);
 }
 
 function countsOf({ members, missing }: Health) {
@@ -72,7 +97,7 @@ function describeTolerance(failures: number | null): string {
 
 /** For example `2 of 3 up; serving; tolerates no further failure`. */
 export function verdictOf(health: Health): string {
-  const { leader, members, failuresTolerated, graceMsLeft } = health;
+  const { leader, members, graceMsLeft } = health;
   if (members.length === 0) return explainLeaderless([]);
   const { voters: all, voters_up: up, learners, learners_up: learnersUp } = countsOf(health);
   const others = `, and ${learnersUp} of ${learners} ${learners === 1 ? 'learner' : 'learners'}`;
@@ -82,7 +107,7 @@ export function verdictOf(health: Health): string {
     return `${counts}; not serving${up < majority ? `: a majority needs ${majority}` : ''}`;
   }
   const grace = graceMsLeft > 0 ? `, but grants nothing for ${formatDuration(graceMsLeft)}` : '';
-  return `${counts}; serving${grace}; ${describeTolerance(failuresTolerated)}`;
+  return `${counts}; serving${grace}; ${describeTolerance(health.failuresTolerated)}`;
 }
 
 function nameOf({ nodeId, endpoint, isLearner }: StatusMember): string {
@@ -96,10 +121,13 @@ function describeStranger({ endpoint, status }: SurveyedNode): string {
 }
 
 /** One sentence for each thing that needs the operator's attention. */
-export function healthLines({ missing, detached, strangers, graceMsLeft }: Health): string[] {
+export function healthLines(health: Health): string[] {
+  const { missing, detached, impaired, strangers, graceMsLeft } = health;
   return [
     ...missing.map((member) => `${nameOf(member)} is missing`),
     ...detached.map((member) => `${nameOf(member)} answers, but does not follow the leader`),
+    ...impaired.map(({ member, reason }) => `${nameOf(member)} ${IMPAIRMENTS[reason]}`),
+    ...health.brokenLinks.map(describeLink),
     ...strangers.map(describeStranger),
     ...(graceMsLeft > 0 ? [`${describeGrace(graceMsLeft)}; ${SHORTEN_GRACE_HINT}`] : []),
   ];
@@ -115,6 +143,8 @@ export function healthJson(health: Health): Record<string, unknown> {
     failures_tolerated: health.failuresTolerated,
     missing: health.missing.map(memberJson),
     detached: health.detached.map(memberJson),
+    impaired: health.impaired.map(({ member, reason }) => ({ node_id: member.nodeId, reason })),
+    broken_links: health.brokenLinks,
     not_members: health.strangers.map(({ endpoint }) => formatEndpoint(endpoint)),
     grace_ms_left: health.graceMsLeft,
   };

@@ -1,6 +1,7 @@
 /** The JSON of /v1/cluster/health and /v1/cluster/traffic, from one round of member reports. */
 import { MIB } from '../../collections/units.js';
 import type { Json } from '../../views/event-json.js';
+import { brokenLinks, describeLink } from '../../views/tolerance.js';
 import { MEMBER_LAG_ENTRIES_MAX, READY_AGE_MS_MAX } from '../limits.js';
 import type { MemberReport, MemberState, Round } from './member-poll.js';
 
@@ -22,6 +23,7 @@ export const WARNING_SEVERITIES = {
   zone_majority: 'warning',
   feature_level: 'warning',
   transport: 'warning',
+  link_down: 'warning',
 } as const;
 
 type Warning = readonly [code: keyof typeof WARNING_SEVERITIES, message: string];
@@ -113,6 +115,11 @@ function memberWarnings(view: View): Warning[] {
   add('disks_short', refused, counts('disks_short'));
   const damage = 'Damaged state was found on %. Its log has the details.';
   add('damaged', damage, counts('records_flipped', 'snapshots_discarded'));
+  add(
+    'damaged',
+    'Acknowledged entries were lost on %, which must be replaced.',
+    counts('lost_entries'),
+  );
   if (view.members.some(({ report }) => report?.encrypted === true)) {
     const text = 'The data of % is not encrypted, unlike that of other members.';
     add('transport', text, ({ report }) => report?.encrypted === false);
@@ -124,6 +131,16 @@ function memberWarnings(view: View): Warning[] {
     for (const text of texts) warnings.push(['transport', `Node ${nodeId}: ${text}`]);
   }
   return warnings;
+}
+
+function linkWarnings({ members }: View): Warning[] {
+  const nodes = members.flatMap(({ nodeId, report }) =>
+    report ? { nodeId, counters: report.counters } : [],
+  );
+  const links = brokenLinks(nodes).map(describeLink);
+  return links.length === 0
+    ? []
+    : [['link_down', `Stop no node, because ${links.join(', and ')}.`]];
 }
 
 /** The highest feature level that a member supports; 0 if that is not known. */
@@ -182,7 +199,12 @@ function memberJson(view: View, member: MemberState): Json {
 export function healthJson(round: Round, clusterId: string, zone: string | null): Json {
   const view = viewOf(round);
   const { own, members, leader, newest } = view;
-  const all = [...quorumWarnings(view), ...memberWarnings(view), ...clusterWarnings(view, zone)];
+  const all = [
+    ...quorumWarnings(view),
+    ...memberWarnings(view),
+    ...linkWarnings(view),
+    ...clusterWarnings(view, zone),
+  ];
   const warnings = Object.entries(WARNING_SEVERITIES).flatMap(([code, severity]) =>
     all.filter(([each]) => each === code).map(([, message]) => ({ code, severity, message })),
   );

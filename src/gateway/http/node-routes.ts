@@ -137,8 +137,16 @@ export class NodeRoutes {
 
 /** The reason for a 503 of /readyz; '' if the node is ready. */
 export function whyNotReady(health: Health): string {
+  const reason = whyNotServing(health);
+  if (reason !== '' || !health.awaitedVoters?.length) return reason;
+  return `this node waits for its links with node ${health.awaitedVoters.join(', ')}`;
+}
+
+/** Why requests cannot succeed at this node; '' if they can. */
+export function whyNotServing(health: Health): string {
   if (health.isShuttingDown) return 'the node is stopping';
   if (health.isCertificateExpired) return 'the certificate of this node or of its CA has expired';
+  if (health.hasLostEntries) return 'this node has lost entries that it had acknowledged';
   if (health.leaderId === 0) return 'no leader is known';
   if (health.role === 'leader') {
     return health.isServing ? '' : 'this node is the leader but is not ready yet';

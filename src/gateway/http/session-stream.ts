@@ -15,7 +15,7 @@ import { errorBody } from './answer.js';
 import { detailOf, messageOf } from './api/refusals.js';
 import { grantOf } from './api/responses.js';
 import type { EventSink, StreamReader } from './event-stream.js';
-import { whyNotReady } from './node-routes.js';
+import { whyNotServing } from './node-routes.js';
 import { inReplica } from './request-errors.js';
 
 export interface WaitingReplica extends LocalReplica {
@@ -89,7 +89,7 @@ export class SessionStream {
     const onEnd = (place: number, id: string | null) => this.ended.push({ place, request_id: id });
     const watcher = { connection, correlation: RESULT, onEnd };
     inReplica(() => this.replica.waitWatchers.add(this.session.id, watcher));
-    const tick = (): void => this.guard(() => this.report(whyNotReady(this.replica.health())));
+    const tick = (): void => this.guard(() => this.report(whyNotServing(this.replica.health())));
     this.timer = setInterval(tick, SESSION_PROGRESS_MS).unref();
     this.report('');
   }

@@ -51,6 +51,8 @@ export interface PeerDialerOwner extends Pick<SearchPlan, 'identify'> {
 export class PeerDialer implements PeerSocketOwner {
   /** Messages dropped since the start. */
   droppedMessages = 0;
+  /** True once a dial or a link has ended. */
+  hasFailed = false;
   private link: PeerSocket | null = null;
   private dialling = new AbortController();
   /** The Storage that the peer announced last. */
@@ -200,6 +202,7 @@ export class PeerDialer implements PeerSocketOwner {
   onEnd(reason: string): void {
     if (this.handshakeTimer !== null) clearTimeout(this.handshakeTimer);
     this.link = null;
+    this.hasFailed = true;
     if (this.isUp) {
       this.isUp = false;
       this.owner.onLink(this.member.nodeId, false);

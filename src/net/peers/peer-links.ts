@@ -164,6 +164,17 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     return this.dialerOf.get(nodeId)?.featureLevel ?? 0;
   }
 
+  reaches(nodeId: number): boolean {
+    return this.dialerOf.get(nodeId)?.isLinked === true;
+  }
+
+  /** True if both directions work, or if a dial has failed and the member seems to be down. */
+  isSettled(nodeId: number): boolean {
+    const isCalling = this.options.server.hasLinkFrom(nodeId);
+    if (this.reaches(nodeId)) return isCalling;
+    return !isCalling && this.dialerOf.get(nodeId)?.hasFailed === true;
+  }
+
   /** The other members whose link is down or in plain text. */
   get insecureMembers(): number[] {
     const ids = this.others.map(({ nodeId }) => nodeId);

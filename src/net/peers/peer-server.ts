@@ -175,6 +175,14 @@ export class PeerServer implements InboundPeerOwner {
     return this.peers.size;
   }
 
+  hasLinkFrom(nodeId: number): boolean {
+    return this.linksFrom(nodeId).length > 0;
+  }
+
+  private linksFrom(nodeId: number): InboundPeer[] {
+    return [...this.peers].filter((peer) => peer.nodeId === nodeId && !peer.isFetcher);
+  }
+
   /** The first hello is the handshake. Later ones are liveness probes. */
   onHello(peer: InboundPeer, hello: PeerHello | null, isFetcher: boolean): boolean {
     if (hello === null) return false;

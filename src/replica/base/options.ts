@@ -81,6 +81,8 @@ export interface ReplicaOptions {
   lacksInodes?(): boolean;
   /** The node's HTTP port, which `shard add` puts into the layout. */
   readonly httpPort?: number | undefined;
+  /** The voters whose links delay this node's first readiness. */
+  readonly awaitedVoters?: () => readonly number[];
   /** Holdfast's version, for the node's report. */
   readonly version?: string;
   /** The state of the node's ports, for its status. */

@@ -5,6 +5,7 @@ import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../../limits.js';
 import type { MemberRow, StatusReply } from '../../wire/client/query-reply.js';
 import { isServing, newestMembers, reachableMembers } from '../base/context.js';
 import { isDiskBehind } from '../batches/batching.js';
+import { STALLED_AGE_MS } from '../limits.js';
 import { announcedLevel } from '../members/feature-level.js';
 import { countedBytes } from '../quotas/memory-bound.js';
 import { Phase } from '../snapshot/compaction-state.js';
@@ -66,6 +67,9 @@ export interface Health {
   readonly silenceMs: number;
   readonly isFetchingSnapshot: boolean;
   readonly isCertificateExpired?: boolean;
+  readonly hasLostEntries?: boolean;
+  /** The running voters that are not yet linked with this starting node in both directions. */
+  readonly awaitedVoters?: readonly number[] | undefined;
 }
 
 export function readHealth(state: ReadContext): Health {
@@ -80,7 +84,15 @@ export function readHealth(state: ReadContext): Health {
     silenceMs: Math.max(0, Math.round((nowUs - state.lastCommitUs) / US_PER_MS)),
     isFetchingSnapshot: state.compaction.phase === Phase.Fetching,
     isCertificateExpired: state.access.port.isCertificateExpired === true,
+    hasLostEntries: state.raft.hasLostEntries,
+    awaitedVoters: state.options.awaitedVoters?.(),
   };
+}
+
+/** True if a commit that needed this node would have to wait for it. */
+function isStalled(health: Health): boolean {
+  const isOld = health.role !== 'leader' && health.leaderId !== 0 && health.ageMs > STALLED_AGE_MS;
+  return isOld || health.isDiskBehind || health.isFetchingSnapshot;
 }
 
 /** Age of the oldest undecided operation. */
@@ -109,6 +121,8 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     audit_reads: state.audits.count,
     pending_operations: state.pending.operations + state.open.count,
     pending_reads: state.reads.count,
+    lost_entries: Number(raft.hasLostEntries),
+    stalled: Number(isStalled(readHealth(state))),
     disk_low: state.freeSpace.isLow ? 1 : 0,
     disks_short: state.freeSpace.isShort ? 1 : 0,
     grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
@@ -123,6 +137,8 @@ function readCounters(state: ReadContext): { [name: string]: number } {
   if (machine.shards.isSharded) gauges['shard_attached'] = Number(machine.shards.isAttached);
   for (const { nodeId } of newestMembers(state).records) {
     gauges[`feature_level_${nodeId}`] = announcedLevel(state, nodeId);
+    const isUp = nodeId === options.nodeId ? undefined : options.peers.reaches?.(nodeId);
+    if (isUp !== undefined) gauges[`link_${nodeId}`] = Number(isUp);
   }
   if (raft.role === Role.Leader) {
     for (const { nodeId, matchIndex } of raft.progress) {

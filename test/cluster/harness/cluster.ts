@@ -33,6 +33,7 @@ import {
   serveArguments,
 } from '../../../src/ops/local-cluster/layout.js';
 import type { Settings } from '../../../src/schema/settings.js';
+import { brokenLinks } from '../../../src/views/tolerance.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { compiledFile } from '../../repo/paths.js';
 import { isFull } from '../acceptance/size.js';
@@ -430,7 +431,11 @@ export class Cluster {
     }
     const all = await Promise.all(this.nodes.map((node) => node.poll()));
     const leader = all.find(({ isServing }) => isServing)?.nodeId ?? null;
-    return all.every((each) => each.leaderId === leader && each.appliedIndex > 0) ? leader : null;
+    const isLinked =
+      brokenLinks(all).length === 0 && all.every(({ counters }) => !counters['stalled']);
+    return isLinked && all.every((each) => each.leaderId === leader && each.appliedIndex > 0)
+      ? leader
+      : null;
   }
 
   private async place(): Promise<void> {

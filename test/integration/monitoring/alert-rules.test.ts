@@ -51,6 +51,12 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastShardConfigDiffers: stands(DIFFERS, 60, 61),
   HoldfastNodeDown: stands('up{job="holdfast"}', 1, 0),
   HoldfastNodeNotReady: stands('holdfast_ready', 1, 0),
+  HoldfastPeerLinkDown: [
+    ...stands('holdfast_peer_link_up{instance="1",peer="3"}', 1, 1),
+    ...stands('holdfast_peer_link_up{instance="2",peer="3"}', 1, 0),
+    ...stands('holdfast_peer_link_up{instance="2",peer="4"}', 0, 0),
+  ],
+  HoldfastEntriesLost: stands('holdfast_lost_entries', 0, 1),
   HoldfastNothingGranted: stands('holdfast_restore_grace_seconds', 0, 3_000),
   HoldfastStateNearBound: [
     ...stands('holdfast_state_bytes', 70, 90),

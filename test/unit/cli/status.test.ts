@@ -145,3 +145,37 @@ t.test('differing timers and a nearly full memory get a warning', async (t) => {
   t.match(out, /--election-timeout-ms differs between the nodes: 300ms on node 1, 1s on node 2\n/);
   t.match(out, /the lock state takes 90MiB of 100MiB/);
 });
+
+t.test('a broken link between followers lowers the tolerance, and is named', async (t) => {
+  for (const [voters, left] of [
+    [[1, 2, 3], 0],
+    [[1, 2, 3, 4, 5], 1],
+  ] as const) {
+    script(voters, membersOf(voters), { 2: { counters: { link_1: 1, link_3: 0 } } });
+    const { out, exit, json } = await status([1], '--require-healthy');
+    t.strictSame(
+      [exit, json.failures_tolerated, json.broken_links],
+      [1, left, [{ from: 2, to: 3 }]],
+    );
+    t.match(out, 'node 2 cannot reach the peer port of node 3');
+  }
+});
+
+t.test('the link to a missing member is not named as well', async (t) => {
+  script([1, 2], membersOf([1, 2, 3]), { 2: { counters: { link_1: 1, link_3: 0 } } });
+  t.strictSame((await status([1])).json.broken_links, []);
+});
+
+t.test('a voter that cannot acknowledge adds no tolerance', async (t) => {
+  const texts = {
+    lost_entries: /lost entries.*replace it/,
+    stalled: /cannot keep up/,
+    disk_low: /low on disk/,
+  };
+  for (const [reason, text] of Object.entries(texts)) {
+    script([1, 2, 3], membersOf([1, 2, 3]), { 3: { counters: { [reason]: 1 } } });
+    const { out, exit, json } = await status([1], '--require-healthy');
+    t.strictSame([exit, json.failures_tolerated, json.impaired], [1, 0, [{ node_id: 3, reason }]]);
+    t.match(out, text);
+  }
+});

@@ -75,6 +75,16 @@ t.test('states and warnings follow from the reports', async (t) => {
       [{}, {}, { age_ms: 9_000, disk_behind: true }],
       '3 up, leader 2: up,up,behind member_behind,disk_slow',
     ],
+    [
+      [{}, {}, { counters: { link_1: 0 } }],
+      '3 up, leader 2: up,up,up link_down',
+      'node 3 cannot reach',
+    ],
+    [
+      [{}, {}, { counters: { lost_entries: 1 } }],
+      '3 up, leader 2: up,up,up damaged',
+      'be replaced',
+    ],
     [[{}, {}, behind], '3 up, leader 2: up,up,behind member_behind'],
     [[{}, {}, { term: 4, counters: { serving: 1 } }], '3 up, leader 3: up,up,up'],
     [[{}, { counters: { grace_ms_left: 5 } }, {}], '3 up, leader 2: up,up,up grace'],
