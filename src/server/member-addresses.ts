@@ -24,6 +24,8 @@ import { isWildcard, type MemberAddress } from './serve-options.js';
 interface Learned {
   reached?: string;
   announced?: Addresses;
+  /** The peer address of a caller that was not reached yet. It is only dialled. */
+  claimed?: string | null;
 }
 
 /** Null for a text that could not be recorded, and for a wildcard, which nobody can dial. */
@@ -47,6 +49,11 @@ export class MemberAddresses implements AddressBook {
   private records: readonly MemberRecord[] = [];
   /** True until the first membership change. Only after one can the flags be stale. */
   private isBootstrap = true;
+  /**
+   * True if the flags give this node and every other member that they name new addresses. It may
+   * then be a clone, whose originals are at the recorded ones.
+   */
+  private isApart = false;
   /** By disk id, so that nothing carries over to a member's replacement. */
   private readonly learned = new Map<string, Learned>();
   private readonly logged = new Set<string>();
@@ -65,6 +72,9 @@ export class MemberAddresses implements AddressBook {
   setMembers(records: readonly MemberRecord[], membersIndex: number): void {
     this.records = records;
     this.isBootstrap = membersIndex === 0;
+    const named = records.filter(({ nodeId }) => this.configured.has(nodeId));
+    const hasMoved = (record: MemberRecord) => this.configuredFor(record).peer !== record.peer;
+    this.isApart = named.length > 1 && named.every(hasMoved);
     for (const disk of this.learned.keys()) {
       if (!records.some(({ diskId }) => hexOf(diskId) === disk)) this.learned.delete(disk);
     }
@@ -80,11 +90,16 @@ export class MemberAddresses implements AddressBook {
           'holdfast member add makes a node a member',
       );
     }
+    if (this.isApart) {
+      const text = '--peers has a new address for each member in it, so this may be a copy';
+      this.logOnce('info', `${text} of another cluster; the recorded addresses are not dialled`);
+    }
     for (const record of this.records) {
       const { nodeId, peer, client } = record;
       const now = this.current(record);
       if (!this.configured.has(nodeId)) {
-        this.logOnce('info', `--peers omits member ${nodeId}; it is dialled at ${peer}`);
+        const how = this.isApart ? 'only once it has called this node' : `at ${peer}`;
+        this.logOnce('info', `--peers omits member ${nodeId}; it is dialled ${how}`);
       } else if (nodeId === this.nodeId && (now.peer !== peer || now.client !== client)) {
         const text = `this node is recorded at ${peer} (peers) and ${client} (clients)`;
         this.logOnce('info', `${text}, and announces ${now.peer} and ${now.client} instead`);
@@ -98,7 +113,7 @@ export class MemberAddresses implements AddressBook {
     if (record.nodeId === this.nodeId) return { ...record, ...configured };
     const { reached, announced } = this.learned.get(hexOf(record.diskId)) ?? {};
     const isDecided = reached !== undefined && configured.peer !== record.peer;
-    const isConfigured = isDecided ? reached === configured.peer : this.isBootstrap;
+    const isConfigured = isDecided ? reached === configured.peer : this.isBootstrap || this.isApart;
     const { peer, client } = announced ?? (isConfigured ? configured : record);
     return { ...record, peer: reached ?? peer, client };
   }
@@ -125,9 +140,18 @@ export class MemberAddresses implements AddressBook {
   candidatesOf(member: PeerMember): Endpoint[] {
     const record = this.recordOf(member.nodeId);
     if (record === undefined) return [member];
-    const announced = this.learned.get(hexOf(record.diskId))?.announced ?? record;
-    const addresses = new Set([this.configuredFor(record).peer, announced.peer, record.peer]);
-    return [...addresses].map(splitAddress);
+    const { announced, claimed } = this.learned.get(hexOf(record.diskId)) ?? {};
+    const recorded = this.isApart ? null : record.peer;
+    const configured = this.configured.has(record.nodeId)
+      ? this.configuredFor(record).peer
+      : recorded;
+    const addresses = new Set([configured, announced?.peer, recorded, claimed]);
+    return [...addresses].flatMap((address) => (address ? splitAddress(address) : []));
+  }
+
+  onClaimed(nodeId: number, peer: string | null): void {
+    const record = this.recordOf(nodeId);
+    if (record !== undefined) this.learnedOf(record).claimed = peer && dialable(peer) && peer;
   }
 
   onReached(nodeId: number, address: Endpoint, willAnnounce: boolean): void {

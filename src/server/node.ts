@@ -10,7 +10,7 @@ import { MemberPoll } from '../gateway/health/member-poll.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
-import { whyNotReady } from '../gateway/http/node-routes.js';
+import { whyNotReady, whyNotServing } from '../gateway/http/node-routes.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
 import { originOf, setOrigin } from '../net/socket-origin.js';
@@ -178,6 +178,7 @@ export class Node {
       server,
       credentials: () => this.security.credentials(),
       storage: () => this.security.storage,
+      hearsLeader: () => whyNotServing(this.replica.health()) === '',
       onMessage: (message) => this.onMessage(message),
       onNewerMembers: (reported) => this.replica.learnMembers(reported),
       onRemoved,

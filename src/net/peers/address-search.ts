@@ -11,7 +11,7 @@ import type { PeerMember } from './membership.js';
 import { CredentialsRefused, type NodeEndpoint } from './node-socket.js';
 
 export interface SearchPlan {
-  /** The member's possible addresses, the preferred one first. Never empty. */
+  /** The member's possible addresses, the preferred one first. */
   candidates(): readonly Endpoint[];
   /** Rejects unless a node of this cluster answers. */
   identify(address: NodeEndpoint): Promise<PeerHello>;
@@ -59,6 +59,20 @@ export class AddressSearch {
     this.failures.clear();
   }
 
+  get isPreferred(): boolean {
+    const [preferred] = this.plan.candidates();
+    return preferred !== undefined && this.isCurrent(formatEndpoint(preferred));
+  }
+
+  /** Returns to the preferred address if the member answers there. Resolves with whether it has. */
+  async tryPreferred(): Promise<boolean> {
+    const [preferred] = this.plan.candidates();
+    if (preferred === undefined || !(await this.answersAt(preferred))) return false;
+    this.address = preferred;
+    this.onLinkUp();
+    return true;
+  }
+
   onOtherMember(): void {
     this.address = null;
   }
@@ -82,8 +96,15 @@ export class AddressSearch {
   }
 
   private async ask(candidate: Endpoint): Promise<void> {
+    if (this.found !== null || !(await this.answersAt(candidate)) || this.found !== null) return;
+    this.found = candidate;
+    this.plan.onFound();
+  }
+
+  /** False also for the current address, and for one that is being asked already. */
+  private async answersAt(candidate: Endpoint): Promise<boolean> {
     const address = formatEndpoint(candidate);
-    if (this.found !== null || this.isCurrent(address) || this.asking.has(address)) return;
+    if (this.isCurrent(address) || this.asking.has(address)) return false;
     const { nodeId, diskId } = this.member;
     this.asking.add(address);
     const answer = await this.plan
@@ -95,9 +116,7 @@ export class AddressSearch {
       this.failures.set(address, new Error(`${address} is node ${answer.nodeId}`));
     } else if (!isSameBytes(answer.diskId, diskId)) {
       this.failures.set(address, new Error(`${address} has another data directory`));
-    } else if (this.found === null && !this.isCurrent(address)) {
-      this.found = candidate;
-      this.plan.onFound();
-    }
+    } else return !this.isCurrent(address);
+    return false;
   }
 }

@@ -2,7 +2,7 @@
 import type net from 'node:net';
 import type { Message } from '../../core/raft/message.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
-import { type Addresses, decodeAddresses } from '../../wire/peer/addresses.js';
+import { type Announcement, decodeAddresses } from '../../wire/peer/addresses.js';
 import {
   type BootstrapResponse,
   type BootstrapStored,
@@ -45,8 +45,8 @@ export interface InboundPeerOwner {
   readonly onSnapshotWanted: ((leastIndex: number) => void) | null;
   onHello(peer: InboundPeer, hello: PeerHello | null, isFetcher: boolean): boolean;
   onForward(peer: InboundPeer, hello: PeerHello | null): boolean;
-  onMessage(message: Message): boolean;
-  onAddresses(nodeId: number, addresses: Addresses): void;
+  onMessage(peer: InboundPeer, message: Message): boolean;
+  onAddresses(peer: InboundPeer, announced: Announcement): void;
   onPeerClosed(peer: InboundPeer): void;
   identity(): BootstrapResponse;
   mayOffer(nodeId: number): boolean;
@@ -61,6 +61,9 @@ export class InboundPeer implements PeerSocketOwner {
   hello: PeerHello | null = null;
   /** True for a connection that fetches a snapshot. It may not send Raft messages. */
   isFetcher = false;
+  announced: Announcement | null = null;
+  /** True while the caller is the process that counts as this member (member-process.ts). */
+  isHeard = false;
   readonly sinceMs = performance.now();
   /** True while a bootstrap record is being stored. Only one is allowed at a time. */
   private isStoring = false;
@@ -127,9 +130,9 @@ export class InboundPeer implements PeerSocketOwner {
     });
   }
 
-  private onAddresses(addresses: Addresses | null): boolean {
+  private onAddresses(addresses: Announcement | null): boolean {
     if (addresses === null || this.nodeId <= 0 || this.isFetcher) return false;
-    this.server.onAddresses(this.nodeId, addresses);
+    this.server.onAddresses(this, addresses);
     return true;
   }
 
@@ -192,6 +195,6 @@ export class InboundPeer implements PeerSocketOwner {
   private onMessage(bytes: Uint8Array, start: number, end: number): boolean {
     const message = this.nodeId === 0 || this.isFetcher ? null : decodeMessage(bytes, start, end);
     if (message === null || message.from !== this.nodeId) return false;
-    return this.server.onMessage(message);
+    return this.server.onMessage(this, message);
   }
 }

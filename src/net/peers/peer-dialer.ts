@@ -9,7 +9,12 @@ import { TLSSocket } from 'node:tls';
 import { assert } from '../../collections/assert.js';
 import type { Message } from '../../core/raft/message.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
-import { ADDRESSES_LEVEL, type Addresses, encodeAddresses } from '../../wire/peer/addresses.js';
+import {
+  ADDRESSES_LEVEL,
+  type Announcement,
+  decodeAddresses,
+  encodeAddresses,
+} from '../../wire/peer/addresses.js';
 import {
   decodePeerHello,
   decodePeerHelloReply,
@@ -28,6 +33,7 @@ import {
   PEER_PROBES_LOST_MAX,
 } from '../limits.js';
 import { AddressSearch, type SearchPlan } from './address-search.js';
+import { MemberProcess, type Standing } from './member-process.js';
 import { judgeHello, type Membership, type PeerMember } from './membership.js';
 import { CredentialsRefused, openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket, type PeerSocketOwner } from './peer-socket.js';
@@ -36,7 +42,7 @@ export interface PeerDialerOwner extends Pick<SearchPlan, 'identify'> {
   hello(): PeerHello;
   credentials(): PeerCredentials;
   /** The addresses that this node announces; null for none. */
-  ownAddresses(): Addresses | null;
+  ownAddresses(): Announcement | null;
   candidatesOf(member: PeerMember): readonly Endpoint[];
   /** The link came up or went down. */
   onLink(nodeId: number, isUp: boolean): void;
@@ -53,6 +59,9 @@ export class PeerDialer implements PeerSocketOwner {
   droppedMessages = 0;
   /** True once a dial or a link has ended. */
   hasFailed = false;
+  readonly process = new MemberProcess();
+  /** That of the other end; '' if it has not told one, and null until it was asked. */
+  private processId: string | null = null;
   private link: PeerSocket | null = null;
   private dialling = new AbortController();
   /** The Storage that the peer announced last. */
@@ -63,8 +72,8 @@ export class PeerDialer implements PeerSocketOwner {
   private isKnown = false;
   /** True when the hello on this connection was that of a different member. */
   private isOtherMember = false;
-  /** One end of the latest dial refused the other's certificate, or its use of plain text. */
-  private areCredentialsRefused = false;
+  /** One end of the latest dial refused the other's certificate, plain text or process. */
+  private needsOperator = false;
   private isClosed = false;
   private backoffMs = PEER_BACKOFF_MS_MIN;
   private redialTimer: NodeJS.Timeout | null = null;
@@ -108,6 +117,7 @@ export class PeerDialer implements PeerSocketOwner {
     const dialling = new AbortController();
     this.dialling = dialling;
     this.isKnown = false;
+    this.processId = null;
     this.search.onDial();
     this.handshakeTimer = setTimeout(
       () => dialling.abort(new Error(`no handshake within ${PEER_HANDSHAKE_MS_MAX} ms`)),
@@ -130,12 +140,29 @@ export class PeerDialer implements PeerSocketOwner {
   }
 
   private onError(error: Error): void {
-    this.areCredentialsRefused ||= error instanceof CredentialsRefused;
+    this.needsOperator ||= error instanceof CredentialsRefused;
+  }
+
+  /** Judges a process that calls as this member, and starts to find out what is not known yet. */
+  judgeCaller(processId: string): Standing {
+    const standing = this.process.judge(processId, this.search.isPreferred);
+    if (standing !== 'undecided' && standing !== 'rival') return standing;
+    // A machine that has restarted answers this probe by resetting the connection.
+    if (standing === 'undecided') this.shakeHands(this.upLink);
+    void this.search.tryPreferred().then((hasReturned) => {
+      if (hasReturned)
+        this.dialling.abort(new Error('it is dialled at its configured address again'));
+    });
+    return standing;
+  }
+
+  private onFound(): void {
+    if (this.isUp) this.search.onLinkUp();
+    this.hurry();
   }
 
   /** The member runs, so the pause before the next dial is cut short. */
-  private onFound(): void {
-    if (this.isUp) this.search.onLinkUp();
+  hurry(): void {
     if (this.redialTimer === null || this.isClosed) return;
     clearTimeout(this.redialTimer);
     this.dial();
@@ -196,13 +223,17 @@ export class PeerDialer implements PeerSocketOwner {
     const kind = bytes[start];
     if (kind === PeerKind.Hello) return this.onHello(bytes, start, end);
     if (kind === PeerKind.HelloReply) return this.onHelloReply(bytes, start, end);
-    return false;
+    const announced =
+      this.isUp || this.processId === null ? null : decodeAddresses(bytes, start, end);
+    if (announced !== null) this.processId = announced.processId;
+    return announced !== null;
   }
 
   onEnd(reason: string): void {
     if (this.handshakeTimer !== null) clearTimeout(this.handshakeTimer);
     this.link = null;
     this.hasFailed = true;
+    this.process.onLinkEnded();
     if (this.isUp) {
       this.isUp = false;
       this.owner.onLink(this.member.nodeId, false);
@@ -210,10 +241,10 @@ export class PeerDialer implements PeerSocketOwner {
     if (this.isClosed) return;
     const reasons = [reason, ...this.search.reasons].filter((text) => text !== '').join('; ');
     if (reasons !== '') {
-      const needsOperator = this.areCredentialsRefused || this.search.areCredentialsRefused;
+      const needsOperator = this.needsOperator || this.search.areCredentialsRefused;
       this.note(`${this.name} is unreachable: ${reasons}`, needsOperator);
     }
-    this.areCredentialsRefused = false;
+    this.needsOperator = false;
     if (this.isOtherMember) this.search.onOtherMember();
     this.isOtherMember = false;
     if (this.search.onDialFailed()) this.backoffMs = PEER_BACKOFF_MS_MIN;
@@ -235,6 +266,7 @@ export class PeerDialer implements PeerSocketOwner {
   }
 
   private shakeHands(link: PeerSocket): void {
+    this.process.sent += 1;
     encodePeerHello(link.out, this.owner.hello(), checksum);
     link.flush();
   }
@@ -259,25 +291,33 @@ export class PeerDialer implements PeerSocketOwner {
     if (reply === null) return false;
     this.owner.onVerdict(this.member.nodeId, reply.verdict as PeerVerdict);
     if (reply.verdict !== PeerVerdict.Welcome) {
-      this.areCredentialsRefused = reply.verdict === PeerVerdict.Unauthenticated;
+      this.needsOperator =
+        reply.verdict === PeerVerdict.Unauthenticated || reply.verdict === PeerVerdict.OtherProcess;
       this.link!.destroy(`it refuses this node: ${reply.text}`);
       return true;
     }
     if (!this.isKnown) return false;
     this.probesLost = 0;
+    this.process.answered += 1;
     this.storage = reply.text;
     if (!this.isUp) this.onWelcome();
     return true;
   }
 
+  /** An older peer does not answer an announcement. The reply to a second hello shows that. */
   private onWelcome(): void {
+    const own = this.announced >= ADDRESSES_LEVEL ? this.owner.ownAddresses() : null;
+    if (own !== null && this.processId === null) {
+      this.processId = '';
+      encodeAddresses(this.link!.out, own, checksum);
+      this.shakeHands(this.link!);
+      return;
+    }
     if (this.handshakeTimer !== null) clearTimeout(this.handshakeTimer);
     this.isUp = true;
     this.backoffMs = PEER_BACKOFF_MS_MIN;
     this.search.onLinkUp();
-    const own = this.announced >= ADDRESSES_LEVEL ? this.owner.ownAddresses() : null;
-    if (own !== null) encodeAddresses(this.link!.out, own, checksum);
-    this.flush();
+    this.process.onLinkUp(this.processId ?? '');
     this.note(`${this.name} is connected${this.isTls ? ' with TLS' : ''}`);
     this.owner.onLink(this.member.nodeId, true);
   }

@@ -6,13 +6,14 @@
  * directions therefore fail independently, and a receiver has always validated the sender.
  */
 
+import { randomBytes } from 'node:crypto';
 import { assert } from '../../collections/assert.js';
 import type { Message } from '../../core/raft/message.js';
 import type { PeerPort } from '../../replica/ports.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
-import { ADDRESSES_LEVEL, type Addresses } from '../../wire/peer/addresses.js';
+import { ADDRESSES_LEVEL, type Addresses, type Announcement } from '../../wire/peer/addresses.js';
 import {
   type MembersResponse,
   PEER_VERSION,
@@ -23,6 +24,7 @@ import {
 import { Storage } from '../../wire/peer/storage-terms.js';
 import { PEER_PROBE_MS } from '../limits.js';
 import { askHello } from './bootstrap-client.js';
+import { refusalOf } from './caller-check.js';
 import {
   judgeBackup,
   judgeHello,
@@ -46,6 +48,8 @@ export interface AddressBook {
   /** A link is up. `willAnnounce` is false if one end is too old for onAnnounced. */
   onReached(nodeId: number, address: Endpoint, willAnnounce: boolean): void;
   onAnnounced(nodeId: number, addresses: Addresses): void;
+  /** A process that was not reached yet says where it is. Null withdraws such an address. */
+  onClaimed(nodeId: number, peer: string | null): void;
 }
 
 export interface PeerLinksOptions {
@@ -64,6 +68,8 @@ export interface PeerLinksOptions {
   credentials?(): PeerCredentials;
   /** Default: Plain. */
   storage?(): Storage;
+  /** True while this node leads, or keeps up with a leader. */
+  hearsLeader?(): boolean;
   /** A message from a member. The callee may keep it. */
   onMessage(message: Message): void;
   /** The link on which this node sends to `nodeId` came up or went down. */
@@ -84,13 +90,17 @@ function isDialledBy({ member: known, address }: PeerDialer, member: PeerMember)
 }
 
 /** A member with the same node id but another disk is this node's replacement. */
-function isAmong(members: ReportedMembers['members'], { nodeId, diskId }: PeerHello): boolean {
+function isAmong(
+  members: readonly Pick<PeerMember, 'nodeId' | 'diskId'>[],
+  { nodeId, diskId }: PeerHello,
+): boolean {
   return members.some((member) => member.nodeId === nodeId && isSameBytes(member.diskId, diskId));
 }
 
 export class PeerLinks implements PeerPort, HandshakeValidator {
   /** This node's identity and the membership that it announces. */
   hello: PeerHello;
+  private readonly processId = randomBytes(8).toString('hex');
   private readonly membership: Membership;
   private dialers: PeerDialer[] = [];
   private readonly dialerOf = new Map<number, PeerDialer>();
@@ -107,7 +117,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     this.owner = {
       hello: () => this.hello,
       credentials: () => options.credentials?.() ?? NO_CREDENTIALS,
-      ownAddresses: () => options.addresses?.own ?? null,
+      ownAddresses: () => this.announcement,
       candidatesOf: (member) => options.addresses?.candidatesOf(member) ?? [member],
       identify: (address) => this.identify(address),
       onLink: (peer, isUp) => this.onLink(peer, isUp),
@@ -211,9 +221,11 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   private onLink(nodeId: number, isUp: boolean): void {
     const dialer = this.dialerOf.get(nodeId);
     if (isUp && dialer?.address) {
+      this.options.addresses?.onClaimed(nodeId, null);
       const level = Math.min(dialer.featureLevel, this.hello.featureLevel);
       this.options.addresses?.onReached(nodeId, dialer.address, level >= ADDRESSES_LEVEL);
     }
+    if (isUp) this.options.server.reviewCallers(nodeId);
     this.options.onPeerState?.(nodeId, isUp);
   }
 
@@ -223,7 +235,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     if (!isSameBytes(hello.clusterId, this.hello.clusterId)) {
       throw new Error(`${formatEndpoint(address)} belongs to another cluster`);
     }
-    if (this.probeTimer !== null) this.learnFrom(hello);
+    if (this.probeTimer !== null && this.mayLearnFromStrangers) this.learnFrom(hello);
     return hello;
   }
 
@@ -270,11 +282,44 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     return this.dialers.reduce((sum, dialer) => sum + dialer.droppedMessages, 0);
   }
 
-  judge(hello: PeerHello, isBackup: boolean): PeerHelloReply {
+  get announcement(): Announcement | null {
+    const { addresses, featureLevel } = this.options;
+    if (addresses === undefined) return null;
+    const processId = featureLevel >= ADDRESSES_LEVEL ? this.processId : '';
+    return { peer: '', client: '', ...addresses.own, processId };
+  }
+
+  /** A leader brings every change of the members, whereas a stranger may be of a copied cluster. */
+  private get mayLearnFromStrangers(): boolean {
+    return this.options.hearsLeader?.() !== true;
+  }
+
+  judge(hello: PeerHello, isBackup: boolean, isHeard = false): PeerHelloReply {
     if (isBackup) return judgeBackup(hello, this.membership);
-    this.learnFrom(hello);
+    const isStranger = !isAmong(this.membership.members, hello);
+    if (isHeard || (isStranger && this.mayLearnFromStrangers)) this.learnFrom(hello);
+    else if (isStranger && newerMembers(hello, this.membership) !== null) {
+      return {
+        verdict: PeerVerdict.Undecided,
+        text: `its leader has not added node ${hello.nodeId}`,
+      };
+    }
     const reply = judgeHello(hello, this.membership);
     return reply.verdict === PeerVerdict.Welcome ? { ...reply, text: this.storage } : reply;
+  }
+
+  isMemberProcess(nodeId: number, announced: Announcement | null): boolean {
+    return this.dialerOf.get(nodeId)?.process.isMember(announced?.processId ?? '') === true;
+  }
+
+  judgeCaller(nodeId: number, announced: Announcement | null): PeerHelloReply | null {
+    const dialer = this.dialerOf.get(nodeId);
+    if (dialer === undefined) return null;
+    const standing = dialer.judgeCaller(announced?.processId ?? '');
+    if (standing === 'unreached')
+      this.options.addresses?.onClaimed(nodeId, announced?.peer ?? null);
+    if (standing === 'unreached' || standing === 'member') dialer.hurry();
+    return refusalOf(standing, dialer);
   }
 
   private learnFrom(hello: PeerHello): void {

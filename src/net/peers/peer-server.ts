@@ -10,7 +10,7 @@ import { messageOf } from '../../collections/error-message.js';
 import type { Message } from '../../core/raft/message.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
-import type { Addresses } from '../../wire/peer/addresses.js';
+import { type Announcement, encodeAddresses } from '../../wire/peer/addresses.js';
 import { BACKUP_NEEDS_KEY, mayStorePlainText } from '../../wire/peer/backup-hello.js';
 import type { BootstrapResponse, BootstrapStored } from '../../wire/peer/bootstrap.js';
 import {
@@ -25,19 +25,20 @@ import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../li
 import { OPEN_POLICY, type PortPolicy } from '../port-policy.js';
 import { originOf, setOrigin } from '../socket-origin.js';
 import { BACKUP_NODE_ID, InboundPeer, type InboundPeerOwner } from './inbound-peer.js';
+import { type CallerJudge, MemberCallers } from './member-callers.js';
 import { PeerAccess } from './peer-access.js';
 import { checksum } from './peer-socket.js';
 import { RateLimitedLog } from './rate-limited-log.js';
 
 /** Validates peers and receives their messages. */
-export interface HandshakeValidator {
+export interface HandshakeValidator extends CallerJudge {
   /** This node's own hello, sent to each accepted peer. */
   readonly hello: PeerHello;
-  /** `isBackup` is true for a backup client, which is not a member. */
-  judge(hello: PeerHello, isBackup: boolean): PeerHelloReply;
+  readonly announcement?: Announcement | null;
+  /** A backup client is not a member. `isHeard` is true for the process that counts as one. */
+  judge(hello: PeerHello, isBackup: boolean, isHeard?: boolean): PeerHelloReply;
   /** The callee may keep `message`. */
   onMessage(message: Message): void;
-  onAddresses?(nodeId: number, addresses: Addresses): void;
 }
 
 /** Answers bootstrap requests, both before and after this node has a bootstrap record. */
@@ -69,6 +70,9 @@ export interface PeerServerOptions {
   onNote(text: string): void;
 }
 
+/** With these, a copy that keeps calling does not cut off the handshake of its original. */
+const UNHEARD_CALLERS_KEPT = 2;
+
 const NOT_BOOTSTRAPPED: PeerHelloReply = {
   verdict: PeerVerdict.NotBootstrapped,
   text: 'it has no bootstrap record yet',
@@ -87,6 +91,7 @@ export class PeerServer implements InboundPeerOwner {
   readonly acceptor: Acceptor;
   private readonly server: net.Server;
   private readonly peers = new Set<InboundPeer>();
+  private readonly callers = new MemberCallers(this.peers, (text) => this.log.note(text));
   private validator: HandshakeValidator | null = null;
   private isRejectingAll = false;
   private sweepTimer: NodeJS.Timeout | null = null;
@@ -176,11 +181,12 @@ export class PeerServer implements InboundPeerOwner {
   }
 
   hasLinkFrom(nodeId: number): boolean {
-    return this.linksFrom(nodeId).length > 0;
+    return this.callers.of(nodeId).length > 0;
   }
 
-  private linksFrom(nodeId: number): InboundPeer[] {
-    return [...this.peers].filter((peer) => peer.nodeId === nodeId && !peer.isFetcher);
+  /** This node's own dial has reached a process of that member. */
+  reviewCallers(nodeId: number): void {
+    if (this.validator !== null) this.callers.review(nodeId, this.validator);
   }
 
   /** The first hello is the handshake. Later ones are liveness probes. */
@@ -198,7 +204,8 @@ export class PeerServer implements InboundPeerOwner {
     const { access } = peer;
     if (peer.isRefused(isBackup ? access.checkBackup() : access.checkNode(hello.nodeId)))
       return true;
-    const reply = validator === null ? NOT_BOOTSTRAPPED : validator.judge(hello, isBackup);
+    const reply =
+      validator === null ? NOT_BOOTSTRAPPED : validator.judge(hello, isBackup, peer.isHeard);
     if (reply.verdict !== PeerVerdict.Welcome || validator === null) {
       if (validator !== null) this.log.note(`refused a peer: ${reply.text}`);
       // A removed node learns the current membership from this node's hello.
@@ -221,7 +228,11 @@ export class PeerServer implements InboundPeerOwner {
       return true;
     }
     peer.hello = hello;
-    if (peer.nodeId === 0) this.admit(peer, hello.nodeId, isFetcher);
+    const isFirst = peer.nodeId === 0;
+    if (isFirst) this.admit(peer, hello.nodeId, isFetcher);
+    // A caller announces its process between its first two hellos.
+    const isKnown = !isFirst || !validator.announcement;
+    if (!isFetcher && isKnown && !this.callers.check(peer, validator)) return true;
     if (!isFetcher) encodePeerHello(peer.link.out, validator.hello, checksum);
     encodePeerHelloReply(peer.link.out, reply, checksum);
     peer.link.flush();
@@ -272,14 +283,23 @@ export class PeerServer implements InboundPeerOwner {
     }
   }
 
-  onMessage(message: Message): boolean {
-    if (this.validator === null || message.to !== this.options.nodeId) return false;
-    this.validator.onMessage(message);
+  onMessage(peer: InboundPeer, message: Message): boolean {
+    const { validator } = this;
+    if (validator === null || message.to !== this.options.nodeId) return false;
+    if (!peer.isHeard && peer.announced === null) this.callers.check(peer, validator);
+    if (peer.isHeard) validator.onMessage(message);
     return true;
   }
 
-  onAddresses(nodeId: number, addresses: Addresses): void {
-    this.validator?.onAddresses?.(nodeId, addresses);
+  onAddresses(peer: InboundPeer, announced: Announcement): void {
+    const { validator } = this;
+    if (validator === null) return;
+    peer.announced = announced;
+    peer.isHeard = false;
+    const own = validator.announcement;
+    // A newer caller reads the answer, and is checked at its second hello.
+    if (announced.processId === '' || !own) this.callers.check(peer, validator);
+    else encodeAddresses(peer.link.out, own, checksum);
   }
 
   onPeerClosed(peer: InboundPeer): void {
@@ -289,12 +309,14 @@ export class PeerServer implements InboundPeerOwner {
     if (peer.nodeId === BACKUP_NODE_ID && isLast) this.snapshotSender?.giveBack();
   }
 
-  /** Keeps only a node's newest connection of each kind, because an older one may be half open. */
+  /** An older connection may be half open, so the number for each node is bounded. */
   private admit(peer: InboundPeer, nodeId: number, isFetcher: boolean): void {
     peer.isFetcher = isFetcher;
-    for (const other of this.peers) {
-      if (other.nodeId === nodeId && other.isFetcher === isFetcher)
-        other.link.destroy('replaced by a newer connection');
+    const older = [...this.peers].filter(
+      (other) => other.nodeId === nodeId && other.isFetcher === isFetcher && !other.isHeard,
+    );
+    for (const other of isFetcher ? older : older.slice(0, -UNHEARD_CALLERS_KEPT)) {
+      other.link.destroy('replaced by a newer connection');
     }
     peer.nodeId = nodeId;
     peer.link.isHandshakeDone = !isFetcher;

@@ -14,17 +14,30 @@ export interface Addresses {
   readonly client: string;
 }
 
-/** Layout: kind, then the MessagePack array [peer, client]. Later elements are ignored. */
-export function encodeAddresses(out: OutBuffer, addresses: Addresses, checksum: Checksum): void {
+export interface Announcement extends Addresses {
+  /**
+   * Random for each start of a node; '' from an older version. A caller that sends one also accepts
+   * this frame in return.
+   */
+  readonly processId: string;
+}
+
+/** Layout: kind, then the MessagePack array [peer, client, process id]. The rest is ignored. */
+export function encodeAddresses(out: OutBuffer, own: Announcement, checksum: Checksum): void {
   const position = beginPeerFrame(out, PeerKind.Addresses);
-  writeValue(out, [addresses.peer, addresses.client]);
+  writeValue(out, [own.peer, own.client, own.processId]);
   endPeerFrame(out, position, checksum);
 }
 
 /** The addresses in the body `start` … `end`, or null. Their syntax is not checked. */
-export function decodeAddresses(bytes: Uint8Array, start: number, end: number): Addresses | null {
+export function decodeAddresses(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): Announcement | null {
   if (bytes[start] !== PeerKind.Addresses || end - start > 4 * ADDRESS_BYTES_MAX) return null;
   const value = unpackValue(bytes, start + 1, end);
-  const [peer, client] = Array.isArray(value) ? value : [];
-  return typeof peer === 'string' && typeof client === 'string' ? { peer, client } : null;
+  const [peer, client, processId] = Array.isArray(value) ? value : [];
+  if (typeof peer !== 'string' || typeof client !== 'string') return null;
+  return { peer, client, processId: typeof processId === 'string' ? processId : '' };
 }

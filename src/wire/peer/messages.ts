@@ -206,6 +206,10 @@ export const PeerVerdict = {
   NotBootstrapped: 6,
   /** The caller's certificate, its token or its use of plain text is not acceptable. */
   Unauthenticated: 7,
+  /** Another process runs with the caller's node id and disk id. */
+  OtherProcess: 8,
+  /** The answering node cannot tell yet whether the caller is a member. */
+  Undecided: 9,
   /** The answering node encrypts its data, and the backup client would not. */
   BackupNeedsKey: 16,
 } as const;

@@ -14,7 +14,7 @@ function record(nodeId: number, diskId = disk(nodeId)): MemberRecord {
 }
 
 /** Node 1's book, with flags that name `hosts` for nodes 1 and 2. */
-function book(membersIndex: number, hosts = ['new1', 'new2']) {
+function book(membersIndex: number, hosts = ['old1', 'new2']) {
   const log: string[] = [];
   const note = (_fields: unknown, text?: string): void => void log.push(text ?? '');
   const flags = hosts.map((host, i) => ({ nodeId: i + 1, peer: at(host), client: at(host, 7401) }));
@@ -30,7 +30,7 @@ function book(membersIndex: number, hosts = ['new1', 'new2']) {
 t.test('until a member is reached, flags count only before the first membership change', (t) => {
   t.equal(book(0).of(record(2)), 'new2:7601 new2:7401');
   t.equal(book(7).of(record(2)), 'old2:7601 old2:7401');
-  t.equal(book(7).of(record(1)), 'new1:7601 new1:7401', 'a node knows its own');
+  t.equal(book(7, ['new1', 'old2']).of(record(1)), 'new1:7601 new1:7401', 'a node knows its own');
   t.end();
 });
 
@@ -57,6 +57,16 @@ t.test('what a member announced does not pass to its replacement', (t) => {
   t.strictSame(candidates(), ['new2', 'old2']);
   t.equal(of(record(2, disk(9))), 'old2:7601 old2:7401');
   t.end();
+});
+
+t.test('a node whose flags move every member uses no recorded address', async (t) => {
+  const { addresses, of } = book(7, ['new1', 'new2']);
+  addresses.setMembers([record(1), record(2), record(3)], 7);
+  const hostsOf = (nodeId: number) =>
+    addresses.candidatesOf({ ...record(nodeId), ...at('') }).map(({ host }) => host);
+  t.strictSame([hostsOf(2), hostsOf(3), of(record(2))], [['new2'], [], 'new2:7601 new2:7401']);
+  addresses.onClaimed(3, 'own3:7601');
+  t.strictSame(hostsOf(3), ['own3']);
 });
 
 t.test('wildcards and texts that cannot be recorded are never advertised', (t) => {
