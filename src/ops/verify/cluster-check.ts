@@ -22,7 +22,7 @@ import { formatDuration } from '../terminal/duration.js';
 import { withAdvice } from '../terminal/error-hints.js';
 import { OptionError } from '../terminal/option-error.js';
 import { compareDigests, type DigestReport } from './digests.js';
-import { Check, Findings, findingLines } from './finding.js';
+import { Check, Findings, findingLines, WAIT_LONGER } from './finding.js';
 import { readScrubs, type ScrubReport } from './scrub-reports.js';
 import {
   checkStream,
@@ -30,7 +30,7 @@ import {
   type StreamNode,
   type StreamReport,
 } from './stream-check.js';
-import { BLOCK_REVISIONS, differingBlocks, type StreamModel } from './stream-model.js';
+import { BLOCK_REVISIONS, differingBlocks } from './stream-model.js';
 
 export interface ClusterCheckOptions {
   readonly endpoints: readonly Endpoint[];
@@ -95,7 +95,7 @@ function codeOf(error: unknown): string {
 }
 
 /** Checks one node's stream. If it is compacted meanwhile, drops its findings and starts over. */
-async function readStream(
+export async function readStream(
   nodeId: number,
   node: StreamNode,
   findings: Findings,
@@ -114,7 +114,8 @@ async function readStream(
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       if (codeOf(error) === COMPACTED && attempt < STREAM_ATTEMPTS) continue;
-      return { nodeId, report: null, reason: error.message };
+      const advice = error.code === 'NO_QUORUM' ? `; ${WAIT_LONGER}` : '';
+      return { nodeId, report: null, reason: error.message + advice };
     }
   }
 }
@@ -125,7 +126,6 @@ async function readStreams(
   findings: Findings,
 ): Promise<NodeStream[]> {
   const streams: NodeStream[] = [];
-  let first: StreamModel | null = null;
   for (const { nodeId, endpoint } of members) {
     const node = new RemoteStreamNode(
       endpoint,
@@ -136,20 +136,18 @@ async function readStreams(
     try {
       const stream = await readStream(nodeId, node, findings, options.onProgress);
       streams.push(stream);
-      const model = stream.report?.model ?? null;
-      if (first !== null && model !== null) compareStreams(streams[0]!, stream, findings);
-      first ??= model;
+      if (streams.length > 1) compareStreams(streams[0]!, stream, findings);
+      if (!options.isEveryNode && stream.report !== null) break;
     } finally {
       node.close();
     }
-    if (!options.isEveryNode && first !== null) break;
   }
   return streams;
 }
 
 function compareStreams(left: NodeStream, right: NodeStream, findings: Findings): void {
   if (left.report === null || right.report === null) return;
-  for (const revision of differingBlocks(left.report.model, right.report.model)) {
+  for (const revision of differingBlocks(left.report, right.report)) {
     const where = `nodes ${left.nodeId} and ${right.nodeId}`;
     const last = revision + BLOCK_REVISIONS - 1;
     findings.add(Check.Stream, where, `they differ in revisions ${revision} to ${last}`);

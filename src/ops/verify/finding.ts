@@ -40,6 +40,9 @@ const ADVICE: Readonly<Record<Check, { readonly means: string; readonly remedy: 
   },
 };
 
+/** The advice after a check has timed out. */
+export const WAIT_LONGER = 'if the node is busy, give a longer --timeout';
+
 export function findingOf(check: Check, where: string, found: string): Finding {
   return { check, where, found, ...ADVICE[check] };
 }

@@ -71,9 +71,13 @@ export class LockModel {
     return this.holders.size + this.delays.size + this.waits.size > 0;
   }
 
-  get isKnownIdle(): boolean {
-    const { holders, delays, waits } = this.knows;
-    return holders && delays && waits && !this.isActive;
+  /**
+   * True if the stream shows no use of the lock now, and no holder or waiter from before the stream
+   * can have outlasted its last change. Only locks that were in use back then stay otherwise.
+   */
+  get isForgettable(): boolean {
+    const { holders, waits } = this.knows;
+    return !this.isActive && (this.lastRevision === 0 || (holders && waits));
   }
 
   take(event: LockEvent): void {

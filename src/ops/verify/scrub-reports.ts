@@ -9,7 +9,7 @@ import { FaultKind } from '../../storage/scrub/fault.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { type HttpOptions, requestJson } from '../cluster/http-request.js';
-import { Check, type Findings } from './finding.js';
+import { Check, type Findings, WAIT_LONGER } from './finding.js';
 
 /** The answer of /v1/cluster/scrub. */
 export interface ScrubAnswer {
@@ -78,9 +78,8 @@ async function passNow(
     options.onRead(Math.max(0, answer.bytes - bytes));
     bytes = answer.bytes;
     if (performance.now() - movedAtMs <= options.timeoutMs) continue;
-    throw new Error(
-      answer.paused ? 'its scrub is paused: the node is behind' : 'its scrub makes no progress',
-    );
+    const state = answer.paused ? 'is paused: the node is behind' : 'makes no progress';
+    throw new Error(`its scrub ${state}; ${WAIT_LONGER}`);
   }
   return answer;
 }

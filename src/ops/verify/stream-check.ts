@@ -2,6 +2,8 @@
  * Replays the audit stream and compares it with the live lock state, each page of locks at the
  * revision at which it was read. A mismatch is read again, because an overdue lease is shown as
  * ended before an entry ends it.
+ *
+ * Invariant: a page of events is read only when the model has taken the one before it.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -61,7 +63,7 @@ export interface StreamReport {
   readonly events: number;
   /** The number of locks that were compared with the stream. */
   readonly locks: number;
-  readonly model: StreamModel;
+  readonly blocks: StreamModel['blocks'];
 }
 
 function faultsInto(findings: Findings): StreamFaults {
@@ -75,32 +77,42 @@ function faultsInto(findings: Findings): StreamFaults {
 /** One node's stream, read on demand. */
 class Stream {
   readonly model: StreamModel;
-  /** Events that were read but are later than the last requested revision. */
-  private ahead: Json[] = [];
+  /** The events of the last page that are later than the last requested revision. */
+  private ahead: readonly Json[] = [];
   private next: number;
 
   constructor(
     private readonly node: StreamNode,
     readonly first: number,
     findings: Findings,
+    private readonly onProgress: OnProgress,
   ) {
     this.model = new StreamModel(first, faultsInto(findings));
     this.next = first;
   }
 
   /** Feeds the model every event up to `revision`, and no later one. */
-  async readUpTo(revision: number, onProgress?: OnProgress): Promise<void> {
+  async readUpTo(revision: number): Promise<void> {
+    // The few events between two pages of locks are not shown as a step of their own.
+    const isShown = this.next === this.first || revision - this.next >= AUDIT_ROWS_MAX;
+    const onProgress = isShown ? this.onProgress : undefined;
+    this.feed(this.ahead, revision);
     while (this.next <= revision) {
       const page = await this.node.page(this.next, WAIT_MS);
-      this.ahead.push(...page.events);
       this.next = page.next;
+      this.feed(page.events, revision);
       const total = revision + 1 - this.first;
       const done = Math.min(total, this.next - this.first);
       onProgress?.({ step: 'reading the audit stream', unit: 'events', done, total });
     }
-    const behind = this.ahead.findIndex((event) => Number(event['revision']) > revision);
-    const taken = behind < 0 ? this.ahead.length : behind;
-    for (const event of this.ahead.splice(0, taken)) this.model.take(event);
+  }
+
+  /** An event beyond the end of its own page is a fault, which the model must see. */
+  private feed(events: readonly Json[], revision: number): void {
+    const later = events.findIndex((event) => Number(event['revision']) > revision);
+    const taken = later < 0 || this.next <= revision ? events.length : later;
+    for (const event of events.slice(0, taken)) this.model.take(event);
+    this.ahead = events.slice(taken);
   }
 }
 
@@ -131,9 +143,11 @@ class StateCheck {
     for (const name of this.stream.model.activeNames()) {
       if (!this.seen.has(name)) this.doubtful.add(name);
     }
-    for (const name of this.doubtful) {
+    const total = this.doubtful.size;
+    for (const [at, name] of [...this.doubtful].entries()) {
       if (this.findings.isFull) return;
       await this.recheck(name);
+      onProgress?.({ step: 'reading changed locks again', unit: 'locks', done: at + 1, total });
     }
   }
 
@@ -160,12 +174,12 @@ export async function checkStream(
 ): Promise<StreamReport | null> {
   const { oldest, revision } = await node.page(null, 0);
   if (oldest > revision) return null;
-  const stream = new Stream(node, oldest, findings);
+  const stream = new Stream(node, oldest, findings, onProgress);
   const state = new StateCheck(node, stream, findings);
-  await stream.readUpTo(revision, onProgress);
+  await stream.readUpTo(revision);
   await state.run(onProgress);
-  const { model } = stream;
-  return { from: oldest, to: model.next - 1, events: model.events, locks: state.locks, model };
+  const { next, events, blocks } = stream.model;
+  return { from: oldest, to: next - 1, events, locks: state.locks, blocks };
 }
 
 /** Converts a lock row. */

@@ -2,6 +2,8 @@
  * A model that validates the audit stream and shares no code with the lock machine. It checks for
  * gapless revisions, rising tokens, grants that fit, whole sets, queue order, and no acquires of
  * disabled locks. State from before the stream's first event is treated as unknown.
+ *
+ * Invariant: it keeps only the locks that are in use, or that were at the stream's first event.
  */
 import { crc32 } from 'node:zlib';
 import type { Json } from '../../views/event-json.js';
@@ -112,16 +114,18 @@ export class StreamModel {
     const isNew = type === 'queued' || (type === 'granted' && place === 0 && previousToken === 0);
     if (isNew) this.checkEnabled(revision, name, type);
     lock.take(event);
-    if (lock.isKnownIdle) this.locks.delete(name);
+    if (lock.isForgettable) this.locks.delete(name);
   }
 
   /** Describes how a live lock differs from the model; null if they match. */
   compare(shown: ShownLock): string | null {
-    const { name, token, waiters, lastRevision, isDelayed } = shown;
+    const { name, token, waiters, lastRevision, isDelayed, mode = 'exclusive' } = shown;
     const lock = this.locks.get(name);
     if (lock !== undefined) return lock.compare(shown, this.movedAt);
     const isOld = token < this.first && lastRevision < this.first && this.first > 1;
-    const isIdle = token === 0 && waiters === 0 && !isDelayed;
+    // Shared leases may have come and gone beside a delay from before the stream.
+    const mayBeDelayed = !this.isFromNothing && mode !== 'exclusive';
+    const isIdle = token === 0 && waiters === 0 && (!isDelayed || mayBeDelayed);
     const state = isDelayed ? 'a delay' : `token ${token}`;
     return isOld || isIdle ? null : `shown with ${state}, the stream says it is free`;
   }
@@ -166,7 +170,10 @@ export class StreamModel {
 }
 
 /** The first revisions of the blocks that both models have read and that differ. */
-export function differingBlocks(left: StreamModel, right: StreamModel): number[] {
+export function differingBlocks(
+  left: Pick<StreamModel, 'blocks'>,
+  right: Pick<StreamModel, 'blocks'>,
+): number[] {
   const differing: number[] = [];
   for (const [block, crc] of left.blocks) {
     const other = right.blocks.get(block);

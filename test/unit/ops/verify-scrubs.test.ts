@@ -3,12 +3,19 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t, { type Test } from 'tap';
-import { clusterJson, clusterLines, unprovenOf } from '../../../src/ops/verify/cluster-check.js';
+import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
+import {
+  clusterJson,
+  clusterLines,
+  readStream,
+  unprovenOf,
+} from '../../../src/ops/verify/cluster-check.js';
 import { Check, Findings } from '../../../src/ops/verify/finding.js';
 import { readScrubs, type ScrubAnswer } from '../../../src/ops/verify/scrub-reports.js';
 import type { Endpoint } from '../../../src/wire/client/transport.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { useVirtualTime } from '../virtual-time.js';
+import { SyntheticStream } from './synthetic-stream.js';
 
 const SOUND: ScrubAnswer = {
   node: 2,
@@ -105,8 +112,8 @@ t.test('a disk in an unknown state is reported so, and never as sound', async (t
   const stuck = await nodeThat(t, slowly({ ...SOUND, running: true, asked_pass: 9 }));
   const late = await read([paused, stuck], true);
   matchExactly(t, unprovenOf(DIGESTS, late.reports, []), [
-    /its scrub is paused: the node is behind/,
-    /its scrub makes no progress/,
+    /its scrub is paused: the node is behind; .* --timeout/,
+    /its scrub makes no progress; .* --timeout/,
   ]);
 });
 
@@ -129,4 +136,12 @@ t.test('the report has every finding and every doubt, for people and programs', 
   t.equal(doubt.at(-1), 'no fault in what could be verified');
   const none = { ...DIGESTS, compared: [] };
   t.match(clusterLines({ ...report, digests: none })[0], /none could be compared/);
+});
+
+t.test('a history that is read too slowly is reported with the flag to wait longer', async (t) => {
+  const node = new SyntheticStream(2, () => {
+    throw new HoldfastError(ErrorCode.NoQuorum, { message: 'no node gave a page' });
+  });
+  const { reason } = await readStream(1, node, new Findings(), undefined);
+  t.match(reason, /no node gave a page.* --timeout/);
 });
