@@ -77,7 +77,11 @@ export class NodeHistory implements HistoryPort {
   /** Retains the segments before `index`, which the log is about to drop. */
   async beforeDrop(index: number): Promise<void> {
     const { pool, dataDirectory, bytesMax } = this.options;
-    if (bytesMax === 0) return;
+    if (bytesMax === 0) {
+      // The history of an earlier run goes first, or there would be a gap between it and the log.
+      if (this.bytes > 0) await this.afterDrop(0);
+      return;
+    }
     const kept = this.change(() => pool.keepSegments({ dataDirectory, index }));
     await kept.catch((error: unknown) => this.lose(error));
   }

@@ -1,7 +1,7 @@
 /** Lists the segments and snapshots of a data directory, history included. */
-import fs from 'node:fs';
 import path from 'node:path';
 import { historyDirectory } from '../history/history-directory.js';
+import { ifThere } from '../if-exists.js';
 import { listSegments, segmentDirectory } from '../log/segment-files.js';
 import { listSnapshots, snapshotPath } from '../snapshots/snapshot-directory.js';
 import { FaultKind } from './fault.js';
@@ -24,8 +24,7 @@ export function logDirectory(dataDirectory: string): string {
 }
 
 function segmentsIn(directory: string, kind: SegmentPath['kind']): SegmentPath[] {
-  if (!fs.existsSync(directory)) return [];
-  return listSegments(directory).map((first) => {
+  return ifThere(() => listSegments(directory), []).map((first) => {
     return { first, directory: segmentDirectory(directory, first), kind };
   });
 }
@@ -35,9 +34,9 @@ export function listLog(dataDirectory: string): SegmentPath[] {
   return segmentsIn(logDirectory(dataDirectory), FaultKind.Log);
 }
 
-/** Segments that are only in the history, ascending. */
-export function listHistory(dataDirectory: string): SegmentPath[] {
-  const inLog = new Set(listLog(dataDirectory).map(({ first }) => first));
+/** Segments that are in the history and not in `log`, ascending. */
+export function listHistory(dataDirectory: string, log = listLog(dataDirectory)): SegmentPath[] {
+  const inLog = new Set(log.map(({ first }) => first));
   const all = segmentsIn(historyDirectory(dataDirectory), FaultKind.History);
   return all.filter(({ first }) => !inLog.has(first));
 }

@@ -1,12 +1,15 @@
 /**
  * One scrub pass over the sealed segments and snapshots of a running node. Files may be truncated,
  * dropped or replaced meanwhile, so a fault is reported only if it is found twice in an unchanged
- * file that still exists.
+ * file that still exists. A node may stay between two steps of a change for any time, so the
+ * states that it passes through are not faults, however often they are seen.
  */
 import fs from 'node:fs';
 import path from 'node:path';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { findKeysDamage, KEYS_FILE } from '../encryption/keys-file.js';
+import { listSnapshots } from '../snapshots/snapshot-directory.js';
+import { MANIFEST_FILE } from '../snapshots/snapshot-files.js';
 import { FaultKind, isSameFault, type ScrubFault } from './fault.js';
 import { listHistory, listLog, listStates, type SegmentPath, type SnapshotPath } from './paths.js';
 import {
@@ -42,8 +45,25 @@ interface Target {
   readonly keys: OptionalKeys;
 }
 
+/** A segment enters the history before it leaves the log, so listing in this order misses none. */
 function sealedSegments(dataDirectory: string): SegmentPath[] {
-  return [...listHistory(dataDirectory), ...listLog(dataDirectory).slice(0, -1)];
+  const log = listLog(dataDirectory);
+  const sealed = [...listHistory(dataDirectory, log), ...log.slice(0, -1)];
+  return sealed.sort((left, right) => left.first - right.first);
+}
+
+/** An install empties the oldest segment, and creates the next one before it deletes that. */
+function isBeingReplaced(dataDirectory: string, { directory }: SegmentPath): boolean {
+  const [oldest, next] = listLog(dataDirectory);
+  const [baseIndex = 0] = listSnapshots(dataDirectory);
+  return oldest?.directory === directory && next?.first === baseIndex + 1;
+}
+
+/** A snapshot that a newer one has replaced loses its manifest first, and its directory last. */
+function isBeingDeleted(dataDirectory: string, { kind, index, directory }: SnapshotPath): boolean {
+  const [newest = 0] = listSnapshots(dataDirectory);
+  const isReplaced = kind === FaultKind.Snapshot && index < newest;
+  return !fs.existsSync(isReplaced ? path.join(directory, MANIFEST_FILE) : directory);
 }
 
 function startPoint(first: number): ChainPoint {
@@ -75,19 +95,18 @@ function* inspectSegment(
   const isOldest = kind === FaultKind.History || listLog(dataDirectory)[0]?.first === first;
   const reading = yield* checkSegment(directory, point, { onFault: report }, isOldest, keys);
   const { records, hasChanged, isEndHidden } = reading;
-  if (records === 0 && faults.length === 0) report(first, 'the segment is empty');
+  const isEmpty = records === 0 && faults.length === 0;
+  if (isEmpty && !isBeingReplaced(dataDirectory, segment)) report(first, 'the segment is empty');
   const end = isEndHidden ? null : reading.end;
   return { faults, end, counts: !hasChanged && isUnchanged(dataDirectory, segment) };
 }
 
-/** Checks a suspect segment again, together with the one before it. */
-function* inspectAgain(
-  target: Target,
-  segment: SegmentPath,
-  previous: SegmentPath | null,
-): Generator<number, Inspection> {
+/** Checks a suspect segment again, together with the one that is before it now. */
+function* inspectAgain(target: Target, segment: SegmentPath): Generator<number, Inspection> {
+  const sealed = sealedSegments(target.dataDirectory);
+  const previous = sealed.findLast(({ first }) => first < segment.first);
   let before: ChainPoint | null = null;
-  if (previous !== null) {
+  if (previous !== undefined) {
     const inspection = yield* inspectSegment(target, previous, null);
     if (inspection.counts) before = inspection.end;
   }
@@ -98,11 +117,10 @@ function* passSegments(
   target: Target,
   report: (fault: ScrubFault) => void,
 ): Generator<number, number> {
-  let previous: SegmentPath | null = null;
+  let after = 0;
   let before: ChainPoint | null = null;
   let count = 0;
   for (;;) {
-    const after: number = previous?.first ?? 0;
     const segment = sealedSegments(target.dataDirectory).find(({ first }) => first > after);
     if (segment === undefined) return count;
     const inspection: Inspection = yield* inspectSegment(target, segment, before);
@@ -110,14 +128,14 @@ function* passSegments(
     count += 1;
     if (inspection.faults.length > 0) {
       yield SCRUB_REST;
-      const again: Inspection = yield* inspectAgain(target, segment, previous);
+      const again: Inspection = yield* inspectAgain(target, segment);
       const isConfirmed = (fault: ScrubFault) =>
         inspection.faults.some((each) => isSameFault(each, fault));
       if (again.counts) again.faults.filter(isConfirmed).forEach(report);
       before = again.end;
     }
     if (!inspection.counts) before = null;
-    previous = segment;
+    after = segment.first;
   }
 }
 
@@ -142,8 +160,7 @@ function* passSnapshots(
     if (first.length === 0) continue;
     yield SCRUB_REST;
     const again = yield* inspectSnapshot(snapshot, keys);
-    // A snapshot that is being deleted loses its manifest before its directory.
-    if (!fs.existsSync(snapshot.directory)) continue;
+    if (isBeingDeleted(dataDirectory, snapshot)) continue;
     for (const fault of again) if (first.some((each) => isSameFault(each, fault))) report(fault);
   }
   return snapshots.length;

@@ -15,8 +15,9 @@ import {
   publishSnapshot,
 } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { readManifest, SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
+import { keepSnapshots } from '../../../src/workers/jobs.js';
 import { LogDriver } from '../../conformance/log-driver.js';
-import { damageEntry } from '../storage/scrub/scrub-fixture.js';
+import { damageEntry, makeFixture } from '../storage/scrub/scrub-fixture.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../storage/snapshots/snapshot-maker.js';
 
 const NO_POOL = {
@@ -172,4 +173,24 @@ t.test('a crash while a snapshot is installed leaves no gap in the history', asy
   });
   t.equal(lastJob, 'publishFetched');
   t.notOk(fs.existsSync(historyDirectory(dataDirectory)));
+});
+
+t.test('a history that was turned off is deleted before the log leaves a gap', async (t) => {
+  const dataDirectory = await makeFixture(t, { snapshots: [100, 200] });
+  const history = new NodeHistory(
+    {
+      dataDirectory,
+      clusterId: CLUSTER_ID,
+      settings: defaultSettings(),
+      log: { seal: async () => undefined },
+      pool: { ...NO_POOL, keepSnapshots: async (bound) => keepSnapshots(bound) },
+      bytesMax: 0,
+      logger: createLogger('error', {}, { write: (line) => t.fail(line) }),
+    },
+    { onHistory: () => undefined },
+  );
+  t.ok(history.bytes > 0);
+  await history.beforeDrop(200);
+  t.notOk(fs.existsSync(historyDirectory(dataDirectory)));
+  t.equal(history.oldestRevision, 201);
 });
