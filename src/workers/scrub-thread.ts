@@ -14,6 +14,8 @@ export interface ScrubTask {
   readonly bytesPerSecond: number;
   /** Delay before suspected damage is read again. */
   readonly restMs: number;
+  /** A command waits for the pass, so it runs at the node's own priority. */
+  readonly isUrgent: boolean;
 }
 
 export interface ScrubControl {
@@ -53,10 +55,11 @@ async function run(): Promise<void> {
       post({ kind: 'done', result: step.value });
       return;
     }
-    if (step.value === SCRUB_REST) await delay(task.restMs);
-    else slice += step.value;
-    if (slice < SLICE_BYTES) continue;
+    const isRest = step.value === SCRUB_REST;
+    if (!isRest) slice += step.value;
+    if (!isRest && slice < SLICE_BYTES) continue;
     post({ kind: 'read', bytes: slice });
+    if (isRest) await delay(task.restMs);
     await keepPace(slice, sinceMs);
     slice = 0;
     sinceMs = performance.now();
@@ -67,7 +70,7 @@ parentPort?.on('message', (control: ScrubControl | null) => {
   if (control === null) process.exit(); // ends this thread only
   ({ isPaused } = control);
 });
-lowerThreadPriority();
+if (!task.isUrgent) lowerThreadPriority();
 await run();
 // The port keeps the thread alive while it listens.
 parentPort?.close();

@@ -99,7 +99,8 @@ export class NodeDisk {
       startMs: firstScrubDelayMs(options.nodeId),
       seal: () => log.seal(),
       repairHistory: (damaged, request) => this.history.repair(damaged, request),
-      isBehind: () => isNodeBehind(replica(), this.snapshots.isBusy),
+      isBehind: () => isNodeBehind(replica()),
+      hasSnapshotJob: () => this.snapshots.isBusy,
       logger,
     });
   }

@@ -15,11 +15,11 @@ export function firstScrubDelayMs(nodeId: number): number {
   return SCRUB_START_MS + ((nodeId - 1) % MEMBERS_MAX) * SCRUB_STAGGER_MS;
 }
 
-/** True while the node has lost its leader, works on a snapshot, or lags in commit or apply. */
-export function isNodeBehind(replica: Replica, hasSnapshotJob: boolean): boolean {
+/** True while the node has lost its leader, or lags in commit or apply. */
+export function isNodeBehind(replica: Replica): boolean {
   const { isServing, leaderId, ageMs } = replica.health();
   if (!isServing && (leaderId === 0 || ageMs > READY_AGE_MS_MAX)) return true;
-  if (hasSnapshotJob || replica.pendingAgeMs > SCRUB_BEHIND_MS) return true;
+  if (replica.pendingAgeMs > SCRUB_BEHIND_MS) return true;
   const { commitIndex, appliedIndex } = replica.summary();
   return commitIndex - appliedIndex > SCRUB_BEHIND_ENTRIES;
 }

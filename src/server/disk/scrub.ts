@@ -36,6 +36,8 @@ export interface NodeScrubOptions {
   ) => Promise<void>;
   /** True while the node has more urgent things to do. */
   readonly isBehind: () => boolean;
+  /** A snapshot job pauses only the passes that nobody waits for. */
+  readonly hasSnapshotJob: () => boolean;
   readonly logger: Logger;
   /** SCRUB_START_MS, SCRUB_SPACING_MS, SCRUB_POLL_MS and SCRUB_REST_MS by default. */
   readonly startMs?: number;
@@ -53,8 +55,10 @@ export class NodeScrub implements ScrubService {
   private isRunning = false;
   private isPaused = false;
   private isClosed = false;
-  /** A pass was requested while one was running. */
+  /** A pass was requested, and has not begun. */
   private isAsked = false;
+  /** A command waits for the end of the current pass. */
+  private isUrgent = false;
   /** Carried out before the next pass, which then shows the result. */
   private repairRequest: RepairRequest | null = null;
   private passes = 0;
@@ -75,11 +79,14 @@ export class NodeScrub implements ScrubService {
     this.schedule(this.options.startMs ?? SCRUB_START_MS);
   }
 
-  /** Begins a pass now, or as soon as the present one has ended: see ScrubService. */
+  /** Begins a pass in place of a routine one, or after a requested one: see ScrubService. */
   begin(): number {
     if (this.options.bytesPerSecond === 0 || this.isClosed) return 0;
+    this.isAsked = true;
+    // A thread cannot regain its priority without a privilege, so it is replaced.
+    if (this.worker !== null && !this.isUrgent) this.abandonPass();
     if (this.isRunning) {
-      this.isAsked = true;
+      this.isUrgent = true;
       return this.passes + 2;
     }
     this.scheduleNext();
@@ -112,6 +119,11 @@ export class NodeScrub implements ScrubService {
 
   close(): void {
     this.isClosed = true;
+    this.abandonPass();
+  }
+
+  private abandonPass(): void {
+    this.isRunning = false;
     this.clearTimers();
     this.worker?.postMessage(null); // asks it to exit: terminate() can abort the process
     this.worker = null;
@@ -138,6 +150,7 @@ export class NodeScrub implements ScrubService {
     this.isRunning = true;
     const { repairRequest } = this;
     this.repairRequest = null;
+    this.isUrgent = this.isAsked;
     this.isAsked = false;
     this.found = [];
     this.passBytes = 0;
@@ -145,12 +158,17 @@ export class NodeScrub implements ScrubService {
     await seal();
     if (repairRequest !== null) await this.carryOut(repairRequest);
     if (this.isClosed) return;
-    const workerData: ScrubTask = { dataDirectory, bytesPerSecond, restMs, keys };
+    const { isUrgent } = this;
+    const workerData: ScrubTask = { dataDirectory, bytesPerSecond, restMs, keys, isUrgent };
     const file = new URL('../../workers/scrub-thread.js', import.meta.url);
     const worker = new Worker(file, { workerData });
     this.worker = worker;
-    worker.on('message', (report: ScrubReport) => this.onReport(report));
-    worker.on('error', (error) => this.endPass(null, error.message));
+    worker.on('message', (report: ScrubReport) => {
+      if (worker === this.worker) this.onReport(report);
+    });
+    worker.on('error', (error) => {
+      if (worker === this.worker) this.endPass(null, error.message);
+    });
     this.watchLoad();
   }
 
@@ -165,10 +183,10 @@ export class NodeScrub implements ScrubService {
 
   /** Pauses the thread while the node is behind. */
   private watchLoad(): void {
-    const { isBehind, pollMs = SCRUB_POLL_MS } = this.options;
+    const { isBehind, hasSnapshotJob, pollMs = SCRUB_POLL_MS } = this.options;
     this.isPaused = false;
     const poll = (): void => {
-      const isPaused = isBehind();
+      const isPaused = isBehind() || (!this.isUrgent && hasSnapshotJob());
       if (isPaused === this.isPaused) return;
       this.isPaused = isPaused;
       const control: ScrubControl = { isPaused };
@@ -180,7 +198,6 @@ export class NodeScrub implements ScrubService {
   }
 
   private onReport(report: ScrubReport): void {
-    if (this.isClosed) return;
     if (report.kind === 'read') {
       this.bytes += report.bytes;
       this.passBytes += report.bytes;
@@ -199,7 +216,6 @@ export class NodeScrub implements ScrubService {
   }
 
   private endPass(result: ScrubResult | null, failure: string): void {
-    if (this.isClosed || !this.isRunning) return;
     const { logger, pauseMs } = this.options;
     this.isRunning = false;
     this.worker = null;

@@ -40,6 +40,7 @@ function scrubOf(t: Test, dataDirectory: string, options: Partial<NodeScrubOptio
     seal: async () => undefined,
     repairHistory: async () => undefined,
     isBehind: () => false,
+    hasSnapshotJob: () => false,
     logger: createLogger('info', {}, { write }),
     restMs: 10,
     pollMs: 5,
@@ -231,4 +232,15 @@ t.test('without a rate there is no check', async (t) => {
   scrub.start();
   t.equal(scrub.begin(), 0);
   matchExactly(t, scrub.status, { isEnabled: false, isRunning: false, passes: 0 });
+});
+
+t.test('a pass reports progress before it waits to read a suspect file again', async (t) => {
+  const { directory, log } = await openFixture(t, { last: 150 });
+  t.teardown(() => log.close());
+  damageEntry(directory, 60);
+  const bytesAtFault: number[] = [];
+  const logger = createLogger('error', {}, { write: () => bytesAtFault.push(scrub.status.bytes) });
+  const { scrub, pass }: ReturnType<typeof scrubOf> = scrubOf(t, directory, { logger });
+  await pass();
+  t.ok(bytesAtFault[0]! > 0);
 });

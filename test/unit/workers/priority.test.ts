@@ -1,12 +1,15 @@
-/** A snapshot that somebody waits for is not made on a thread that a busy machine starves. */
+/** Work that somebody waits for is not done on a thread that a busy machine starves. */
 import assert from 'node:assert';
 import { readdirSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { getPriority } from 'node:os';
 import t from 'tap';
+import { createLogger } from '../../../src/observe/logger.js';
+import { NodeScrub } from '../../../src/server/disk/scrub.js';
 import type { CompactionTask } from '../../../src/workers/compaction.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { makeFixture } from '../storage/scrub/scrub-fixture.js';
 import { useVirtualTime } from '../virtual-time.js';
 
 const skip = (process.platform !== 'linux' || getPriority() > 9) && 'needs thread priorities';
@@ -62,4 +65,30 @@ t.test('an urgent compaction also replaces a thread that is still loading', { sk
   const task = { dataDirectory: t.testdir({}), index: 2, baseIndex: 1, isUrgent: true };
   await t.rejects(pool.compact(task as CompactionTask), /snapshot/);
   await waitFor('the thread of low priority to end', () => lowThreads() === 0);
+});
+
+t.test('a requested scrub replaces a routine one, at the node’s priority', { skip }, async (t) => {
+  const scrub = new NodeScrub({
+    dataDirectory: await makeFixture(t, { last: 3_000 }),
+    // At this rate, each pass stays asleep after its first report.
+    bytesPerSecond: 1,
+    pauseMs: 0,
+    startMs: 0,
+    spacingMs: 0,
+    seal: async () => undefined,
+    repairHistory: async () => undefined,
+    isBehind: () => false,
+    hasSnapshotJob: () => true,
+    logger: createLogger('error', {}, { write: (line) => t.fail(line) }),
+  });
+  t.teardown(() => scrub.close());
+  scrub.start();
+  await waitFor('the routine pass to read', () => scrub.status.bytes > 0);
+  const { bytes, isPaused } = scrub.status;
+  t.strictSame([lowThreads(), isPaused], [1, true]);
+  assert.equal(scrub.begin(), 1, 'the request waits for the routine pass');
+  await waitFor('the requested pass to read', () => scrub.status.bytes > bytes);
+  t.equal(scrub.status.isPaused, false, 'a snapshot does not pause it');
+  await waitFor('the thread of low priority to end', () => lowThreads() === 0);
+  t.equal(scrub.begin(), 2, 'a requested pass is never replaced');
 });
