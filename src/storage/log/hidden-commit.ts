@@ -56,6 +56,30 @@ export function hiddenRecords(
   return records;
 }
 
+/**
+ * The hidden records that fill the whole gap between `lastIndex` and the tail or segment that
+ * begins at `nextIndex`; otherwise none. The caller must verify that what follows continues them.
+ *
+ * Invariant: no hidden record takes the place of a visible one or of one in the tail.
+ *
+ *     LMDB   hidden   tail
+ *     1 2    3 4      5       A lap begins only after a commit, so 3 and 4 were durable. They stay.
+ *     1 2    3 4      3'      There is no gap. The commit failed, and 3' may be acknowledged.
+ *     1 2    3        5       Entry 4 is lost, and the log is refused.
+ */
+export function hiddenInGap(
+  segment: string,
+  lastIndex: number,
+  lastCrc: number | null,
+  nextIndex: number,
+  keys: OptionalKeys,
+): Uint8Array[] {
+  const missing = nextIndex - lastIndex - 1;
+  if (missing <= 0) return [];
+  const records = hiddenRecords(segment, lastIndex, lastCrc, keys);
+  return records.length < missing ? [] : records.slice(0, missing);
+}
+
 /** True if `next` has something that a save adds to `state`. No save takes any of these back. */
 function isLater(next: StateRecord, state: StateRecord): boolean {
   if (next.term !== state.term) return next.term > state.term;

@@ -3,8 +3,11 @@
  * never fall. Even a bad last record is refused with LOG_CORRUPT and not truncated. LMDB commits
  * atomically, so it is no torn write and may have been acknowledged. The records that only the
  * write-ahead tail or a hidden commit has are verified in the same way, and then moved into LMDB.
+ *
+ * Invariant: recovery only appends to a segment, and only after the whole log has been verified.
  */
 import fs from 'node:fs';
+import { assert } from '../../collections/assert.js';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { findConflict } from '../tail/conflict.js';
@@ -12,7 +15,7 @@ import type { TailRecords } from '../tail/frames.js';
 import { tailPath } from '../tail/tail-file.js';
 import { readWriteAheadTail, type TailOwner, WriteAheadTail } from '../tail/write-ahead-tail.js';
 import { Environment, findDamage } from './environment.js';
-import { finishRecommit, hiddenRecords, recommit } from './hidden-commit.js';
+import { finishRecommit, hiddenInGap, hiddenRecords, recommit } from './hidden-commit.js';
 import { corruptLog } from './log-error.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from './record.js';
 import { listSegments, segmentDirectory } from './segment-files.js';
@@ -69,6 +72,11 @@ class Verifier {
     this.anchored = first === 1;
   }
 
+  /** The checksum that the next record must follow; null if any will do. */
+  get knownCrc(): number | null {
+    return this.anchored ? this.lastCrc : null;
+  }
+
   /** The record in `stored` if it may follow what was seen so far, else what is wrong with it. */
   check(stored: Uint8Array): Uint8Array | string {
     const record = this.header.open(this.keys, this.last + 1, stored);
@@ -103,7 +111,6 @@ class Verifier {
 function verifySegment(
   directory: string,
   first: number,
-  mayBeEmpty: boolean,
   verifier: Verifier,
   events: VerifyEvents,
 ): Segment {
@@ -130,7 +137,6 @@ function verifySegment(
     if (index % PROGRESS_RECORDS === 0) events.onProgress(index);
   }
   environment.close();
-  if (segment.last < first && !mayBeEmpty) throw corruptLog(segmentPath, 'the segment is empty');
   return segment;
 }
 
@@ -138,6 +144,9 @@ interface Verified {
   readonly segments: Segment[];
   readonly verifier: Verifier;
 }
+
+/** For a sealed segment, its last records, which only a hidden commit has. */
+type HiddenEnds = Map<Segment, Uint8Array[]>;
 
 /**
  * Verifies all segments. A gap that ends within the snapshot is from an interrupted install; the
@@ -149,7 +158,8 @@ function verifyAll(
   baseIndex: number,
   events: VerifyEvents,
   keys: OptionalKeys,
-): Verified {
+): Verified & { readonly hiddenEnds: HiddenEnds } {
+  const hiddenEnds: HiddenEnds = new Map();
   let verifier = new Verifier(firsts[0]!, keys);
   const segments: Segment[] = [];
   for (const [position, first] of firsts.entries()) {
@@ -159,10 +169,14 @@ function verifyAll(
       verifier = new Verifier(first, keys);
     }
     const next = firsts[position + 1];
-    const mayBeEmpty = next === undefined || next <= baseIndex + 1;
-    segments.push(verifySegment(directory, first, mayBeEmpty, verifier, events));
+    const segment = verifySegment(directory, first, verifier, events);
+    segments.push(segment);
+    if (next === undefined || next <= baseIndex + 1) continue;
+    const segmentPath = segmentDirectory(directory, first);
+    hiddenEnds.set(segment, fillGap({ segments, verifier }, segmentPath, next));
+    if (segment.last < first) throw corruptLog(segmentPath, 'the segment is empty');
   }
-  return { segments, verifier };
+  return { segments, verifier, hiddenEnds };
 }
 
 /** A copy of the record that LMDB has at `index`, or null if it has none. */
@@ -214,31 +228,54 @@ function extend(
   }
 }
 
-/**
- * Commits to the newest segment the records that only the tail or a hidden commit has. The tail
- * comes first, because it may have replaced the records of a commit that failed. They are copied as
- * they are stored, so that a plain segment gets no encrypted record.
- */
-function recoverRecords(directory: string, tail: TailRecords | null, verified: Verified): void {
-  const { segments, verifier } = verified;
-  const segmentPath = segmentDirectory(directory, segments.at(-1)!.first);
-  const next = verifier.last + 1;
-  const framed = tail === null ? [] : onlyInTail(directory, tail, verified);
-  extend(verified, tailPath(directory), framed);
-  const lastCrc = verifier.anchored ? verifier.lastCrc : null;
-  const hidden = hiddenRecords(segmentPath, verifier.last, lastCrc, verifier.keys);
+/** Extends the newest segment by the hidden records that are missing before `next`. */
+function fillGap(verified: Verified, segmentPath: string, next: number): Uint8Array[] {
+  const { last, knownCrc, keys } = verified.verifier;
+  const hidden = hiddenInGap(segmentPath, last, knownCrc, next, keys);
   extend(verified, segmentPath, hidden);
-  const lacking = [...framed, ...hidden];
+  assert(hidden.length === 0 || verified.verifier.last === next - 1, 'log: a gap is filled whole');
+  return hidden;
+}
+
+/** Durably stores `lacking`, the last records of the segment, of which some may be hidden. */
+function store(
+  directory: string,
+  segment: Segment,
+  lacking: readonly Uint8Array[],
+  hasHidden: boolean,
+): void {
+  const segmentPath = segmentDirectory(directory, segment.first);
+  const next = segment.last + 1 - lacking.length;
+  assert(next >= segment.first, 'log: recovered records stay in their segment');
   const write = (environment: Environment): void => {
+    assert(environment.get(next) === null, 'log: recovery replaces no visible record');
     for (const [at, stored] of lacking.entries()) environment.put(next + at, stored);
   };
   finishRecommit(segmentPath);
-  if (hidden.length > 0) recommit(segmentPath, write);
-  else if (framed.length > 0) {
+  if (lacking.length === 0) return;
+  if (hasHidden) recommit(segmentPath, write);
+  else {
     const environment = Environment.open(segmentPath);
     environment.commit(() => write(environment));
     environment.close();
   }
+}
+
+/**
+ * Commits to the newest segment the records that only the tail or a hidden commit has. The tail
+ * wins where both have an index, because it may have replaced the records of a commit that failed.
+ * They are copied as they are stored, so that a plain segment gets no encrypted record.
+ */
+function recoverRecords(directory: string, tail: TailRecords | null, verified: Verified): void {
+  const { segments, verifier } = verified;
+  const segmentPath = segmentDirectory(directory, segments.at(-1)!.first);
+  const before = tail === null ? [] : fillGap(verified, segmentPath, tail.first);
+  const framed = tail === null ? [] : onlyInTail(directory, tail, verified);
+  extend(verified, tailPath(directory), framed);
+  const after = hiddenRecords(segmentPath, verifier.last, verifier.knownCrc, verifier.keys);
+  extend(verified, segmentPath, after);
+  const lacking = [...before, ...framed, ...after];
+  store(directory, segments.at(-1)!, lacking, lacking.length > framed.length);
 }
 
 /** The term at `index`, 0 when the log does not hold it. */
@@ -269,11 +306,12 @@ export function openSegmentedLog(
     createSegment(directory, baseIndex + 1, segmentBytesMax).close();
     firsts = [baseIndex + 1];
   }
-  const { segments, verifier } = verifyAll(directory, firsts, baseIndex, events, keys);
+  const { segments, verifier, hiddenEnds } = verifyAll(directory, firsts, baseIndex, events, keys);
   events.onCommitting?.(true);
   const tail = owner && readWriteAheadTail(directory, owner);
   if (typeof tail === 'string') throw corruptLog(tailPath(directory), tail);
   recoverRecords(directory, tail, { segments, verifier });
+  for (const [segment, hidden] of hiddenEnds) store(directory, segment, hidden, true);
   const { lastCrc, term, termStarts, commitIndex, memberships } = verifier;
   const log = new SegmentedLog(directory, segments, lastCrc, term, segmentBytesMax, keys);
   if (owner !== null && tail !== null) {

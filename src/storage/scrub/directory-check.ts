@@ -6,7 +6,7 @@
 import fs from 'node:fs';
 import { hexOf } from '../../collections/bytes.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
-import { hiddenRecords } from '../log/hidden-commit.js';
+import { hiddenInGap, hiddenRecords } from '../log/hidden-commit.js';
 import type { OnProgress } from '../progress.js';
 import { tailPath } from '../tail/tail-file.js';
 import { FaultKind, type ScrubFault } from './fault.js';
@@ -77,6 +77,8 @@ class DirectoryCheck {
   readonly snapshots: SnapshotPath[] = [];
   /** Highest index of a snapshot that a node would start from, 0 for none. */
   startIndex = 0;
+  /** By a segment's directory: the hidden records between its end and whatever follows it. */
+  readonly hidden = new Map<string, StoredRecord[]>();
 
   constructor(private readonly options: DirectoryCheckOptions) {}
 
@@ -141,13 +143,27 @@ class DirectoryCheck {
       );
       const { end, records, commitIndex, isEndHidden } = reading;
       this.committedIndex = Math.max(this.committedIndex, commitIndex);
-      const isLast = at === segmentPaths.length - 1;
-      const isEmpty = records === 0 && !isEndHidden;
-      if (isEmpty && !isLast) onFault(first, 'the segment is empty');
+      const next = segmentPaths[at + 1]?.first;
       isHidden = isEndHidden;
-      point = end;
+      const isNeeded = kind === FaultKind.Log && next !== undefined && next > superseded;
+      point = isNeeded && !isEndHidden ? this.fillGap(directory, end, next) : end;
+      const isEmpty = records === 0 && !isEndHidden && point.index === end.index;
+      if (isEmpty && next !== undefined) onFault(first, 'the segment is empty');
     }
     return { ...chain, end: point, isEndHidden: isHidden };
+  }
+
+  /** Returns the end of a segment with the hidden records that a start would add before `next`. */
+  private fillGap(directory: string, end: ChainPoint, next: number): ChainPoint {
+    const { keys } = this.options;
+    const values = hiddenInGap(directory, end.index, knownCrcOf(end), next, keys);
+    const records = values.map((stored, at): StoredRecord => [end.index + 1 + at, stored]);
+    const onFault = (at: number, found: string) => this.fault(FaultKind.Log, directory, at, found);
+    const chain = new RecordChain(end, { onFault }, false, keys);
+    for (const [index, stored] of records) chain.take(index, stored);
+    this.hidden.set(directory, records);
+    this.committedIndex = Math.max(this.committedIndex, chain.commitIndex);
+    return chain.point;
   }
 
   /** Extends `log` by the records that only the tail or a hidden commit has, and returns them. */
@@ -165,24 +181,21 @@ class DirectoryCheck {
       !log.isEndHidden && this.faults.every(({ kind }) => kind !== FaultKind.Log);
     const conflict = areSegmentsSound ? tailConflict(dataDirectory, state, log.end.index) : null;
     if (conflict !== null) onFault(0, conflict);
+    const newest = listLog(dataDirectory).at(-1)!;
+    if (areSegmentsSound) log.end = this.fillGap(newest.directory, log.end, records[0]?.[0] ?? 0);
     const isOldest = log.end.index < log.first;
     const chain = new RecordChain(log.end, { onFault }, isOldest, this.options.keys);
     chain.isGapExplained = log.isEndHidden;
     for (const [index, stored] of records) chain.take(index, stored);
-    if (areSegmentsSound) this.addHidden(listLog(dataDirectory).at(-1)!, chain, records);
+    if (areSegmentsSound) this.addHidden(newest, chain, records);
     this.committedIndex = Math.max(this.committedIndex, chain.commitIndex);
     log.end = chain.point;
     return records;
   }
 
   private addHidden({ directory }: SegmentPath, chain: RecordChain, records: StoredRecord[]): void {
-    const { index, crc } = chain.point;
-    const hidden = hiddenRecords(
-      directory,
-      index,
-      crc === CRC_UNKNOWN ? null : crc,
-      this.options.keys,
-    );
+    const { index } = chain.point;
+    const hidden = hiddenRecords(directory, index, knownCrcOf(chain.point), this.options.keys);
     for (const [at, stored] of hidden.entries()) {
       chain.take(index + 1 + at, stored);
       records.push([index + 1 + at, stored]);
@@ -196,6 +209,10 @@ interface SegmentChain {
   segments: number;
   /** True if damage hides the records after `end`. */
   isEndHidden: boolean;
+}
+
+function knownCrcOf({ crc }: ChainPoint): number | null {
+  return crc === CRC_UNKNOWN ? null : crc;
 }
 
 /** The chain point before a segment; its checksum is known only at index 1. */
@@ -280,13 +297,15 @@ export function checkDirectory(
   const log = check.checkChain(own, isJoined ? history.end : null, check.startIndex + 1);
   const tail = check.checkTail(dataDirectory, identity, log);
   checkStart(check, dataDirectory, log, identity);
-  const { snapshots, committedIndex, faults, remarks, bytes } = check;
+  const { snapshots, committedIndex, faults, remarks, bytes, hidden } = check;
   const lastIndex = log.segments === 0 ? 0 : log.end.index;
   const at = options.at ?? Number.POSITIVE_INFINITY;
   const { keys, onProgress } = options;
   const task = { dataDirectory, keys, snapshots, tail, committedIndex, lastIndex, onProgress };
   const replay =
-    bootstrapRecord === null ? null : replayDirectory({ ...task, bootstrapRecord }, check, { at });
+    bootstrapRecord === null
+      ? null
+      : replayDirectory({ ...task, hidden, bootstrapRecord }, check, { at });
   return {
     identity,
     log: reportOf(log),

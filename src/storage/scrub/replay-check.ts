@@ -49,6 +49,8 @@ export interface ReplayTask {
   readonly bootstrapRecord: BootstrapRecord;
   /** The intact snapshots, ascending. */
   readonly snapshots: readonly SnapshotPath[];
+  /** By a segment's directory: the records of a hidden commit that continue it. */
+  readonly hidden: ReadonlyMap<string, readonly StoredRecord[]>;
   /** The records after those of the segments. */
   readonly tail: readonly StoredRecord[];
   readonly committedIndex: number;
@@ -81,11 +83,13 @@ function* entriesAfter(task: ReplayTask, from: number): Generator<StoredEntry> {
 }
 
 /** Skips the segments that end before `first`. */
-function* recordsFrom({ dataDirectory, tail }: ReplayTask, first: number): Generator<StoredRecord> {
+function* recordsFrom(task: ReplayTask, first: number): Generator<StoredRecord> {
+  const { dataDirectory, hidden, tail } = task;
   const segmentPaths = [...listHistory(dataDirectory), ...listLog(dataDirectory)];
   for (const [at, segment] of segmentPaths.entries()) {
-    if ((segmentPaths[at + 1]?.first ?? Number.POSITIVE_INFINITY) > first)
-      yield* recordsOf(segment);
+    if ((segmentPaths[at + 1]?.first ?? Number.POSITIVE_INFINITY) <= first) continue;
+    yield* recordsOf(segment);
+    yield* hidden.get(segment.directory) ?? [];
   }
   yield* tail;
 }
