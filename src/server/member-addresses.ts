@@ -72,9 +72,9 @@ export class MemberAddresses implements AddressBook {
   setMembers(records: readonly MemberRecord[], membersIndex: number): void {
     this.records = records;
     this.isBootstrap = membersIndex === 0;
-    const named = records.filter(({ nodeId }) => this.configured.has(nodeId));
+    const named = records.filter(({ nodeId }) => dialable(this.configured.get(nodeId)?.peer ?? ''));
     const hasMoved = (record: MemberRecord) => this.configuredFor(record).peer !== record.peer;
-    this.isApart = named.length > 1 && named.every(hasMoved);
+    this.isApart = named.some(({ nodeId }) => nodeId !== this.nodeId) && named.every(hasMoved);
     for (const disk of this.learned.keys()) {
       if (!records.some(({ diskId }) => hexOf(diskId) === disk)) this.learned.delete(disk);
     }
@@ -183,7 +183,10 @@ export class MemberAddresses implements AddressBook {
   }
 
   private configuredFor(record: MemberRecord): Addresses {
-    return usable(this.configured.get(record.nodeId) ?? record, record);
+    // A membership change would pass the address of an original on to a copy's new members.
+    const nowhere = `node-${record.nodeId}.invalid:1`;
+    const omitted = this.isApart ? { peer: nowhere, client: nowhere } : record;
+    return usable(this.configured.get(record.nodeId) ?? omitted, record);
   }
 
   private learnedOf({ diskId }: MemberRecord): Learned {

@@ -23,6 +23,8 @@ t.test('it helps to elect only a node that can have the lost entries', async (t)
   const { raft } = reverted();
   t.throws(() => tickToCampaign(raft), /does not fire/);
   for (const kind of [MessageKind.PreVote, MessageKind.Vote]) {
+    raft.step(messageOf(kind, 3, 1, { term: 3, index: 6, logTerm: 1 }));
+    t.equal(takeDurable(raft).at(-1)?.reject, true, 'a longer log of a deposed leader');
     for (const [index, isRefused] of [
       [4, true],
       [5, false],

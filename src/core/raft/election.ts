@@ -115,7 +115,10 @@ export function handleVoteRequest(state: RaftState, message: Message): void {
     (state.votedFor === 0 && state.leaderId === 0) ||
     (isPreVote && message.term > state.term);
   const isUpToDate = state.log.isUpToDate(message.index, message.logTerm);
-  const granted = mayVote && isUpToDate && message.index >= state.lostIndex;
+  const hasWhatWasLost =
+    state.lostIndex <= state.log.lastIndex ||
+    (message.index >= state.lostIndex && message.logTerm >= state.lostTerm);
+  const granted = mayVote && isUpToDate && hasWhatWasLost;
   const kind = isPreVote ? MessageKind.PreVoteReply : MessageKind.VoteReply;
   const reply = newMessage(state, kind, message.from);
   reply.reject = !granted;

@@ -186,8 +186,10 @@ export function handleHeartbeat(state: RaftState, message: Message): void {
   // The leader caps `commit` at what this node has acknowledged. A shorter log is an old copy,
   // whose last entries may have been replaced since.
   reply.reject = message.commit > state.log.lastIndex;
-  if (reply.reject) state.lostIndex = Math.max(state.lostIndex, message.commit);
-  else advanceCommit(state, message.commit);
+  if (reply.reject) {
+    state.lostIndex = Math.max(state.lostIndex, message.commit);
+    state.lostTerm = state.term;
+  } else advanceCommit(state, message.commit);
   reply.context = message.context;
   sendNow(state, reply);
 }

@@ -16,7 +16,7 @@ import { assert } from '../../collections/assert.js';
  * - `unreached`: no process is reached now. It stays connected, but is not listened to.
  * - `undecided`: another process was reached, whose machine may have died without a word.
  * - `rival`: that other process has answered since this one first called.
- * - `copy`: it was a rival of the process at the configured address, which is now down.
+ * - `copy`: it was a rival of a process that is now down. Only the configured address clears it.
  */
 export type Standing = 'member' | 'unreached' | 'undecided' | 'rival' | 'copy';
 
@@ -42,6 +42,7 @@ export class MemberProcess {
     assert(!this.isLinked, 'member process: one link is up at a time');
     this.isLinked = true;
     this.reached = processId;
+    this.copies.delete(processId);
     forgetOldest(this.formerMembers.add(processId));
   }
 
@@ -52,22 +53,25 @@ export class MemberProcess {
     this.answered = 0;
   }
 
+  isCopy(processId: string): boolean {
+    return this.copies.has(processId);
+  }
+
   isMember(processId: string): boolean {
     if (processId === this.reached) return true;
     return !this.isLinked && processId === '';
   }
 
   /** Judges a process that has just called. */
-  judge(processId: string, isAtConfiguredAddress: boolean): Standing {
+  judge(processId: string): Standing {
     if (this.isMember(processId)) return 'member';
-    if (!this.isLinked) return this.copies.has(processId) ? 'copy' : 'unreached';
+    if (!this.isLinked) return this.isCopy(processId) ? 'copy' : 'unreached';
     const sentBefore = this.callers.get(processId) ?? this.sent;
     forgetOldest(this.callers.set(processId, sentBefore));
     if (this.answered <= sentBefore) return 'undecided';
     // A former member may have acknowledged entries, so it may come back.
-    if (isAtConfiguredAddress && !this.formerMembers.has(processId)) {
+    if (processId !== '' && !this.formerMembers.has(processId))
       forgetOldest(this.copies.add(processId));
-    }
     return 'rival';
   }
 }

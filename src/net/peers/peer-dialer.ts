@@ -57,8 +57,9 @@ export interface PeerDialerOwner extends Pick<SearchPlan, 'identify'> {
 export class PeerDialer implements PeerSocketOwner {
   /** Messages dropped since the start. */
   droppedMessages = 0;
-  /** True once a dial or a link has ended. */
-  hasFailed = false;
+  /** True if the latest dial or link has ended, and not because the peer knows another process. */
+  seemsDown = false;
+  private verdict: number | null = null;
   readonly process = new MemberProcess();
   /** That of the other end; '' if it has not told one, and null until it was asked. */
   private processId: string | null = null;
@@ -111,7 +112,8 @@ export class PeerDialer implements PeerSocketOwner {
     const { address } = this;
     this.redialTimer = null;
     if (address === null) {
-      this.onEnd('');
+      this.needsOperator = this.owner.candidatesOf(this.member).length === 0;
+      this.onEnd(this.needsOperator ? 'it has no address; add it to --peers' : '');
       return;
     }
     const dialling = new AbortController();
@@ -145,7 +147,7 @@ export class PeerDialer implements PeerSocketOwner {
 
   /** Judges a process that calls as this member, and starts to find out what is not known yet. */
   judgeCaller(processId: string): Standing {
-    const standing = this.process.judge(processId, this.search.isPreferred);
+    const standing = this.process.judge(processId);
     if (standing !== 'undecided' && standing !== 'rival') return standing;
     // A machine that has restarted answers this probe by resetting the connection.
     if (standing === 'undecided') this.shakeHands(this.upLink);
@@ -232,7 +234,9 @@ export class PeerDialer implements PeerSocketOwner {
   onEnd(reason: string): void {
     if (this.handshakeTimer !== null) clearTimeout(this.handshakeTimer);
     this.link = null;
-    this.hasFailed = true;
+    this.seemsDown =
+      this.verdict !== PeerVerdict.Undecided && this.verdict !== PeerVerdict.OtherProcess;
+    this.verdict = null;
     this.process.onLinkEnded();
     if (this.isUp) {
       this.isUp = false;
@@ -289,6 +293,7 @@ export class PeerDialer implements PeerSocketOwner {
   private onHelloReply(bytes: Uint8Array, start: number, end: number): boolean {
     const reply = decodePeerHelloReply(bytes, start, end);
     if (reply === null) return false;
+    this.verdict = reply.verdict;
     this.owner.onVerdict(this.member.nodeId, reply.verdict as PeerVerdict);
     if (reply.verdict !== PeerVerdict.Welcome) {
       this.needsOperator =
@@ -311,6 +316,10 @@ export class PeerDialer implements PeerSocketOwner {
       this.processId = '';
       encodeAddresses(this.link!.out, own, checksum);
       this.shakeHands(this.link!);
+      return;
+    }
+    if (this.process.isCopy(this.processId ?? '') && !this.search.isPreferred) {
+      this.link!.destroy('the process there was refused as a copy');
       return;
     }
     if (this.handshakeTimer !== null) clearTimeout(this.handshakeTimer);

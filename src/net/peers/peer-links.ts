@@ -182,7 +182,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   isSettled(nodeId: number): boolean {
     const isCalling = this.options.server.hasLinkFrom(nodeId);
     if (this.reaches(nodeId)) return isCalling;
-    return !isCalling && this.dialerOf.get(nodeId)?.hasFailed === true;
+    return !isCalling && this.dialerOf.get(nodeId)?.seemsDown === true;
   }
 
   /** The other members whose link is down or in plain text. */

@@ -1,6 +1,11 @@
 /** Which of two processes with one member's identity a node listens to. */
 import t, { type Test } from 'tap';
 import { Message, MessageKind } from '../../../src/core/raft/message.js';
+import {
+  PEER_BACKOFF_MS_MAX,
+  PEER_PROBE_MS,
+  PEER_PROBES_LOST_MAX,
+} from '../../../src/net/limits.js';
 import { PeerLinks } from '../../../src/net/peers/peer-links.js';
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
@@ -10,6 +15,7 @@ import { encodeBootstrap } from '../../../src/wire/disk/bootstrap-record.js';
 import { encodeMembers } from '../../../src/wire/disk/membership-record.js';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 const host = '127.0.0.1';
 const id = (byte: number) => new Uint8Array(16).fill(byte);
@@ -18,6 +24,8 @@ const clusterId = id(0xcc);
 /** Nodes 1 and 2 are recorded at the first two ports. */
 async function site(t: Test) {
   const ports = await reservePorts(4);
+  // The pauses before a redial stay real. Handshakes and probes time out only on demand.
+  const time = useVirtualTime(t, PEER_BACKOFF_MS_MAX);
   const recordOf = (nodeId: number) => {
     const peer = `${host}:${ports[nodeId - 1]}`;
     return { nodeId, diskId: id(nodeId), peer, client: peer, zone: null, isLearner: false };
@@ -79,9 +87,9 @@ async function site(t: Test) {
     const hears = (place: number) =>
       waitFor(`a heartbeat from port ${place}`, () => seen.terms.has(place));
     const notes = (text: RegExp) => waitFor(`the note ${text}`, () => text.test(seen.notes));
-    return { seen, links, addresses, stop, hears, notes };
+    return { seen, links, server, addresses, stop, hears, notes };
   }
-  return { start, ports };
+  return { start, ports, time };
 }
 
 const ORIGINAL = { 1: 1, 2: 2 };
@@ -143,4 +151,46 @@ t.test('a node that can call out but cannot be reached is not settled', async (t
   t.strictSame([moved.links.isSettled(1), node.links.isSettled(2)], [false, false]);
   Reflect.deleteProperty(node.addresses, 'candidatesOf');
   await waitFor('both directions', () => moved.links.isSettled(1) && node.links.isSettled(2));
+});
+
+t.test('a refused copy does not replace a moved original that restarts', async (t) => {
+  const { start } = await site(t);
+  const [node, moved] = [await start(1, ORIGINAL), await start(2, ELSEWHERE)];
+  await node.hears(3);
+  const copy = await start(2, { 1: 1, 2: 4 });
+  await copy.notes(/another process/);
+  await moved.stop();
+  await waitFor('a decision', () => node.seen.terms.has(4) || /as a copy/.test(copy.seen.notes));
+  t.notOk(node.seen.terms.has(4));
+});
+
+t.test('a refused copy at the recorded address is not taken for the member', async (t) => {
+  const { start } = await site(t);
+  const [node, moved] = [await start(1, ELSEWHERE), await start(2, ELSEWHERE)];
+  await node.hears(3);
+  await (await start(2, ORIGINAL)).notes(/another process/);
+  await moved.stop();
+  await waitFor(
+    'a decision',
+    () => node.seen.terms.has(2) || /unreachable: .*copy/.test(node.seen.notes),
+  );
+  t.notOk(node.seen.terms.has(2));
+  node.seen.terms.clear();
+  await start(2, ELSEWHERE);
+  await node.hears(3);
+});
+
+t.test('a node whose machine restarted without closing its connections rejoins', async (t) => {
+  const { start, time } = await site(t);
+  const [node, dead] = [await start(1, ORIGINAL), await start(2, ORIGINAL)];
+  await node.hears(2);
+  dead.server.onHello = () => true;
+  const restarted = await start(2, ELSEWHERE);
+  await restarted.notes(/still has a link/);
+  t.notOk(restarted.links.isSettled(1), 'a node that refuses is not taken for down');
+  time.advance((PEER_PROBES_LOST_MAX + 1) * PEER_PROBE_MS);
+  await node.notes(/no answer for/);
+  await dead.stop();
+  await node.hears(3);
+  t.notMatch(node.seen.notes, /another process/);
 });

@@ -65,6 +65,8 @@ t.test('a node whose flags move every member uses no recorded address', async (t
   const hostsOf = (nodeId: number) =>
     addresses.candidatesOf({ ...record(nodeId), ...at('') }).map(({ host }) => host);
   t.strictSame([hostsOf(2), hostsOf(3), of(record(2))], [['new2'], [], 'new2:7601 new2:7401']);
+  t.notMatch(of(record(3)), 'old3', 'a membership change does not pass it on');
+  t.equal(book(7, ['0.0.0.0', 'new2']).of(record(2)), 'new2:7601 new2:7401');
   addresses.onClaimed(3, 'own3:7601');
   t.strictSame(hostsOf(3), ['own3']);
 });
