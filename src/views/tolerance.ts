@@ -22,7 +22,7 @@ export interface BrokenLink {
 export const IMPAIRMENTS = {
   lost_entries:
     'has lost entries that it had acknowledged, as if its disk was reverted; replace it ' +
-    '(docs/operations/runbooks.md#a-node-has-lost-entries)',
+    '(docs/operations/runbooks.md)',
   stalled: 'is catching up or cannot keep up',
   disk_low: 'is low on disk space, so it cannot help to grant new locks',
 } as const;
