@@ -53,8 +53,8 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastNodeNotReady: stands('holdfast_ready', 1, 0),
   HoldfastPeerLinkDown: [
     ...stands('holdfast_peer_link_up{instance="1",peer="3"}', 1, 1),
-    ...stands('holdfast_peer_link_up{instance="2",peer="3"}', 1, 0),
-    ...stands('holdfast_peer_link_up{instance="2",peer="4"}', 0, 0),
+    ...stands('holdfast_peer_link_up{instance="1",pod="2",peer="3"}', 1, 0),
+    ...stands('holdfast_peer_link_up{instance="1",pod="2",peer="4"}', 0, 0),
   ],
   HoldfastEntriesLost: stands('holdfast_lost_entries', 0, 1),
   HoldfastNothingGranted: stands('holdfast_restore_grace_seconds', 0, 3_000),
