@@ -201,9 +201,12 @@ class SpringTest extends Site {
         inThread(
             () -> {
               lock.lock();
-              relay.cut();
-              lock.lease().hold.deadline = Clock.now() + Clock.SECOND;
-              lock.unlock();
+              try {
+                relay.cut();
+                lock.lease().hold.deadline = Clock.now() + Clock.SECOND;
+              } finally {
+                lock.unlock();
+              }
               return null;
             });
     until("the unlock to end", leader.result()::isDone);
