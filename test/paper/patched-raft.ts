@@ -60,8 +60,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: '§5.4.1: votes go to logs that are behind',
     file: 'election.ts',
-    find: 'mayVote && state.log.isUpToDate(message.index, message.logTerm)',
-    replace: 'mayVote',
+    find: 'state.log.isUpToDate(message.index, message.logTerm)',
+    replace: 'true',
   },
   {
     name: '§5.3: an entry is acknowledged before it is on disk',

@@ -24,8 +24,8 @@ export const RAFT_PLANTS: readonly Plant[] = [
   {
     name: 'raft: votes go to logs that are behind',
     file: 'core/raft/election.ts',
-    find: 'mayVote && state.log.isUpToDate(message.index, message.logTerm)',
-    replace: 'mayVote',
+    find: 'state.log.isUpToDate(message.index, message.logTerm)',
+    replace: 'true',
   },
   {
     name: 'raft: an entry is acknowledged before it is on disk',
