@@ -1,4 +1,5 @@
 /** Changes access with the shipped client, each time as a new process with some token. */
+
 import { createHash } from 'node:crypto';
 import { attributionOf, changeOf, sendAdmin } from '../../../../src/client/admin.js';
 import { Client } from '../../../../src/client/client.js';
@@ -7,6 +8,7 @@ import { HoldfastError } from '../../../../src/client/errors.js';
 import { Router } from '../../../../src/client/shards/router.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
+import type { Dial } from '../../../../src/wire/client/transport.js';
 import { DEADLINE_MS } from '../plan.js';
 import type { ShardsScene } from '../scene.js';
 import type { Site } from '../site.js';
@@ -74,7 +76,15 @@ export async function send(
   const clock = scene.newProcess();
   const where = isPinned ? site.name : 'all';
   const what = `p${clock.id} ${command.name} ${item} at ${where} as ${token}`;
-  const dependencies = { clock, dial: scene.dialAs(clock, token) };
+  // If its shard stops answering, even a pinned client takes the change to the others itself.
+  const dial: Dial = (endpoint, events) => {
+    const socket = scene.dialAs(clock, token)(endpoint, events);
+    const to = scene.sites.findLast(({ host }) => host === endpoint.host) as Site;
+    const isIsolated = [site, to].some((each) => each.isolatedUntilUs === Number.POSITIVE_INFINITY);
+    if (isPinned && to !== site && isIsolated) scene.world.after(0, () => socket.reset());
+    return socket;
+  };
+  const dependencies = { clock, dial };
   let client: Client | undefined;
   let result: Result;
   try {
