@@ -25,6 +25,9 @@ export interface GatewayMetrics {
 
 interface ProcessReadings extends GatewayMetrics, DelayMetrics, NodeJS.MemoryUsage {}
 
+/** The C library's latest figures for this process, by state. Empty if it gives none. */
+export const allocatorBytes = new Map<'used' | 'free' | 'mapped', number>();
+
 function delay(name: string, help: string, key: keyof DelayMetrics): Family<ProcessReadings> {
   return gauge(`holdfast_event_loop_delay_${name}_seconds`, help, (now) => now[key] / MS_PER_S);
 }
@@ -60,6 +63,12 @@ const PROCESS_METRICS: readonly Family<ProcessReadings>[] = [
     'holdfast_array_buffers_bytes',
     'Size of array buffers, written or not.',
     (now) => now.arrayBuffers,
+  ),
+  gauge(
+    'holdfast_allocator_bytes',
+    'Memory of glibc’s allocator, resident or not: `used` and `free` in its heaps, and large ' +
+      'blocks that are `mapped` by themselves. Read every 20 s, with glibc 2.33 or later.',
+    () => labelled('state', allocatorBytes),
   ),
 ];
 

@@ -6,8 +6,11 @@
  * to 32 MiB. The large buffers of snapshots then come from the heap of each short-lived thread,
  * where one small block keeps them resident for ever.
  */
+import { promisify } from 'node:util';
+import type { LibraryHandle } from 'koffi';
 import { loadCLibrary } from '../net/c-library.js';
 import type { Logger } from '../observe/logger.js';
+import { allocatorBytes } from '../observe/metrics.js';
 
 /** Parameters of mallopt(3). */
 const M_TRIM_THRESHOLD = -1;
@@ -21,6 +24,13 @@ const MAPPED_BLOCKS_MAX = 32_768;
 const SPARE_BYTES = 4 << 20;
 /** How often the free pages between the blocks of all heaps are returned. */
 const TRIM_MS = 20_000;
+
+/** The result of mallinfo2(3), in order. */
+const INFO_FIELDS = [
+  ...(['arena', 'ordblks', 'smblks', 'hblks', 'hblkhd'] as const),
+  ...(['usmblks', 'fsmblks', 'uordblks', 'fordblks', 'keepcost'] as const),
+];
+type Info = Record<(typeof INFO_FIELDS)[number], number>;
 
 /** Ends the periodic work, and resolves when no call is under way. */
 export type StopTrimming = () => Promise<void>;
@@ -37,9 +47,25 @@ async function loadCalls(logger: Pick<Logger, 'warn'>) {
     return {
       mallopt: library.func('int mallopt(int, int)'),
       trim: library.func('int malloc_trim(size_t)'),
+      measure: await loadMeasure(library),
     };
   } catch {
     return null; // musl has neither function, and does not keep free memory.
+  }
+}
+
+/** Gives a function that updates the allocator's metric. */
+async function loadMeasure(library: LibraryHandle): Promise<() => Promise<void>> {
+  const { default: koffi } = await import('koffi');
+  const result = koffi.struct(Object.fromEntries(INFO_FIELDS.map((name) => [name, 'size_t'])));
+  try {
+    const read = promisify(library.func('mallinfo2', result, []).async);
+    return async () => {
+      const { uordblks, fordblks, hblkhd } = (await read()) as Info;
+      allocatorBytes.set('used', uordblks).set('free', fordblks).set('mapped', hblkhd);
+    };
+  } catch {
+    return () => Promise.resolve(); // The function is new in glibc 2.33.
   }
 }
 
@@ -63,11 +89,11 @@ export async function tuneAllocator(
     calls.mallopt(M_MMAP_MAX, MAPPED_BLOCKS_MAX);
     calls.mallopt(M_TRIM_THRESHOLD, SPARE_BYTES);
   }
-  let trimming = Promise.resolve();
-  // The call takes the lock of every heap in turn, so it runs on a thread of libuv's pool.
+  let trimming = calls.measure();
+  // Both calls take the lock of every heap in turn, so they run on a thread of libuv's pool.
   const trim = () => new Promise<void>((resolve) => calls.trim.async(0, () => resolve()));
   const timer = setInterval(() => {
-    trimming = trimming.then(trim);
+    trimming = trimming.then(trim).then(calls.measure);
   }, trimMs).unref();
   return () => {
     clearInterval(timer);

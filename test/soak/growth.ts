@@ -3,6 +3,8 @@ import type { Usage } from './usage.js';
 
 /** How far the last third's peak may be above the middle third's. */
 export const GROWTH_MAX = 0.05;
+/** These only explain the resident memory. They are read too seldom to show every peak. */
+const UNJUDGED: readonly (keyof Usage)[] = ['cUsedMib', 'cTotalMib'];
 
 export interface Sample {
   readonly atMs: number;
@@ -25,9 +27,10 @@ export function growthOf(samples: readonly Sample[], runMs: number): Growth[] {
       for (const sample of samples) {
         const third = Math.min(2, Math.floor((3 * sample.atMs) / runMs)) as 0 | 1 | 2;
         const value = sample.usage[subject]?.[measure] ?? Number.NaN;
-        if (!(peaks[third] >= value)) peaks[third] = value;
+        if (value > peaks[third] || Number.isNaN(peaks[third])) peaks[third] = value;
       }
-      return { subject, measure, peaks, isFlat: peaks[2] <= peaks[1] * (1 + GROWTH_MAX) };
+      const isFlat = UNJUDGED.includes(measure) || peaks[2] <= peaks[1] * (1 + GROWTH_MAX);
+      return { subject, measure, peaks, isFlat };
     }),
   );
 }

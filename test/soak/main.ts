@@ -16,10 +16,11 @@ import { type Growth, growthOf, growthTable, type Sample } from './growth.js';
 import { Operator } from './operator.js';
 import { Resident } from './resident.js';
 import { SoakCluster } from './soak-cluster.js';
-import { usageOf } from './usage.js';
+import { type Usage, usageOf } from './usage.js';
 import { noVisits, Visitor } from './visitor.js';
 
 const SAMPLE_MS = 1_000;
+const SAMPLES_PER_SCRAPE = 15;
 const PROGRESS_LINES = 90;
 /** Failures for each success: nodes that refuse everything are flat too. */
 const FAILURES_MAX = 0.01;
@@ -66,9 +67,15 @@ async function observe(soak: SoakCluster, residents: readonly Resident[]) {
   const startedMs = performance.now();
   let unfilled: string[] | null = null;
   let lines = 0;
+  let allocators: Record<string, Partial<Usage>> = {};
   for (let atMs = 0; atMs < runMs; atMs = performance.now() - startedMs) {
     const subjects = [...soak.subjects, ...residents];
-    const usage = Object.fromEntries(subjects.map((each) => [each.name, usageOf(each)]));
+    if (samples.length % SAMPLES_PER_SCRAPE === 0) {
+      allocators = await soak.allocators().catch(() => ({}));
+    }
+    const usage = Object.fromEntries(
+      subjects.map((each) => [each.name, { ...usageOf(each), ...allocators[each.name] }]),
+    );
     const sample = { atMs: Math.round(atMs), usage };
     samples.push(sample);
     if (flags.samples !== undefined) appendFileSync(flags.samples, `${JSON.stringify(sample)}\n`);

@@ -6,7 +6,7 @@ import type { Teardown } from '../clients/teardown.js';
 import { Cluster } from '../cluster/harness/cluster.js';
 import { ask } from '../cluster/harness/tls.js';
 import { type Leak, leakEnvironment } from './leaks.js';
-import { type Subject, usageOf } from './usage.js';
+import { type Subject, type Usage, usageOf } from './usage.js';
 
 const SETTINGS = {
   leaseTtlMsLeast: 100,
@@ -111,18 +111,33 @@ export class SoakCluster {
     return [...descriptors, ...gauges];
   }
 
+  /** The latest figures of each node's allocator, by the node's name. */
+  async allocators(): Promise<Record<string, Partial<Usage>>> {
+    const figures: Record<string, Partial<Usage>> = {};
+    for (const nodeId of this.cluster.nodeIds) {
+      const metric = await this.metricsOf(nodeId);
+      const mib = (state: string): number => metric(`allocator_bytes{state="${state}"}`) / MIB;
+      figures[`node ${nodeId}`] = { cUsedMib: mib('used'), cTotalMib: mib('used') + mib('free') };
+    }
+    return figures;
+  }
+
   private async judgeNodes(judge: (metric: (name: string) => number) => string[]) {
     const faults: string[] = [];
     for (const nodeId of this.cluster.nodeIds) {
-      const url = `${this.cluster.httpUrl(nodeId)}/metrics`;
-      const { body } = await ask(url, { ca: this.ca }, undefined, this.token);
-      const metric = (name: string): number => {
-        const found = new RegExp(`^holdfast_${name} (\\S+)$`, 'm').exec(body)?.[1];
-        if (found === undefined) throw new Error(`node ${nodeId} has no metric ${name}: ${body}`);
-        return Number(found);
-      };
+      const metric = await this.metricsOf(nodeId);
       faults.push(...judge(metric).map((fault) => `node ${nodeId}: ${fault}`));
     }
     return faults;
+  }
+
+  private async metricsOf(nodeId: number): Promise<(name: string) => number> {
+    const url = `${this.cluster.httpUrl(nodeId)}/metrics`;
+    const { body } = await ask(url, { ca: this.ca }, undefined, this.token);
+    return (name) => {
+      const found = new RegExp(`^holdfast_${name} (\\S+)$`, 'm').exec(body)?.[1];
+      if (found === undefined) throw new Error(`node ${nodeId} has no metric ${name}: ${body}`);
+      return Number(found);
+    };
   }
 }

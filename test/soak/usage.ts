@@ -19,6 +19,9 @@ export interface Usage {
   readonly residentMib: number;
   readonly descriptors: number;
   readonly diskMib?: number;
+  /** Of a node: what is in use in the C library's heaps, and their size. */
+  readonly cUsedMib?: number;
+  readonly cTotalMib?: number;
 }
 
 export function usageOf({ name, pid, dataDirectory }: Subject): Usage {

@@ -1,6 +1,6 @@
 /** A sample of every metric that the product exports, in the Prometheus text format. */
 
-import { Metrics } from '../../../src/observe/metrics.js';
+import { allocatorBytes, Metrics } from '../../../src/observe/metrics.js';
 import { metricsText as deliveryText } from '../../../src/ops/audit-export/metrics-file.js';
 import { ReplicaMetrics } from '../../../src/replica/metrics.js';
 import { metricValuesOf } from '../../../src/server/metric-values.js';
@@ -94,6 +94,7 @@ async function nodeText(): Promise<string> {
     scrub,
   };
   const metrics = new Metrics(() => metricValuesOf(replica, around));
+  allocatorBytes.set('used', 3).set('free', 2).set('mapped', 1);
   metrics.onAnswered('get', 200, 0.01);
   const { text } = await metrics.read({ calls: 0, streams: 0, sockets: 0 });
   return text;
