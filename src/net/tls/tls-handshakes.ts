@@ -2,12 +2,16 @@
  * Tells TLS from plain text by a connection's first byte, and runs the server side of the
  * handshake. Only a few start between two turns of the event loop, so that a flood of them cannot
  * hold up consensus.
+ *
+ * The newest caller goes first. For example, 3,000 clients connect after a restart, and each tries
+ * again after a second. In order of arrival, the node would soon work only for callers that have
+ * given up, and nobody would ever get in.
  */
 
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
-import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../limits.js';
+import { INPUT_MS_PER_ROUND, TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../limits.js';
 import type { DropReason } from '../port-policy.js';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
 import { secureOriginOf } from './caller-certificate.js';
@@ -31,11 +35,20 @@ function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${remoteAddress} ${remotePort}`;
 }
 
+interface Waiting {
+  readonly raw: Socket;
+  /** They are kept out of the stream, which reports its end only when it is empty. */
+  readonly firstBytes: Buffer;
+  readonly onEnd: () => void;
+}
+
 export class TlsHandshakes {
-  private readonly waiting = new Set<Socket>();
+  /** The oldest first. */
+  private readonly waiting: Waiting[] = [];
   private readonly running = new Map<string, Socket>();
   private server: { readonly of: TlsParts<string>; readonly tls: tls.Server } | null = null;
   private isScheduled = false;
+  private hasArrival = false;
 
   constructor(
     /** A reload replaces the object. */
@@ -45,45 +58,58 @@ export class TlsHandshakes {
 
   /** Takes a socket whose first bytes are still unread. The caller enforces the timeout. */
   add(raw: Socket): void {
+    this.hasArrival = true;
     raw.once('readable', () => {
       const bytes: Buffer | null = raw.read();
       if (bytes === null) {
         raw.destroy();
         return;
       }
+      if (bytes[0] === TLS_FIRST_BYTE) {
+        this.enqueue(raw, bytes);
+        return;
+      }
       raw.unshift(bytes);
-      if (bytes[0] === TLS_FIRST_BYTE) this.enqueue(raw);
       // The stream leaves its 'readable' mode only on the next tick.
-      else process.nextTick(() => raw.destroyed || this.events.onPlainText(raw));
+      process.nextTick(() => raw.destroyed || this.events.onPlainText(raw));
     });
   }
 
-  private enqueue(raw: Socket): void {
+  private enqueue(raw: Socket, firstBytes: Buffer): void {
     const key = keyOf(raw);
-    this.waiting.add(raw);
     raw.once('close', () => {
-      this.waiting.delete(raw);
       if (this.running.get(key) === raw) this.running.delete(key);
     });
-    this.schedule();
+    const onEnd = (): void => {
+      const at = this.waiting.findIndex((each) => each.raw === raw);
+      if (at >= 0) this.waiting.splice(at, 1);
+      raw.destroy();
+    };
+    raw.on('end', onEnd).on('close', onEnd);
+    this.waiting.push({ raw, firstBytes, onEnd });
+    this.schedule(performance.now());
   }
 
-  private schedule(): void {
-    if (this.isScheduled || this.waiting.size === 0) return;
+  /**
+   * Node accepts one connection in each turn. Handshakes therefore pause while connections keep
+   * arriving, or the callers would wait in the kernel's queue, where the oldest goes first.
+   */
+  private schedule(sinceMs: number): void {
+    if (this.isScheduled || this.waiting.length === 0) return;
     this.isScheduled = true;
     setImmediate(() => {
+      const pauses = this.hasArrival && performance.now() - sinceMs < INPUT_MS_PER_ROUND;
       this.isScheduled = false;
-      let started = 0;
-      for (const raw of this.waiting) {
-        if (started++ === TLS_HANDSHAKES_PER_TURN) break;
-        this.waiting.delete(raw);
-        if (!raw.destroyed) this.start(raw);
-      }
-      this.schedule();
+      this.hasArrival = false;
+      if (!pauses)
+        for (const each of this.waiting.splice(-TLS_HANDSHAKES_PER_TURN)) this.start(each);
+      this.schedule(pauses ? sinceMs : performance.now());
     });
   }
 
-  private start(raw: Socket): void {
+  private start({ raw, firstBytes, onEnd }: Waiting): void {
+    if (raw.destroyed) return;
+    raw.off('end', onEnd).off('close', onEnd).unshift(firstBytes);
     const pem = this.currentPem();
     if (pem === undefined || raw.remoteAddress === undefined) {
       raw.destroy();
