@@ -108,9 +108,13 @@ export class ClusterAddresses {
     return this.#helloMs;
   }
 
-  /** A handshake timed out. Until the first one succeeds, assume a slow network and wait longer. */
-  onSilence(): void {
-    if (this.#reached.size === 0) this.#helloMs = Math.min(this.#helloMs * 2, HELLO_TIMEOUT_MS_MAX);
+  /**
+   * A handshake timed out. The next one gets longer if none has ever succeeded, since the network
+   * may be slow, or if this process was busy, as it is when hundreds of its clients connect.
+   */
+  onSilence(wasBusy: boolean): void {
+    if (this.#reached.size > 0 && !wasBusy) return;
+    this.#helloMs = Math.min(this.#helloMs * 2, HELLO_TIMEOUT_MS_MAX);
   }
 
   /** Records a handshake. Returns BAD_REQUEST if the node belongs to another cluster. */

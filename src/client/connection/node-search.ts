@@ -38,6 +38,8 @@ const MEMBER_ASKS = { inAll: 48, ofOneNode: 12 };
 
 /** A healthy node completes the handshake within this time. */
 const SILENCE_MS_MIN = 500;
+/** A timeout that is noticed this late shows that the process is busy. */
+const BUSY_LATE_MS = 50;
 
 const NOTICE = 'it refused the connection';
 
@@ -81,6 +83,7 @@ export class NodeSearch implements ConnectionListener {
   #stagger: Timer | undefined;
   #isOver = false;
   #hasTimedOut = false;
+  #wasBusy = false;
   readonly #findings = new Findings();
 
   constructor(context: ClientContext, plan: SearchPlan, end: SearchEnd) {
@@ -151,7 +154,10 @@ export class NodeSearch implements ConnectionListener {
     this.#unanswered += 1;
     connection.handshake.then(
       (handshake) => this.#onHandshake(connection, handshake, clock.nowMs() - dialledAtMs),
-      (error: unknown) => this.#onError(connection, error, silenceOf(connection, handshakeMs)),
+      (error: unknown) => {
+        this.#wasBusy ||= clock.nowMs() - dialledAtMs > handshakeMs + BUSY_LATE_MS;
+        this.#onError(connection, error, silenceOf(connection, handshakeMs));
+      },
     );
   }
 
@@ -303,7 +309,7 @@ export class NodeSearch implements ConnectionListener {
   #fail(): void {
     const other = [...this.#connections].find(([, hasHandshake]) => hasHandshake)?.[0];
     this.#finish(other);
-    if (this.#hasTimedOut) this.#plan.addresses.onSilence();
+    if (this.#hasTimedOut) this.#plan.addresses.onSilence(this.#wasBusy);
     this.#end.onFailed(this.#findings, other);
   }
 
