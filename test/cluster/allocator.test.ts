@@ -25,6 +25,10 @@ t.test(
     process.kill(cluster.pid(1), 'SIGUSR2');
     const kept = await waitFor('the probe', () => /^kept at once (\S+)$/m.exec(cluster.output(1)));
     t.ok(Number(kept[1]) < KEPT_MIB_MAX, kept[0]);
+    const metrics = await (await fetch(`${cluster.httpUrl(1)}/metrics`)).text();
+    for (const state of ['used', 'free', 'mapped']) {
+      t.match(metrics, new RegExp(`^holdfast_allocator_bytes{state="${state}"} [1-9]`, 'm'));
+    }
     t.equal(await cluster.terminate(1), 'status 0');
   },
 );
