@@ -6,7 +6,7 @@
  * descriptors and SIGUSR1 are dealt with before anything else runs. Only the named command is
  * imported, because loading files takes most of the time of a short command.
  */
-import { closeSync, writeFileSync } from 'node:fs';
+import { closeSync, fstatSync, writeFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { TextSink } from '../ops/terminal/output.js';
 import { terminalOf } from '../ops/terminal/progress-line.js';
@@ -43,6 +43,8 @@ const [named, { Program, reportFailure }, { ProcessOutput }] = await Promise.all
 ]);
 const commands = named ?? (await import('./commands/table.js')).COMMANDS;
 
+/** A reader may fall this far behind before a stream waits for it. */
+const UNREAD_BYTES_MAX = 4 << 20;
 let outputState: 'unused' | 'open' | 'failed' = 'unused';
 
 /** A reader such as `head` may exit early, which is not a failure. A full disk is a failure. */
@@ -64,6 +66,16 @@ const standardOutput: TextSink = {
       process.stdout.on('error', onOutputError);
     }
     if (outputState === 'open') process.stdout.write(text);
+  },
+  get isPipe(): boolean {
+    const stats = fstatSync(1);
+    return stats.isFIFO() || stats.isSocket();
+  },
+  async whenWritable(): Promise<boolean> {
+    if (outputState === 'open' && process.stdout.writableLength > UNREAD_BYTES_MAX) {
+      await new Promise((resolve) => process.stdout.write('', resolve));
+    }
+    return outputState !== 'failed';
   },
 };
 

@@ -255,6 +255,7 @@ export class Program {
     try {
       const commandBytes = this.commandBytes(spec, args);
       this.status = await runWithCluster(spec, { ...input, commandBytes });
+      output.end();
     } catch (error) {
       this.status = reportFailure(error, output);
     }

@@ -80,6 +80,7 @@ async function show(input: CommandInput): Promise<number> {
     const given = input.text('from') ?? (isFollowing ? undefined : 'oldest');
     const start = given === undefined ? null : readFrom(given);
     let from = start === 'oldest' ? await oldestOf(pages) : start;
+    const first = from ?? 1;
     let checkedAtMs = performance.now();
     for (let printed = 0, isFirst = true; !signal.aborted; isFirst = false) {
       const page = await pages.page({ prefix, from, limit: AUDIT_ROWS_MAX, waitMs });
@@ -100,6 +101,9 @@ async function show(input: CommandInput): Promise<number> {
       }
       from = page.next;
       if (!isFollowing && page.next > page.revision) break;
+      const [done, total] = [page.next - first, page.revision + 1 - first];
+      const progress = { step: 'reading the audit stream', unit: 'events', done, total } as const;
+      await input.output.waitForReader(isFollowing ? undefined : progress);
     }
   } finally {
     pages.close();
@@ -179,7 +183,14 @@ async function send(input: CommandInput): Promise<number> {
   setMaxListeners(0, stop.signal);
   signal.addEventListener('abort', () => stop.abort(), { once: true });
   const file = requiredOption(input, 'checkpoint');
-  const onChange = (): void => updateMetrics(delivery, [...exporter.streams.values()]);
+  const onProgress = input.flag('once') ? input.output.onProgress : undefined;
+  const onChange = (): void => {
+    const streams = [...exporter.streams.values()];
+    updateMetrics(delivery, streams);
+    const done = delivery.delivered + delivery.dead;
+    const total = streams.reduce((sum, { lag }) => sum + lag, done);
+    onProgress?.({ step: 'delivering', unit: 'events', done, total });
+  };
   const delivery: Delivery = await openDelivery(input, file, stop.signal, onChange);
   const exporter = new Exporter({
     ...{ cluster: readClusterOptions(input), ...readStart(input, file) },

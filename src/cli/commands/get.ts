@@ -16,7 +16,7 @@ import {
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { explainField } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { formatTable } from '../../ops/terminal/output.js';
+import { printList } from '../../ops/terminal/long-list.js';
 import { OPTIONS } from '../../schema/rows/lease-options.js';
 import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
 import { callerText } from '../../views/claimant-text.js';
@@ -172,18 +172,18 @@ async function list(input: CommandInput): Promise<number> {
   const prefix = input.args[0] ?? '';
   const reading = { deadlineMs: options.timeoutMs, stale: input.flag('stale') };
   const { withClient } = await loadClient();
-  const locks = await withClient(options, 'node', async (client) => {
-    const found: LockSummary[] = [];
-    for await (const lock of client.list(prefix, reading)) found.push(lock);
-    return found;
-  }).catch((error: unknown) => {
+  const count = await withClient(options, 'node', (client) =>
+    printList(input.output, client.list(prefix, reading), {
+      name: 'locks',
+      headings: ['name', 'state', 'token', 'waiters', 'holder'],
+      json: summaryJson,
+      cells: rowOf,
+    }),
+  ).catch((error: unknown) => {
     const text = JSON.stringify(prefix);
     throw explainField(error, { prefix: { option: 'PREFIX', text } });
   });
-  const rows = [['name', 'state', 'token', 'waiters', 'holder'], ...locks.map(rowOf)];
-  const lines = locks.length === 0 ? [] : formatTable(rows);
-  input.output.result({ locks: locks.map(summaryJson) }, lines);
-  if (locks.length === 0 && !input.output.isJson) {
+  if (count === 0 && !input.output.isJson) {
     const which = prefix === '' ? 'no lock' : `no lock whose name starts with ${prefix}`;
     input.output.note(`${which} is held or waited for`);
   }
@@ -210,6 +210,9 @@ export const listCommand: CommandSpec = {
   path: ['ls'],
   scope: 'all',
   summary: 'list locks that are held, delayed or waited for, in byte order of their names',
+  details:
+    'More than 10,000 locks are printed as they arrive. If the command then fails, its output is ' +
+    'incomplete, so check the exit code.',
   arguments: [{ name: 'PREFIX', summary: 'only names that start with it', isRequired: false }],
   options: [STALE_OPTION, ...CLUSTER_OPTIONS],
   examples: [

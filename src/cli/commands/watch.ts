@@ -105,6 +105,7 @@ async function run(input: CommandInput): Promise<number> {
     for await (const item of items) {
       if (item.type !== 'progress' || input.output.isJson) {
         input.output.result(jsonOf(item, shardOf), linesOf(item, shardOf));
+        await input.output.waitForReader();
       }
       if (item.type === 'progress' || item.type === 'snapshot') continue;
       printed += 1;

@@ -2,7 +2,7 @@
  * The types that describe a CLI command. The parser, the help and docs/reference/cli.md are built
  * from them.
  */
-import type { OnProgress } from '../../storage/progress.js';
+import type { OnProgress, Progress } from '../../storage/progress.js';
 
 /**
  * A positional argument. A variadic one or a list must be last, and takes all remaining arguments.
@@ -110,6 +110,13 @@ export interface Output {
   readonly onProgress?: OnProgress;
   /** The result: `value` as one JSON line, or `lines` as they are. */
   result(value: unknown, lines: readonly string[]): void;
+  /** A part of a result that is too long to keep. The caller has made `text` printable. */
+  part(text: string): void;
+  /**
+   * Waits while much output is unread, and resolves with false if the reader has gone. `progress`
+   * is not shown beside a pipe, whose reader may use the terminal too.
+   */
+  waitForReader(progress?: Progress): Promise<boolean>;
   /** Prints a note on standard error, as a line or a JSON object. */
   note(text: string): void;
   /** A failure, on standard error: a line, or a JSON object with the code. */

@@ -1,13 +1,16 @@
 /** CLI output, as text or JSON. Only results go to standard output, so that it can be piped. */
 
 import { withoutTokens } from '../../net/bearer-token.js';
-import type { OnProgress } from '../../storage/progress.js';
+import type { OnProgress, Progress } from '../../storage/progress.js';
 import { printable, printableJson } from '../../views/shell-quote.js';
 import type { Output } from './command.js';
 import { ProgressLine, type Terminal } from './progress-line.js';
 
 export interface TextSink {
   write(text: string): unknown;
+  readonly isPipe?: boolean;
+  /** Resolves when more may be written, or with false when nothing can be. */
+  whenWritable?(): Promise<boolean>;
 }
 
 export class ProcessOutput implements Output {
@@ -30,6 +33,21 @@ export class ProcessOutput implements Output {
     this.progress?.clear();
     if (this.isJson) this.standardOutput.write(`${printableJson(value)}\n`);
     else for (const line of lines) this.standardOutput.write(`${printable(line)}\n`);
+  }
+
+  part(text: string): void {
+    this.progress?.clear();
+    this.standardOutput.write(text);
+  }
+
+  async waitForReader(progress?: Progress): Promise<boolean> {
+    if (progress && this.progress && !this.standardOutput.isPipe) this.progress.show(progress);
+    return this.standardOutput.whenWritable?.() ?? true;
+  }
+
+  /** The command has returned. */
+  end(): void {
+    this.progress?.clear();
   }
 
   note(text: string): void {

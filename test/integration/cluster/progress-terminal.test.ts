@@ -1,10 +1,11 @@
-/** Backup, verify and restore show their progress at a real terminal, and nowhere else. */
+/** Long commands show their progress at a real terminal, and nowhere else. */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { BLOCK_ROWS } from '../../../src/ops/terminal/long-list.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { memberArguments, scratch } from '../../cluster/harness/restored-cluster.js';
 import { compiledFile, projectFile } from '../../repo/paths.js';
@@ -74,6 +75,25 @@ t.test('a narrow terminal gets lines that fit', async (t) => {
   const { drawn } = await atTerminal('stty cols 20; holdfast verify --backup b');
   t.ok(drawn.includes('loading the  100%'), JSON.stringify(drawn));
   t.ok(drawn.every((line) => line.length < 20));
+});
+
+t.test('a long list or stream shows progress, unless a pipe reads it', async (t) => {
+  const names = Array.from({ length: BLOCK_ROWS }, (_, at) => `many/${at}`);
+  await Promise.all(names.map((name) => client.acquire(name, { ttlMs: 600_000 })));
+  const cases: readonly (readonly [string, RegExp])[] = [
+    ['ls > locks', /^listing {2}10,000 locks$/],
+    ['audit > events', /^reading the audit stream .* of 10,003 events$/],
+    ['audit send --once --to sent --checkpoint point', /^delivering .* of 10,003 events$/],
+  ];
+  for (const [words, wanted] of cases) {
+    const { drawn } = await atTerminal(`holdfast ${words}`);
+    t.ok(
+      drawn.some((line) => wanted.test(line)),
+      `${words}: ${JSON.stringify(drawn)}`,
+    );
+    t.equal(drawn.at(-1), '', 'the line is erased');
+  }
+  t.equal((await atTerminal('holdfast ls | wc -l')).text.trim(), '10004');
 });
 
 t.test('Ctrl-C ends a backup at once, and leaves no backup and no terminal mode', async (t) => {

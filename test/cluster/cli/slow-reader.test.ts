@@ -1,0 +1,41 @@
+/** A command that streams must not keep in memory what its reader has not taken. */
+import { once } from 'node:events';
+import { pathToFileURL } from 'node:url';
+import t from 'tap';
+import { connect } from '../../../src/client/index.js';
+import { METADATA_BYTES_MAX } from '../../../src/limits.js';
+import { compiledFile } from '../../repo/paths.js';
+import { Cli } from '../harness/cli.js';
+import { Cluster } from '../harness/cluster.js';
+
+const PROBE = pathToFileURL(compiledFile('test/cluster/harness/unread-probe.ts'));
+const LOCKS = 16_000;
+const cluster = await Cluster.start({ test: t, nodes: 1, hasHttp: false });
+const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
+t.teardown(() => client.close());
+const options = { ttlMs: 600_000, metadata: 'm'.repeat(METADATA_BYTES_MAX) };
+for (let first = 0; first < LOCKS; first += 1_000) {
+  const names = Array.from({ length: 1_000 }, (_, at) => `${first + at}`.padEnd(200, '.'));
+  await Promise.all(names.map((name) => client.acquire(name, options)));
+}
+
+for (const command of ['audit', 'ls', `watch --prefix= --from 1 --count ${LOCKS}`]) {
+  for (const comesBack of [true, false]) {
+    t.test(`${command} waits for a reader that ${comesBack ? 'goes on' : 'leaves'}`, async (t) => {
+      const words = [...command.split(' '), '--json', '--timeout=60s'];
+      const variables = {
+        HOLDFAST_ENDPOINTS: cluster.endpointList,
+        NODE_OPTIONS: `--import=${PROBE}`,
+      };
+      const cli = new Cli(t, words, variables);
+      cli.child.stdout!.pause();
+      await once(cli.child.stderr!, 'data');
+      t.equal(cli.err, 'waiting\n');
+      if (comesBack) cli.child.stdout!.resume();
+      else cli.child.stdout!.destroy();
+      const { status, out } = await cli.ended;
+      t.equal(status, 0);
+      if (comesBack) t.equal(out.match(/"name":"\d/g)?.length, LOCKS);
+    });
+  }
+}
