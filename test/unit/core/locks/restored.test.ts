@@ -27,6 +27,7 @@ import {
   open,
   release,
   renew,
+  sequence,
   shortenGrace,
 } from './lock-driver.js';
 
@@ -342,4 +343,14 @@ t.test('restores of one state agree on every node, and differ by cluster', async
   t.not(one.machine.restored(INPUTS, 5).digest(), one.machine.restored(INPUTS, 6).digest());
   const longer = { ...INPUTS, graceMs: GRACE_MS + 1 };
   t.not(one.machine.restored(INPUTS, 5).digest(), one.machine.restored(longer, 5).digest());
+});
+
+t.test('the fast path grants nothing during the grace period', async (t) => {
+  const log = new LockDriver();
+  restore(log);
+  log.after(0, open('session', { ttlMs: 70_000 }));
+  const ordinary = (number: number) => acquire('a', '', { session: 1, request: sequence(number) });
+  t.strictSame(grantsIn(log.after(0, ordinary(1))), []);
+  t.equal(log.answer(GRACE_MS, ordinary(2)).code, OutcomeCode.Ok);
+  t.equal(log.machine.inRuns.grants, 1);
 });
