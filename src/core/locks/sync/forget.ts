@@ -33,12 +33,12 @@ import {
   syncOf,
 } from './sync-state.js';
 
-/** Null unless every other shard exchanges changes, and with the same shards as this one. */
+/** Null unless every other shard has reported, and knows the same shards as this one. */
 function horizonsIn(state: SyncView, journal: readonly SharedChange[]): Horizons | null {
   const [roster, reports] = [rosterOf(state), new Map<string, Vector>()];
   for (const shard of otherShards(state)) {
     const its = peerOf(state, shard)?.state;
-    if (its?.roster !== roster || !its.isOn) return null;
+    if (its?.roster !== roster) return null;
     reports.set(originOf(shard.cluster_id), its.seen);
   }
   return horizonsOf(journal, stableVector(journal, syncOf(state.access).seen, reports));
