@@ -116,6 +116,7 @@ export class Acceptor implements OpenPort {
       return;
     }
     entry.timer = setTimeout(() => this.drop(entry.socket, 'timeout'), handshakeMs);
+    this.handshakes.onAccepted();
     if (moved === null) this.handshakes.add(socket);
     moved?.on('plainText', () => this.onPlainText(moved));
     moved?.on('secure', (origin) => this.onSecure(moved, moved, origin));

@@ -35,11 +35,13 @@ function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${remoteAddress} ${remotePort}`;
 }
 
+/** A caller's first flight is read up to this size while it waits. */
+const EARLY_BYTES_MAX = 16_384;
+
 interface Waiting {
   readonly raw: Socket;
-  /** They are kept out of the stream, which reports its end only when it is empty. */
-  readonly firstBytes: Buffer;
-  readonly onEnd: () => void;
+  /** Ends the wait, and puts the bytes that were read back into the stream. */
+  readonly resume: () => void;
 }
 
 export class TlsHandshakes {
@@ -56,9 +58,13 @@ export class TlsHandshakes {
     private readonly events: HandshakeEvents,
   ) {}
 
+  /** This thread has accepted a connection, so more may wait in the kernel. */
+  onAccepted(): void {
+    this.hasArrival = true;
+  }
+
   /** Takes a socket whose first bytes are still unread. The caller enforces the timeout. */
   add(raw: Socket): void {
-    this.hasArrival = true;
     raw.once('readable', () => {
       const bytes: Buffer | null = raw.read();
       if (bytes === null) {
@@ -85,8 +91,18 @@ export class TlsHandshakes {
       if (at >= 0) this.waiting.splice(at, 1);
       raw.destroy();
     };
-    raw.on('end', onEnd).on('close', onEnd);
-    this.waiting.push({ raw, firstBytes, onEnd });
+    // A stream reports its end only when it is empty.
+    const chunks = [firstBytes];
+    const read = (): void => {
+      const more: Buffer | null = raw.bytesRead > EARLY_BYTES_MAX ? null : raw.read();
+      if (more !== null) chunks.push(more);
+    };
+    const resume = (): void => {
+      raw.off('readable', read).off('end', onEnd).off('close', onEnd);
+      raw.unshift(Buffer.concat(chunks));
+    };
+    raw.on('readable', read).on('end', onEnd).on('close', onEnd);
+    this.waiting.push({ raw, resume });
     this.schedule(performance.now());
   }
 
@@ -107,9 +123,9 @@ export class TlsHandshakes {
     });
   }
 
-  private start({ raw, firstBytes, onEnd }: Waiting): void {
+  private start({ raw, resume }: Waiting): void {
     if (raw.destroyed) return;
-    raw.off('end', onEnd).off('close', onEnd).unshift(firstBytes);
+    resume();
     const pem = this.currentPem();
     if (pem === undefined || raw.remoteAddress === undefined) {
       raw.destroy();

@@ -29,6 +29,7 @@ async function openPort(t: Test) {
     const caller = net.connect((server.address() as net.AddressInfo).port, '127.0.0.1');
     const [socket] = (await once(server, 'connection')) as [net.Socket];
     t.teardown(() => void [caller.destroy(), socket.destroy()]);
+    handshakes.onAccepted();
     handshakes.add(socket);
     caller.on('error', () => undefined).write(Buffer.from([0x16, 3, 1]));
     await waitFor('the first bytes', () => socket.bytesRead > 0);
@@ -62,7 +63,7 @@ t.test('handshakes wait while connections keep arriving, but only for a while', 
 t.test('a caller that has hung up costs no handshake', { timeout: 60_000 }, async (t) => {
   const port = await openPort(t);
   const { caller, socket } = await port.arrive();
-  caller.end();
+  caller.end('the second segment');
   await once(socket, 'close');
   port.turn();
   port.turn();
