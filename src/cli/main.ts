@@ -46,6 +46,7 @@ const commands = named ?? (await import('./commands/table.js')).COMMANDS;
 /** A reader may fall this far behind before a stream waits for it. */
 const UNREAD_BYTES_MAX = 4 << 20;
 let outputState: 'unused' | 'open' | 'failed' = 'unused';
+let isFile = false;
 
 /** A reader such as `head` may exit early, which is not a failure. A full disk is a failure. */
 function onOutputError(error: NodeJS.ErrnoException): void {
@@ -63,9 +64,17 @@ const standardOutput: TextSink = {
   write(text: string): void {
     if (outputState === 'unused') {
       outputState = 'open';
+      isFile = fstatSync(1).isFile();
       process.stdout.on('error', onOutputError);
     }
-    if (outputState === 'open') process.stdout.write(text);
+    if (outputState !== 'open') return;
+    try {
+      // Node's stream ignores a short write to a file, which is how a full disk first shows.
+      if (isFile) writeFileSync(1, text);
+      else process.stdout.write(text);
+    } catch (error) {
+      onOutputError(error as NodeJS.ErrnoException);
+    }
   },
   get isPipe(): boolean {
     const stats = fstatSync(1);

@@ -127,7 +127,8 @@ export const watchCommand: CommandSpec = {
     '`audit` also shows who asked and why. With --snapshot it first prints the current ' +
     'locks, and does so again if it has missed events after a long disconnection. Without ' +
     '--snapshot, missed events end the command with COMPACTED. If the cluster has shards, a ' +
-    'line begins with the shard of its lock, because each shard has its own revisions and time.',
+    'line begins with the shard of its lock, because each shard has its own revisions and time. ' +
+    'A snapshot stays in memory until it has been read, so use `ls` for very many locks.',
   arguments: [{ name: 'NAME', summary: 'the lock', isRequired: false }],
   options: [
     {

@@ -1,6 +1,8 @@
 /** A command that streams must not keep in memory what its reader has not taken. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { METADATA_BYTES_MAX } from '../../../src/limits.js';
@@ -39,3 +41,11 @@ for (const command of ['audit', 'ls', `watch --prefix= --from 1 --count ${LOCKS}
     });
   }
 }
+
+t.test('output that a file takes only in part is a failure', async (t) => {
+  const command = [process.execPath, compiledFile('src/cli/main.ts'), 'ls', '100'];
+  const words = ['-c', 'ulimit -f 1; exec "$@" > out', 'sh', ...command];
+  const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.endpointList };
+  const failure = await promisify(execFile)('sh', words, { env, cwd: t.testdir() }).catch(String);
+  t.match(failure, /EFBIG/);
+});
