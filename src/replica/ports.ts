@@ -215,6 +215,8 @@ export type ShardReply = Uint8Array | { readonly code: number | null; readonly m
 export interface ShardLinkPort {
   /** Calls `then` once and within a bounded time, but never from inside this call. */
   ask(address: string, request: Uint8Array, then: (reply: ShardReply) => void): void;
+  /** Logs a text, unless this process has logged it before. It must not contain a caller's text. */
+  warnOnce?(text: string): void;
 }
 
 /** Schedules a turn. Requests made before it runs are coalesced. */

@@ -84,6 +84,7 @@ export class Node {
   private readonly shardLinks = new ShardLinks(
     () => this.security.credentials(),
     () => this.replica.access.isAuthEnabled,
+    (text) => this.logger.warn({}, text),
   );
   private readonly callers: ReplicaSecurity;
   private readonly gateway: HttpGateway | null;

@@ -60,12 +60,19 @@ export class ShardLinks implements ShardLinkPort {
     { socket: Socket; abort: AbortController; needsTls: boolean }
   >();
   private readonly open = new Set<AbortController>();
+  private readonly warnings = new Set<string>();
   private isClosed = false;
 
   constructor(
     private readonly credentials: () => PeerCredentials,
     private readonly isAuthEnabled: () => boolean,
+    private readonly warn: (text: string) => void,
   ) {}
+
+  warnOnce(text: string): void {
+    if (!this.warnings.has(text)) this.warn(text);
+    this.warnings.add(text);
+  }
 
   ask(address: string, request: Uint8Array, then: (reply: ShardReply) => void): void {
     if (this.isClosed) return;

@@ -7,6 +7,7 @@ import { formatEndpoint } from '../../src/wire/client/transport.js';
 import { runInProcess } from './harness/cli-in-process.js';
 import { Cluster } from './harness/cluster.js';
 import { waitFor } from './harness/wait-for.js';
+import { Sharded } from './shards/sharded.js';
 
 t.setTimeout(0);
 
@@ -73,6 +74,28 @@ for (const tls of [undefined, 'required'] as const) {
     t.equal((await clones.status(nodeId)).leaderId, 0, 'the clone has heard no leader');
   });
 }
+
+t.test('a cloned shard stays out of the layout, until it is the only one', async (t) => {
+  const shards = await Sharded.start({ test: t }, 2);
+  const [main, s1] = [shards.main, shards.at('s1')];
+  const read = async (cluster: Cluster, route: string) =>
+    (await fetch(`${cluster.httpUrl(1)}${route}`)).text();
+  const listed = async () => JSON.parse(await read(main, '/v1/shards')).shards[1].addresses.join();
+  await waitFor('the exchange', async () =>
+    /^holdfast_shard_link_up\S* 1$/m.test(await read(s1, '/metrics')),
+  );
+  const clone = await shards.startAnother({ waitsForLeader: false });
+  await clone.kill(1);
+  await copyData(s1, 1, clone.dataDirectory(1));
+  await clone.restart(1);
+  await logs(clone, 1, /"warn".*this node is a copy/);
+  await logs(s1, 1, /"warn".*a copy of this node runs/);
+  t.equal(await listed(), s1.endpointList);
+
+  await s1.kill(1);
+  await clone.restart(1);
+  await t.resolves(waitFor('the move', async () => (await listed()) === clone.endpointList));
+});
 
 t.test('a follower whose disk was reverted is named, and adds no tolerance', async (t) => {
   const cluster = await Cluster.start({ test: t, nodes: 3 });

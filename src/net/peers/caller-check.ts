@@ -20,7 +20,8 @@ export function refusalOf(
     }
     case 'copy': {
       const text = `this process was refused as a copy of ${node}, so it cannot take its place`;
-      return { verdict: PeerVerdict.OtherProcess, text };
+      const remedy = 'if it is the original, stop the copy and restart it';
+      return { verdict: PeerVerdict.OtherProcess, text: `${text}; ${remedy}` };
     }
     default:
       return null;

@@ -13,6 +13,7 @@ import { requestsAfter } from '../../core/locks/sync/requests.js';
 import {
   isSyncV2,
   otherShards,
+  peerOf,
   rosterOf,
   syncOf,
   takesPart,
@@ -23,7 +24,7 @@ import { mergeRecords, type ShardRecord, shardNumbered } from '../../schema/shar
 import { operationOf } from '../../wire/client/encode.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { isServing } from '../base/context.js';
+import { isServing, reachableMembers } from '../base/context.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { SYNC_AGE_MS_MAX, SYNC_HEAD_START_MS, SYNC_PAGE_BYTES } from '../limits.js';
@@ -79,9 +80,32 @@ function changesAfter(state: ReadContext, seen: Vector): SharedChange[] {
   return changes;
 }
 
-function takeAddresses(state: ReadContext, { record, from }: ExchangeRequest): void {
-  const update = record?.cluster_id === from ? addressUpdate(state, record) : null;
-  if (update !== null) state.access.port.submit(update);
+/** A shard that answers at its known addresses reports new ones there. The caller may be a clone. */
+function takeAddresses(state: ReadContext, asker: ShardRecord, { record }: ExchangeRequest): void {
+  if (record?.cluster_id !== asker.cluster_id) return;
+  const update = addressUpdate(state, record);
+  if (update === null) return;
+  if (peerOf(state.machine, asker)?.contact !== 'ok') state.access.port.submit(update);
+  else if (!record.addresses.some((each) => asker.addresses.includes(each))) {
+    state.options.shardLinks?.warnOnce?.(
+      `ignored new addresses of the shard ${asker.name} until the known ones fall silent; ` +
+        'unless it has moved, a copy of its machines runs',
+    );
+  }
+}
+
+export function ownAddress(state: ReadContext): string {
+  return (
+    reachableMembers(state).find(({ nodeId }) => nodeId === state.options.nodeId)?.client ?? ''
+  );
+}
+
+function answerToMember(state: ReadContext, { asker }: ExchangeRequest): ExchangeAnswer {
+  const { nodeId, httpPort = null, shardLinks } = state.options;
+  const answer = { key: '', httpPort, content: null };
+  if (asker?.nodeId !== nodeId || asker.address === ownAddress(state)) return answer;
+  shardLinks?.warnOnce?.('a copy of this node runs at another address, and was told to stay apart');
+  return { ...answer, isOriginal: true };
 }
 
 function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeContent {
@@ -109,8 +133,8 @@ export function answerOf(
   const { machine, options } = state;
   const request = decodeRequest(bytes);
   if (request?.to !== machine.clusterId || !takesPart(machine)) return ErrorCode.Unauthenticated;
+  if (request.from === request.to) return answerToMember(state, request);
   const httpPort = options.httpPort ?? null;
-  if (request.from === request.to) return { key: '', httpPort, content: null };
   const asker = otherShards(machine).find(({ cluster_id }) => cluster_id === request.from);
   if (asker === undefined) return ErrorCode.Unauthenticated;
   const ageMs = state.freshness.ageMs(state.appliedIndex, options.clock.nowUs());
@@ -120,7 +144,7 @@ export function answerOf(
   const right = needsNoToken ? 'announce' : rightOf(state, asker, request.token);
   // Within an entry, the journal may be ahead of the configuration.
   const isSteady = !state.applying.isInEntry;
-  if (right === 'announce' && isSteady) takeAddresses(state, request);
+  if (right === 'announce' && isSteady) takeAddresses(state, asker, request);
   const content = right !== 'none' && isSteady ? contentFor(state, request) : null;
   return { key, httpPort, content, ...(isSyncV2(machine) && { level: machine.featureLevel }) };
 }

@@ -20,6 +20,13 @@ export interface ExchangeRequest {
   readonly position: number | null;
   /** A shard that is starting asks for the remembered requests after the page of this number. */
   readonly requestPage?: number;
+  /** A node that looks for its original gives its own id and client address. */
+  readonly asker?: { readonly nodeId: number; readonly address: string };
+}
+
+/** What a leader asks a node of its own shard. */
+export function requestToMember(clusterId: string): ExchangeRequest {
+  return { to: clusterId, from: clusterId, token: '', seen: {}, record: null, position: null };
 }
 
 export interface ExchangeContent {
@@ -44,6 +51,8 @@ export interface ExchangeAnswer {
   readonly content: ExchangeContent | null;
   /** The feature level of the answering shard, if that is 11 or more. */
   readonly level?: number;
+  /** True if this node has the id of `asker`, and another address. */
+  readonly isOriginal?: boolean;
 }
 
 const TEXT_CHUNK_BYTES = 8_192;
@@ -74,11 +83,16 @@ function isShort(value: unknown): boolean {
 }
 
 export function decodeRequest(bytes: Uint8Array): ExchangeRequest | null {
-  const { to, from, token, seen, record, position, requestPage } = decodeMessage(bytes);
+  const { to, from, token, seen, record, position, requestPage, asker } = decodeMessage(bytes);
   if (!isText(to) || !isText(from) || !isText(token) || !isVector(seen)) return null;
   const start = Number.isSafeInteger(position) ? Number(position) : null;
   const page = isCount(requestPage) && { requestPage: Number(requestPage) };
-  return { to, from, token, seen, record: shardRecordOf(record), position: start, ...page };
+  const { nodeId, address } = Object(asker);
+  const optional = {
+    ...page,
+    ...(isCount(nodeId) && isText(address) && { asker: { nodeId, address } }),
+  };
+  return { to, from, token, seen, record: shardRecordOf(record), position: start, ...optional };
 }
 
 function isRecord(text: unknown): boolean {

@@ -2,6 +2,7 @@
  * The leader's part in keeping shards up to date. It polls every other shard, follows the addresses
  * of its own members, and logs what it learns. Followers only answer.
  */
+import { assert } from '../../collections/assert.js';
 import { US_PER_MS } from '../../collections/units.js';
 import { forgettableChanges } from '../../core/locks/sync/forget.js';
 import type { MemberAddress, SyncReport } from '../../core/locks/sync/records.js';
@@ -28,8 +29,10 @@ import {
   type ExchangeAnswer,
   type ExchangeRequest,
   encodeMessage,
+  requestToMember,
 } from '../read/sync-messages.js';
 import { addOwnOperation } from '../write/own-operation.js';
+import { CopyCheck } from './copy-check.js';
 import { LinkSecret } from './link-secret.js';
 import { type Findings, type LinkFailure, PeerLink } from './peer-link.js';
 
@@ -53,8 +56,11 @@ class Term {
 
 export class ShardSync {
   private term: Term | null = null;
+  private readonly copyCheck: CopyCheck;
 
-  constructor(private readonly state: ReadContext) {}
+  constructor(private readonly state: ReadContext) {
+    this.copyCheck = new CopyCheck(state);
+  }
 
   onTick(): void {
     const { machine, raft, options, appliedIndex } = this.state;
@@ -69,6 +75,7 @@ export class ShardSync {
       this.log(term, { operations: [], report: { keys } });
       return;
     }
+    if (!this.copyCheck.mayExchange()) return;
     const { secret, position } = syncOf(machine.access);
     const { nowMs } = this;
     // At feature level 10, the first report draws the secret.
@@ -112,6 +119,7 @@ export class ShardSync {
 
   private poll(term: Term, link: PeerLink, shard: ShardRecord): void {
     const { state } = this;
+    assert(this.copyCheck.mayExchange(), 'exchange: a copy announces no addresses');
     const token = term.secret.tokenFor(state, shard.cluster_id);
     this.ask(...link.begin(state, shard, token), (result) => {
       if (!this.mayLog(term)) {
@@ -165,16 +173,11 @@ export class ShardSync {
     return reachableMembers(this.state).map(({ nodeId, client }): MemberAddress => {
       if (nodeId === options.nodeId) httpPorts.set(client, options.httpPort ?? null);
       if (!httpPorts.has(client)) {
-        const { clusterId: to } = machine;
         httpPorts.set(client, undefined);
-        this.ask(
-          client,
-          { to, from: to, token: '', seen: {}, record: null, position: null },
-          (result) => {
-            if ('contact' in result) httpPorts.delete(client);
-            else httpPorts.set(client, result.httpPort);
-          },
-        );
+        this.ask(client, requestToMember(machine.clusterId), (result) => {
+          if ('contact' in result) httpPorts.delete(client);
+          else httpPorts.set(client, result.httpPort);
+        });
       }
       const port = httpPorts.get(client);
       if (port !== undefined)

@@ -23,7 +23,10 @@ function poseAs(
   const caller = to.connect(to.rootToken, origin);
   caller.connection.hasHandshake = hasHandshake;
   const { fields } = caller.call(operationOf(Commands.ShardExchange, { syncText }));
-  const hasMoved = to.submitted.splice(0).some(([kind]) => kind === Commands.ShardLayout.number);
+  // Addresses from a rightful caller wait, with a warning, while the known ones answer.
+  const hasMoved =
+    to.warnings.splice(0).length > 0 ||
+    to.submitted.splice(0).some(([kind]) => kind === Commands.ShardLayout.number);
   const hasRead = decodeAnswer(fields[0] as Uint8Array)?.content !== null;
   return [...(hasRead ? ['reads'] : []), ...(hasMoved ? ['moves'] : [])];
 }

@@ -29,7 +29,10 @@ export class Shard extends LoneLeader {
   isCut = false;
   /** The last request that it sent to each address. */
   readonly requests = new Map<string, Uint8Array>();
+  readonly warnings: string[] = [];
   address: string;
+  /** A second address that leads to it. */
+  alias = '';
 
   constructor(
     readonly number: number,
@@ -108,6 +111,8 @@ export class Shard extends LoneLeader {
 
 export class LinkedShards {
   readonly all: Shard[];
+  /** With node certificates, a shard needs no token to ask another. */
+  hasCertificates = false;
   private readonly answers: (() => void)[] = [];
 
   /** `prepare` runs in each cluster before it becomes a shard. */
@@ -143,8 +148,15 @@ export class LinkedShards {
   private join(): void {
     for (const shard of this.all) {
       for (const { record } of [shard, ...this.all]) shard.learn(record);
-      shard.links = { ask: (...asked) => this.answers.push(() => this.answer(shard, ...asked)) };
+      this.link(shard);
     }
+  }
+
+  link(shard: Shard): void {
+    shard.links = {
+      ask: (...asked) => this.answers.push(() => this.answer(shard, ...asked)),
+      warnOnce: (text) => shard.warnings.push(text),
+    };
   }
 
   pass(ms = SPREAD_MS): void {
@@ -167,9 +179,12 @@ export class LinkedShards {
     request: Uint8Array,
     then: (reply: ShardReply) => void,
   ): void {
-    const to = this.all.find((each) => each.address === address);
+    const to = this.all.find((each) => each.address === address || each.alias === address);
     from.requests.set(address, request);
-    const answer = to === undefined || to.isCut || from.isCut ? null : answerOf(to.state, request);
+    const answer =
+      to === undefined || to.isCut || from.isCut
+        ? null
+        : answerOf(to.state, request, this.hasCertificates);
     const isAnswer = typeof answer === 'object' && answer !== null;
     then(isAnswer ? encodeMessage(answer) : { code: answer, message: 'no answer' });
   }
