@@ -89,7 +89,7 @@ t.test('a cloned shard stays out of the layout, until it is the only one', async
   await copyData(s1, 1, clone.dataDirectory(1));
   await clone.restart(1);
   await logs(clone, 1, /"warn".*this node is a copy/);
-  await logs(s1, 1, /"warn".*a copy of this node runs/);
+  await logs(s1, 1, /"warn".*a copy of this shard runs/);
   t.equal(await listed(), s1.endpointList);
 
   await s1.kill(1);

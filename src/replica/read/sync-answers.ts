@@ -89,7 +89,7 @@ function takeAddresses(state: ReadContext, asker: ShardRecord, { record }: Excha
   else if (!record.addresses.some((each) => asker.addresses.includes(each))) {
     state.options.shardLinks?.warnOnce?.(
       `ignored new addresses of the shard ${asker.name} until the known ones fall silent; ` +
-        'unless it has moved, a copy of its machines runs',
+        'unless you have changed them, a copy of its machines runs',
     );
   }
 }
@@ -103,8 +103,12 @@ export function ownAddress(state: ReadContext): string {
 function answerToMember(state: ReadContext, { asker }: ExchangeRequest): ExchangeAnswer {
   const { nodeId, httpPort = null, shardLinks } = state.options;
   const answer = { key: '', httpPort, content: null };
-  if (asker?.nodeId !== nodeId || asker.address === ownAddress(state)) return answer;
-  shardLinks?.warnOnce?.('a copy of this node runs at another address, and was told to stay apart');
+  if (asker === undefined) return answer;
+  const own = ownAddress(state);
+  const isTwin = asker.nodeId === nodeId && asker.address !== own;
+  const isOtherLeader = isServing(state) && asker.nodeId !== nodeId && !asker.members.includes(own);
+  if (!isTwin && !isOtherLeader) return answer;
+  shardLinks?.warnOnce?.('a copy of this shard runs elsewhere, and was told to stay apart');
   return { ...answer, isOriginal: true };
 }
 

@@ -20,8 +20,12 @@ export interface ExchangeRequest {
   readonly position: number | null;
   /** A shard that is starting asks for the remembered requests after the page of this number. */
   readonly requestPage?: number;
-  /** A node that looks for its original gives its own id and client address. */
-  readonly asker?: { readonly nodeId: number; readonly address: string };
+  /** A node that looks for its original gives its id, and its own and all client addresses. */
+  readonly asker?: {
+    readonly nodeId: number;
+    readonly address: string;
+    readonly members: readonly string[];
+  };
 }
 
 /** What a leader asks a node of its own shard. */
@@ -51,7 +55,7 @@ export interface ExchangeAnswer {
   readonly content: ExchangeContent | null;
   /** The feature level of the answering shard, if that is 11 or more. */
   readonly level?: number;
-  /** True if this node has the id of `asker`, and another address. */
+  /** True if this node is another one with the id of `asker`, or leads without being listed. */
   readonly isOriginal?: boolean;
 }
 
@@ -87,11 +91,9 @@ export function decodeRequest(bytes: Uint8Array): ExchangeRequest | null {
   if (!isText(to) || !isText(from) || !isText(token) || !isVector(seen)) return null;
   const start = Number.isSafeInteger(position) ? Number(position) : null;
   const page = isCount(requestPage) && { requestPage: Number(requestPage) };
-  const { nodeId, address } = Object(asker);
-  const optional = {
-    ...page,
-    ...(isCount(nodeId) && isText(address) && { asker: { nodeId, address } }),
-  };
+  const { nodeId, address, members } = Object(asker);
+  const hasAsker = isCount(nodeId) && isText(address) && isListOf(members, isText);
+  const optional = { ...page, ...(hasAsker && { asker: { nodeId, address, members } }) };
   return { to, from, token, seen, record: shardRecordOf(record), position: start, ...optional };
 }
 

@@ -4,47 +4,71 @@
  *
  * Invariant: a node that has reached its original never announces addresses. For example:
  *   1. The three machines of s1 are cloned, and the clones elect their node 2.
- *   2. It finds that the stored addresses are not theirs, and asks at each for another node 2.
- *   3. The original answers, so the clone stores nothing, and its successor will ask again.
+ *   2. It finds that the stored addresses are not theirs, and asks at each of them.
+ *   3. Another node 2 or another leader answers, so the clone keeps the stored addresses.
  * Otherwise the other shards would send clients to the clone, while the original still grants.
  */
 import { syncOf } from '../../core/locks/sync/sync-state.js';
+import type { ShardRecord } from '../../schema/shards/layout.js';
 import { reachableMembers } from '../base/context.js';
 import type { ReadContext } from '../read/context.js';
 import { ownAddress } from '../read/sync-answers.js';
 import { decodeAnswer, encodeMessage, requestToMember } from '../read/sync-messages.js';
 
+/** Empty unless most addresses are gone. The peers decide about a copy of a single member. */
+function mostlyGone(former: readonly string[], present: readonly string[]): string[] {
+  const gone = former.filter((address) => !present.includes(address));
+  return 2 * gone.length > former.length ? gone : [];
+}
+
 export class CopyCheck {
+  /** It stays true, so that the copy also stays out during an outage of its original. */
+  isCopy = false;
   private term = -1;
-  private unanswered = 0;
-  private isCopy = false;
+  /** The addresses that are being asked, and those of them that the exchange waits for. */
+  private readonly asked = new Set<string>();
+  private awaited = new Set<string>();
 
   constructor(private readonly state: ReadContext) {}
 
   /** The leader's first call in a term begins the check. It is false until that has ended. */
-  mayExchange(): boolean {
+  isDecided(): boolean {
     if (!this.isCopy && this.term !== this.state.raft.term) {
       this.term = this.state.raft.term;
-      for (const address of this.formerAddresses()) this.ask(address);
+      this.awaited = new Set(this.formerAddresses());
+      for (const address of this.awaited) this.ask(address);
     }
-    return !this.isCopy && this.unanswered === 0;
+    return this.awaited.size === 0;
   }
 
-  /** None unless most members have new ones. The peers decide about a copy of a single member. */
+  /** Looks again where another shard believes this one to be, in case there was no route before. */
+  onLayout(shards: readonly ShardRecord[]): void {
+    const { clusterId, shards: own } = this.state.machine;
+    const [known, present] = [shards, own.shards].map(
+      (all) => all.find(({ cluster_id }) => cluster_id === clusterId)?.addresses ?? [],
+    );
+    for (const address of mostlyGone(known ?? [], present ?? [])) this.ask(address);
+  }
+
+  private get members(): string[] {
+    return reachableMembers(this.state).map(({ client }) => client);
+  }
+
   private formerAddresses(): string[] {
     const stored = syncOf(this.state.machine.access).members.map(([client]) => client);
-    const present = reachableMembers(this.state).map(({ client }) => client);
-    const former = stored.filter((address) => !present.includes(address));
-    return 2 * former.length > stored.length ? former : [];
+    return mostlyGone(stored, this.members);
   }
 
   private ask(address: string): void {
-    const { machine, options } = this.state;
-    const asker = { nodeId: options.nodeId, address: ownAddress(this.state) };
+    if (this.asked.has(address)) return;
+    const { state, members } = this;
+    const { machine, options } = state;
+    const asker = { nodeId: options.nodeId, address: ownAddress(state), members };
     const request = encodeMessage({ ...requestToMember(machine.clusterId), asker });
-    this.unanswered += 1;
+    this.asked.add(address);
     options.shardLinks?.ask(address, request, (reply) => {
-      this.unanswered -= 1;
+      this.asked.delete(address);
+      this.awaited.delete(address);
       if (!(reply instanceof Uint8Array) || decodeAnswer(reply)?.isOriginal !== true) return;
       this.isCopy = true;
       options.shardLinks?.warnOnce?.(

@@ -37,6 +37,7 @@ import { LinkSecret } from './link-secret.js';
 import { type Findings, type LinkFailure, PeerLink } from './peer-link.js';
 
 const REFUSED = 'it runs an earlier version, waits to rejoin, or does not know this shard';
+const COPY = 'this shard is a copy; if it has moved, stop the old nodes and restart these';
 
 /** What a leader keeps for one term. */
 class Term {
@@ -75,12 +76,12 @@ export class ShardSync {
       this.log(term, { operations: [], report: { keys } });
       return;
     }
-    if (!this.copyCheck.mayExchange()) return;
+    if (!this.copyCheck.isDecided()) return;
     const { secret, position } = syncOf(machine.access);
     const { nowMs } = this;
     // At feature level 10, the first report draws the secret.
     const lacksSecret = secret === '' && !isSyncV2(machine);
-    if (nowMs >= term.reviewDueMs || lacksSecret) this.review(term);
+    if (!this.copyCheck.isCopy && (nowMs >= term.reviewDueMs || lacksSecret)) this.review(term);
     if (lacksSecret) return;
     for (const shard of otherShards(machine)) {
       const link = term.links.get(shard.cluster_id) ?? new PeerLink();
@@ -106,6 +107,7 @@ export class ShardSync {
     request: ExchangeRequest,
     then: (result: ExchangeAnswer | LinkFailure) => void,
   ): void {
+    assert(!this.copyCheck.isCopy, 'exchange: a copy announces no addresses');
     this.state.options.shardLinks?.ask(address, encodeMessage(request), (reply) => {
       const answer = reply instanceof Uint8Array ? decodeAnswer(reply) : null;
       if (answer !== null) then(answer);
@@ -119,16 +121,19 @@ export class ShardSync {
 
   private poll(term: Term, link: PeerLink, shard: ShardRecord): void {
     const { state } = this;
-    assert(this.copyCheck.mayExchange(), 'exchange: a copy announces no addresses');
     const token = term.secret.tokenFor(state, shard.cluster_id);
-    this.ask(...link.begin(state, shard, token), (result) => {
+    const asked = link.begin(state, shard, token);
+    const finish = (result: ExchangeAnswer | LinkFailure): void => {
       if (!this.mayLog(term)) {
         link.dueMs = 0;
         return;
       }
       const findings = link.finish(state, shard, result, this.nowMs);
       if (findings !== null) this.log(term, findings);
-    });
+      if ('content' in result && result.content) this.copyCheck.onLayout(result.content.shards);
+    };
+    if (this.copyCheck.isCopy) finish({ contact: 'refused', fault: COPY });
+    else this.ask(...asked, finish);
   }
 
   private log(term: Term, { operations, report }: Findings): void {

@@ -1,5 +1,8 @@
 /** Clones of a shard's machines must not take its place in the layout of the originals. */
 import t from 'tap';
+import { answerOf } from '../../../../src/replica/read/sync-answers.js';
+import { encodeMessage, requestToMember } from '../../../../src/replica/read/sync-messages.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { linked, Shard } from './linked-shards.js';
 
 function place(shard: Shard): void {
@@ -40,11 +43,14 @@ t.test('clones stay out, also in a later outage of their originals', async (t) =
   shards.pass();
   t.strictSame([main, s1].map(layoutAt), ['host:1 host:2', 'host:1 host:2']);
   t.notOk(main.accepts(token));
-  for (const { warnings } of [main, s1]) t.match(warnings.join(), /a copy of this node runs/);
+  for (const { warnings } of [main, s1]) t.match(warnings.join(), /a copy of this shard runs/);
   for (const { warnings } of copies) t.match(warnings.join(), /its original runs at host:/);
+  const [link] = copies[1]!.replica.syncStatus().peers;
+  matchExactly(t, link, { answers: false });
+  t.match(link?.fault, /this shard is a copy/);
 });
 
-t.test('a clone that has missed its original is ignored while that answers', async (t) => {
+t.test('a clone that began without a route is ignored, and then finds its original', async (t) => {
   const { shards, main, s1, clone } = production();
   const copy = clone(s1);
   copy.isCut = true;
@@ -53,6 +59,20 @@ t.test('a clone that has missed its original is ignored while that answers', asy
   shards.pass();
   t.strictSame([copy, main].map(layoutAt), ['host:1 clone:2', 'host:1 host:2']);
   t.match(main.warnings.join(), /ignored new addresses of the shard s1/);
+  s1.isCut = true;
+  shards.pass();
+  t.equal(layoutAt(main), 'host:1 host:2');
+});
+
+t.test('a leader that the asker does not list is an original, whatever its id', async (t) => {
+  const { s1 } = production();
+  const isOriginal = (members: string[]): unknown => {
+    const asker = { nodeId: 2, address: 'clone:2', members };
+    const request = encodeMessage({ ...requestToMember(s1.machine.clusterId), asker });
+    return Object(answerOf(s1.state, request)).isOriginal;
+  };
+  t.equal(isOriginal(['clone:1', 'clone:2']), true);
+  t.equal(isOriginal([s1.address, 'clone:2']), undefined, 'it may be the asker’s successor');
 });
 
 t.test('a shard that has really moved is followed', async (t) => {
