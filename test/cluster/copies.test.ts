@@ -75,26 +75,30 @@ for (const tls of [undefined, 'required'] as const) {
   });
 }
 
-t.test('a cloned shard stays out of the layout, until it is the only one', async (t) => {
+t.test('a cloned shard stays out of the layout, until the operator puts it there', async (t) => {
   const shards = await Sharded.start({ test: t }, 2);
   const [main, s1] = [shards.main, shards.at('s1')];
   const read = async (cluster: Cluster, route: string) =>
     (await fetch(`${cluster.httpUrl(1)}${route}`)).text();
   const listed = async () => JSON.parse(await read(main, '/v1/shards')).shards[1].addresses.join();
-  await waitFor('the exchange', async () =>
-    /^holdfast_shard_link_up\S* 1$/m.test(await read(s1, '/metrics')),
-  );
+  const linkIs = (cluster: Cluster, up: number) => {
+    const line = new RegExp(`^holdfast_shard_link_up\\S* ${up}$`, 'm');
+    return waitFor(`${line}`, async () => line.test(await read(cluster, '/metrics')));
+  };
+  await linkIs(s1, 1);
   const clone = await shards.startAnother({ waitsForLeader: false });
   await clone.kill(1);
   await copyData(s1, 1, clone.dataDirectory(1));
   await clone.restart(1);
   await logs(clone, 1, /"warn".*this node is a copy/);
   await logs(s1, 1, /"warn".*a copy of this shard runs/);
+  await linkIs(clone, 0);
   t.equal(await listed(), s1.endpointList);
 
   await s1.kill(1);
-  await clone.restart(1);
-  await t.resolves(waitFor('the move', async () => (await listed()) === clone.endpointList));
+  await shards.json('shard', 'set', 's1', '--at', clone.endpointList);
+  await t.resolves(linkIs(clone, 1));
+  t.equal(await listed(), clone.endpointList);
 });
 
 t.test('a follower whose disk was reverted is named, and adds no tolerance', async (t) => {

@@ -74,7 +74,7 @@ export function set(input: CommandInput): Promise<number> {
       }
       shards.include(found);
     }
-    const record = setAddresses(shards, shards.named('NAME', old.name), at, http);
+    const record = setAddresses(shards, shards.named('NAME', old.name), at, http, true);
     const needed = [shards.demandAttached(old.number)];
     if (!input.flag('dry-run')) {
       await reconcile(shards, { needed });

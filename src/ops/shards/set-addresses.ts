@@ -18,8 +18,10 @@ export function setAddresses(
   old: ShardRecord,
   addresses = old.addresses,
   http = old.http,
+  /** Gives the same addresses a new version too, which tells a shard that it is no copy. */
+  renews = false,
 ): ShardRecord {
-  if (`${addresses} ${http}` === `${old.addresses} ${old.http}`) return old;
+  if (!renews && `${addresses} ${http}` === `${old.addresses} ${old.http}`) return old;
   const record = shardRecordOf({ ...old, addresses, http, version: nextVersion(old) });
   if (record === null) throw new OptionError('--at', `give at most ${MEMBERS_MAX} of HOST:PORT`);
   set.put(record);

@@ -2,18 +2,20 @@
  * Tells a shard that has moved from a clone of its machines, which has the same identity. Both find
  * new addresses for their members, and would announce them to the other shards.
  *
- * Invariant: a node that has reached its original never announces addresses. For example:
+ * Invariant: a shard that has reached its original announces no addresses. For example:
  *   1. The three machines of s1 are cloned, and the clones elect their node 2.
  *   2. It finds that the stored addresses are not theirs, and asks at each of them.
  *   3. Another node 2 or another leader answers, so the clone keeps the stored addresses.
  * Otherwise the other shards would send clients to the clone, while the original still grants.
  */
-import { syncOf } from '../../core/locks/sync/sync-state.js';
-import type { ShardRecord } from '../../schema/shards/layout.js';
+import { otherShards, peerOf, syncOf } from '../../core/locks/sync/sync-state.js';
+import { type ShardRecord, shardNumbered } from '../../schema/shards/layout.js';
 import { reachableMembers } from '../base/context.js';
 import type { ReadContext } from '../read/context.js';
 import { ownAddress } from '../read/sync-answers.js';
 import { decodeAnswer, encodeMessage, requestToMember } from '../read/sync-messages.js';
+
+const REMEDY = 'if it has moved, stop the old nodes and run holdfast shard set';
 
 /** Empty unless most addresses are gone. The peers decide about a copy of a single member. */
 function mostlyGone(former: readonly string[], present: readonly string[]): string[] {
@@ -22,19 +24,39 @@ function mostlyGone(former: readonly string[], present: readonly string[]): stri
 }
 
 export class CopyCheck {
-  /** It stays true, so that the copy also stays out during an outage of its original. */
-  isCopy = false;
-  private term = -1;
+  /** The fault that this node has found, which may not be logged yet. */
+  private found = '';
+  private checked = '';
   /** The addresses that are being asked, and those of them that the exchange waits for. */
   private readonly asked = new Set<string>();
   private awaited = new Set<string>();
 
   constructor(private readonly state: ReadContext) {}
 
-  /** The leader's first call in a term begins the check. It is false until that has ended. */
+  /**
+   * What a copy logs as the fault of its links. Later leaders read it there, so it holds during an
+   * outage of the original too. `shard set` ends it, by giving the addresses a new version.
+   * The text is stored, so it must not change.
+   */
+  get fault(): string {
+    const { shards } = this.state.machine;
+    const version = shardNumbered(shards, shards.self)?.version;
+    return `this shard is a copy (address version ${version}); ${REMEDY}`;
+  }
+
+  get isCopy(): boolean {
+    const { fault, found } = this;
+    const { machine } = this.state;
+    return (
+      found === fault || otherShards(machine).some((each) => peerOf(machine, each)?.fault === fault)
+    );
+  }
+
+  /** Begins a check for each term and version of the addresses. False until that has ended. */
   isDecided(): boolean {
-    if (!this.isCopy && this.term !== this.state.raft.term) {
-      this.term = this.state.raft.term;
+    const occasion = `${this.state.raft.term} ${this.fault}`;
+    if (this.checked !== occasion) {
+      this.checked = occasion;
       this.awaited = new Set(this.formerAddresses());
       for (const address of this.awaited) this.ask(address);
     }
@@ -70,10 +92,10 @@ export class CopyCheck {
       this.asked.delete(address);
       this.awaited.delete(address);
       if (!(reply instanceof Uint8Array) || decodeAnswer(reply)?.isOriginal !== true) return;
-      this.isCopy = true;
+      this.found = this.fault;
       options.shardLinks?.warnOnce?.(
         `this node is a copy, and its original runs at ${address}, so it exchanges nothing with ` +
-          'other shards; if the shard has moved, stop the old nodes and restart this one',
+          `other shards; ${REMEDY}`,
       );
     });
   }

@@ -123,7 +123,8 @@ export class PeerLink {
     const isOver = this.failures.length >= shard.addresses.length;
     const { contact, fault } = this.failures.find((each) => each.contact === 'refused') ?? failure;
     if (isOver) this.failures = [];
-    const isNews = isOver && contact !== known.contact;
+    const isOtherRefusal = contact === 'refused' && summary(fault) !== known.fault;
+    const isNews = isOver && (contact !== known.contact || isOtherRefusal);
     const peer = isNews ? { ...known, contact, fault: summary(fault) } : known;
     return { operations: [], report: { peer } };
   }

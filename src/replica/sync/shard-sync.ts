@@ -37,7 +37,6 @@ import { LinkSecret } from './link-secret.js';
 import { type Findings, type LinkFailure, PeerLink } from './peer-link.js';
 
 const REFUSED = 'it runs an earlier version, waits to rejoin, or does not know this shard';
-const COPY = 'this shard is a copy; if it has moved, stop the old nodes and restart these';
 
 /** What a leader keeps for one term. */
 class Term {
@@ -81,7 +80,7 @@ export class ShardSync {
     const { nowMs } = this;
     // At feature level 10, the first report draws the secret.
     const lacksSecret = secret === '' && !isSyncV2(machine);
-    if (!this.copyCheck.isCopy && (nowMs >= term.reviewDueMs || lacksSecret)) this.review(term);
+    if ((nowMs >= term.reviewDueMs || lacksSecret) && !this.copyCheck.isCopy) this.review(term);
     if (lacksSecret) return;
     for (const shard of otherShards(machine)) {
       const link = term.links.get(shard.cluster_id) ?? new PeerLink();
@@ -132,7 +131,7 @@ export class ShardSync {
       if (findings !== null) this.log(term, findings);
       if ('content' in result && result.content) this.copyCheck.onLayout(result.content.shards);
     };
-    if (this.copyCheck.isCopy) finish({ contact: 'refused', fault: COPY });
+    if (this.copyCheck.isCopy) finish({ contact: 'refused', fault: this.copyCheck.fault });
     else this.ask(...asked, finish);
   }
 

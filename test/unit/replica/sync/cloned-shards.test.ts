@@ -50,6 +50,24 @@ t.test('clones stay out, also in a later outage of their originals', async (t) =
   t.match(link?.fault, /this shard is a copy/);
 });
 
+t.test(
+  'a later leader of a known clone stays out, until the operator sets addresses',
+  async (t) => {
+    const { shards, main, s1, clone } = production();
+    const copy = clone(s1);
+    shards.pass(1_000);
+    s1.isCut = true;
+    copy.restart();
+    place(copy);
+    shards.pass();
+    t.equal(layoutAt(main), 'host:1 host:2');
+    copy.learn({ ...copy.record, version: 1 });
+    shards.pass();
+    t.equal(layoutAt(main), 'host:1 clone:2');
+    matchExactly(t, copy.replica.syncStatus().peers[0], { answers: true });
+  },
+);
+
 t.test('a clone that began without a route is ignored, and then finds its original', async (t) => {
   const { shards, main, s1, clone } = production();
   const copy = clone(s1);
