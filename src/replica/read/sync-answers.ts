@@ -80,7 +80,7 @@ function changesAfter(state: ReadContext, seen: Vector): SharedChange[] {
   return changes;
 }
 
-/** A shard that answers at its known addresses reports new ones there. The caller may be a clone. */
+/** A shard that answers at its known addresses reports new ones there. A caller may be a clone. */
 function takeAddresses(state: ReadContext, asker: ShardRecord, { record }: ExchangeRequest): void {
   if (record?.cluster_id !== asker.cluster_id) return;
   const update = addressUpdate(state, record);
