@@ -114,7 +114,8 @@ export class LogLife {
     this.wipedTimelines.push(this.timelineOf(nodeId));
     this.outputOffsets.set(nodeId, cluster.output(nodeId).length);
     rmSync(cluster.dataDirectory(nodeId), { recursive: true });
-    const joining = joiningWords(await cluster.join(nodeId));
+    // The node names its disk only when a member answers, and another fault may have killed all.
+    const joining = joiningWords(await cluster.join(nodeId, REPLACE_ATTEMPTS_MAX * PATIENCE_MS));
     const more = ['--reason', 'chaos', '--catch-up', `${PATIENCE_MS}ms`];
     const words = ['member', 'replace', String(nodeId), ...joining, ...more];
     // Run again it goes on where it was, or changes nothing.

@@ -326,7 +326,7 @@ export class Cluster {
   }
 
   /** Starts a node that waits to be added. Resolves with the values needed to add it. */
-  async join(nodeId: number): Promise<Joining> {
+  async join(nodeId: number, timeoutMs?: number): Promise<Joining> {
     const known = this.nodes.find((node) => node.place.nodeId === nodeId);
     if (known === undefined) {
       const [client, http, peer] = await reservePorts(3);
@@ -336,12 +336,13 @@ export class Cluster {
     const node = this.node(nodeId);
     const before = this.output(nodeId).length;
     this.launch(node, false, ['--join']);
-    const disk = await waitFor(`node ${nodeId} to wait for its being added`, () => {
+    const loggedDisk = () => {
       if (!node.isRunning) throw new Hopeless(`node ${nodeId} ended: ${node.lastEnd}`);
       const text = this.output(nodeId).slice(before);
       const said = /waiting to be added: .*--disk ([0-9a-f]{32})/.exec(text);
       return said?.[1] ?? null;
-    });
+    };
+    const disk = await waitFor(`node ${nodeId} to wait for its being added`, loggedDisk, timeoutMs);
     const { peer, client } = node.place;
     return { nodeId, disk, peer: formatEndpoint(peer), client: formatEndpoint(client) };
   }
