@@ -7,6 +7,7 @@ import { AUDIT_READS_MAX } from '../limits.js';
 import { ReadShares } from '../quotas/read-shares.js';
 
 export class AuditRead {
+  readonly from: number;
   readonly prefix: Uint8Array;
   readonly limit: number;
 
@@ -19,7 +20,10 @@ export class AuditRead {
     /** ClockPort µs until which it waits for an event, and until which it must be answered. */
     readonly waitUntilUs: number,
     readonly deadlineUs: number,
+    /** From then on a search returns its position, while the caller is still there to go on. */
+    readonly reportAtUs: number,
   ) {
+    this.from = next;
     this.prefix = query.name;
     this.limit = query.limit;
   }

@@ -48,7 +48,8 @@ export function admitAudit(
   const from = query.revision < 0 ? events.next : query.revision;
   const nowUs = options.clock.nowUs();
   const waitUntilUs = Math.min(deadlineUs, nowUs + query.waitMs * US_PER_MS);
-  const read = new AuditRead(connection, correlation, query, from, waitUntilUs, deadlineUs);
+  const times = [waitUntilUs, deadlineUs, (nowUs + deadlineUs) / 2] as const;
+  const read = new AuditRead(connection, correlation, query, from, ...times);
   audits.waiting.push(read);
   options.turn.soon();
 }
@@ -100,7 +101,8 @@ function serve(state: ReadContext, read: AuditRead): number {
   }
   const { principal } = read.connection;
   if (debtOf(state, principal, CommandKind.Audit) !== null) {
-    if (state.nowUs >= read.deadlineUs) give(state, read, []);
+    if (state.nowUs >= (read.next > read.from ? read.reportAtUs : read.deadlineUs))
+      give(state, read, []);
     else audits.waiting.push(read);
     return 1;
   }
@@ -184,7 +186,7 @@ export function onHistory(state: ReadContext, readId: number, page: HistoryPage 
   const rows = page.visits ?? page.next - read.next;
   chargeWork(state, read.connection.principal, CommandKind.Audit, { rows });
   read.next = page.next;
-  const isLate = options.clock.nowUs() >= read.deadlineUs;
+  const isLate = options.clock.nowUs() >= read.reportAtUs;
   if (page.rows.length > 0 || isLate) give(state, read, page.rows);
   else audits.waiting.push(read);
 }
