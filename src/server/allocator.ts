@@ -7,8 +7,7 @@
  * where one small block keeps them resident for ever.
  */
 import { promisify } from 'node:util';
-import type { LibraryHandle } from 'koffi';
-import { loadCLibrary } from '../net/c-library.js';
+import { type LibraryHandle, loadCLibrary, sizesFunction } from '../net/c-library.js';
 import type { Logger } from '../observe/logger.js';
 import { allocatorBytes } from '../observe/metrics.js';
 
@@ -56,10 +55,8 @@ async function loadCalls(logger: Pick<Logger, 'warn'>) {
 
 /** Gives a function that updates the allocator's metric. */
 async function loadMeasure(library: LibraryHandle): Promise<() => Promise<void>> {
-  const { default: koffi } = await import('koffi');
-  const result = koffi.struct(Object.fromEntries(INFO_FIELDS.map((name) => [name, 'size_t'])));
   try {
-    const read = promisify(library.func('mallinfo2', result, []).async);
+    const read = promisify((await sizesFunction(library, 'mallinfo2', INFO_FIELDS)).async);
     return async () => {
       const { uordblks, fordblks, hblkhd } = (await read()) as Info;
       allocatorBytes.set('used', uordblks).set('free', fordblks).set('mapped', hblkhd);
