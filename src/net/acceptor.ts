@@ -122,10 +122,15 @@ export class Acceptor implements OpenPort {
     moved?.on('secure', (origin) => this.onSecure(moved, moved, origin));
   }
 
-  /** Serves a connection that another port has accepted and released. */
+  /** Serves a connection that the peer port has released. A relay has its caller's bounds. */
   adopt(socket: Socket): void {
-    const source = this.admit(socket, false);
-    if (source !== null) this.serve(this.track(socket, source));
+    const isRelayed = originOf(socket).isRelayed === true;
+    const source = this.admit(socket, isRelayed);
+    if (source === null) return;
+    const entry = this.track(socket, source);
+    if (!isRelayed) this.serve(entry);
+    else if (originOf(socket).isTls) this.onSecure(socket, socket, originOf(socket));
+    else this.onPlainText(socket);
   }
 
   /** Stops tracking a connection. */
@@ -166,8 +171,9 @@ export class Acceptor implements OpenPort {
     for (const entry of this.accepted.values()) {
       if (!entry.isServed || entry.timer !== undefined) continue;
       const { socket } = entry;
-      const { isTls, isMember, nodeId } = originOf(socket);
-      const isPlainRefused = !isTls && policy.isTlsRequired;
+      const origin = originOf(socket);
+      const { isTls, isMember, nodeId } = origin.follower ?? origin;
+      const isPlainRefused = !origin.isTls && policy.isTlsRequired;
       // The peer port tells a removed member about its removal, and then closes by itself.
       const isRemoved = isMember && isTls && port !== 'peer' && !policy.isMember(nodeId);
       if (!isPlainRefused && !isRemoved) continue;
@@ -196,18 +202,23 @@ export class Acceptor implements OpenPort {
   }
 
   closeDistrusted(): void {
-    const trust = this.options.policy.certificate?.trust;
     let closed = 0;
     for (const { socket, isServed } of this.accepted.values()) {
-      const origin = isServed ? originOf(socket) : null;
-      if (origin === null || trustedOrigin(origin, trust) === origin) continue;
-      if (origin.nodeId === 0 && this.options.hasToken?.(socket) === true) continue;
+      if (!isServed || !this.isDistrusted(socket)) continue;
       if (closed++ === EXPIRIES_PER_TURN) {
         setImmediate(() => this.closeDistrusted());
         return;
       }
       this.drop(socket, 'certificate_revoked');
     }
+  }
+
+  private isDistrusted(socket: ByteSocket): boolean {
+    const trust = this.options.policy.certificate?.trust;
+    const origin = originOf(socket);
+    if (origin.follower && trustedOrigin(origin.follower, trust) !== origin.follower) return true;
+    if (trustedOrigin(origin, trust) === origin) return false;
+    return origin.nodeId !== 0 || this.options.hasToken?.(socket) !== true;
   }
 
   /** Closes the connections that were not passed on. */

@@ -5,7 +5,7 @@
 
 import { Connection } from '../replica/connections/connection.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../replica/limits.js';
-import type { Transport } from '../replica/ports.js';
+import type { RelayEvents, RelayLink, Transport } from '../replica/ports.js';
 import { ErrorCode } from '../schema/errors.js';
 import type { ErrorReason } from '../schema/reasons.js';
 import { FRAME_HEADER_BYTES, frameBytesAt } from '../wire/client/frame.js';
@@ -14,6 +14,7 @@ import { encodeRefusal, fieldAndReason } from '../wire/client/reply.js';
 import { INVALID, u32At } from '../wire/msgpack/reader.js';
 import type { ByteSocket } from './byte-socket.js';
 import type { InputBudget } from './input-budget.js';
+import { type DialRelay, SocketRelay } from './relay/socket-relay.js';
 import { originOf } from './socket-origin.js';
 import { writeOut } from './socket-writer.js';
 
@@ -36,6 +37,8 @@ export function appendNotice(connection: Connection, code: number, field: string
   connection.endItem();
 }
 
+const NO_RELAYS: DialRelay = () => Promise.resolve(null);
+
 export class ClientSocket implements Transport {
   readonly connection: Connection;
   /** When the incomplete frame began, by performance.now(). 0 if there is none. */
@@ -46,6 +49,9 @@ export class ClientSocket implements Transport {
   unreadSinceMs = 0;
   /** Called when the connection is closed for what the client sent. */
   onViolation: () => void = () => undefined;
+  dialRelay = NO_RELAYS;
+  /** Set once a relay reads and writes the socket. */
+  private relayed: SocketRelay | null = null;
   readonly openedAtMs = performance.now();
   private readonly assembler: FrameAssembler;
   private isLengthZero = false;
@@ -62,8 +68,10 @@ export class ClientSocket implements Transport {
     private readonly handlers: ConnectionHandlers,
     private readonly budget: InputBudget,
   ) {
-    this.connection = new Connection(id, principal, this, socket.remoteAddress ?? '');
-    this.connection.origin = originOf(socket);
+    const origin = originOf(socket);
+    const address = origin.isRelayed ? origin.address : (socket.remoteAddress ?? '');
+    this.connection = new Connection(id, principal, this, address);
+    this.connection.origin = origin;
     this.assembler = new FrameAssembler((bytes, start, end) => this.measure(bytes, start, end));
     socket.on('data', (chunk: Buffer) => this.onData(chunk));
     socket.on('drain', () => this.onDrain());
@@ -104,6 +112,7 @@ export class ClientSocket implements Transport {
   }
 
   close(): void {
+    this.relayed?.close();
     if (this.closedSinceMs !== 0 || this.connection.closed) return;
     this.flush();
     this.closedSinceMs = performance.now();
@@ -118,6 +127,24 @@ export class ClientSocket implements Transport {
     encodeRefusal(this.connection.beginItem(), 0, code, message, -1, fieldAndReason(null, reason));
     this.connection.endItem();
     this.close();
+  }
+
+  relay(leaderId: number, events: RelayEvents): RelayLink {
+    const relay = new SocketRelay(this.socket, events, () => this.handOver(relay));
+    void relay.dial(this.dialRelay, leaderId);
+    return relay;
+  }
+
+  private handOver(relay: SocketRelay): void {
+    const { socket } = this;
+    this.flush();
+    this.relayed = relay;
+    this.frameSinceMs = 0;
+    this.unreadSinceMs = 0;
+    this.pausedByBudget = false;
+    socket.removeAllListeners('data');
+    if (socket.onBorrowedData) socket.onBorrowedData = null;
+    this.onGone();
   }
 
   pauseReading(): void {
@@ -146,7 +173,7 @@ export class ClientSocket implements Transport {
   }
 
   private resumeIfAllowed(): void {
-    if (this.isPaused) return;
+    if (this.isPaused || this.relayed !== null) return;
     // The pause does not count against the sender's frame timeout.
     if (this.frameSinceMs !== 0) this.frameSinceMs = performance.now();
     this.socket.resume();
@@ -172,6 +199,7 @@ export class ClientSocket implements Transport {
 
   private endWait(waitedMs: number): void {
     const { socket } = this;
+    if (this.relayed !== null) return;
     this.pausedByBudget = false;
     if (this.frameSinceMs !== 0) this.frameSinceMs += waitedMs;
     if (socket.destroyed) {
@@ -225,7 +253,7 @@ export class ClientSocket implements Transport {
   /** Input that waits for the budget is handled before the close. */
   private onGone(): void {
     this.isGone = true;
-    if (this.pausedByBudget) return;
+    if (this.pausedByBudget || this.connection.closed) return;
     this.connection.closed = true;
     this.handlers.onClose(this.connection);
   }

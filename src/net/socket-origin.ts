@@ -11,13 +11,17 @@ export interface SocketOrigin extends Origin {
   readonly expiryMs?: number;
   /** Present if a certificate was accepted. */
   readonly chain?: ChainSummary;
+  /** Of a relay: the member that vouches for all of the above. */
+  readonly follower?: SocketOrigin;
 }
 
 const origins = new WeakMap<ByteSocket, SocketOrigin>();
 
-/** A dual-stack listener reports an IPv4 peer as `::ffff:a.b.c.d`. */
+/** The caller's address. A dual-stack listener reports an IPv4 peer as `::ffff:a.b.c.d`. */
 export function addressOf(socket: ByteSocket): string {
-  return (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '');
+  return (
+    origins.get(socket)?.address ?? (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '')
+  );
 }
 
 export function setOrigin(socket: ByteSocket, origin: SocketOrigin): void {

@@ -24,6 +24,7 @@ import {
   UNREAD_MS_MAX,
 } from './limits.js';
 import { OPEN_POLICY, type PortPolicy } from './port-policy.js';
+import type { DialRelay } from './relay/socket-relay.js';
 import type { IoThreads } from './threads/io-threads.js';
 
 const BACKLOG = 1_024;
@@ -51,6 +52,7 @@ export interface TcpServerOptions {
   readonly connectionsMax?: number;
   readonly policy?: PortPolicy;
   readonly threads?: IoThreads | null;
+  readonly dialRelay?: DialRelay;
 }
 
 export class TcpServer {
@@ -129,6 +131,7 @@ export class TcpServer {
     const { handlers, principal } = this.options;
     const client = new ClientSocket(this.lastId, principal, socket, handlers, this.budget);
     const { connection } = client;
+    client.dialRelay = this.options.dialRelay ?? client.dialRelay;
     const watchHandshake = (): void => {
       if (connection.isProven) {
         socket.off('data', watchHandshake);

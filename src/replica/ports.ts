@@ -237,4 +237,20 @@ export interface Transport {
   close(): void;
   pauseReading(): void;
   resumeReading(): void;
+  /** Dials the leader for this connection. Absent if the transport cannot be relayed. */
+  relay?(leaderId: number, events: RelayEvents): RelayLink;
+}
+
+/** Neither is called inside a call of the replica, or after `RelayLink.end`. */
+export interface RelayEvents {
+  onAccepted(): void;
+  /** The leader has not accepted the relay, or either side has closed it. */
+  onEnd(): void;
+}
+
+export interface RelayLink {
+  /** Flushes the client's connection, reports it as closed, and passes all later bytes on. */
+  start(): void;
+  /** Closes the leader's side, and after start() the client's too. Idempotent. */
+  end(): void;
 }

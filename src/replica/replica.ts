@@ -154,6 +154,10 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     return this.state.meters;
   }
 
+  get relays(): { readonly openCount: number; readonly openedTotal: number } {
+    return this.state.relays;
+  }
+
   get waitWatchers(): WaitWatchers {
     return this.state.waitWatchers;
   }
@@ -188,6 +192,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     this.state.attachments.detach(connection);
     this.state.watches.removeAll(connection);
     this.state.waitWatchers.remove(connection);
+    this.state.relays.onClosed(connection);
     bind(this.state, connection, NOBODY);
   }
 

@@ -24,6 +24,7 @@ import { Shedder } from './batches/shedder.js';
 import { Throttle } from './batches/throttle.js';
 import { Attachments } from './connections/attachments.js';
 import type { Connection } from './connections/connection.js';
+import { RelayTable } from './connections/relay-table.js';
 import { WaitWatchers } from './connections/wait-watchers.js';
 import { createCounters } from './counters.js';
 import { EventRing } from './events/event-ring.js';
@@ -87,6 +88,7 @@ export class ReplicaState {
   readonly events = new EventRing();
   readonly watches = new Watches();
   readonly sharedConfig = new SharedConfigCache();
+  readonly relays = new RelayTable();
   readonly audits = new AuditReads();
 
   /** Connections with replies of this turn. */

@@ -19,6 +19,7 @@ import { replyRefusal } from './connections/replies.js';
 import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX } from './limits.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
 import { transferLeadership } from './members/leader-transfer.js';
+import { expireRelays } from './read/relays.js';
 import type { ReplicaState } from './state.js';
 import { checkFreeSpace } from './write/low-disk.js';
 import { leaveSlowDisk } from './write/slow-disk.js';
@@ -41,6 +42,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   }
   expireCallers(state, nowUs);
   expireReads(state, nowUs);
+  expireRelays(state, nowUs);
   keepWaits(state, nowUs);
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);

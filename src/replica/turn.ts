@@ -15,6 +15,7 @@ import { deliverToWatches } from './events/watch-delivery.js';
 import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from './limits.js';
 import { answerAudits } from './read/audit.js';
 import { answerReads, beginReadRound } from './read/reads.js';
+import { advanceRelays } from './read/relays.js';
 import { compactWhenDue } from './snapshot/compaction.js';
 import { onOffer } from './snapshot/install.js';
 import type { HeldMessages, ReplicaState } from './state.js';
@@ -28,6 +29,7 @@ export function runTurn(state: ReplicaState): void {
   notifyMembers(state);
   notifyLevel(state);
   followRole(state);
+  advanceRelays(state);
   closeWhenDue(state);
   beginReadRound(state);
   carryOutEffects(state);

@@ -29,6 +29,7 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   Hello: FIXED,
   Ping: FIXED,
   Members: FIXED,
+  Relay: FIXED,
   SessionAttach: FIXED,
   Get: REPLY,
   List: SCAN,

@@ -76,6 +76,7 @@ const GRANTS_FROM = optional(
 const DISABLED = optional('disabled', 'array', 'the rule that disables the lock, if there is one');
 const NEXT_CURSOR = optional('next_cursor', 'text', 'nil on the last page');
 const LEADER_ID = needed('leader_id', 'uint', 'the leader that the node knows; 0 for none');
+const TERM = optional('term', 'uint', 'the node’s Raft term; absent from a node without relay');
 const MEMBERS = needed('members', 'array', 'rows of [node_id, "host:port", role]');
 
 /** Numbers that are assigned and not implemented: 2 is for authentication. */
@@ -118,6 +119,7 @@ export const QUERY_COMMANDS = {
       MEMBERS,
       optional('expires_in_ms', 'uint', 'when the token ends this connection, unless renewed'),
       optional('shard', 'uint', 'the number of this shard; nil if no shard was ever added'),
+      TERM,
     ],
   },
   Ping: {
@@ -132,7 +134,16 @@ export const QUERY_COMMANDS = {
     verb: 'self',
     meaning: 'Returns the members and the leader, as far as this node knows them.',
     fields: [],
-    replyFields: [LEADER_ID, MEMBERS],
+    replyFields: [LEADER_ID, MEMBERS, TERM],
+  },
+  Relay: {
+    number: 119,
+    verb: 'self',
+    meaning:
+      'Asks a follower to pass this connection on to the leader. After OK, send hello again: the ' +
+      'leader answers it and everything that follows.',
+    fields: [],
+    replyFields: [],
   },
   SessionAttach: {
     number: 5,

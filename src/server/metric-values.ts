@@ -42,6 +42,7 @@ export interface NodeReadings {
   /** The value of --memory-max, or its default. */
   readonly memoryBytesMax: number;
   readonly notesDropped: number;
+  readonly relays: { readonly openCount: number; readonly openedTotal: number };
   /** The connections of each I/O thread. */
   readonly threadConnections: readonly number[];
   /** One zone has more than half of the voters. */
@@ -214,6 +215,16 @@ const NODE_METRICS: readonly Family<NodeReadings & { pendingAgeMs: number; statu
     'holdfast_history_bytes',
     'Disk space used by the audit history.',
     (node) => node.historyBytes,
+  ),
+  gauge(
+    'holdfast_relays',
+    'Client connections that this node relays to the leader.',
+    (node) => node.relays.openCount,
+  ),
+  counter(
+    'holdfast_relays_total',
+    'Relays that this node has opened.',
+    (node) => node.relays.openedTotal,
   ),
   gauge('holdfast_io_thread_connections', 'Client connections on each I/O thread.', (node) =>
     node.threadConnections.map((value, at) => ({ labels: { thread: String(at + 1) }, value })),

@@ -3,6 +3,7 @@ import { hexOf } from '../collections/bytes.js';
 import type { Forwarding } from '../gateway/upstream/leader-upstream.js';
 import { dialForward } from '../net/peers/forward-client.js';
 import { PeerLinks, type PeerLinksOptions } from '../net/peers/peer-links.js';
+import type { DialRelay } from '../net/relay/socket-relay.js';
 import type { Logger } from '../observe/logger.js';
 import type { NewestMembers } from '../replica/base/membership-view.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
@@ -21,6 +22,7 @@ export class NodePeers {
   readonly links: PeerLinks;
   readonly firstLinks: FirstLinks;
   readonly forwarding: Forwarding;
+  readonly dialRelay: DialRelay;
 
   constructor(
     private readonly options: Pick<ServeOptions, 'nodeId' | 'members' | 'zone'>,
@@ -49,6 +51,10 @@ export class NodePeers {
         return peer && dialForward(peer, this.links.hello, credentials(), signal);
       },
       credentials,
+    };
+    this.dialRelay = async (leaderId, caller, signal) => {
+      const peer = this.links.acceptsRelays(leaderId) ? addresses.peerOf(leaderId) : null;
+      return peer && dialForward(peer, this.links.hello, credentials(), signal, caller);
     };
   }
 

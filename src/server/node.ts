@@ -13,7 +13,6 @@ import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.j
 import { whyNotReady, whyNotServing } from '../gateway/http/node-routes.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
-import { originOf, setOrigin } from '../net/socket-origin.js';
 import { TcpServer } from '../net/tcp-server.js';
 import type { IoThreads } from '../net/threads/io-threads.js';
 import type { Logger } from '../observe/logger.js';
@@ -164,7 +163,8 @@ export class Node {
     const handlers = handlersOf(asked, traced);
     const port = { ...options.client, principal: PRINCIPAL_BUILT_IN, policy: security };
     this.threads = dependencies.threads;
-    this.clients = new TcpServer({ ...port, handlers, threads: this.threads });
+    const { dialRelay } = this.peers;
+    this.clients = new TcpServer({ ...port, handlers, threads: this.threads, dialRelay });
     this.gateway = this.openGateway(options, dependencies, asked, handlers);
   }
 
@@ -253,6 +253,7 @@ export class Node {
       isReady: whyNotReady(this.replica.health()) === '',
       memoryBytesMax: this.memoryBytesMax,
       notesDropped: this.callers.notesDropped,
+      relays: this.replica.relays,
       threadConnections: this.threads?.connectionCounts ?? [],
       hasZoneMajority: peers.zones.majority !== null,
       scrub: scrub.status,
@@ -314,11 +315,7 @@ export class Node {
     await this.disk.space.start();
     this.callers.start(this.replica, this.peers.forwarding);
     await this.clients.listen();
-    this.server.onForwarder = (socket) => {
-      // The peer port has accepted it as a member, which could as well send entries.
-      setOrigin(socket, { ...originOf(socket), isMember: true });
-      this.clients.serve(socket);
-    };
+    this.server.onForwarder = (socket) => this.clients.serve(socket);
     await this.gateway?.listen();
     this.onMembers(this.replica.members);
     this.peers.start(this.replica.featureLevel);

@@ -13,26 +13,29 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { encodeRelayHello, type RelayedCaller } from '../../wire/peer/relay-hello.js';
 import { PEER_HANDSHAKE_MS_MAX } from '../limits.js';
 import { type NodeEndpoint, openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket } from './peer-socket.js';
 
 /**
  * Resolves with null if the member is unreachable, refuses, or is too old to know this handshake.
- * `signal` aborts the attempt.
+ * `signal` aborts the attempt. With `caller`, the connection is a relay for that caller alone.
  */
 export async function dialForward(
   address: NodeEndpoint,
   hello: PeerHello,
   credentials: PeerCredentials,
   signal: AbortSignal,
+  caller?: RelayedCaller,
 ): Promise<net.Socket | null> {
   const dialling = new AbortController();
   const giveUp = (): void => dialling.abort(new Error('no answer'));
   const timer = setTimeout(giveUp, PEER_HANDSHAKE_MS_MAX);
   signal.addEventListener('abort', giveUp);
   try {
-    return await shakeHands(await openNodeSocket(address, credentials, dialling.signal), hello);
+    const socket = await openNodeSocket(address, credentials, dialling.signal);
+    return await shakeHands(socket, hello, caller);
   } catch {
     return null;
   } finally {
@@ -41,7 +44,11 @@ export async function dialForward(
   }
 }
 
-function shakeHands(socket: net.Socket, hello: PeerHello): Promise<net.Socket | null> {
+function shakeHands(
+  socket: net.Socket,
+  hello: PeerHello,
+  caller: RelayedCaller | undefined,
+): Promise<net.Socket | null> {
   return new Promise((resolve) => {
     const link: PeerSocket = new PeerSocket(socket, {
       onBody: (bytes, start, end) => {
@@ -51,7 +58,8 @@ function shakeHands(socket: net.Socket, hello: PeerHello): Promise<net.Socket | 
       },
       onEnd: () => resolve(null),
     });
-    encodePeerHello(link.out, hello, checksum, PeerKind.ForwardHello);
+    if (caller === undefined) encodePeerHello(link.out, hello, checksum, PeerKind.ForwardHello);
+    else encodeRelayHello(link.out, { hello, caller }, checksum);
     link.flush();
   });
 }

@@ -21,6 +21,7 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { decodeRelayHello, type RelayedCaller } from '../../wire/peer/relay-hello.js';
 import {
   type ChunkName,
   decodeChunkRequest,
@@ -44,7 +45,7 @@ export interface InboundPeerOwner {
   readonly snapshotSender: SnapshotSender | null;
   readonly onSnapshotWanted: ((leastIndex: number) => void) | null;
   onHello(peer: InboundPeer, hello: PeerHello | null, isFetcher: boolean): boolean;
-  onForward(peer: InboundPeer, hello: PeerHello | null): boolean;
+  onForward(peer: InboundPeer, hello: PeerHello | null, caller?: RelayedCaller): boolean;
   onMessage(peer: InboundPeer, message: Message): boolean;
   onAddresses(peer: InboundPeer, announced: Announcement): void;
   onPeerClosed(peer: InboundPeer): void;
@@ -100,6 +101,10 @@ export class InboundPeer implements PeerSocketOwner {
           this,
           decodePeerHello(bytes, start, end, PeerKind.ForwardHello),
         );
+      case PeerKind.RelayHello: {
+        const relay = decodeRelayHello(bytes, start, end);
+        return relay !== null && this.server.onForward(this, relay.hello, relay.caller);
+      }
       case PeerKind.Credential:
         return this.onCredential(decodeCredential(bytes, start, end));
       case PeerKind.Addresses:

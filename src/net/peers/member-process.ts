@@ -53,6 +53,11 @@ export class MemberProcess {
     this.answered = 0;
   }
 
+  /** True if the process that was reached last is of a version without process ids. */
+  get isOlder(): boolean {
+    return this.reached === '';
+  }
+
   isCopy(processId: string): boolean {
     return this.copies.has(processId);
   }

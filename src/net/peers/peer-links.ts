@@ -308,6 +308,12 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     return reply.verdict === PeerVerdict.Welcome ? { ...reply, text: this.storage } : reply;
   }
 
+  /** An older node would count a relay as malformed input, and alert its operator. */
+  acceptsRelays(nodeId: number): boolean {
+    const dialer = this.dialerOf.get(nodeId);
+    return dialer?.isLinked === true && !dialer.process.isOlder;
+  }
+
   isMemberProcess(nodeId: number, announced: Announcement | null): boolean {
     return this.dialerOf.get(nodeId)?.process.isMember(announced?.processId ?? '') === true;
   }

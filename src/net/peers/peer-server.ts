@@ -20,9 +20,11 @@ import {
   type PeerHelloReply,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import type { RelayedCaller } from '../../wire/peer/relay-hello.js';
 import { Acceptor, type ToldDropReason } from '../acceptor.js';
 import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../limits.js';
 import { OPEN_POLICY, type PortPolicy } from '../port-policy.js';
+import { relayedOrigin } from '../relay/relayed-origin.js';
 import { originOf, setOrigin } from '../socket-origin.js';
 import { BACKUP_NODE_ID, InboundPeer, type InboundPeerOwner } from './inbound-peer.js';
 import { type CallerJudge, MemberCallers } from './member-callers.js';
@@ -76,6 +78,11 @@ const UNHEARD_CALLERS_KEPT = 2;
 const NOT_BOOTSTRAPPED: PeerHelloReply = {
   verdict: PeerVerdict.NotBootstrapped,
   text: 'it has no bootstrap record yet',
+};
+
+const RELAY_NEEDS_TLS: PeerHelloReply = {
+  verdict: PeerVerdict.Unauthenticated,
+  text: 'a caller with TLS is not relayed in plain text',
 };
 
 function farewell(refusal: ToldDropReason): Uint8Array {
@@ -135,7 +142,7 @@ export class PeerServer implements InboundPeerOwner {
   /** Called when a backup needs a snapshot of at least this index and there is none yet. */
   onSnapshotWanted: ((leastIndex: number) => void) | null = null;
 
-  /** Takes over a member's forwarding connection. Null while clients are not served. */
+  /** Takes over a forwarding connection or a relay. Null while clients are not served. */
   onForwarder: ((socket: net.Socket) => void) | null = null;
 
   /** Starts accepting members. Null rejects them and closes their connections. */
@@ -239,20 +246,23 @@ export class PeerServer implements InboundPeerOwner {
     return true;
   }
 
-  /** Hands a member's connection over for forwarding. Returns false if that is not allowed. */
-  onForward(peer: InboundPeer, hello: PeerHello | null): boolean {
+  /** Hands a member's connection over, for forwarding or as a relay for `caller`. */
+  onForward(peer: InboundPeer, hello: PeerHello | null, caller?: RelayedCaller): boolean {
     const { validator, onForwarder } = this;
     if (hello === null || validator === null || onForwarder === null || peer.nodeId !== 0)
       return false;
     if (peer.isRefused(peer.access.checkNode(hello.nodeId))) return true;
     const reply = validator.judge(hello, false);
     if (reply.verdict !== PeerVerdict.Welcome) return false;
+    // It was accepted as a member, which could as well send entries.
+    const member = { ...peer.access.origin, isMember: true };
+    const origin = caller === undefined ? member : relayedOrigin(caller, member);
+    if (origin === null) return peer.isRefused(RELAY_NEEDS_TLS);
     encodePeerHelloReply(peer.link.out, reply, checksum);
     peer.link.flush();
     this.peers.delete(peer);
     this.acceptor.release(peer.socket);
-    const { origin } = peer.access;
-    setOrigin(peer.socket, { ...origin, isMember: origin.isTls });
+    setOrigin(peer.socket, origin);
     onForwarder(peer.link.detach());
     return true;
   }

@@ -56,9 +56,10 @@ export function secureOriginOf(
 
 /** `origin` itself, or one that names nobody if `trust` refuses its certificate. */
 export function trustedOrigin(origin: SocketOrigin, trust: Trust | undefined): SocketOrigin {
-  const { address, chain, nodeId, certificateName, certificateUris } = origin;
+  const { address, chain, nodeId, certificateName, certificateUris, follower } = origin;
   const cause = trust && chain && distrustOf(trust, chain, nodeId !== 0);
   if (!cause) return origin;
   const name = nodeId === 0 ? JSON.stringify(certificateName ?? certificateUris) : `node ${nodeId}`;
-  return { ...ANONYMOUS, address, certificateFault: `${cause}, ${name}` };
+  const relay = follower && { follower, isRelayed: true };
+  return { ...ANONYMOUS, ...relay, address, certificateFault: `${cause}, ${name}` };
 }

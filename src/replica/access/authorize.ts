@@ -24,6 +24,7 @@ import { type LoginRefusal, UNAUTHENTICATED_MESSAGE } from './logins.js';
 const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
   CommandKind.Ping,
   CommandKind.Members,
+  CommandKind.Relay,
   CommandKind.Abandon,
   CommandKind.SessionAttach,
   CommandKind.SessionRenew,

@@ -14,6 +14,8 @@ export interface Origin {
   readonly isMember: boolean;
   /** The node that a verified node certificate names, which need not be a member; 0 for none. */
   readonly nodeId?: number;
+  /** True if a follower passes the bytes on. The other fields then describe its caller. */
+  readonly isRelayed?: boolean;
 }
 
 export const CERTIFICATE_REFUSED =

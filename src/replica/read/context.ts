@@ -5,6 +5,7 @@ import type { FreeSpace } from '../base/free-space.js';
 import type { BatchContext } from '../batches/context.js';
 import type { PendingBatch } from '../batches/pending.js';
 import type { Attachments } from '../connections/attachments.js';
+import type { RelayTable } from '../connections/relay-table.js';
 import type { ReplicaMetrics } from '../metrics.js';
 import type { Shrinker } from '../quotas/shrinker.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
@@ -18,6 +19,7 @@ export interface ReadContext extends AccessContext, BatchContext {
   open: PendingBatch;
   readonly reads: PendingReads;
   readonly sharedConfig: SharedConfigCache;
+  readonly relays: RelayTable;
   readonly audits: AuditReads;
   readonly freshness: Freshness;
   readonly attachments: Attachments;

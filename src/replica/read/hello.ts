@@ -1,5 +1,6 @@
 /** The handshake of a client connection, which authenticates it. */
 
+import { assert } from '../../collections/assert.js';
 import { FRAME_BYTES_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { liveShards } from '../../schema/shards/layout.js';
@@ -26,7 +27,8 @@ import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
 function credentialOf(state: ReadContext, { connection, query }: PendingRead): Credential {
-  const { isMember, certificateName, certificateUris } = connection.origin;
+  const { isMember, isRelayed, certificateName, certificateUris } = connection.origin;
+  assert(!isMember || isRelayed !== true, 'a relay never lends the rights of its follower');
   const forwarded = (text: Uint8Array): string | undefined =>
     (isMember && decodeText(text)) || undefined;
   // A WebSocket may have brought its token in a header.
@@ -142,6 +144,7 @@ function welcome(state: ReadContext, { connection, correlation }: PendingRead): 
     featureLevel: state.machine.featureLevel,
     nodeId: options.nodeId,
     leaderId: raft.leaderId,
+    term: raft.term,
     shardCount: Math.max(1, liveShards(shards).length),
     shard: shards.isSharded ? shards.self : undefined,
     clusterId: options.clusterId,

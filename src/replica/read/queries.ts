@@ -29,6 +29,7 @@ import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
 import { handleHello } from './hello.js';
 import { answerReport } from './node-report.js';
+import { admitRelay } from './relays.js';
 import { answerClients } from './session-clients.js';
 import { answerExchange } from './sync-answers.js';
 
@@ -77,6 +78,7 @@ type Handler = (state: ReadContext, read: PendingRead) => void;
 const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Hello: handleHello,
   Ping: replyOk,
+  Relay: admitRelay,
   Transfer: transfer,
   Abandon: abandon,
   Watch: (state, read) => {

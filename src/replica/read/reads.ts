@@ -175,7 +175,8 @@ function answerStatus(state: ReadContext, read: PendingRead): void {
 
 function answerMembers(state: ReadContext, read: PendingRead): void {
   const { connection, correlation } = read;
-  encodeMembers(connection.beginItem(), correlation, state.raft.leaderId, memberRows(state));
+  const { leaderId, term } = state.raft;
+  encodeMembers(connection.beginItem(), correlation, leaderId, memberRows(state), term);
   finishReply(state, connection);
 }
 

@@ -33,6 +33,8 @@ export interface Handshake {
   readonly expiresInMs?: number;
   /** The number of the node's shard. Absent if no shard was ever added. */
   readonly shard?: number;
+  /** The node's Raft term. An older node has none, and cannot relay. */
+  readonly term?: number;
 }
 
 export function helloOperation(clientName: string, credential?: Uint8Array): PackValue[] {
@@ -41,7 +43,7 @@ export function helloOperation(clientName: string, credential?: Uint8Array): Pac
 
 /** Decodes a successful reply to Hello. Returns null when a field has the wrong type. */
 export function decodeHandshake({ fields }: Reply): Handshake | null {
-  const [version, featureLevel, nodeId, leaderId, , id, , rows, expiresInMs, shard] = fields;
+  const [version, featureLevel, nodeId, leaderId, , id, , rows, expiresInMs, shard, term] = fields;
   if (!isCount(version) || !isCount(featureLevel) || !isCount(nodeId) || !isCount(leaderId)) {
     return null;
   }
@@ -51,7 +53,8 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
   if (members.length < rows.length) return null;
   const expiry = isCount(expiresInMs) && { expiresInMs };
   const placement = isCount(shard) && { shard };
-  return { version, featureLevel, nodeId, leaderId, clusterId, members, ...expiry, ...placement };
+  const known = { ...expiry, ...placement, ...(isCount(term) && { term }) };
+  return { version, featureLevel, nodeId, leaderId, clusterId, members, ...known };
 }
 
 /** True when the node that answered claims to be the leader. */

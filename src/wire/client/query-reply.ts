@@ -30,6 +30,7 @@ export interface HelloReply {
   readonly nodeId: number;
   /** 0 when this node knows no leader. */
   readonly leaderId: number;
+  readonly term: number;
   readonly shardCount: number;
   readonly shard?: number | undefined;
   /** 16 bytes. */
@@ -53,7 +54,7 @@ function memberRows(members: readonly MemberRow[]): PackValue[] {
   return members.map((member) => [member.nodeId, member.address, member.role]);
 }
 
-/** version, feature_level, node_id, leader_id, shard_count, cluster_id, frame_bytes_max, members */
+/** The reply fields of hello, in the order of the schema. */
 export function encodeHello(out: OutBuffer, correlation: number, hello: HelloReply): void {
   encodeFields(out, correlation, OutcomeCode.Ok, -1, [
     hello.version,
@@ -64,19 +65,21 @@ export function encodeHello(out: OutBuffer, correlation: number, hello: HelloRep
     hello.clusterId,
     hello.frameBytesMax,
     memberRows(hello.members),
-    ...((hello.expiresInMs ?? hello.shard) === undefined ? [] : [hello.expiresInMs ?? null]),
-    ...(hello.shard === undefined ? [] : [hello.shard]),
+    hello.expiresInMs ?? null,
+    hello.shard ?? null,
+    hello.term,
   ]);
 }
 
-/** leader_id, members */
+/** leader_id, members, term */
 export function encodeMembers(
   out: OutBuffer,
   correlation: number,
   leaderId: number,
   members: readonly MemberRow[],
+  term: number,
 ): void {
-  encodeFields(out, correlation, OutcomeCode.Ok, -1, [leaderId, memberRows(members)]);
+  encodeFields(out, correlation, OutcomeCode.Ok, -1, [leaderId, memberRows(members), term]);
 }
 
 /** No fields. `clusterTime` is that of the last applied entry, ms. */

@@ -43,6 +43,8 @@ export const PeerKind = {
   Credential: 15,
   /** A member's own addresses, after the handshake of its link. */
   Addresses: 16,
+  /** Like ForwardHello, but the connection then belongs to one caller, whom it describes. */
+  RelayHello: 17,
 } as const;
 export type PeerKind = (typeof PeerKind)[keyof typeof PeerKind];
 

@@ -233,6 +233,7 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
   Hello: (tenant) => tenant.send(Commands.Hello, { versionMax: 1, credential: tenant.link.token }),
   Ping: fixed(Commands.Ping, {}),
   Members: fixed(Commands.Members, {}),
+  Relay: fixed(Commands.Relay, {}),
   WhoAmI: fixed(Commands.WhoAmI, {}),
   ShardMap: fixed(Commands.ShardMap, {}),
   ShardSyncStatus: fixed(Commands.ShardSyncStatus, {}),

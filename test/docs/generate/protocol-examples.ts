@@ -106,6 +106,7 @@ const HANDSHAKE: readonly Example[] = [
       featureLevel: 1,
       nodeId: 2,
       leaderId: 1,
+      term: 3,
       shardCount: 1,
       clusterId: CLUSTER,
       frameBytesMax: 1_048_576,

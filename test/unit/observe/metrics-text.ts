@@ -81,6 +81,7 @@ async function nodeText(): Promise<string> {
     hasZoneMajority: true,
     workloads: { refused: new Map([['expired', 1]]), warnings: [] },
     notesDropped: 0,
+    relays: { openCount: 2, openedTotal: 5 },
     threadConnections: [3, 2],
     transport: {
       isTlsRequired: true,

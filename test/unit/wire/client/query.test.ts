@@ -332,6 +332,7 @@ t.test('the other replies have their fields', async (t) => {
     featureLevel: 1,
     nodeId: 2,
     leaderId: 1,
+    term: 7,
     shardCount: 1,
     clusterId: ID,
     frameBytesMax: 1 << 20,
@@ -340,11 +341,11 @@ t.test('the other replies have their fields', async (t) => {
   const rows = [[1, '[::1]:7401', 'voter']];
   t.same(
     replyBy((out) => encodeHello(out, 1, hello)),
-    [1, 0, null, false, 1, 1, 2, 1, 1, ID, 1 << 20, rows],
+    [1, 0, null, false, 1, 1, 2, 1, 1, ID, 1 << 20, rows, null, null, 7],
   );
   t.same(
-    replyBy((out) => encodeMembers(out, 1, 0, members)),
-    [1, 0, null, false, 0, rows],
+    replyBy((out) => encodeMembers(out, 1, 0, members, 7)),
+    [1, 0, null, false, 0, rows, 7],
   );
   t.same(
     replyBy((out) => encodePong(out, 1, 55)),
