@@ -222,6 +222,14 @@ export class Scene {
     return this.until(`a queue of ${count}`, (lock) => lock.waiters === count, name);
   }
 
+  /**
+   * Waits until a binary client has read the replies that the leader has sent so far. A client that
+   * has not read QUEUED may give up at its deadline, so this comes between `queued` and a skip.
+   */
+  async caughtUp(client: Adapter): Promise<void> {
+    if (this.subject.protocol === 'binary') await client.call('get', { name: this.name });
+  }
+
   async reached(gate: Gate): Promise<void> {
     await waitFor('a message at the relay', () => gate.calls.length > 0, PATIENCE_MS);
   }

@@ -67,6 +67,7 @@ async function crowd(scene: Scene, abortable: boolean): Promise<void> {
   const isQueued = async () => sent() >= waiters && (await waitersOf(scene)) === waiters;
   await waitFor('all to queue', () => isCrowded() || isQueued(), 2 * PATIENCE_MS);
   checkBounds();
+  await scene.caughtUp(client);
   await scene.renewed(held);
 
   const { queue } = await scene.lock();

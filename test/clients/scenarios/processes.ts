@@ -20,6 +20,7 @@ async function fork(scene: Scene, isFromC: boolean): Promise<void> {
   const rival = await scene.rival(busy);
   const waiting = scene.request(parent, { names: [busy], wait_ms: LONG_MS });
   await scene.queued(1, busy);
+  await scene.caughtUp(parent);
   const ofBusyParent = await scene.fork(parent, isFromC);
 
   // While the parent is stopped, only a child can send in its session or read from its sockets.
@@ -62,6 +63,7 @@ async function outlast(scene: Scene, signal: 'SIGKILL' | 'SIGSTOP') {
   const fields = { ttl_ms: scene.shortMs, wait_ms: LONG_MS, metadata: 'halted' };
   const waits = Array.from({ length: WAITS }, () => scene.request(client, fields));
   await scene.queued(WAITS);
+  await scene.caughtUp(client);
   await scene.halt(client, signal);
   const taking = scene.rival();
   await scene.queued(WAITS + 1);
