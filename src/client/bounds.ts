@@ -83,6 +83,35 @@ export const IDLE_MS = 1_000;
 export const AFTER_IDLE_DEADLINE_SHARE = 1 / 6;
 export const AFTER_IDLE_MS_MAX = 500;
 
+/** A leader that owes an answer and sends nothing for this long is pinged, again and again. */
+export const LATE_MS = 150;
+/** While only waits or a stream are open, the node is asked after this much silence. */
+export const QUIET_MS = 1_500;
+/** Other nodes are asked who leads when the pings have been unanswered this long, plus jitter. */
+export const PROBE_AFTER_MS = 200;
+export const PROBE_JITTER_MS = 100;
+/** One of those nodes is asked this often, and a further one is dialled after the second time. */
+export const ELECTION_POLL_MS = 75;
+export const NEXT_WITNESS_MS = 300;
+/** If they name no new leader for this long, the client seeks another path to the present one. */
+export const OTHER_PATH_AFTER_MS = 450;
+/** Once the leader has answered on that path, the old connection has this long to answer too. */
+export const MOVE_GRACE_MS = 200;
+/** A slow link lengthens such waits by two round trips, up to this. */
+export const SLACK_MS_MAX = 2_000;
+/** A search asks for a relay when the leader that a follower has named is silent this long. */
+export const RELAY_AFTER_MS = 500;
+/** The pause before a relayed client dials the leader itself. It doubles up to the bound. */
+export const DIRECT_RETRY_MS = 1_000;
+export const DIRECT_RETRY_MS_MAX = 8_000;
+/** A stream leaves a node that does not answer for this long, */
+export const STREAM_ANSWER_MS = 900;
+/** or that knows no leader for this long. That time doubles up to the bound. */
+export const STREAM_LEADERLESS_MS = 700;
+export const STREAM_LEADERLESS_MS_MAX = 15_000;
+/** A stream dials other nodes too when its next one has not answered after this. */
+export const STREAM_STAGGER_MS = 250;
+
 /** A connection with unanswered requests that heard nothing for this long is pinged … */
 export const LIVENESS_PING_MS = 2_000;
 /** … and given up when it heard nothing for this long. */

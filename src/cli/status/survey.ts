@@ -1,8 +1,10 @@
 /** Asks the endpoints for their status, and every member that their answers name. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../../client/errors.js';
+import { Deferred } from '../../client/results.js';
 import { messageOf } from '../../collections/error-message.js';
 import type { ClusterOptions } from '../../ops/cluster/cluster-options.js';
-import { NodeCall, openMember } from '../../ops/cluster/node-call.js';
+import { NodeCall, type OpenOptions, openMember } from '../../ops/cluster/node-call.js';
 import {
   askStatus,
   type NodeStatus,
@@ -39,7 +41,7 @@ async function askVersion(call: NodeCall): Promise<{ version?: string }> {
 async function ask(
   endpoint: Endpoint,
   nodeId: number | null,
-  options: ClusterOptions,
+  options: ClusterOptions & OpenOptions,
 ): Promise<SurveyedNode> {
   try {
     const call = await (nodeId === null
@@ -122,12 +124,23 @@ function identified(row: SurveyedNode, members: readonly StatusMember[]): Survey
   return { ...row, nodeId: member?.nodeId ?? null };
 }
 
+/** Without --timeout, a node has this much longer for its handshake than the first answer took. */
+const STRAGGLER_MS = 2_000;
+
 /** One row for each member, and for each endpoint that is none, in the order of node ids. */
 export async function askEveryone(options: ClusterOptions): Promise<SurveyedNode[]> {
   const { endpoints } = options;
-  const askMember = ({ nodeId, endpoint }: StatusMember) => ask(endpoint, nodeId, options);
-  const given = endpoints.map((endpoint) => ask(endpoint, null, options));
-  const named = unaskedMembers(await firstToAnswer(given), endpoints).map(askMember);
+  const startMs = performance.now();
+  const firstMs = new Deferred<number>();
+  const limited = (): ClusterOptions & OpenOptions => {
+    const patience = firstMs.promise.then((ms) => delay(ms + STRAGGLER_MS, null, { ref: false }));
+    return options.isTimeoutGiven ? options : { ...options, patience };
+  };
+  const askMember = ({ nodeId, endpoint }: StatusMember) => ask(endpoint, nodeId, limited());
+  const given = endpoints.map((endpoint) => ask(endpoint, null, limited()));
+  const first = await firstToAnswer(given);
+  firstMs.resolve(performance.now() - startMs);
+  const named = unaskedMembers(first, endpoints).map(askMember);
   const asked = await Promise.all([...given, ...named]);
   // The first answer may have come from a node with an outdated membership.
   const members = newestOf(statusesOf(asked))?.members ?? [];

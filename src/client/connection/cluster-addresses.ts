@@ -91,6 +91,21 @@ export class ClusterAddresses {
     return [...this.#all.values()];
   }
 
+  /**
+   * All addresses in a random order, which spreads clients over the nodes. With `prefersTrusted`,
+   * the trusted ones come first. `avoided` is the last of its group.
+   */
+  shuffled(prefersTrusted: boolean, avoided?: string): Endpoint[] {
+    const { all } = this;
+    for (let last = all.length - 1; last > 0; last -= 1) {
+      const other = Math.floor(this.#clock.random() * (last + 1));
+      [all[last], all[other]] = [all[other]!, all[last]!];
+    }
+    const rankOf = (address: string): number =>
+      (prefersTrusted && !this.isTrusted(address) ? 2 : 0) + Number(address === avoided);
+    return all.sort((one, other) => rankOf(formatEndpoint(one)) - rankOf(formatEndpoint(other)));
+  }
+
   /** The given endpoints that no member advertises and at which none has answered. */
   get unconfirmed(): Endpoint[] {
     return [...this.#given].flatMap(([address, endpoint]) =>

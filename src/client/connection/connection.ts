@@ -5,7 +5,8 @@
  * Retries are up to the listener, which receives the unanswered calls when the connection ends.
  */
 
-import type { Handshake } from '../../wire/client/handshake.js';
+import { CommandKind } from '../../schema/commands.js';
+import { decodeHandshake, type Handshake, helloOperation } from '../../wire/client/handshake.js';
 import {
   BadFrame,
   type ConnectionOptions,
@@ -14,10 +15,17 @@ import {
 } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { HELLO_TIMEOUT_MS_MAX, IDLE_MS, WRITE_REQUESTS_MAX } from '../bounds.js';
+import {
+  HELLO_TIMEOUT_MS_MAX,
+  IDLE_MS,
+  LIVENESS_SILENCE_MS,
+  WRITE_REQUESTS_MAX,
+} from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import { ignore } from '../mark-handled.js';
 import { atEndOfTurn, elapsedMs, type Instant } from '../time/clock.js';
+import { AnswerTimes } from './answer-times.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
 import { TokenRenewal } from './token-renewal.js';
@@ -43,8 +51,15 @@ export class Connection {
   hasReplied = false;
   /** Empty until the connection has ended. */
   endReason = '';
-  /** How long recent requests took to be answered, in ms. It rises at once and falls slowly. */
-  roundTripMs = 0;
+  /** The node that answers, once it has accepted Hello. Over a relay, that is the leader. */
+  node: Handshake | null = null;
+  isRelayed = false;
+  /** True during relay(). Nothing else may be sent then. */
+  isSwitching = false;
+  /** Called when requests are written. */
+  onWritten: ((nowMs: number) => void) | undefined;
+  /** Called after bytes have arrived. */
+  onHeard: (() => void) | undefined;
   /** Called with the time left to the program's most urgent call that ends an idle period. */
   onIdleEnd: ((leftMs: number) => void) | undefined;
 
@@ -53,12 +68,15 @@ export class Connection {
   /** Supplies the deadline and the errors of the handshake. It is never sent. */
   readonly #hello: Call;
   #renewal: TokenRenewal | undefined;
-  /** The hello that presents a new token. The listener never sees it. */
-  #renewing: Call | undefined;
+  /** The connection's own calls. The listener never sees them. */
+  readonly #own = new Set<Call>();
+  /** The waits and watches that the node has accepted. */
+  readonly #queued = new Set<Call>();
+  #helloAgain: PackValue[] = [];
   readonly #sources: { isRefused: boolean }[] = [];
   #hasStandIn = false;
   #batch: Call[] = [];
-  #heardAtMs: number;
+  readonly #times: AnswerTimes;
   /** When the first call was sent that the bytes being read have answered. */
   #answeredSentAt: Instant | undefined;
   /** The latest write, and the latest one after which bytes have arrived. */
@@ -73,33 +91,40 @@ export class Connection {
     public listener: ConnectionListener,
   ) {
     const { clock, counters } = context;
-    let handshake: Handshake | null = null;
     this.#context = context;
     this.#writtenAt = clock.read();
     this.#provenAt = this.#writtenAt;
     const dialledAtMs = this.#writtenAt.awakeMs;
-    this.#heardAtMs = dialledAtMs;
+    this.#times = new AnswerTimes(dialledAtMs);
     const onCredential = (source: { isRefused: boolean }, isStandIn: boolean): void => {
       this.#sources.push(source);
       this.#hasStandIn ||= isStandIn;
     };
     const reporting: ConnectionOptions = {
       ...options,
-      dial: (to, events) => options.dial(to, { ...events, onCredential }),
+      dial: (to, events) => {
+        const onOpen: typeof events.onOpen = (credential, source) => {
+          this.#helloAgain = helloOperation(options.clientName, credential);
+          events.onOpen(credential, source);
+        };
+        return options.dial(to, { ...events, onOpen, onCredential });
+      },
     };
     this.#protocol = new ProtocolConnection<Call>(reporting, {
       onHandshake: (reply, decoded) => {
         this.hasReplied = true;
-        this.roundTripMs = clock.nowMs() - dialledAtMs;
-        handshake = decoded;
+        this.#times.onHandshake(clock.nowMs() - dialledAtMs);
+        this.node = decoded;
         this.#startRenewal(decoded?.expiresInMs);
         this.#settleHello(reply);
       },
       onReply: (call, reply) => {
         // The time that an acquire has spent in a lock's queue says nothing about the connection.
         if (!call.isQueued) this.#answeredSentAt ??= call.lastSentAt;
+        const isOwn = this.#own.size > 0 && this.#own.has(call);
         if (reply.code !== ErrorCode.Queued && reply.code !== ErrorCode.Watching) this.forget(call);
-        if (call === this.#renewing) settleWith(call, reply);
+        else this.#queued.add(call);
+        if (isOwn) this.#settleOwn(call, reply);
         else this.listener.onReply(this, call, reply);
       },
       onNotice: (reply) => {
@@ -110,10 +135,12 @@ export class Connection {
         counters.lateReplies += 1;
       },
       onReceived: () => {
-        this.#heardAtMs = clock.nowMs();
+        this.#times.heardAtMs = clock.nowMs();
         this.#isAnswerDue = false;
         this.#provenAt = this.#writtenAt;
-        this.#measure();
+        if (this.#answeredSentAt) this.#times.onAnswer(this.#answeredSentAt.awakeMs);
+        this.#answeredSentAt = undefined;
+        this.onHeard?.();
       },
       onWritable: () => this.#flush(),
       onClose: (error) => {
@@ -123,7 +150,7 @@ export class Connection {
     });
     const deadlineMs = options.handshakeMs;
     this.#hello = new Call(context, { operation: [], deadlineMs, isLogged: false });
-    this.handshake = this.#hello.result.then(() => handshake);
+    this.handshake = this.#hello.result.then(() => this.node);
   }
 
   get address(): string {
@@ -149,9 +176,28 @@ export class Connection {
     return this.#isAnswerDue;
   }
 
+  /** True while the node owes an answer, other than the end of a wait or a watch. */
+  get isWaiting(): boolean {
+    return this.#isAnswerDue || this.unanswered > this.#queued.size;
+  }
+
+  get roundTripMs(): number {
+    return this.#times.roundTripMs;
+  }
+
+  /** What a slow link adds to the time within which a ping is answered. */
+  get slackMs(): number {
+    return this.#times.slackMs;
+  }
+
+  /** For how long the node has been silent although it owes an answer. */
+  lateMs(): number {
+    return Math.min(this.silentMs(), this.#context.clock.nowMs() - this.#times.waitingSinceMs);
+  }
+
   /** Time since the last byte arrived, not counting time when the connection was idle. */
   silentMs(): number {
-    return this.#context.clock.nowMs() - this.#heardAtMs;
+    return this.#context.clock.nowMs() - this.#times.heardAtMs;
   }
 
   send(call: Call): void {
@@ -178,16 +224,65 @@ export class Connection {
     return call.result;
   }
 
+  /** Like request(), but the connection settles the call itself. */
+  ask(operation: PackValue[], deadlineMs: number): Promise<Reply> {
+    if (this.isClosed) return Promise.reject(this.#endError(ErrorCode.NoQuorum));
+    const call = new Call(this.#context, {
+      operation,
+      deadlineMs,
+      isLogged: false,
+      isPinned: true,
+    });
+    this.#own.add(call);
+    this.send(call);
+    return call.result;
+  }
+
+  timeOutHello(): void {
+    this.#hello.fail(new HoldfastError(ErrorCode.DeadlinePassed, { retryable: true }));
+  }
+
+  ping(): void {
+    this.ask([CommandKind.Ping], LIVENESS_SILENCE_MS).catch(ignore);
+  }
+
+  /**
+   * Asks the node to pass this connection on to the leader, and then greets that one. Resolves with
+   * false if the node refuses. After a rejection, nobody knows which node is at the other end.
+   */
+  async relay(deadlineMs: number): Promise<boolean> {
+    this.isSwitching = true;
+    await Promise.allSettled([...this.#own].map(({ result }) => result));
+    const isAccepted = await this.ask([CommandKind.Relay], deadlineMs).then(
+      () => true,
+      (error: HoldfastError) => {
+        if (this.isClosed || error.number === ErrorCode.DeadlinePassed) throw error;
+        return false;
+      },
+    );
+    if (isAccepted) {
+      this.#renewal?.stop();
+      const leader = decodeHandshake(await this.ask(this.#helloAgain, deadlineMs));
+      this.isRelayed = leader?.nodeId !== this.node?.nodeId;
+      this.node = leader;
+      if (!this.isClosed) this.#startRenewal(leader?.expiresInMs);
+    }
+    this.isSwitching = false;
+    return isAccepted;
+  }
+
   /** Stops waiting for the reply to `call`. */
   forget(call: Call): void {
     if (call.connection !== this) return;
     call.connection = undefined;
     this.#protocol.pending.delete(call.correlation);
+    if (this.#queued.size > 0) this.#queued.delete(call);
+    if (this.#own.size > 0) this.#own.delete(call);
   }
 
   /** Removes the unanswered calls and returns them in the order they were sent. */
   takeUnanswered(): Call[] {
-    const calls = this.#protocol.pending.values().filter((call) => call !== this.#renewing);
+    const calls = this.#protocol.pending.values().filter((call) => !this.#own.has(call));
     for (const call of calls) {
       this.forget(call);
       call.attemptLost();
@@ -217,21 +312,20 @@ export class Connection {
   #startRenewal(expiresInMs: number | undefined): void {
     const source = this.#protocol.tokenSource;
     if (source === undefined || expiresInMs === undefined) return;
+    let renewing: Promise<Reply> | undefined;
     this.#renewal = new TokenRenewal(this.#context, source, (operation) => {
-      if (this.#renewing?.isSettled === false) return this.#renewing.result;
-      const spec = { operation, deadlineMs: HELLO_TIMEOUT_MS_MAX, isLogged: false };
-      this.#renewing = new Call(this.#context, spec);
-      this.send(this.#renewing);
-      return this.#renewing.result;
+      if (this.isSwitching) return Promise.reject(new HoldfastError(ErrorCode.NotLeader));
+      renewing ??= this.ask(operation, HELLO_TIMEOUT_MS_MAX).finally(() => {
+        renewing = undefined;
+      });
+      return renewing;
     });
     this.#renewal.start(expiresInMs);
   }
 
-  #measure(): void {
-    if (this.#answeredSentAt === undefined) return;
-    const tookMs = this.#heardAtMs - this.#answeredSentAt.awakeMs;
-    this.#answeredSentAt = undefined;
-    this.roundTripMs = Math.max(tookMs, (tookMs + this.roundTripMs) / 2);
+  #settleOwn(call: Call, reply: Reply): void {
+    this.#times.pathMs = this.#context.clock.nowMs() - (call.lastSentAt?.awakeMs ?? 0);
+    settleWith(call, reply);
   }
 
   #flush(): void {
@@ -241,7 +335,10 @@ export class Connection {
     this.#batch = [];
     const sentAt = this.#context.clock.read();
     const wasIdle = protocol.pending.size === batch.length && !this.#isAnswerDue;
-    if (wasIdle) this.#heardAtMs = sentAt.awakeMs;
+    if (wasIdle) this.#times.heardAtMs = sentAt.awakeMs;
+    const wasWaiting = this.#isAnswerDue || this.unanswered - this.#queued.size > batch.length;
+    if (!wasWaiting) this.#times.waitingSinceMs = sentAt.awakeMs;
+    this.onWritten?.(sentAt.awakeMs);
     for (const call of batch) {
       if (call.isSettled || call.connection !== this) continue;
       const deadlineMs = clampDeadline(call.remainingMs(sentAt.awakeMs));
@@ -270,7 +367,7 @@ export class Connection {
     const error = this.#endError(this.wasOpen ? ErrorCode.UnknownOutcome : ErrorCode.NoQuorum);
     this.#hello.fail(error);
     this.#renewal?.stop();
-    this.#renewing?.fail(error);
+    for (const call of this.#own) call.fail(error);
     this.listener.onClosed(this, this.takeUnanswered(), error);
   }
 

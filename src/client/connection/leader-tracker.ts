@@ -4,19 +4,32 @@
  */
 import { isAdvertised } from '../../wire/client/handshake.js';
 import type { Endpoint } from '../../wire/client/transport.js';
-import { LEARN_NAMES_MS, SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
+import {
+  LEARN_NAMES_MS,
+  RELAY_AFTER_MS,
+  SEEK_BACKOFF_MS,
+  SEEK_BACKOFF_MS_MAX,
+  SEEK_STAGGER_MS,
+} from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError, isOtherCluster } from '../errors.js';
 import type { Timer } from '../time/clock.js';
+import type { Call } from './call.js';
 import type { Connection, ConnectionListener } from './connection.js';
+import { DirectPath } from './direct-path.js';
+import { LateAnswers } from './late-answers.js';
+import { LivenessMonitor } from './liveness.js';
 import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
 import { fullJitterMs } from './retry-budget.js';
 import type { Findings } from './search-findings.js';
 
+export const WENT_DIRECT = 'the leader is reached without a relay';
+
 export interface TrackerEvents {
   /** Receives the events of the connections to the leader and the follower. */
   readonly listener: ConnectionListener;
-  onFound(connection: Connection): void;
+  /** `unanswered` are the calls of the former leader. After a move, onLost was not called. */
+  onFound(connection: Connection, unanswered: readonly Call[]): void;
   onLost(): void;
   /** The callee takes over `follower`, and decides whether to search again. */
   onSearchFailed(error: HoldfastError, follower: Connection | undefined): void;
@@ -24,6 +37,7 @@ export interface TrackerEvents {
 
 export class LeaderTracker {
   leader: Connection | undefined;
+  liveness: LivenessMonitor | undefined;
   follower: Connection | undefined;
   /** Set after NO_QUORUM: the next search accepts only a leader that is serving. */
   mustServe = false;
@@ -37,6 +51,10 @@ export class LeaderTracker {
   #seekTimer: Timer | undefined;
   /** The new leader according to the former one. */
   #hint: Endpoint | undefined;
+  #directPath: DirectPath | undefined;
+  /** Whether the last leader was reached over a relay, as the next one then probably is. */
+  #wasRelayed = false;
+  #silentAddress: string | undefined;
   #isClosed = false;
 
   constructor(context: ClientContext, target: SearchTarget, events: TrackerEvents) {
@@ -49,7 +67,9 @@ export class LeaderTracker {
   seek(): void {
     if (this.leader !== undefined || !this.#canSearch) return;
     const wanted = this.mustServe ? 'serving leader' : 'leader';
-    const plan: SearchPlan = { ...this.#target, wanted, candidates: this.#candidates() };
+    const relayAfterMs = this.#wasRelayed ? SEEK_STAGGER_MS : RELAY_AFTER_MS;
+    const candidates = this.#candidates();
+    const plan: SearchPlan = { ...this.#target, wanted, candidates, relayAfterMs };
     this.#hint = undefined;
     this.#search = new NodeSearch(this.#context, plan, {
       onFound: (connection, handshake) => {
@@ -57,9 +77,7 @@ export class LeaderTracker {
         this.#search = undefined;
         this.mustServe = false;
         this.#context.outages.leaderless = undefined;
-        connection.listener = this.#events.listener;
-        this.leader = connection;
-        this.#events.onFound(connection);
+        this.#adopt(connection);
       },
       onFailed: (findings, follower) => {
         this.#search = undefined;
@@ -89,6 +107,7 @@ export class LeaderTracker {
   demote(connection: Connection, hint?: Endpoint): void {
     if (connection !== this.leader) return;
     this.leader = undefined;
+    this.#stopWatching();
     this.#hint = hint;
     if (!connection.isClosed) this.keepFollower(connection);
     this.#events.onLost();
@@ -114,6 +133,42 @@ export class LeaderTracker {
     this.#search?.abandon();
     this.follower?.close('the client was closed');
     this.leader?.close('the client was closed');
+  }
+
+  #adopt(connection: Connection): void {
+    const [context, target] = [this.#context, this.#target];
+    const unanswered = [this.follower, this.leader].flatMap((old) => old?.takeUnanswered() ?? []);
+    this.#stopWatching();
+    connection.listener = this.#events.listener;
+    this.leader = connection;
+    this.#wasRelayed = connection.isRelayed;
+    const late = LateAnswers.watch(context, target, connection, {
+      onReplaced: (hint) => this.#leaveSilent(connection, () => this.demote(connection, hint)),
+      onOtherPath: (other) => this.#leaveSilent(connection, () => this.#adopt(other)),
+    });
+    this.liveness = new LivenessMonitor(context, connection, late);
+    if (connection.isRelayed) {
+      this.#directPath = new DirectPath(context, target, connection, (direct) => {
+        this.#adopt(direct);
+        connection.close(WENT_DIRECT);
+      });
+    }
+    this.#events.onFound(connection, unanswered);
+  }
+
+  #leaveSilent(connection: Connection, move: () => void): void {
+    this.#context.counters.connectionsSilent += 1;
+    this.#silentAddress = connection.address;
+    this.attempts = 0;
+    move();
+    connection.close(`silent for ${Math.round(connection.silentMs())} ms`);
+  }
+
+  #stopWatching(): void {
+    this.liveness?.stop();
+    this.#directPath?.stop();
+    this.liveness = undefined;
+    this.#directPath = undefined;
   }
 
   /**
@@ -142,13 +197,8 @@ export class LeaderTracker {
     return !this.#isClosed && this.#search === undefined && this.#seekTimer === undefined;
   }
 
-  /** The hint, then all known addresses, shuffled to spread clients over the nodes. */
   #candidates(): Endpoint[] {
-    const candidates = this.#target.addresses.all;
-    for (let last = candidates.length - 1; last > 0; last -= 1) {
-      const other = Math.floor(this.#context.clock.random() * (last + 1));
-      [candidates[last], candidates[other]] = [candidates[other]!, candidates[last]!];
-    }
+    const candidates = this.#target.addresses.shuffled(this.#wasRelayed, this.#silentAddress);
     return this.#hint === undefined ? candidates : [this.#hint, ...candidates];
   }
 }

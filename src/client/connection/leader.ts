@@ -29,8 +29,7 @@ import { type Binding, Call, type CallSpec, type Carrier } from './call.js';
 import { ChangeOrder } from './change-order.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
 import type { Connection, ConnectionListener } from './connection.js';
-import { LeaderTracker } from './leader-tracker.js';
-import { LivenessMonitor } from './liveness.js';
+import { LeaderTracker, WENT_DIRECT } from './leader-tracker.js';
 import type { SearchTarget } from './node-search.js';
 import { errorOf } from './reply.js';
 import { fullJitterMs, RetryBudget } from './retry-budget.js';
@@ -61,7 +60,6 @@ export class Leader implements ConnectionListener {
   /** Every unsettled call, so that close() can fail it. */
   readonly #calls = new LinkedList<Call>();
   readonly #waiting = new WaitingCalls();
-  #liveness: LivenessMonitor | undefined;
   /** Since when searches have been failing while an acquire waits. */
   #outageSinceMs: number | undefined;
   #isClosed = false;
@@ -77,7 +75,7 @@ export class Leader implements ConnectionListener {
     this.#sessions = new SessionAttacher(context, (call) => this.#dispatch(call));
     this.#tracker = new LeaderTracker(context, plan, {
       listener: this,
-      onFound: (connection) => this.#onLeaderFound(connection),
+      onFound: (connection, unanswered) => this.#onLeaderFound(connection, unanswered),
       onLost: () => this.#onLeaderLost(),
       onSearchFailed: (error, follower) => this.#onSearchFailed(error, follower),
     });
@@ -147,10 +145,10 @@ export class Leader implements ConnectionListener {
 
   /**
    * Reports an unanswered renewal. A node that is only slow to commit still answers a ping, so the
-   * connection is closed if it stays silent for `silentMs`.
+   * connection is given up if it stays silent for `silentMs`.
    */
   suspect(silentMs: number): void {
-    this.#liveness?.suspect(silentMs);
+    this.#tracker.liveness?.suspect(silentMs);
   }
 
   /** Fails every call and closes every connection. */
@@ -193,7 +191,8 @@ export class Leader implements ConnectionListener {
 
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
     if (connection === this.#tracker.follower) this.#tracker.follower = undefined;
-    if (!this.#isClosed) this.#context.counters.connectionsLost += 1;
+    if (!this.#isClosed && connection.endReason !== WENT_DIRECT)
+      this.#context.counters.connectionsLost += 1;
     this.#tracker.demote(connection);
     for (const call of calls) {
       call.lastError = error;
@@ -355,20 +354,17 @@ export class Leader implements ConnectionListener {
     }
   }
 
-  #onLeaderFound(connection: Connection): void {
+  #onLeaderFound(connection: Connection, unanswered: readonly Call[]): void {
     this.#outageSinceMs = undefined;
     // Calls that the former leader has not answered are resent under the same request ids.
-    const former = this.#tracker.follower?.takeUnanswered() ?? [];
-    this.#sessions.moveTo(connection);
-    for (const call of former) this.#redirect(call);
-    this.#liveness = new LivenessMonitor(this.#context, connection);
+    const parked = this.#sessions.moveTo(connection);
+    for (const call of unanswered) this.#redirect(call);
+    for (const call of parked) this.#dispatch(call);
     for (const watcher of [...this.#watchers]) watcher.onLeaderFound();
     this.#dispatchWaiting();
   }
 
   #onLeaderLost(): void {
-    this.#liveness?.stop();
-    this.#liveness = undefined;
     for (const call of this.#sessions.moveTo(undefined)) this.#hold(call);
     for (const watcher of [...this.#watchers]) watcher.onLeaderLost();
   }

@@ -1,4 +1,7 @@
-/** Detects a dead connection to the leader: pings it when replies are overdue, then closes it. */
+/**
+ * The timeouts of a connection to the leader. With an older node, each of them closes it. Otherwise
+ * only the longest does, and the others hurry the probe (late-answers.ts).
+ */
 import { CommandKind } from '../../schema/commands.js';
 import {
   AFTER_IDLE_DEADLINE_SHARE,
@@ -13,6 +16,7 @@ import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
 import { Call } from './call.js';
 import type { Connection } from './connection.js';
+import type { LateAnswers } from './late-answers.js';
 
 /** Monitors one connection from construction until stop(). */
 export class LivenessMonitor {
@@ -23,7 +27,11 @@ export class LivenessMonitor {
   #isSuspected = false;
   #isStopped = false;
 
-  constructor(context: ClientContext, connection: Connection) {
+  constructor(
+    context: ClientContext,
+    connection: Connection,
+    private readonly late: LateAnswers | undefined,
+  ) {
     this.#context = context;
     this.#connection = connection;
     connection.onIdleEnd = (leftMs) => this.#onIdleEnd(leftMs);
@@ -32,13 +40,14 @@ export class LivenessMonitor {
 
   stop(): void {
     this.#isStopped = true;
+    this.late?.stop();
     this.#timer?.cancel();
     this.#afterIdle?.timer.cancel();
     this.#connection.onIdleEnd = undefined;
   }
 
   /**
-   * Pings now, and closes the connection if it stays silent for `leastMs`. A slow link gets longer,
+   * Pings now, and gives the connection up if it stays silent for `leastMs`. A slow link gets longer,
    * because a new connection would be as slow, and the change would cost every lease its renewal.
    */
   suspect(leastMs: number): void {
@@ -72,7 +81,9 @@ export class LivenessMonitor {
     const silentMs = Math.max(leastMs, slowMs);
     void this.#ping(silentMs).then(() => {
       onEnd?.();
-      if (this.#connection.silentMs() >= silentMs) this.#giveUp();
+      if (this.#isStopped || this.#connection.silentMs() < silentMs) return;
+      if (this.late === undefined) this.#giveUp();
+      else this.late.hurry(silentMs);
     });
   }
 

@@ -3,12 +3,14 @@
  * streams and the CLI all connect through it.
  *
  * Attempts overlap, so a silent node delays the search by SEEK_STAGGER_MS, not by its timeout. Each
- * address of a host name is a candidate.
+ * address of a host name is a candidate. While an attempt is open, the followers that have answered
+ * are asked who leads now. If that node cannot be reached, one of them relays the connection.
+ *
  * Unless it is abandoned, a search calls exactly one of onFound and onFailed.
  */
 
 import { CommandKind } from '../../schema/commands.js';
-import { type Handshake, isAdvertised, isLeader, leaderOf } from '../../wire/client/handshake.js';
+import { type Handshake, isLeader, leaderOf } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { adviceFor } from '../../wire/client/tls-faults.js';
 import {
@@ -18,23 +20,20 @@ import {
   parseEndpoint,
   splitAddress,
 } from '../../wire/client/transport.js';
-import { BALANCER_ASKS_MAX, SEEK_STAGGER_MS } from '../bounds.js';
+import { ELECTION_POLL_MS, RELAY_AFTER_MS, SEEK_STAGGER_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
+import { BalancerAsks, LEADER_ASKS, MEMBER_ASKS } from './balancer-asks.js';
 import type { Call } from './call.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
 import { Connection, type ConnectionListener, isSilence, settleWith } from './connection.js';
 import { errorOf } from './reply.js';
 import { type Finding, Findings } from './search-findings.js';
 import { NO_ANSWER, NO_HANDSHAKE_REPLY, WRONG_PROTOCOL } from './unreachable.js';
+import { Witnesses } from './witnesses.js';
 
-/**
- * How often a search dials a possible load balancer again: in all, and until one node has answered
- * this often. A failed search for the leader is repeated, whereas one for a member is not.
- */
-const LEADER_ASKS = { inAll: BALANCER_ASKS_MAX, ofOneNode: 3 };
-const MEMBER_ASKS = { inAll: 48, ofOneNode: 12 };
+export const NO_RELAY = Number.POSITIVE_INFINITY;
 
 /** A healthy node completes the handshake within this time. */
 const SILENCE_MS_MIN = 500;
@@ -59,6 +58,8 @@ export interface SearchPlan extends SearchTarget {
   readonly candidates: readonly Endpoint[];
   /** The timeout of the next handshake. Default: the adaptive one of `addresses`. */
   readonly handshakeMs?: () => number;
+  /** The head start of the leader's own address. Default RELAY_AFTER_MS; it may be NO_RELAY. */
+  readonly relayAfterMs?: number;
 }
 
 /** The callee takes over the connection that it is given. */
@@ -77,10 +78,13 @@ export class NodeSearch implements ConnectionListener {
   /** Open or opening connections. The value is true once the handshake is complete. */
   readonly #connections = new Map<Connection, boolean>();
   #unanswered = 0;
-  #balancerAsks = 0;
-  /** Answers per address and node id, for addresses that may be load balancers. */
-  readonly #answers = new Map<string, number>();
+  readonly #balancerAsks: BalancerAsks;
+  readonly #witnesses: Witnesses;
+  #relayTimer: Timer | undefined;
+  #statusTimer: Timer | undefined;
   #stagger: Timer | undefined;
+  /** The highest term of a leader that has answered. */
+  #reachedTerm = -1;
   #isOver = false;
   #hasTimedOut = false;
   #wasBusy = false;
@@ -91,6 +95,10 @@ export class NodeSearch implements ConnectionListener {
     this.#plan = plan;
     this.#end = end;
     this.#candidates = [...plan.candidates];
+    this.#balancerAsks = new BalancerAsks(
+      typeof plan.wanted === 'number' ? MEMBER_ASKS : LEADER_ASKS,
+    );
+    this.#witnesses = new Witnesses(context, () => this.#onElected());
   }
 
   /** Must be called only once. */
@@ -101,6 +109,12 @@ export class NodeSearch implements ConnectionListener {
   /** Ends the search without calling either callback. */
   abandon(): void {
     this.#finish(undefined);
+  }
+
+  /** Ends the open attempts as their timeouts would, and makes no further ones. */
+  timeOut(): void {
+    this.#candidates.length = 0;
+    for (const connection of this.#connections.keys()) connection.timeOutHello();
   }
 
   onReply(_connection: Connection, call: Call, reply: Reply): void {
@@ -124,7 +138,7 @@ export class NodeSearch implements ConnectionListener {
     if (candidate !== undefined) {
       this.#ask(candidate);
       this.#stagger = this.#context.clock.startTimer(SEEK_STAGGER_MS, () => this.#askNext());
-    } else if (this.#unanswered === 0) {
+    } else if (this.#unanswered === 0 && !this.#tryRelay()) {
       this.#fail();
     }
   }
@@ -142,10 +156,10 @@ export class NodeSearch implements ConnectionListener {
   }
 
   #ask(endpoint: Endpoint): void {
-    const { clientName, addresses } = this.#plan;
+    const { clientName } = this.#plan;
     const onOtherAddresses = (ips: readonly string[]): void => this.#add(endpoint, ips);
     const dial: Dial = (to, events) => this.#plan.dial(to, { ...events, onOtherAddresses });
-    const handshakeMs = this.#plan.handshakeMs?.() ?? addresses.helloMs;
+    const handshakeMs = this.#handshakeMs;
     const options = { dial, endpoint, clientName, handshakeMs };
     const connection = new Connection(this.#context, options, this);
     const { clock } = this.#context;
@@ -196,7 +210,7 @@ export class NodeSearch implements ConnectionListener {
 
   #onOtherMember(connection: Connection, handshake: Handshake): void {
     connection.close('another member is wanted');
-    this.#candidates.push(...this.#againIfBalancer(connection, handshake, MEMBER_ASKS));
+    this.#candidates.push(...this.#againIfBalancer(connection, handshake));
     this.#pass(connection, handshake, `is node ${handshake.nodeId}`);
   }
 
@@ -206,35 +220,86 @@ export class NodeSearch implements ConnectionListener {
     if (leader !== undefined) {
       const endpoint = parseEndpoint(leader.address);
       if (endpoint !== null) this.#candidates.unshift(endpoint);
-      this.#candidates.splice(1, 0, ...this.#againIfBalancer(connection, handshake, LEADER_ASKS));
+      this.#candidates.splice(1, 0, ...this.#againIfBalancer(connection, handshake));
     }
+    const { term } = this.#witnesses;
+    this.#witnesses.add(connection);
+    this.#planRelay(this.#witnesses.term > term);
     this.#pass(connection, handshake, 'does not lead and knows no leader that answers');
   }
 
-  /**
-   * An address that no member advertises may be a load balancer, whose next connection may reach
-   * the wanted node. Returns the address if it is worth another attempt.
-   */
-  #againIfBalancer(
-    { address }: Connection,
-    handshake: Handshake,
-    asksMax: typeof LEADER_ASKS,
-  ): Endpoint[] {
-    if (isAdvertised(handshake, address) || this.#balancerAsks === asksMax.inAll) return [];
-    const seen = `${address} ${handshake.nodeId}`;
-    const repeats = (this.#answers.get(seen) ?? 0) + 1;
-    this.#answers.set(seen, repeats);
-    if (repeats === asksMax.ofOneNode) return [];
-    this.#balancerAsks += 1;
+  #againIfBalancer({ address }: Connection, handshake: Handshake): Endpoint[] {
+    if (!this.#balancerAsks.tryAgain(address, handshake)) return [];
     this.#asked.delete(address);
     return [splitAddress(address)];
   }
 
+  /** A follower has named a new leader since its handshake. */
+  #onElected(): void {
+    const endpoint = parseEndpoint(this.#witnesses.leader?.address ?? '');
+    if (endpoint !== null) this.#candidates.unshift(endpoint);
+    this.#planRelay(true);
+    this.#askNext();
+  }
+
+  /** A follower that has become the leader answers a request for a relay itself. */
+  #planRelay(isNewLeader: boolean): void {
+    const { relayAfterMs = RELAY_AFTER_MS } = this.#plan;
+    if (relayAfterMs === NO_RELAY) return;
+    if (this.#witnesses.hasLeader) this.#tryRelay();
+    else if (isNewLeader) this.#relayLater(relayAfterMs);
+  }
+
+  #relayLater(afterMs: number): void {
+    this.#relayTimer?.cancel();
+    this.#relayTimer = this.#context.after(afterMs, () => {
+      if (!this.#tryRelay()) this.#relayLater(SEEK_STAGGER_MS);
+    });
+  }
+
+  /** A leader that has refused this caller would refuse it over a relay too. */
+  #tryRelay(): boolean {
+    const { kind } = this.#findings.at.get(this.#witnesses.leader?.address ?? '') ?? {};
+    const isPointless =
+      kind === 'notice' || kind === 'refusal' || this.#reachedTerm >= this.#witnesses.term;
+    if (isPointless || this.#plan.relayAfterMs === NO_RELAY) return false;
+    const connection = this.#witnesses.takeForRelay();
+    if (connection === undefined) return false;
+    const { clock } = this.#context;
+    const askedAtMs = clock.nowMs();
+    this.#unanswered += 1;
+    this.#relayLater(RELAY_AFTER_MS);
+    connection.relay(this.#handshakeMs).then(
+      (isAccepted) => {
+        if (isAccepted) this.#onHandshake(connection, connection.node, clock.nowMs() - askedAtMs);
+        else this.#onRelayRefused();
+      },
+      (error: unknown) => this.#onError(connection, error, NO_ANSWER),
+    );
+    return true;
+  }
+
+  #onRelayRefused(): void {
+    if (this.#isOver) return;
+    this.#unanswered -= 1;
+    if (!this.#tryRelay()) this.#askNext();
+  }
+
+  get #handshakeMs(): number {
+    return this.#plan.handshakeMs?.() ?? this.#plan.addresses.helloMs;
+  }
+
   #askStatus(connection: Connection, handshake: Handshake): void {
+    if (this.#isOver || connection.isClosed) return;
+    this.#reachedTerm = Math.max(this.#reachedTerm, handshake.term ?? -1);
     this.#unanswered += 1;
     const onStatus = (serves: boolean): void => {
       if (this.#isOver) return;
       this.#unanswered -= 1;
+      // A new leader serves within moments, long before a silent node's attempt ends.
+      const again = (): void => this.#askStatus(connection, handshake);
+      this.#statusTimer?.cancel();
+      this.#statusTimer = this.#context.after(ELECTION_POLL_MS, again);
       if (serves && !connection.isClosed) this.#find(connection, handshake);
       else this.#pass(connection, handshake, 'leads but does not serve: it reaches no majority');
     };
@@ -316,6 +381,9 @@ export class NodeSearch implements ConnectionListener {
   /** Closes the search's connections, except `kept`. */
   #finish(kept: Connection | undefined): void {
     this.#isOver = true;
+    this.#witnesses.stop();
+    this.#relayTimer?.cancel();
+    this.#statusTimer?.cancel();
     this.#stagger?.cancel();
     this.#stagger = undefined;
     const connections = [...this.#connections.keys()];

@@ -137,6 +137,7 @@ export class AuditPages implements ConnectionListener {
 
   async #ask(request: PageRequest, setbacks: number): Promise<WirePage> {
     const { prefix, from, limit, waitMs } = request;
+    this.#node.monitor.needsLeader = waitMs > 0;
     const connection = this.#node.connection ?? (await this.#open(setbacks === 0));
     const operation = [CommandKind.Audit, prefix, from, limit, waitMs];
     const page = this.#pageOf(await connection.request(operation, waitMs + SILENCE_MS));

@@ -1,60 +1,108 @@
-/** The connection of a stream. Any node can serve one, so each attempt goes to the next address. */
+/**
+ * The connection of a stream. Any node can serve one, so each attempt goes to the next address. If
+ * that one is silent, the others are dialled beside it.
+ */
 import type { Handshake } from '../../wire/client/handshake.js';
-import { formatEndpoint } from '../../wire/client/transport.js';
+import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { STREAM_STAGGER_MS } from '../bounds.js';
 import type { Connection, ConnectionListener } from '../connection/connection.js';
-import { NodeSearch, type SearchPlan, type SearchTarget } from '../connection/node-search.js';
-import type { Finding } from '../connection/search-findings.js';
+import {
+  NodeSearch,
+  type SearchEnd,
+  type SearchPlan,
+  type SearchTarget,
+} from '../connection/node-search.js';
+import type { Finding, Findings } from '../connection/search-findings.js';
 import type { ClientContext } from '../context.js';
+import { ignore } from '../mark-handled.js';
+import type { Timer } from '../time/clock.js';
+import { StreamMonitor } from './stream-monitor.js';
 
 export class NodeRotation {
   /** Set once the node has proved to be of this cluster: revisions mean nothing in another. */
   connection: Connection | undefined;
-  /** The address that was dialled last. */
+  /** The address that was dialled or reached last. */
   address: string | undefined;
-  #search: NodeSearch | undefined;
+  readonly monitor: StreamMonitor;
+  /** False for a stream that the program has not opened itself. */
+  warnsOfOutage = true;
+  #searches: NodeSearch[] = [];
+  #stagger: Timer | undefined;
+  /** Each of these has its next attempt to itself, so a distant node is reached in the end. */
+  readonly #overtaken = new Set<string>();
   #outageSinceMs: number | undefined;
 
   constructor(
     private readonly context: ClientContext,
     private readonly target: SearchTarget,
     private readonly listener: ConnectionListener,
-  ) {}
+  ) {
+    this.monitor = new StreamMonitor(context);
+  }
 
   /** Dials the next address, and calls one of the two functions unless drop() comes first. */
   open(
     onOpen: (connection: Connection, handshake: Handshake) => void,
     onFailed: (finding: Finding | undefined) => void,
   ): void {
-    const endpoint = this.target.addresses.next(this.address);
+    const { addresses } = this.target;
+    const previous = this.address;
+    const endpoint = addresses.next(previous);
     const address = formatEndpoint(endpoint);
-    const plan: SearchPlan = { ...this.target, wanted: 'any node', candidates: [endpoint] };
     this.address = address;
-    this.#search = new NodeSearch(this.context, plan, {
-      onFound: (connection, handshake) => {
-        connection.listener = this.listener;
-        this.connection = connection;
-        this.#outageSinceMs = undefined;
-        onOpen(connection, handshake);
-      },
-      onFailed: (findings) => {
-        const finding = findings.at.get(address);
-        // The search has recorded a node of another cluster as such.
-        if (finding?.kind !== 'other' || finding.handshake === null) plan.addresses.fail(address);
-        this.#outageSinceMs ??= this.context.clock.nowMs();
-        this.context.outages.report(
-          findings.toCause(plan.addresses.shardName),
-          this.#outageSinceMs,
-        );
-        onFailed(finding);
-      },
+    const onFound = (connection: Connection, handshake: Handshake): void => {
+      this.#endSearches();
+      if (connection.address !== address) this.#overtaken.add(address);
+      connection.listener = this.listener;
+      this.connection = connection;
+      this.address = connection.address;
+      this.#outageSinceMs = undefined;
+      this.monitor.start(connection);
+      onOpen(connection, handshake);
+    };
+    this.#search([endpoint], {
+      onFound,
+      onFailed: (found) => onFailed(this.#fail(address, found)),
     });
-    this.#search.start();
+    if (this.#overtaken.delete(address)) return;
+    this.#stagger = this.context.after(STREAM_STAGGER_MS, () => {
+      const others = addresses
+        .shuffled(true, previous)
+        .filter((each) => formatEndpoint(each) !== address);
+      this.#search(others, { onFound, onFailed: ignore });
+    });
   }
 
   drop(): void {
     const { connection } = this;
     this.connection = undefined;
-    this.#search?.abandon();
+    this.#endSearches();
+    this.monitor.stop();
     connection?.close('another node is asked');
+  }
+
+  #search(candidates: readonly Endpoint[], end: SearchEnd): void {
+    const plan: SearchPlan = { ...this.target, wanted: 'any node', candidates };
+    const search = new NodeSearch(this.context, plan, end);
+    this.#searches.push(search);
+    search.start();
+  }
+
+  #endSearches(): void {
+    this.#stagger?.cancel();
+    for (const search of this.#searches.splice(0)) search.abandon();
+  }
+
+  #fail(address: string, findings: Findings): Finding | undefined {
+    const { addresses } = this.target;
+    const { clock, outages } = this.context;
+    const finding = findings.at.get(address);
+    this.#endSearches();
+    // The search has recorded a node of another cluster as such.
+    if (finding?.kind !== 'other' || finding.handshake === null) addresses.fail(address);
+    this.#outageSinceMs ??= clock.nowMs();
+    if (this.warnsOfOutage)
+      outages.report(findings.toCause(addresses.shardName), this.#outageSinceMs);
+    return finding;
   }
 }

@@ -6,7 +6,6 @@
  * when the buffer is empty.
  */
 
-import { WATCH_PROGRESS_MS } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { EVENT_ROW } from '../../schema/rows/event-rows.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -80,8 +79,6 @@ export function checkWatch(call: string, given: WatchOptions): WatchOptions {
 
 const CLIENT_NAME = 'holdfast-watch';
 const REQUEST_MS = 10_000;
-/** A node that sends nothing for this long, not even progress, is given up. */
-const SILENCE_MS = 3 * WATCH_PROGRESS_MS;
 
 export class WatchStream implements ConnectionListener {
   readonly #context: ClientContext;
@@ -170,7 +167,6 @@ export class WatchStream implements ConnectionListener {
     const call = new Call(this.#context, { operation, ...patience, isLogged: false });
     call.result.catch(() => connection.close('the watch has ended'));
     connection.send(call);
-    this.#checkSilence(connection);
   }
 
   onReply(_connection: Connection, call: Call, reply: Reply): void {
@@ -258,11 +254,5 @@ export class WatchStream implements ConnectionListener {
   #drop(): void {
     this.#timer?.cancel();
     this.#node.drop();
-  }
-
-  #checkSilence(connection: Connection): void {
-    const leftMs = Math.round(SILENCE_MS - connection.silentMs());
-    if (leftMs <= 0) this.#reconnect();
-    else this.#timer = this.#context.after(leftMs, () => this.#checkSilence(connection));
   }
 }

@@ -5,21 +5,22 @@
  * All these watches share one connection, which is open only while a holder listens. A lock whose
  * watch is lost or refused is read again after a pause, so a caller without the verb `watch` polls.
  */
-import { REQUEST_DEADLINE_DEFAULT_MS, WATCH_PROGRESS_MS } from '../../limits.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ERROR_CODE_MIN } from '../../schema/errors.js';
 import { EventKind } from '../../schema/events.js';
-import type { Handshake } from '../../wire/client/handshake.js';
-import { ProtocolConnection } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import type { PackValue } from '../../wire/msgpack/writer.js';
-import { YIELD_POLL_MS } from '../bounds.js';
+import { SEEK_BACKOFF_MS, YIELD_POLL_MS } from '../bounds.js';
+import { Call } from '../connection/call.js';
+import type { Connection, ConnectionListener } from '../connection/connection.js';
 import type { Leader } from '../connection/leader.js';
 import { listAt, numberAt } from '../connection/reply.js';
 import type { ClientContext } from '../context.js';
-import { ErrorCode } from '../errors.js';
+import { ErrorCode, HoldfastError } from '../errors.js';
 import { lockViewOf } from '../lock-view.js';
+import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
+import { NodeRotation } from './node-rotation.js';
 
 /** A lease whose holder listens. */
 export interface YieldListener {
@@ -32,8 +33,8 @@ class WatchedLock {
   readonly listeners = new Set<YieldListener>();
   /** The first revision of its watch; 0 while it has none. */
   from = 0;
-  /** Of its watch; 0 until that is sent. */
-  correlation = 0;
+  /** Its watch, once that is sent. */
+  call: Call | undefined;
   /** A refusal for lack of permission is audited, so it is not provoked again. */
   isForbidden = false;
   isReading = false;
@@ -42,21 +43,21 @@ class WatchedLock {
   constructor(readonly name: string) {}
 }
 
-/** A request without a lock is an unwatch. */
-type Connection = ProtocolConnection<WatchedLock | null>;
-
-export class YieldRequests {
+export class YieldRequests implements ConnectionListener {
   readonly #context: ClientContext;
   readonly #leader: Leader;
   readonly #locks = new Map<string, WatchedLock>();
-  #connection: Connection | undefined;
-  #address: string | undefined;
-  #isReady = false;
-  #silence: Timer | undefined;
+  readonly #watches = new WeakMap<Call, WatchedLock>();
+  readonly #node: NodeRotation;
+  /** Undefined while no connection is open or opening. */
+  #openedAtMs: number | undefined;
 
   constructor(context: ClientContext, leader: Leader) {
+    const { dial, addresses } = leader;
     this.#context = context;
     this.#leader = leader;
+    this.#node = new NodeRotation(context, { dial, addresses, clientName: 'holdfast-yield' }, this);
+    this.#node.warnsOfOutage = false;
   }
 
   listen(name: string, listener: YieldListener): void {
@@ -73,9 +74,10 @@ export class YieldRequests {
     lock.retry?.cancel();
     if (this.#locks.size === 0) {
       this.#drop();
-    } else if (lock.correlation !== 0) {
-      this.#connection?.pending.delete(lock.correlation);
-      this.#send(null, [CommandKind.Unwatch, lock.correlation]);
+    } else if (lock.call !== undefined) {
+      const unwatch = [CommandKind.Unwatch, lock.call.correlation];
+      lock.call.fail(new HoldfastError(ErrorCode.Cancelled));
+      this.#node.connection?.ask(unwatch, REQUEST_DEADLINE_DEFAULT_MS).catch(ignore);
     }
   }
 
@@ -105,8 +107,8 @@ export class YieldRequests {
     if ([...lock.listeners].some((listener) => !asked.has(listener))) void this.#read(lock);
   }
 
-  #readLater(lock: WatchedLock): void {
-    const pauseMs = (YIELD_POLL_MS * (1 + this.#context.clock.random())) / 2;
+  #readLater(lock: WatchedLock, pauseMsMax = YIELD_POLL_MS): void {
+    const pauseMs = (pauseMsMax * (1 + this.#context.clock.random())) / 2;
     lock.retry ??= this.#context.after(pauseMs, () => {
       lock.retry = undefined;
       void this.#read(lock);
@@ -115,57 +117,49 @@ export class YieldRequests {
 
   #watch(lock: WatchedLock, from: number): void {
     lock.from = from;
-    if (this.#isReady)
-      lock.correlation = this.#send(lock, [CommandKind.Watch, lock.name, null, from]);
-    else this.#connection ??= this.#open();
-  }
-
-  #send(lock: WatchedLock | null, operation: PackValue[]): number {
-    const connection = this.#connection as Connection;
-    const correlation = connection.pending.add(lock);
-    connection.append(correlation, REQUEST_DEADLINE_DEFAULT_MS, operation);
-    connection.flush();
-    return correlation;
-  }
-
-  #open(): Connection {
-    const { dial, addresses } = this.#leader;
-    const endpoint = addresses.next(this.#address);
-    const dialledAtMs = this.#context.clock.nowMs();
-    const options = {
-      dial,
-      endpoint,
-      clientName: 'holdfast-yield',
-      handshakeMs: addresses.helloMs,
-    };
-    const connection: Connection = new ProtocolConnection(options, {
-      onHandshake: (_reply, handshake) => this.#onHandshake(connection, handshake, dialledAtMs),
-      onReply: (lock, reply) => lock && this.#onReply(lock, reply),
-      onNotice: (reply) => reply.code >= ERROR_CODE_MIN && this.#onLost(),
-      onReceived: () => this.#allowSilence(3 * WATCH_PROGRESS_MS),
-      onClose: () => this.#onLost(),
-    });
-    this.#address = connection.address;
-    this.#allowSilence(addresses.helloMs);
-    return connection;
-  }
-
-  #onHandshake({ address }: Connection, handshake: Handshake | null, dialledAtMs: number): void {
-    const tookMs = this.#context.clock.nowMs() - dialledAtMs;
-    if (handshake === null || this.#leader.addresses.recordHandshake(address, handshake, tookMs)) {
-      this.#onLost();
+    const { connection } = this.#node;
+    if (connection === undefined) {
+      this.#open();
       return;
     }
-    this.#isReady = true;
-    for (const lock of this.#locks.values()) if (lock.from !== 0) this.#watch(lock, lock.from);
+    const operation = [CommandKind.Watch, lock.name, null, from];
+    const patience = { deadlineMs: REQUEST_DEADLINE_DEFAULT_MS, waitMs: Number.POSITIVE_INFINITY };
+    lock.call = new Call(this.#context, { operation, ...patience, isLogged: false });
+    lock.call.beginWait();
+    this.#watches.set(lock.call, lock);
+    connection.send(lock.call);
   }
 
-  #onReply(lock: WatchedLock, { code, fields }: Reply): void {
+  #open(): void {
+    if (this.#openedAtMs !== undefined) return;
+    this.#openedAtMs = this.#context.clock.nowMs();
+    this.#node.open(
+      () => {
+        for (const lock of this.#locks.values()) if (lock.from !== 0) this.#watch(lock, lock.from);
+      },
+      () => this.#onLost(),
+    );
+  }
+
+  onNotice(_connection: Connection, { code }: Reply): void {
+    if (code >= ERROR_CODE_MIN) this.#onLost();
+  }
+
+  onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
+    for (const call of calls) call.fail(error);
+    if (connection === this.#node.connection) this.#onLost();
+  }
+
+  onReply(_connection: Connection, call: Call, reply: Reply): void {
+    const { code, fields } = reply;
+    const lock = this.#watches.get(call) as WatchedLock;
     if (code !== ErrorCode.Watching) {
+      call.settle(reply);
       lock.isForbidden = code === ErrorCode.Forbidden;
-      this.#onWatchEnded(lock);
+      this.#onWatchEnded(lock, YIELD_POLL_MS);
       return;
     }
+    call.queued();
     const rows = listAt(fields, 0);
     for (let at = 0; at < rows.length; at += 1) {
       const row = listAt(rows, at);
@@ -173,27 +167,23 @@ export class YieldRequests {
     }
   }
 
-  #onWatchEnded(lock: WatchedLock): void {
+  #onWatchEnded(lock: WatchedLock, pauseMsMax: number): void {
     lock.from = 0;
-    lock.correlation = 0;
-    this.#readLater(lock);
+    lock.call = undefined;
+    this.#readLater(lock, pauseMsMax);
   }
 
+  /** The pause only prevents a tight loop, so a connection that has lasted needs little of it. */
   #onLost(): void {
+    const lastedMs = this.#context.clock.nowMs() - (this.#openedAtMs ?? 0);
+    const pauseMsMax = lastedMs > YIELD_POLL_MS ? SEEK_BACKOFF_MS : YIELD_POLL_MS;
     this.#drop();
-    for (const lock of this.#locks.values()) this.#onWatchEnded(lock);
+    for (const lock of this.#locks.values()) this.#onWatchEnded(lock, pauseMsMax);
   }
 
   #drop(): void {
-    this.#silence?.cancel();
-    this.#connection?.close();
-    this.#connection = undefined;
-    this.#isReady = false;
-  }
-
-  #allowSilence(ms: number): void {
-    this.#silence?.cancel();
-    this.#silence = this.#context.after(ms, () => this.#onLost());
+    this.#openedAtMs = undefined;
+    this.#node.drop();
   }
 }
 

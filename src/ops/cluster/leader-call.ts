@@ -5,7 +5,7 @@ import { requireOneCluster } from '../../client/connection/cluster-pin.js';
 import { describeSilentNodes } from '../../client/connection/unreachable.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { isAdvertised, isLeader, leaderOf } from '../../wire/client/handshake.js';
-import { formatEndpoint } from '../../wire/client/transport.js';
+import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
 import { HOPELESS_MS, isHopeless, withAdvice } from '../terminal/error-hints.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { errorAt, NodeCall, type SearchResult } from './node-call.js';
@@ -77,6 +77,7 @@ async function askLeader<T>(
       call.close();
       return ifSharded(call.handshake.shard);
     }
+    learnMembers(candidates, call);
     try {
       if (call === undefined || !canWork(call, isRead)) throw failureOf(findings, options);
       await checkEndpoints(call, options);
@@ -101,6 +102,14 @@ async function askLeader<T>(
     await delay(Math.max(0, Math.min(RETRY_MS, timeoutMs - elapsedMs())));
   } while (timeoutMs - elapsedMs() >= ROUND_MS_MIN);
   throw withAdvice(lastError);
+}
+
+/** The only given endpoint may be the node that goes silent. */
+function learnMembers(candidates: Endpoint[], call: NodeCall | undefined): void {
+  if (call === undefined || !isAdvertised(call.handshake, formatEndpoint(call.endpoint))) return;
+  const known = candidates.map(formatEndpoint);
+  const others = call.handshake.members.filter(({ address }) => !known.includes(address));
+  candidates.push(...others.flatMap(({ address }) => parseEndpoint(address) ?? []));
 }
 
 function canWork({ handshake }: NodeCall, isRead: boolean): boolean {

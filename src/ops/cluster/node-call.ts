@@ -7,7 +7,12 @@
 import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { type Connection, settleWith } from '../../client/connection/connection.js';
-import { NodeSearch, type SearchPlan } from '../../client/connection/node-search.js';
+import { LateAnswers } from '../../client/connection/late-answers.js';
+import {
+  NodeSearch,
+  type SearchPlan,
+  type SearchTarget,
+} from '../../client/connection/node-search.js';
 import { errorOf } from '../../client/connection/reply.js';
 import type { Finding } from '../../client/connection/search-findings.js';
 import { dialWith } from '../../client/connection/tcp.js';
@@ -16,7 +21,7 @@ import { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { SystemClock } from '../../client/time/clock.js';
 import { TimeLeft } from '../../client/time/time-left.js';
-import type { Handshake } from '../../wire/client/handshake.js';
+import { type Handshake, isLeader } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { formatEndpoint, splitAddress } from '../../wire/client/transport.js';
@@ -32,6 +37,8 @@ export interface OpenOptions {
   /** Rejects a node of another cluster. */
   readonly cluster?: ClusterPin | undefined;
   readonly credentials?: CommandCredentials | undefined;
+  /** A node that has not completed the handshake when this resolves counts as silent. */
+  readonly patience?: Promise<unknown> | undefined;
 }
 
 export interface SearchResult {
@@ -50,6 +57,7 @@ export interface MemberAddress {
 export class NodeCall {
   readonly endpoint: Endpoint;
   private readonly timer: NodeJS.Timeout;
+  private late: LateAnswers | undefined;
   private ended: HoldfastError | undefined;
 
   private constructor(
@@ -70,6 +78,7 @@ export class NodeCall {
       },
       onClosed: ({ address, endReason }, calls) => {
         clearTimeout(this.timer);
+        this.late?.stop();
         const message = `${address}: ${endReason}`;
         this.ended ??= new HoldfastError(ErrorCode.NoQuorum, { message });
         for (const call of calls) call.fail(this.ended);
@@ -77,30 +86,46 @@ export class NodeCall {
     };
   }
 
+  /** Ends the call early if its leader is silent and a retry would fare better. */
+  private watch(context: ClientContext, target: SearchTarget): void {
+    const { connection } = this;
+    this.late = LateAnswers.watch(context, target, connection, {
+      onReplaced: () => connection.close(NO_ANSWER),
+      onOtherPath: (other) => {
+        other.close('the command connects again');
+        connection.close(NO_ANSWER);
+      },
+    });
+  }
+
   /** Runs the client's search once. `leftMs` limits each handshake, and then the connection. */
   static search(
     wanted: SearchPlan['wanted'],
     candidates: readonly Endpoint[],
     leftMs: () => number,
-    { cluster, credentials }: OpenOptions,
+    { cluster, credentials, patience }: OpenOptions,
   ): Promise<SearchResult> {
     const addresses = new ClusterAddresses(CLOCK, { endpoints: candidates }, cluster);
     const target = { dial: dialWith(credentials), addresses, clientName: 'holdfast-cli' };
     const plan = { ...target, wanted, candidates, handshakeMs: leftMs };
+    const context = new ClientContext(CLOCK);
     return new Promise((resolve) => {
-      const end = async (
+      const end = (
         connection: Connection | undefined,
         findings = new Map<string, Finding>(),
-      ): Promise<void> => {
-        const handshake = await connection?.handshake;
-        const call =
-          connection && handshake ? new NodeCall(connection, handshake, leftMs()) : undefined;
+      ): void => {
+        const call = connection?.node
+          ? new NodeCall(connection, connection.node, leftMs())
+          : undefined;
+        if (wanted === 'leader' && isLeader(call?.handshake ?? null)) call?.watch(context, target);
         resolve({ call, findings });
       };
-      new NodeSearch(new ClientContext(CLOCK), plan, {
-        onFound: (connection) => void end(connection),
-        onFailed: (findings, follower) => void end(follower, findings.at),
-      }).start();
+      const search = new NodeSearch(context, plan, {
+        onFound: (connection) => end(connection),
+        onFailed: (findings, follower) => end(follower, findings.at),
+      });
+      search.start();
+      void patience?.then(() => search.timeOut());
     });
   }
 
@@ -142,7 +167,7 @@ export class NodeCall {
  */
 export async function openMember(
   { nodeId, endpoint }: MemberAddress,
-  options: Omit<ClusterOptions, 'isTimeoutGiven'>,
+  options: Omit<ClusterOptions, 'isTimeoutGiven'> & OpenOptions,
 ): Promise<NodeCall> {
   const left = new TimeLeft(CLOCK, options.timeoutMs);
   const candidates = [endpoint, ...options.endpoints];

@@ -54,7 +54,9 @@ export function admitQuery(
   const isHigh =
     row.verb === 'self' || row.verb === 'members' || isOperating(row, connection.identity);
   const nowUs = state.options.clock.nowUs();
-  if (refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
+  // Clients send these two when a node seems silent, and must not spend their renewals' rate.
+  const isFree = query.command === CommandKind.Ping || query.command === CommandKind.Members;
+  if (!isFree && refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
   runQuery(state, { connection, correlation, query, deadlineUs });
 }
 

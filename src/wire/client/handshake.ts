@@ -37,6 +37,9 @@ export interface Handshake {
   readonly term?: number;
 }
 
+/** Who leads, according to one node. */
+export type Leadership = Pick<Handshake, 'leaderId' | 'members' | 'term'>;
+
 export function helloOperation(clientName: string, credential?: Uint8Array): PackValue[] {
   return [CommandKind.Hello, VERSION_WITH_SHARDS, clientName, credential ?? null];
 }
@@ -57,13 +60,19 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
   return { version, featureLevel, nodeId, leaderId, clusterId, members, ...known };
 }
 
+/** Decodes a successful reply to Members. Returns null if it is malformed or has no term. */
+export function decodeMembers({ fields: [leaderId, rows, term] }: Reply): Leadership | null {
+  if (!isCount(leaderId) || !Array.isArray(rows) || !isCount(term)) return null;
+  return { leaderId, members: rows.flatMap((row: unknown) => decodeMember(row) ?? []), term };
+}
+
 /** True when the node that answered claims to be the leader. */
 export function isLeader(handshake: Handshake | null): boolean {
   return handshake !== null && handshake.leaderId === handshake.nodeId;
 }
 
 /** The member that the node believes to be the leader. */
-export function leaderOf(handshake: Handshake | null): Member | undefined {
+export function leaderOf(handshake: Leadership | null): Member | undefined {
   return handshake?.members.find((member) => member.nodeId === handshake.leaderId);
 }
 

@@ -21,7 +21,11 @@ t.test('a caller can do exactly what its verbs allow', async (t) => {
   const matrix = new Matrix(cluster, operator.http);
   await matrix.run(callers);
   t.strictSame(matrix.holes, []);
-  t.equal(matrix.cells.size, 6 * cluster.nodeIds.length, 'six transports on each node');
+  t.equal(
+    matrix.cells.size,
+    6 * 3 + 2,
+    'six transports on each node, and a relay at each follower',
+  );
   t.comment(`${[...matrix.cells.values()].reduce((sum, count) => sum + count)} requests`);
 });
 

@@ -63,7 +63,7 @@ function verdictOf({ code, fields }: Reply, command: CommandRow): Verdict | stri
   if (code === ErrorCode.Forbidden) return 'forbidden';
   if (code === ErrorCode.Unauthenticated) return 'unauthenticated';
   // A request that is malformed, or not served at all, would show nothing about authorization.
-  const isLate = command === Commands.Transfer;
+  const isLate = command === Commands.Transfer || command === Commands.Relay;
   const isUnserved = code < 0 || code > ErrorCode.Unauthenticated;
   return (code === ErrorCode.BadRequest && !isLate) || isUnserved ? `${code} ${fields}` : 'allowed';
 }
@@ -73,6 +73,8 @@ export class Matrix {
   /** The number of requests, by transport. */
   readonly cells = new Map<string, number>();
 
+  private adminToken: string | null = null;
+
   constructor(
     private readonly cluster: Cluster,
     private readonly http: HttpClient,
@@ -80,6 +82,7 @@ export class Matrix {
 
   async run(callers: readonly MatrixCaller[]): Promise<void> {
     const leader = await this.cluster.leader();
+    this.adminToken = callers.find(({ isAdmin }) => isAdmin)?.token ?? null;
     const runAs = async (caller: MatrixCaller): Promise<void> => {
       for (const nodeId of this.cluster.nodeIds) {
         const where = nodeId === leader ? 'the leader' : `follower ${nodeId}`;
@@ -114,8 +117,9 @@ export class Matrix {
       ['TCP', () => Wire.tcp(this.cluster.endpoint(nodeId), tls?.ca, tls), caller.token],
       ['WebSocket', () => Wire.webSocket(url, {}, tls), caller.token],
       ['WebSocket with a header', () => Wire.webSocket(url, bearer(caller.token), tls), null],
+      ['a relay', () => this.relayed(caller, nodeId), caller.token],
     ] as const;
-    for (const [name, open, token] of transports) {
+    for (const [name, open, token] of isLeader ? transports.slice(0, -1) : transports) {
       const wire = await open();
       const transport = `${name} to ${where}`;
       if (typeof wire === 'number') {
@@ -125,10 +129,22 @@ export class Matrix {
       }
       await wire.hello(token);
       await wire.call(operationOf(Commands.SessionAttach, caller));
-      const commands = COMMAND_ROWS.filter(({ needsLeader }) => isLeader || !needsLeader);
+      const leads = isLeader || name === 'a relay';
+      const commands = COMMAND_ROWS.filter(
+        (each) => each !== Commands.Relay && (leads || !each.needsLeader),
+      );
       await Promise.all(commands.map((each) => this.runCommand(transport, wire, caller, each)));
+      await this.runCommand(transport, wire, caller, Commands.Relay);
       wire.close();
     }
+  }
+
+  /** An administrator asks for it, whose rights must not pass to the caller. */
+  private async relayed({ tls }: MatrixCaller, nodeId: number): Promise<Wire> {
+    const wire = Wire.tcp(this.cluster.endpoint(nodeId), tls?.ca, tls);
+    await wire.hello(this.adminToken);
+    await wire.call(operationOf(Commands.Relay, {}));
+    return wire;
   }
 
   private async runCommand(

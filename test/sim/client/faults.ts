@@ -47,6 +47,7 @@ export class ClientFaults {
       ['full disks', 1, ({ forUs }) => this.fillDisks(forUs)],
       ['client partition', 3, ({ program, forUs }) => this.partition(program, forUs)],
       ['client cut from one node', 1, (target) => this.cutRoute(target)],
+      ['all clients cut from one node', 3, (target) => this.cutAllRoutes(target)],
       ['answers held back', 3, (target) => this.holdAnswers(target)],
       ['slow answers, then partition', 4, (target) => this.slowThenPartition(target)],
       ['connections reset', 2, ({ program }) => this.reset(program)],
@@ -182,6 +183,12 @@ export class ClientFaults {
 
   private cutRoute({ program, node, forUs }: Target): void {
     this.hold(program.network.routes[node.nodeId - 1] as Route, forUs, true);
+  }
+
+  /** Long enough for relays, which later faults then meet. */
+  private cutAllRoutes({ node, forUs }: Target): void {
+    const longUs = forUs + 2_000 * US_PER_MS;
+    for (const program of this.programs.live) this.cutRoute({ program, node, forUs: longUs });
   }
 
   private holdAnswers({ program, forUs }: Target): void {

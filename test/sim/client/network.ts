@@ -3,17 +3,14 @@
  * order, possibly late or in pieces, until the connection is reset or silently drops everything.
  */
 
-import { Connection } from '../../../src/replica/connections/connection.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { FRAME_HEADER_BYTES, FrameReader, frameBytesAt } from '../../../src/wire/client/frame.js';
-import { FrameAssembler } from '../../../src/wire/client/frame-assembler.js';
 import type { Endpoint, Transport, TransportEvents } from '../../../src/wire/client/transport.js';
 import type { SimCluster, SimNode } from '../sim-cluster.js';
-import { pooledCopy } from '../sim-network.js';
+import { type ConnectionCounts, NodeEnd } from './node-end.js';
 import { SHORT_RETENTION_MS } from './plan.js';
 import type { SimProcess } from './process.js';
 
-const PRINCIPAL = 1;
 const SPLIT_SHARE = 0.05;
 const BACK_PRESSURE_SHARE = 0.02;
 /** Conversions are rare, and a late one does the most harm. */
@@ -21,7 +18,7 @@ const LATE_CONVERSION_SHARE = 0.2;
 const LATE_US_MIN = 1_100 * SHORT_RETENTION_MS;
 
 /** What the networks of all client processes share. */
-export interface NetworkConditions {
+export interface NetworkConditions extends ConnectionCounts {
   readonly delayUs: readonly [number, number];
   /** Share of a node's writes at which the connection breaks. */
   lostAnswerShare: number;
@@ -29,7 +26,6 @@ export interface NetworkConditions {
   lateRequestShare: number;
   /** Added to every delay. */
   slowLinkUs: number;
-  lastConnectionId: number;
 }
 
 /** True if the first frame of `bytes` has an upgrade or a downgrade. */
@@ -76,10 +72,8 @@ export class ProcessNetwork {
 
 export class SimSocket implements Transport {
   private readonly route: Route;
-  private readonly assembler = new FrameAssembler(frameBytesAt);
   /** The node's end; undefined until the node has accepted. */
-  private connection: Connection | undefined;
-  private life = 0;
+  private end: NodeEnd | undefined;
   private dropsRequests = false;
   private dropsAnswers = false;
   private isStranded = false;
@@ -110,13 +104,13 @@ export class SimSocket implements Transport {
   close(): void {
     const { sockets, process } = this.network;
     if (!sockets.delete(this)) return;
-    this.toNode(() => this.closeAtNode());
+    this.toNode(() => this.end?.hangUp());
     process.after(0, () => this.events.onClose(undefined));
   }
 
   /** Both ends are told that the connection has ended. */
   reset(): void {
-    this.closeAtNode();
+    this.end?.hangUp();
     this.endAtClient('ECONNRESET');
   }
 
@@ -143,11 +137,7 @@ export class SimSocket implements Transport {
     this.isStranded = true;
     this.lastRequestUs = Math.max(this.lastRequestUs, world.nowUs + lateUs);
     this.endAtClient('ECONNRESET');
-    world.after(2 * lateUs, () => this.closeAtNode());
-  }
-
-  private get isNodeAlive(): boolean {
-    return this.node.replica !== null && this.node.life === this.life;
+    world.after(2 * lateUs, () => this.end?.hangUp());
   }
 
   private accept(): void {
@@ -156,76 +146,33 @@ export class SimSocket implements Transport {
       this.endAtClient('ECONNREFUSED');
       return;
     }
-    network.conditions.lastConnectionId += 1;
-    const transport = {
-      backlogBytes: 0,
-      flush: (): void => this.flush(connection),
-      close: (): void => {
-        this.flush(connection);
-        this.closeAtNode();
-        this.endAtClient(undefined);
-      },
-      pauseReading: (): void => undefined,
-      resumeReading: (): void => undefined,
-    };
-    const id = network.conditions.lastConnectionId;
-    const connection: Connection = new Connection(id, PRINCIPAL, transport, 'sim');
-    this.connection = connection;
-    this.life = node.life;
-    // The kernel accepts a connection even while the node's process is paused.
-    network.cluster.whenAwake(node, () => node.replica?.connectionOpened(connection));
+    this.end = new NodeEnd(network.cluster, node, network.conditions, {
+      onBytes: (bytes) => this.answer(bytes),
+      onEnd: () => this.endAtClient(undefined),
+    });
     this.toClient(() => this.events.onOpen());
   }
 
   private receive(bytes: Uint8Array): void {
-    const { node, connection, assembler } = this;
-    if (connection === undefined || node.replica === null) return;
-    if (!this.isNodeAlive) {
-      this.endAtClient('ECONNRESET');
-      return;
-    }
-    const { cluster } = this.network;
-    cluster.whenAwake(node, () => {
-      if (connection.closed) return;
-      assembler.push(bytes);
-      let isSound = true;
-      while (isSound && assembler.next()) {
-        const start = assembler.frameStart + FRAME_HEADER_BYTES;
-        isSound =
-          node.replica?.receive(connection, assembler.bytes, start, assembler.frameEnd) ?? true;
-      }
-      if (!isSound || assembler.broken) cluster.problems.push('wire: a client sent a bad frame');
-    });
+    if (this.end === undefined || this.node.replica === null) return;
+    if (this.end.isAlive) this.end.receive(bytes);
+    else this.endAtClient('ECONNRESET');
   }
 
-  private flush(connection: Connection): void {
+  private answer(bytes: Uint8Array): void {
     const { cluster, conditions } = this.network;
     const { world } = cluster;
-    connection.sealFrame();
-    const bytes = pooledCopy(connection.out);
-    connection.out.clear();
-    if (bytes.length === 0) return;
     if (world.chance(conditions.lostAnswerShare)) {
       if (world.chance(0.2)) this.blackHole(false);
       else {
         this.endAtClient('ECONNRESET');
-        world.after(0, () => this.closeAtNode());
+        world.after(0, () => this.end?.hangUp());
       }
       return;
     }
     const cut = world.chance(SPLIT_SHARE) ? world.prng.below(bytes.length) : 0;
     if (cut > 0) this.toClient(() => this.events.onBytes(bytes.subarray(0, cut)));
     this.toClient(() => this.events.onBytes(bytes.subarray(cut)));
-  }
-
-  private closeAtNode(): void {
-    const { node, connection } = this;
-    if (connection === undefined || !this.isNodeAlive) return;
-    this.network.cluster.whenAwake(node, () => {
-      if (connection.closed) return;
-      connection.closed = true;
-      node.replica?.connectionClosed(connection);
-    });
   }
 
   private endAtClient(code: string | undefined): void {

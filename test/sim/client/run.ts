@@ -44,7 +44,7 @@ const ELECTION_MS_MAX = 5_000;
 const FAULTS_END_MS_MAX = 10_000;
 /** Longer than the longest action of the workload when every call of it takes its full time. */
 const WORKLOAD_END_MS_MAX = 90_000;
-/** A stream needs 15 s to give up a silent node, and a background release may wait 12 s. */
+/** A stream may stay 15 s at a node without a leader, and a background release may wait 12 s. */
 const RECOVERY_MS_MAX = 40_000;
 const CLOSE_MS_MAX = 5_000;
 /** Renewals are at most 1 s apart, and each checks 16 leases of the up to 30 of a burst. */
@@ -167,6 +167,7 @@ class ClientRun implements Programs {
         ...verdicts.map(({ checker, seen }): [string, number] => [checker, seen]),
         ...(primitives?.counts ?? []),
         ['fast path', ledger.inRuns],
+        ['relays', this.scene.conditions.relays],
       ]),
       snapshots: cluster.counts,
       digest: `${world.events} events ${world.digest} ${crc} ${ledger.entries.at(-1)?.digest}`,

@@ -47,7 +47,7 @@ export class Scene {
     for (const node of this.cluster.nodes) node.clockRate = drawClockRate(this.world);
     const { delayUs, lostAnswerShare, lateRequestShare, slowLinkUs } = this.plan;
     const troubles = { lostAnswerShare, lateRequestShare, slowLinkUs };
-    this.conditions = { delayUs, ...troubles, lastConnectionId: 0 };
+    this.conditions = { delayUs, ...troubles, lastConnectionId: 0, relays: 0 };
     this.leases = new ClusterLeases(this.cluster);
     this.sampler = new Sampler(this.leases, this.history.samples);
     this.resource = new GuardedResource(this.world, rule, this.leases, this.history.accesses);

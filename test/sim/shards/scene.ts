@@ -64,6 +64,7 @@ export class ShardsScene {
       lateRequestShare: share(),
       slowLinkUs: 0,
       lastConnectionId: 0,
+      relays: 0,
     };
     this.director = this.newProcess();
   }

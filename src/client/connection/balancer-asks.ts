@@ -1,0 +1,32 @@
+/**
+ * An address that no member advertises may be a load balancer, whose next connection may reach the
+ * wanted node. This bounds how often one search dials such an address again.
+ */
+import { type Handshake, isAdvertised } from '../../wire/client/handshake.js';
+import { BALANCER_ASKS_MAX } from '../bounds.js';
+
+/**
+ * In all, and until one node has answered this often. A failed search for the leader is repeated,
+ * whereas one for a member is not.
+ */
+export const LEADER_ASKS = { inAll: BALANCER_ASKS_MAX, ofOneNode: 3 };
+export const MEMBER_ASKS = { inAll: 48, ofOneNode: 12 };
+
+export class BalancerAsks {
+  #count = 0;
+  /** By address and node id. */
+  readonly #answers = new Map<string, number>();
+
+  constructor(private readonly max: typeof LEADER_ASKS) {}
+
+  /** Counts an answer of the wrong node. True if its address is worth another attempt. */
+  tryAgain(address: string, handshake: Handshake): boolean {
+    if (isAdvertised(handshake, address) || this.#count === this.max.inAll) return false;
+    const seen = `${address} ${handshake.nodeId}`;
+    const repeats = (this.#answers.get(seen) ?? 0) + 1;
+    this.#answers.set(seen, repeats);
+    if (repeats === this.max.ofOneNode) return false;
+    this.#count += 1;
+    return true;
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * The followers that a search or a probe has reached. It asks them in turn who leads, so that an
+ * election is noticed without a new connection, and chooses one of them for a relay.
+ */
+import { CommandKind } from '../../schema/commands.js';
+import {
+  decodeMembers,
+  type Leadership,
+  leaderOf,
+  type Member,
+} from '../../wire/client/handshake.js';
+import { ELECTION_POLL_MS, LIVENESS_SILENCE_MS } from '../bounds.js';
+import type { ClientContext } from '../context.js';
+import { ignore } from '../mark-handled.js';
+import type { Timer } from '../time/clock.js';
+import type { Connection } from './connection.js';
+
+interface Witness {
+  readonly connection: Connection;
+  view: Leadership;
+  /** The term in which it was last asked for a relay. */
+  askedInTerm: number;
+}
+
+export class Witnesses {
+  /** The leader of the highest term in which any witness has named one. */
+  leader: Member | undefined;
+  #term = -1;
+  /** The one that was polled longest ago comes first. */
+  readonly #all = new Set<Witness>();
+  #timer: Timer | undefined;
+
+  /** @param onLeader is called when `leader` has changed, but not inside add() */
+  constructor(
+    private readonly context: ClientContext,
+    private readonly onLeader: () => void,
+  ) {}
+
+  get term(): number {
+    return this.#term;
+  }
+
+  /** True if a witness has become the leader since its handshake. */
+  get hasLeader(): boolean {
+    return this.#unasked().some((witness) => this.#leads(witness));
+  }
+
+  /** Ignores an older node. The caller keeps the connection. */
+  add(connection: Connection): void {
+    const { node } = connection;
+    if (node?.term === undefined) return;
+    this.#all.add({ connection, view: node, askedInTerm: -1 });
+    this.#learn(node);
+    this.#timer ??= this.context.after(ELECTION_POLL_MS, () => this.#poll());
+  }
+
+  /** The leader itself, or else a witness that follows it. Each is returned once in a term. */
+  takeForRelay(): Connection | undefined {
+    const unasked = this.#unasked();
+    const witness =
+      unasked.find((each) => this.#leads(each)) ??
+      unasked.find(({ view }) => view.term === this.#term && view.leaderId !== 0);
+    if (witness !== undefined) witness.askedInTerm = this.#term;
+    return witness?.connection;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#all.clear();
+  }
+
+  #leads({ connection }: Witness): boolean {
+    return connection.node?.nodeId === this.leader?.nodeId;
+  }
+
+  #unasked(): Witness[] {
+    return [...this.#all].filter((each) => isUsable(each) && each.askedInTerm < this.#term);
+  }
+
+  #learn(view: Leadership): boolean {
+    const { term = -1 } = view;
+    const leader = leaderOf(view);
+    if (leader === undefined || term <= this.#term) return false;
+    this.leader = leader;
+    this.#term = term;
+    return true;
+  }
+
+  /** One request at a time to each, so a witness that has gone silent costs a single turn. */
+  #poll(): void {
+    this.#timer = this.context.after(ELECTION_POLL_MS, () => this.#poll());
+    const witness = [...this.#all].find((each) => isUsable(each) && !each.connection.isWaiting);
+    if (witness === undefined) return;
+    this.#all.delete(witness);
+    this.#all.add(witness);
+    witness.connection.ask([CommandKind.Members], LIVENESS_SILENCE_MS).then((reply) => {
+      witness.view = decodeMembers(reply) ?? witness.view;
+      if (this.#all.has(witness) && this.#learn(witness.view)) this.onLeader();
+    }, ignore);
+  }
+}
+
+function isUsable({ connection }: Witness): boolean {
+  return !connection.isClosed && !connection.isSwitching && !connection.isRelayed;
+}
