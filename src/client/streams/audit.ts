@@ -185,10 +185,16 @@ async function* pagesFrom(
   }
 }
 
-/** The first revision wanted; null: the next one. */
+/**
+ * The first revision wanted; null: the next one. A stream that will wait learns it first, or it
+ * would miss events if its node failed during that wait.
+ */
 async function startOf(pages: AuditPages, options: AuditOptions): Promise<number | null> {
-  const { checkpoint, from = null } = options;
+  const { checkpoint, from = null, follows = true, prefix = '' } = options;
   if (checkpoint !== undefined) return checkpoint.nextRevision;
+  if (from === null && follows) {
+    return (await pages.page({ prefix, from, limit: 1, waitMs: 0 }))?.next ?? null;
+  }
   if (from !== 'oldest') return from;
   const page = await pages.page({ prefix: '', from: null, limit: 1, waitMs: 0 });
   return page?.oldest ?? null;

@@ -1,6 +1,7 @@
 /** The shipped client and five real replicas in virtual time, while machines and routes vanish. */
 import t, { type Test } from 'tap';
 import { connectWith } from '../../../src/client/connect.js';
+import { sized } from '../../repo/size.js';
 import type { SimNode } from '../sim-cluster.js';
 import { ProcessNetwork } from './network.js';
 import { drawClientPlan } from './plan.js';
@@ -8,7 +9,7 @@ import { SHIPPED } from './run.js';
 import { Scene } from './scene.js';
 
 const FOR_EVER_US = 3_600_000_000;
-const SEEDS = [1, 2, 3];
+const SEEDS = sized([1], [1, 2, 3, 4, 5, 6]);
 
 async function labOf(seed: number) {
   const calm = { cluster: { nodes: 5 }, delayUs: [400, 600], lostAnswerShare: 0 } as const;
