@@ -9,14 +9,22 @@ import { operationOf } from '../../../src/wire/client/encode.js';
 import { decodeHandshake } from '../../../src/wire/client/handshake.js';
 import { type Dial, formatEndpoint } from '../../../src/wire/client/transport.js';
 import { Cluster } from '../harness/cluster.js';
-import { TestCa } from '../harness/tls.js';
+import { TestCa, tlsFlags, writePem } from '../harness/tls.js';
 import { waitFor } from '../harness/wait-for.js';
 import { Operator } from './operator.js';
 import { Wire } from './wire.js';
 
 const RELAY = operationOf(Commands.Relay, {});
-const cluster = await Cluster.start({ test: t, nodes: 3, tls: 'optional' });
-const ca = TestCa.read(cluster.certsDirectory);
+const ca = await TestCa.create();
+const directory = t.testdir();
+const files = await Promise.all(
+  [1, 2, 3].map(async (id) => writePem(`${directory}/${id}`, await ca.node(id))),
+);
+const cluster = await Cluster.start({
+  test: t,
+  nodes: 3,
+  nodeArguments: (id) => tlsFlags(files[id - 1]!),
+});
 const operator = await Operator.of(t, cluster);
 await operator.grant('worker', 'lock,watch');
 const token = await operator.principal('worker', 'worker');

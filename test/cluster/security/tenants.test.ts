@@ -64,7 +64,11 @@ async function tenant(subject: string, quota: object): Promise<string> {
 class Abuser {
   served = 0;
   limited = 0;
-  readonly wire = Wire.tcp(cluster.endpoint(leader));
+  readonly wire: Wire;
+
+  constructor(nodeId = leader) {
+    this.wire = Wire.tcp(cluster.endpoint(nodeId));
+  }
 
   async count(replies: Promise<Reply>[]): Promise<void> {
     for (const { code } of await Promise.all(replies)) {
@@ -77,7 +81,10 @@ class Abuser {
 
 let isOver = false;
 
+/** It comes over a relay that an administrator has opened, which must not lift its quota. */
 async function flood(abuser: Abuser): Promise<void> {
+  await abuser.wire.hello(operator.token);
+  await abuser.wire.call(operationOf(Commands.Relay, {}));
   await abuser.wire.hello(await tenant('flood', { rate: RATE }));
   const startedMs = performance.now();
   for (let sent = 0; !isOver; await delay(TICK_MS)) {
@@ -156,7 +163,8 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
   const held = [await client.acquire('busy', { metadata: METADATA, ...PATIENT })];
   for (let at = 0; at < 100; at += 1)
     held.push(await client.acquire(`held/${at}`, sized<object>(PATIENT, { ttlMs: 5_000 })));
-  const abusers = [new Abuser(), new Abuser(), new Abuser(), new Abuser()] as const;
+  const relayed = new Abuser(await cluster.follower());
+  const abusers = [relayed, new Abuser(), new Abuser(), new Abuser()] as const;
   const running = Promise.all([
     flood(abusers[0]),
     hoard(abusers[1], 'with-quota', { results: RESULTS_QUOTA }),
