@@ -1,5 +1,6 @@
 /** The text of `npm run bench -- --help`. */
 import { IO_THREADS_MAX } from '../src/net/limits.js';
+import { HOLDFAST_CLIENTS, SCENE_GROUPS } from './network/plan.js';
 import {
   AGAINST_ROUNDS,
   ANY_SIZE,
@@ -15,6 +16,12 @@ import {
 import { SYSTEM_KEYS } from './peers/systems.js';
 import { PROFILES } from './profiles/presets.js';
 import { EXIT_UNAVAILABLE, EXIT_USAGE } from './usage-error.js';
+
+function sceneLines(): string[] {
+  return Object.entries(SCENE_GROUPS)
+    .flatMap(([group, scenes]) => `${group}: ${scenes.join(', ')}`.match(/\S.{0,75}(?= |$)/g) ?? [])
+    .map((line) => ' '.repeat(line.includes(':') ? 20 : 22) + line);
+}
 
 export function helpText(): string {
   const lines = Object.entries(PROFILES).map(([name, { says }]) => {
@@ -37,7 +44,7 @@ Options:
   --rates LIST      for load-curve: the offered rates (${CURVE_RATES})
   --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES}); one size for
                     ${ANY_SIZE.slice(1).join(', ')}
-  --connections C   connections to the nodes; for fleet, clients
+  --connections C   connections to the nodes; for fleet and the scene leader-stalls, clients
   --inflight I      requests in flight over all of them, in a closed loop
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
@@ -49,12 +56,17 @@ Options:
   --slices          with --against: both clusters stay up, and a round is one slice on each, of
                     --duration seconds (${SLICE_S}, at most ${SLICE_S_MAX}); only for
                     ${SLICED.join(', ')}
-  --build COMMIT    for open-loop: measures that commit's nodes instead of this checkout's
+  --build COMMIT    for open-loop and network: measures that commit instead of this checkout
   --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is each near its best;
                     ${SYSTEM_KEYS.join(', ')}
   --http-engine E   node, uws, or both in turns with their ratio; for http, http-fleet, and
                     watch-fanout, whose watchers then use WebSockets
-  --transport T     for overload: ${TRANSPORTS.join(', ')}
+  --transport T     for overload: ${TRANSPORTS.join(', ')};
+                    for network: tcp, or tls, which includes authentication
+  --scenes LIST     for network: scenes or groups of them (all), each for at most --duration
+${sceneLines().join('\n')}
+  --clients LIST    for network (all): ${HOLDFAST_CLIENTS.join(', ')}, or holdfast for these;
+                    etcd, and etcd-fast, which has Holdfast's timers
   --json FILE       the report as JSON; with -, on the standard output instead of the text
   --hgrm FILE       the whole latency distribution
   --html FILE       where the page is written (also --plot)

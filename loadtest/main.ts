@@ -20,18 +20,21 @@ import { LeaderLost } from './cluster/target.js';
 import { helpText } from './help.js';
 import { buildClient } from './library/library-load.js';
 import { say } from './meters/window.js';
+import { runNetwork } from './network/network-rounds.js';
 import { type BenchOptions, parseBench } from './options.js';
 import { writePages } from './publish/published-files.js';
 import { readResults } from './publish/results.js';
 import { htmlReport } from './reports/html-report.js';
 import { isSound } from './reports/report.js';
 import { textReport } from './reports/text-report.js';
-import { type Result, runRounds } from './rounds/rounds.js';
+import { type Output, type Result, runRounds } from './rounds/rounds.js';
 import { useScratchDirectory } from './scratch.js';
 import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
 
 const PAGES_DIRECTORY = 'dist-test/bench/reports';
 const HISTORY_FILE = 'loadtest/history.jsonl';
+/** Profiles that run the built TypeScript client. */
+const WITH_CLIENT = ['client', 'fleet', 'java', 'network', 'peers', 'shards'];
 
 /** Fails before the run instead of after it, when minutes of measurements would be lost. */
 function checkWritable(flag: string, file: string | null): void {
@@ -46,26 +49,36 @@ function checkWritable(flag: string, file: string | null): void {
   }
 }
 
-function defaultPage({ report }: Result): string {
+function defaultPage({ report }: Output): string {
   mkdirSync(projectFile(PAGES_DIRECTORY), { recursive: true });
   return projectFile(`${PAGES_DIRECTORY}/${report.profile}-${report.at.replaceAll(':', '')}.html`);
 }
 
 /** Appends a report to the history, without its longest fields. */
-function keep({ report }: Result, note: string): void {
+function keep({ report }: Output, note: string): void {
   const line = JSON.stringify({ note, ...report, seconds: undefined, failovers_ms: undefined });
   appendFileSync(projectFile(HISTORY_FILE), `${line}\n`);
 }
 
-function output(options: BenchOptions, result: Result): void {
+function outputOf(result: Result): Output {
+  const { report, meter } = result;
+  const forms = {
+    text: textReport(result),
+    html: htmlReport(result),
+    hgrm: () => meter.total().hgrm(),
+  };
+  return { report, ...forms, isValid: isSound(report) };
+}
+
+function output(options: BenchOptions, result: Output): void {
   const page = options.html ?? defaultPage(result);
   const json = `${JSON.stringify(result.report, null, 2)}\n`;
   const stream = options.json === '-' ? process.stderr : process.stdout;
-  stream.write(`${textReport(result)}\nHTML report: ${page}\n`);
+  stream.write(`${result.text}\nHTML report: ${page}\n`);
   if (options.json === '-') process.stdout.write(json);
   else if (options.json !== null) writeFileSync(options.json, json);
-  if (options.hgrm !== null) writeFileSync(options.hgrm, result.meter.total().hgrm());
-  writeFileSync(page, htmlReport(result));
+  if (options.hgrm !== null && result.hgrm) writeFileSync(options.hgrm, result.hgrm());
+  writeFileSync(page, result.html);
 }
 
 async function bench(options: BenchOptions): Promise<number> {
@@ -78,11 +91,12 @@ async function bench(options: BenchOptions): Promise<number> {
   }
   const uws = options.httpEngine === 'both' || options.httpEngine === 'uws' ? loadUws() : null;
   if (typeof uws === 'string') throw new UsageError(`--http-engine: ${uws}`, EXIT_UNAVAILABLE);
-  if (['client', 'fleet', 'java', 'peers', 'shards'].includes(options.profile)) await buildClient();
+  if (WITH_CLIENT.includes(options.profile)) await buildClient();
   useScratchDirectory();
-  const result = await runRounds(options);
+  const { network } = options;
+  const result = network ? await runNetwork(options, network) : outputOf(await runRounds(options));
   output(options, result);
-  const isValid = isSound(result.report);
+  const { isValid } = result;
   if (options.keep !== null && isValid) keep(result, options.keep);
   else if (options.keep !== null) say('not saved: the run is invalid');
   return isValid ? 0 : 1;

@@ -7,6 +7,7 @@ import {
   type SettingName,
   type Settings,
 } from '../src/schema/settings.js';
+import { type NetworkPlan, parsePlan } from './network/plan.js';
 import { parseSystems, type SystemChoice } from './peers/systems.js';
 import { PROFILES, type ProfileDefaults } from './profiles/presets.js';
 import { UsageError } from './usage-error.js';
@@ -26,7 +27,7 @@ export interface BenchOptions {
   readonly snapshotEntries: number | null;
   /** Null: the nodes' default, and watch-fanout uses TCP. */
   readonly httpEngine: 'node' | 'uws' | 'both' | null;
-  /** How the load of `overload` connects. */
+  /** How the load of `overload` connects, or the clients of `network`. */
   readonly transport: (typeof TRANSPORTS)[number];
   /** For the nodes of this build only; null for their default. */
   readonly ioThreads: number | null;
@@ -49,6 +50,8 @@ export interface BenchOptions {
   readonly build: string | null;
   /** What `peers` compares; null for everything. */
   readonly systems: SystemChoice | null;
+  /** What `network` measures; null for other profiles. */
+  readonly network: NetworkPlan | null;
   /** A file, or `-` for standard output. */
   readonly json: string | null;
   readonly hgrm: string | null;
@@ -68,6 +71,7 @@ export const LEASES_DEFAULT = 100_000;
 /** Profiles that must start and stop their own nodes. */
 const OWN_NODES = [
   'failover',
+  'network',
   'peers',
   'snapshot',
   'idle',
@@ -96,6 +100,7 @@ export const DRIVEN_FROM_HERE = [
   'connections',
   'overload',
   'fleet',
+  'network',
   'load-curve',
   'http',
   'http-fleet',
@@ -108,7 +113,7 @@ export const SLICE_S_MAX = 5;
 /** Profiles that take --nodes. */
 export const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
 /** Profiles with processes whose flushes --flush-delay would not reach, such as etcd. */
-const UNDELAYED = ['peers', 'http', 'http-fleet', 'languages', 'java', 'shards'];
+const UNDELAYED = ['peers', 'http', 'http-fleet', 'languages', 'java', 'shards', 'network'];
 /** With slower flushes, a leader would hand its leadership over. */
 export const FLUSH_DELAY_MS_MAX = 50;
 export const CURVE_NODES = '1,3,5';
@@ -140,6 +145,8 @@ const WORDS = {
   slices: { type: 'boolean' },
   build: { type: 'string' },
   systems: { type: 'string' },
+  scenes: { type: 'string' },
+  clients: { type: 'string' },
   html: { type: 'string' },
   json: { type: 'string' },
   hgrm: { type: 'string' },
@@ -163,6 +170,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
     throw new UsageError(`--profile ${profile}: one of ${Object.keys(PROFILES).join(', ')}`);
   }
   checkCombination(values, defaults);
+  checkNetworkFlags(values);
   const number = <Otherwise>(name: NumberFlag, otherwise: Otherwise): number | Otherwise => {
     const text = values[name];
     return text === undefined ? otherwise : positive(name, text);
@@ -193,6 +201,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
       isSliced: values.slices === true,
       build: values.build ?? null,
       systems: values.systems === undefined ? null : parseSystems(values.systems),
+      network: profile === 'network' ? parsePlan(values, values.transport === 'tls') : null,
       json: values.json ?? null,
       hgrm: values.hgrm ?? null,
       html: values.html ?? values.plot ?? null,
@@ -204,15 +213,37 @@ export function parseBench(words: readonly string[]): BenchRequest {
 
 type NumberFlag = keyof Omit<Values, 'help' | 'report' | 'setting' | 'slices'>;
 
+function refuser(values: Values) {
+  return (flag: keyof Values, isWrong: boolean, why: string): void => {
+    if (values[flag] !== undefined && isWrong) throw new UsageError(`--${flag}: ${why}`);
+  };
+}
+
+function checkNetworkFlags(values: Values): void {
+  const { profile } = values;
+  const refuse = refuser(values);
+  const isNetwork = profile === 'network';
+  refuse(
+    'transport',
+    profile !== 'overload' && !isNetwork,
+    'only for the profile overload or network',
+  );
+  refuse('transport', isNetwork && values.transport === 'websocket', 'network takes tcp or tls');
+  refuse('scenes', !isNetwork, 'only for the profile network');
+  refuse('clients', !isNetwork, 'only for the profile network');
+  refuse('hgrm', isNetwork, 'network has no single latency distribution');
+  const isTransport = TRANSPORTS.some((each) => each === values.transport);
+  refuse('transport', !isTransport, `one of ${TRANSPORTS.join(', ')}`);
+}
+
 /** Rejects flags that do not apply to the profile, or to each other. */
 function checkCombination(values: Values, defaults: ProfileDefaults): void {
   const { profile } = values;
-  const refuse = (flag: keyof Values, isWrong: boolean, why: string): void => {
-    if (values[flag] !== undefined && isWrong) throw new UsageError(`--${flag}: ${why}`);
-  };
+  const refuse = refuser(values);
   const hasEndpoints = values.endpoints !== undefined;
   const isHalfRate = values.rate === 'half';
   const isPeers = profile === 'peers';
+  const isNetwork = profile === 'network';
   const isCurve = profile === 'load-curve';
   const isSliced = values.slices === true;
   refuse('slices', values.against === undefined, 'only with --against');
@@ -222,7 +253,11 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
     isSliced && Number(values.duration) > SLICE_S_MAX,
     `with --slices, the most is ${SLICE_S_MAX}`,
   );
-  refuse('build', profile !== 'open-loop', 'only for the profile open-loop');
+  refuse(
+    'build',
+    profile !== 'open-loop' && !isNetwork,
+    'only for the profile open-loop or network',
+  );
   refuse(
     'build',
     hasEndpoints || values.against !== undefined,
@@ -248,9 +283,6 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('nodes', !ANY_SIZE.includes(profile), `only for ${ANY_SIZE.join(', ')}`);
   refuse('nodes', !isCurve && values.nodes?.includes(',') === true, `${profile} takes one size`);
   refuse('nodes', !/^[135](,[135])*$/.test(values.nodes ?? ''), 'each size is 1, 3 or 5');
-  refuse('transport', profile !== 'overload', 'only for the profile overload');
-  const isTransport = TRANSPORTS.some((each) => each === values.transport);
-  refuse('transport', !isTransport, `one of ${TRANSPORTS.join(', ')}`);
   refuse('rates', !isCurve, 'only for the profile load-curve');
   refuse('rate', isCurve, 'load-curve takes --rates');
   refuse('rate', defaults.rate === null, `${profile} is not an open loop`);
@@ -297,6 +329,8 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('build', options.build),
     ...(options.isSliced ? ['--slices'] : []),
     ...flag('systems', options.systems?.text ?? null),
+    ...flag('scenes', options.network?.scenes.join() ?? null, parsePlan({}, false).scenes.join()),
+    ...flag('clients', options.network?.clients.join() ?? null),
   ];
 }
 

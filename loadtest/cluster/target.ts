@@ -9,6 +9,7 @@ import type { NodeReport } from '../../src/replica/read/node-report.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import type { Settings } from '../../src/schema/settings.js';
 import type { Endpoint } from '../../src/wire/client/transport.js';
+import type { Namespaces } from '../../test/chaos/namespaces.js';
 import { Cluster } from '../../test/cluster/harness/cluster.js';
 import type { Leader } from '../loads/fleet.js';
 import { WarmUps } from '../rounds/warm-ups.js';
@@ -52,6 +53,9 @@ export interface NodeChoices {
   readonly settings: Partial<Settings>;
   /** The `holdfast` command of another build. */
   readonly program: string | null;
+  /** Where the nodes run, if not on loopback. */
+  readonly namespaces?: Namespaces;
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
 export class Target {
@@ -73,7 +77,7 @@ export class Target {
 
   /** Starts nodes of our own. */
   static async start(choices: NodeChoices, warmUps: WarmUps): Promise<Target> {
-    const { nodes, security = NO_SECURITY, settings, program } = choices;
+    const { nodes, security = NO_SECURITY, settings, program, namespaces } = choices;
     const flag = (name: string, value: string | number | null): string[] =>
       value === null ? [] : [name, String(value)];
     const secured = new Secured(security);
@@ -92,7 +96,11 @@ export class Target {
       logLevel: 'warn',
       nodeArguments,
       hasSourceMaps: false,
-      nodeEnvironment: () => slowDisk,
+      nodeEnvironment: () => ({ ...slowDisk, ...choices.environment }),
+      ...(namespaces && {
+        nodeHost: (nodeId: number) => namespaces.host(nodeId),
+        nodePrefix: (nodeId: number) => namespaces.prefix(nodeId),
+      }),
       ...(program === null ? {} : { nodeProgram: () => program }),
     });
     await secured.enableAuth(cluster).catch(async (error: unknown) => {

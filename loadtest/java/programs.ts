@@ -6,7 +6,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf } from '../../src/collections/error-message.js';
 import { javaHome, maven } from '../../test/repo/java.js';
-import { projectFile } from '../../test/repo/paths.js';
+import { projectFile, projectRoot } from '../../test/repo/paths.js';
 import { requirePrograms } from '../languages/programs.js';
 import { say } from '../meters/window.js';
 import { ETCD_ADVICE, Etcd } from '../peers/etcd.js';
@@ -20,7 +20,7 @@ export const LIBRARIES = ['Holdfast', 'Curator', 'Jetcd', 'Redisson'] as const;
 export type Library = (typeof LIBRARIES)[number];
 
 const SOURCES = projectFile('loadtest/java');
-const CLIENT = projectFile('src/clients/java/src/main/java/holdfast');
+const CLIENT = 'src/clients/java/src/main/java/holdfast';
 const CLASS_PATH = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath';
 const classPaths = new Map<Library, string>();
 
@@ -40,19 +40,34 @@ export function requireJavaPrograms(): string[] {
   return [java, ...servers, ...pins.map(([, name, version]) => `${name} ${version}`)];
 }
 
+/** The client's files in the checkout at `root`, without those that need other libraries. */
+export function clientSources(root: string): string[] {
+  const files = readdirSync(path.join(root, CLIENT));
+  return files
+    .filter((file) => !file.startsWith('HoldfastLock'))
+    .map((file) => path.join(root, CLIENT, file));
+}
+
+export async function compileJava(
+  sources: readonly string[],
+  classPath: string,
+  classes: string,
+): Promise<void> {
+  const flags = ['-encoding', 'UTF-8', '-proc:none', '-cp', classPath, '-d', classes];
+  await promisify(execFile)(path.join(javaHome(), 'bin/javac'), [...flags, ...sources]);
+}
+
 async function build(library: Library): Promise<void> {
   const classes = path.join(tmpdir(), `java-worker-${library}`);
   const sources = ['Worker', library].map((name) => path.join(SOURCES, `${name}.java`));
   let classPath = classes;
   if (library === 'Holdfast') {
-    const own = readdirSync(CLIENT).filter((file) => !file.startsWith('HoldfastLock'));
-    sources.push(...own.map((file) => path.join(CLIENT, file)));
+    sources.push(...clientSources(projectRoot));
   } else {
     await maven(SOURCES, [`-P${library}`, CLASS_PATH, `-Dmdep.outputFile=${classes}.txt`]);
     classPath += path.delimiter + readFileSync(`${classes}.txt`, 'utf8');
   }
-  const flags = ['-encoding', 'UTF-8', '-proc:none', '-cp', classPath, '-d', classes];
-  await promisify(execFile)(path.join(javaHome(), 'bin/javac'), [...flags, ...sources]);
+  await compileJava(sources, classPath, classes);
   classPaths.set(library, classPath);
 }
 

@@ -15,7 +15,7 @@ export const WORKER_MODULE = 'loadtest/languages/go';
 /** Pins etcd's client and server. The go.mod beside it has only Holdfast's client. */
 export const ETCD_FLAGS = ['-modfile=etcd.mod', '-tags=etcd'];
 /** Only Debian's own interpreter finds Debian's Python packages. */
-const PYTHON = '/usr/bin/python3';
+export const PYTHON = '/usr/bin/python3';
 const ETCD3_VERSION = 'import etcd3; print("python-etcd3", etcd3.__version__)';
 
 /** The version of each program, or null if it is missing, by the advice on how to get it. */

@@ -5,14 +5,20 @@
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import type { connect } from '../../src/client/index.js';
+import type { LoadCredentials } from '../cluster/secured.js';
 
 /** Holdfast's default, which the other libraries must be given. */
 const TTL_MS = 30_000;
 const MS_PER_S = 1_000;
 
-export type LibraryChoice =
-  | { readonly name: 'holdfast'; readonly file: string; readonly isWithLock: boolean }
-  | { readonly name: 'redlock' | 'etcd3' };
+interface HoldfastChoice {
+  readonly name: 'holdfast';
+  readonly file: string;
+  readonly isWithLock: boolean;
+  readonly credentials?: LoadCredentials | undefined;
+}
+
+export type LibraryChoice = HoldfastChoice | { readonly name: 'redlock' | 'etcd3' };
 
 interface Held {
   release(): Promise<unknown>;
@@ -40,9 +46,11 @@ type Etcd3Class = new (options: {
   hosts: string[];
 }) => { lock(name: string): { ttl(seconds: number): { acquire(): Promise<Held> } }; close(): void };
 
-async function holdfast(file: string, endpoints: string[], isWithLock: boolean): Promise<Library> {
+async function holdfast(choice: HoldfastChoice, endpoints: string[]): Promise<Library> {
+  const { file, isWithLock, credentials } = choice;
   const built = (await import(pathToFileURL(file).href)) as { connect: typeof connect };
-  const client = await built.connect({ endpoints });
+  const secured = credentials && { tls: { ca: credentials.ca }, authToken: credentials.token };
+  const client = await built.connect({ endpoints, ...secured });
   const library: Library = { acquire: (name) => client.acquire(name), close: () => client.close() };
   if (!isWithLock) return library;
   return { ...library, withLock: (name, work) => client.withLock(name, work) };
@@ -68,6 +76,6 @@ function etcd3(endpoints: readonly string[]): Library {
 }
 
 export async function openLibrary(choice: LibraryChoice, endpoints: string[]): Promise<Library> {
-  if (choice.name === 'holdfast') return holdfast(choice.file, endpoints, choice.isWithLock);
+  if (choice.name === 'holdfast') return holdfast(choice, endpoints);
   return choice.name === 'redlock' ? redlock(endpoints) : etcd3(endpoints);
 }

@@ -65,7 +65,9 @@ export class LibraryLoad implements Load {
   ): LibraryLoad {
     const file = build?.client ?? projectFile('dist/client/index.js');
     const endpoints = target.endpoints.map(formatEndpoint);
-    return new LibraryLoad({ name: 'holdfast', file, isWithLock }, endpoints, inflight, clients);
+    const { credentials } = target.secured;
+    const choice = { name: 'holdfast', file, isWithLock, credentials } as const;
+    return new LibraryLoad(choice, endpoints, inflight, clients);
   }
 
   get pid(): number | undefined {

@@ -96,6 +96,23 @@ const SUCCEEDED = 2;
 const DELETED = 2;
 const LEASE_ID = 2;
 
+/** The flags of the member whose peer URL is `peers[at]`. */
+export function memberFlags(
+  at: number,
+  directory: string,
+  clientUrl: string,
+  peers: readonly string[],
+): string[] {
+  const cluster = peers.map((peer, each) => `m${each}=${peer}`).join(',');
+  const words = ['--name', `m${at}`, '--data-dir', directory];
+  words.push('--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl);
+  words.push('--listen-peer-urls', String(peers[at]));
+  words.push('--initial-advertise-peer-urls', String(peers[at]));
+  words.push('--initial-cluster', cluster, '--initial-cluster-state', 'new');
+  words.push('--logger', 'zap', '--log-level', 'error');
+  return words;
+}
+
 export class Etcd implements Peer {
   readonly name = 'etcd';
   readonly durability = 'fsync of the log on a majority; consensus; revisions can be tokens';
@@ -127,14 +144,8 @@ export class Etcd implements Peer {
     this.clients = ports.slice(0, MEMBERS);
     const url = (port: number): string => `http://${LOOPBACK}:${port}`;
     const peers = ports.slice(MEMBERS).map(url);
-    const cluster = peers.map((peer, at) => `m${at}=${peer}`).join(',');
     for (const [at, port] of this.clients.entries()) {
-      const words = ['--name', `m${at}`, '--data-dir', this.members.directoryOf(at)];
-      words.push('--listen-client-urls', url(port), '--advertise-client-urls', url(port));
-      words.push('--listen-peer-urls', String(peers[at]));
-      words.push('--initial-advertise-peer-urls', String(peers[at]));
-      words.push('--initial-cluster', cluster, '--initial-cluster-state', 'new');
-      words.push('--logger', 'zap', '--log-level', 'error');
+      const words = memberFlags(at, this.members.directoryOf(at), url(port), peers);
       this.members.spawn(at, ETCD_PROGRAM, words);
     }
     const leader = await this.leader();

@@ -57,7 +57,7 @@ export class Members {
     return directory;
   }
 
-  spawn(member: number, program: string, words: readonly string[]): void {
+  spawn(member: number, program: string, words: readonly string[]): ChildProcess {
     const output = openSync(this.outputFile(member), 'a');
     const child = spawn(program, words, {
       stdio: ['ignore', output, output],
@@ -66,6 +66,7 @@ export class Members {
     closeSync(output);
     child.on('error', () => undefined); // a member that is not there is seen by who connects
     this.children.push(child);
+    return child;
   }
 
   /** The end of what a member said, for an error. */
@@ -83,7 +84,8 @@ export class Members {
   }
 }
 
-function endOf(child: ChildProcess): Promise<void> {
+/** Kills a process, and resolves when it is gone. */
+export function endOf(child: ChildProcess): Promise<void> {
   if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) {
     return Promise.resolve();
   }

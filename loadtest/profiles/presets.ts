@@ -79,6 +79,13 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   hot: closed('one lock, 1,000 waiters: hand-overs a second', 8, 1_000),
   expiry: closed('100,000 leases end within a second, under the headline load', 8, 2_048),
   failover: { ...closed('the leader is killed again and again', 1, 16), durationS: 60 },
+  network: {
+    says: 'silent machines, cut and slow links: all four clients, beside etcd; needs root',
+    connections: 1_000,
+    inflight: null,
+    rate: null,
+    durationS: 12,
+  },
   peers: {
     ...closed('etcd, ZooKeeper and Redlock, raw and through their libraries', 8, 1_024),
     rounds: 2,

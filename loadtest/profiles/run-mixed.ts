@@ -16,7 +16,7 @@ const MIXED_SESSIONS = 400;
 const MIXED_CLIENTS = 16_384;
 /** Acquires, releases and renewals each are a third of the mixed workload's rate. */
 const MIXED_KINDS = 3;
-const MIXED_RATE = 6_000;
+export const MIXED_RATE = 6_000;
 
 /** Stops a follower of a cluster that we started. Returns its id, or 0 if there is none. */
 async function endReplica(target: Target): Promise<number> {
@@ -32,7 +32,12 @@ async function endReplica(target: Target): Promise<number> {
   return victim;
 }
 
-async function mixedLoad(target: Target, options: BenchOptions, rate: number, seconds: number) {
+export async function mixedLoad(
+  target: Target,
+  options: BenchOptions,
+  rate: number,
+  seconds: number,
+) {
   return new OpenLoop({
     leader: await target.leader(),
     connections: options.connections,

@@ -1,6 +1,6 @@
 /** Renders a benchmark's result as one HTML page that loads nothing else. */
 
-import type { Result } from '../rounds/rounds.js';
+import type { Output, Result } from '../rounds/rounds.js';
 import { decadesOf, histogramSvg } from './histogram.js';
 import { plots } from './plot.js';
 import { format } from './spread.js';
@@ -30,7 +30,7 @@ function element(tag: string, text: string): string {
   return `<${tag}>${escaped(text)}</${tag}>`;
 }
 
-function tableHtml({ title, head, rows, notes }: Table): string {
+export function tableHtml({ title, head, rows, notes }: Table): string {
   const row = (tag: string, cells: readonly string[]): string =>
     `<tr>${cells.map((cell) => element(tag, cell)).join('')}</tr>`;
   const body = [row('th', head), ...rows.map((cells) => row('td', cells))].join('\n');
@@ -53,6 +53,16 @@ function histogramsHtml(result: Result): string {
 
 export function htmlReport(result: Result): string {
   const { report } = result;
+  const body = `<div id="load-curves"></div>
+${tablesOf(report).map(tableHtml).join('\n')}
+${histogramsHtml(result)}
+<h2>The round with the median rate</h2>
+${element('pre', summary(report).join('\n'))}
+${report.ops === 0 ? '' : plots(result)}`;
+  return htmlPage(report, body);
+}
+
+export function htmlPage(report: Output['report'], body: string): string {
   const title = `Holdfast benchmark: ${report.profile}`;
   return `<!doctype html>
 <html lang="en">
@@ -65,12 +75,7 @@ ${element('title', title)}
 <body>
 ${element('h1', title)}
 <p>${element('code', report.command)} at ${escaped(`${report.commit}, ${report.at}`)}</p>
-<div id="load-curves"></div>
-${tablesOf(report).map(tableHtml).join('\n')}
-${histogramsHtml(result)}
-<h2>The round with the median rate</h2>
-${element('pre', summary(report).join('\n'))}
-${report.ops === 0 ? '' : plots(result)}
+${body}
 </body>
 </html>
 `;

@@ -83,7 +83,7 @@ export function summary(report: Report): string[] {
 }
 
 /** The first column is aligned left, and the others right. */
-function tableLines({ title, head, rows, notes }: Table): string[] {
+export function tableLines({ title, head, rows, notes }: Table): string[] {
   const all = [head, ...rows];
   const widths = head.map((_, at) => Math.max(...all.map((row) => row[at]?.length ?? 0)));
   const pad = (cell: string, at: number): string =>

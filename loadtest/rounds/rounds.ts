@@ -44,6 +44,15 @@ export interface Result {
   readonly latencies: ReadonlyMap<string, Latency>;
 }
 
+/** A run in each of the forms in which it is written. */
+export interface Output {
+  readonly report: Pick<Summary, 'profile' | 'commit' | 'at' | 'command' | 'measures'>;
+  readonly text: string;
+  readonly html: string;
+  readonly hgrm?: () => string;
+  readonly isValid: boolean;
+}
+
 function repeatsOf(reports: readonly Report[]): Summary['repeats'] & Record<string, unknown> {
   const pick = (value: (report: Report) => number): Spread => spreadOf(reports.map(value));
   return {
@@ -76,7 +85,11 @@ function invalidRounds(reports: readonly Report[], side: string): Check[] {
   });
 }
 
-function commandOf(options: BenchOptions, rounds: number, otherCommit: string | null): string {
+export function commandOf(
+  options: BenchOptions,
+  rounds: number,
+  otherCommit: string | null,
+): string {
   const flags = [...loadFlags(options), '--rounds', String(rounds)];
   if (options.ioThreads !== null) flags.push('--io-threads', String(options.ioThreads));
   if (otherCommit !== null) flags.push('--against', otherCommit);

@@ -6,7 +6,8 @@
 import { spawnSync } from 'node:child_process';
 
 const SLOTS = 20;
-const HOST = 254;
+/** The last byte of the address that this process has on the bridge. */
+export const OWN_HOST = 254;
 /** A port where nobody listens: who reaches the other side is refused. */
 const NO_PORT = 9;
 const PROBE_MS = 700;
@@ -111,6 +112,23 @@ export class Namespaces {
     for (const link of this.cuts.keys()) this.restore(link);
   }
 
+  /** From now on, each node and OWN_HOST send to the others through a TUN device of their own. */
+  routeThrough(deviceOf: (host: number) => string): void {
+    for (const host of [...this.nodes, OWN_HOST]) {
+      const device = deviceOf(host);
+      const ip = host === OWN_HOST ? ['ip'] : ['ip', '-n', this.name(host)];
+      if (host !== OWN_HOST) must('ip', 'link', 'set', device, 'netns', this.name(host));
+      must(...ip, 'link', 'set', device, 'up', 'txqueuelen', '10000');
+      // The two halves of the network take precedence over the route to the bridge.
+      for (const half of [`${this.network}.0/25`, `${this.network}.128/25`]) {
+        must(...ip, 'route', 'add', half, 'dev', device, 'src', this.host(host));
+      }
+      if (host === OWN_HOST) continue;
+      // Otherwise new connections would inherit the round trips of links that have since changed.
+      must(...this.prefix(host), 'sh', '-c', 'echo 1 >/proc/sys/net/ipv4/tcp_no_metrics_save');
+    }
+  }
+
   close(): void {
     for (const nodeId of this.nodes) {
       // A namespace outlives its name while it has a socket, and would keep the link's name taken.
@@ -151,7 +169,7 @@ export class Namespaces {
   private build(): void {
     const { bridge } = this;
     must('ip', 'link', 'set', bridge, 'alias', `pid-${process.pid}`);
-    must('ip', 'addr', 'add', `${this.network}.${HOST}/24`, 'dev', bridge);
+    must('ip', 'addr', 'add', `${this.network}.${OWN_HOST}/24`, 'dev', bridge);
     must('ip', 'link', 'set', bridge, 'up');
     for (const nodeId of this.nodes) {
       const name = this.name(nodeId);

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { projectFile } from './paths.js';
 
-const { findJdk } = (await import(projectFile('test/repo/jdks.mjs'))) as {
+export const { findJdk } = (await import(projectFile('test/repo/jdks.mjs'))) as {
   findJdk(isNewest: boolean): string | undefined;
 };
 

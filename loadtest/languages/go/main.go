@@ -79,6 +79,10 @@ func (w *worker) call(names []string, isHolding bool) {
 
 func main() {
 	mode, endpoints := os.Args[1], strings.Split(os.Args[2], ",")
+	if mode == "network" {
+		runNetwork(endpoints, os.Args[3], os.Args[4])
+		return
+	}
 	callers, nameCount, ttlS := number(os.Args[3]), number(os.Args[4]), number(os.Args[5])
 	acquire, disconnect := connect(endpoints, time.Duration(ttlS)*time.Second)
 	w := &worker{acquire: acquire, stopped: make(chan struct{}), output: bufio.NewWriter(os.Stdout)}

@@ -1,0 +1,71 @@
+//go:build !etcd
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"holdfast"
+)
+
+func open(endpoints []string) *holdfast.Client {
+	client, err := holdfast.Connect(context.Background(), holdfast.Config{Endpoints: endpoints})
+	check(err)
+	return client
+}
+
+func take(client *holdfast.Client, name string, options ...holdfast.Option) *holdfast.Lease {
+	lease, err := client.Acquire(context.Background(), name, options...)
+	check(err)
+	return lease
+}
+
+func takeAndRelease(client *holdfast.Client, name string) error {
+	lease, err := client.Acquire(context.Background(), name)
+	if err != nil {
+		return err
+	}
+	return lease.Release(context.Background())
+}
+
+// hold takes a lease through a client of its own. The channel closes when the lease is lost.
+func hold(endpoints []string, name string, ttlS int) <-chan struct{} {
+	lease := take(open(endpoints), name, holdfast.WithTTL(time.Duration(ttlS)*time.Second))
+	go func() {
+		for range time.Tick(100 * time.Millisecond) {
+			fmt.Println("held", ttlS, lease.Remaining().Milliseconds())
+		}
+	}()
+	return lease.Done()
+}
+
+// openClients opens the busy client, which cycle uses, and the idle ones, which wait for wake.
+func openClients(endpoints []string, prefix string) (cycle func(name string) error, wake func()) {
+	ctx := context.Background()
+	busy, waiter, caller := open(endpoints), open(endpoints), open(endpoints)
+	awaited, watched := take(busy, prefix+"/awaited"), take(busy, prefix+"/watched")
+	go func() {
+		if _, err := waiter.Acquire(ctx, awaited.Name()); succeeded(err) {
+			fmt.Println("wait")
+		}
+	}()
+	events, err := open(endpoints).Watch(ctx, watched.Name(), holdfast.WatchOptions{})
+	check(err)
+	go func() {
+		if _, err := events.Next(); succeeded(err) {
+			fmt.Println("watch")
+		}
+	}()
+	check(takeAndRelease(caller, prefix+"/call"))
+	return func(name string) error { return takeAndRelease(busy, name) }, func() {
+		go func() { succeeded(awaited.Release(ctx)) }()
+		go func() { succeeded(watched.Release(ctx)) }()
+		go func() {
+			if succeeded(takeAndRelease(caller, prefix+"/call")) {
+				fmt.Println("call")
+			}
+		}()
+	}
+}

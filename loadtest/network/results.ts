@@ -1,0 +1,85 @@
+/** Summarises the scenes of the `network` profile over its rounds, as measures and as tables. */
+import type { Measure, Measures } from '../reports/measures.js';
+import { format, spreadOf } from '../reports/spread.js';
+import type { Table } from '../reports/tables.js';
+import { OUTAGES, REFERENCE_SCENE, SCENE_GROUPS } from './plan.js';
+import type { Figures } from './timeline.js';
+
+export interface Sample {
+  /** From 1. */
+  readonly round: number;
+  readonly scene: string;
+  readonly client: string;
+  readonly figures: Figures;
+}
+
+/** The counts, which tables add up because a median would hide a rare one. */
+const COUNTS = /^(lost.*|errors|closed|dials|elections|stalls)$/;
+const FAILURES = ['lost_3s', 'lost_5s', 'lost_10s', 'errors', 'elections'];
+const COLUMNS: Readonly<Record<keyof typeof SCENE_GROUPS, readonly string[]>> = {
+  outages: ['gap_ms', 'over_killed_ms', 'wait_ms', 'watch_ms', 'call_ms', 'return_ms', ...FAILURES],
+  conditions: ['gap_ms', 'p50_ms', 'closed', 'dials', 'leader_percent', 'return_ms', ...FAILURES],
+  loads: ['ops_per_second', 'p50_ms', 'p99_ms', 'stalls', 'dials', 'lost', 'errors', 'elections'],
+};
+
+/** The value of each round, by `SCENE.CLIENT.FIGURE`. */
+function seriesOf(samples: readonly Sample[]): Map<string, number[]> {
+  const series = new Map<string, number[]>();
+  for (const { scene, client, figures } of samples) {
+    for (const [figure, value] of Object.entries(figures)) {
+      const name = `${scene}.${client}.${figure}`;
+      series.set(name, [...(series.get(name) ?? []), value]);
+    }
+  }
+  for (const { scene, client } of samples) {
+    const killed = series.get(`${REFERENCE_SCENE}.${client}.gap_ms`);
+    if (killed === undefined || scene === REFERENCE_SCENE || !(scene in OUTAGES)) continue;
+    const gaps = series.get(`${scene}.${client}.gap_ms`) as number[];
+    const excess = gaps.map((gapMs) => gapMs - spreadOf(killed).median);
+    series.set(`${scene}.${client}.over_killed_ms`, excess);
+  }
+  return series;
+}
+
+export function networkMeasures(samples: readonly Sample[]): Measures {
+  const entries = [...seriesOf(samples)].map(([name, values]): [string, Measure] => {
+    return [name, { label: name.replaceAll('.', ', '), ...spreadOf(values) }];
+  });
+  return Object.fromEntries(entries);
+}
+
+function shown(value: number): string {
+  return value === Infinity ? 'never' : format(value);
+}
+
+function cell(figure: string, values: readonly number[] | undefined): string {
+  if (values === undefined) return '';
+  if (COUNTS.test(figure)) return format(values.reduce((sum, value) => sum + value));
+  const { median, max } = spreadOf(values);
+  const hasWorst = figure === 'gap_ms' && values.length > 1;
+  return hasWorst ? `${shown(median)} (${shown(max)})` : shown(median);
+}
+
+/** A line of progress. */
+export function describeSample({ scene, client, figures }: Sample): string {
+  const told = Object.entries(figures).filter(([name, value]) => value > 0 || !COUNTS.test(name));
+  return `${scene}, ${client}: ${told.map(([name, value]) => `${name} ${shown(value)}`).join(' ')}`;
+}
+
+export function networkTables(samples: readonly Sample[], commit: string): Table[] {
+  const series = seriesOf(samples);
+  const rounds = new Set(samples.map(({ round }) => round)).size;
+  const note = `Medians of ${rounds} rounds, with the longest gap in brackets. Counts are totals.`;
+  const tables = Object.entries(SCENE_GROUPS).map(([group, scenes]): Table => {
+    const columns = COLUMNS[group as keyof typeof SCENE_GROUPS];
+    const rows = scenes
+      .flatMap((scene) => samples.filter((each) => each.scene === scene && each.round === 1))
+      .map(({ scene, client }) => [
+        `${scene}, ${client}`,
+        ...columns.map((figure) => cell(figure, series.get(`${scene}.${client}.${figure}`))),
+      ]);
+    const head = ['scene, client', ...columns];
+    return { title: `${commit}: ${group}`, head, rows, notes: rounds > 1 ? [note] : [] };
+  });
+  return tables.filter(({ rows }) => rows.length > 0);
+}

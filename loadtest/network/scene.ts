@@ -1,0 +1,180 @@
+/**
+ * Runs one scene: starts new workers on a healthy cluster, injects the fault, and ends it again.
+ * No client brings a connection or a back-off from an earlier scene.
+ */
+import { randomUUID } from 'node:crypto';
+import { say, sleep } from '../meters/window.js';
+import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
+import type { Network } from './network.js';
+import { CLIENT_HOSTS, faultOf, isEtcd, LEASE_TTLS_S, OUTAGES, SERVERS } from './plan.js';
+import type { Leadership, Service } from './services.js';
+import type { Figures } from './timeline.js';
+import { type Commands, Worker } from './workers.js';
+
+const POLL_MS = 100;
+const START_MS_MAX = 60_000;
+const STARTS_MAX = 5;
+/** A second gap can follow the first, for example when a client tries the old leader again. */
+const OUTAGE_MS_MIN = 4_000;
+/** A client uses the leader when it has sent it this share of its bytes for RETURN_WINDOW_MS. */
+const RETURN_SHARE = 0.9;
+const RETURN_WINDOW_MS = 500;
+
+export interface Setup {
+  readonly network: Network;
+  readonly service: Service;
+  readonly commands: Commands;
+  /** For how long the workers run before the fault. */
+  readonly warmUpMs: number;
+  /** The limit of the fault, and of the wait for the clients' return to the leader. */
+  readonly durationMs: number;
+}
+
+class SceneRun {
+  private readonly fault: ReturnType<typeof faultOf>;
+  private readonly workers: Worker[];
+  /** Only Holdfast's clients prefer the leader, and only their workers have idle clients. */
+  private readonly own: Worker[];
+  readonly figures = new Map<string, Figures>();
+
+  constructor(
+    private readonly setup: Setup,
+    private readonly scene: string,
+    private readonly leader: Leadership,
+  ) {
+    const { network, service, commands } = setup;
+    this.fault = faultOf(scene, leader.nodeId);
+    this.workers = [...commands].map(([client, command], at) => {
+      const host = CLIENT_HOSTS[at] as number;
+      const endpoints = this.fault.order.map((nodeId) => service.endpoint(nodeId, client));
+      const job = [endpoints.join(), `load/${randomUUID()}`, LEASE_TTLS_S.join()];
+      const words = [...network.namespaces.prefix(host), ...command, ...job];
+      return new Worker(client, host, words, service.environment);
+    });
+    this.own = this.workers.filter(({ client }) => !isEtcd(client));
+  }
+
+  /** False if there was an election before the fault, which would then hit the wrong node. */
+  async run(): Promise<boolean> {
+    const { service, warmUpMs } = this.setup;
+    try {
+      await this.until(START_MS_MAX, ({ timeline }) => timeline.isReady);
+      const late = this.workers.find(({ timeline }) => !timeline.isReady);
+      if (late !== undefined) throw late.failure(`was not ready within ${START_MS_MAX} ms`);
+      await sleep(warmUpMs);
+      if ((await service.leader()).term !== this.leader.term) return false;
+      await this.measureFault();
+      await this.endFault();
+      await this.measureReturn();
+      const elections = (await service.leader()).term - this.leader.term;
+      for (const worker of this.workers) {
+        worker.check();
+        this.add(worker, { ...worker.timeline.failures(), elections });
+        for (const line of worker.timeline.errors.slice(0, 1)) say(`${worker.client}: ${line}`);
+      }
+    } finally {
+      await Promise.all(this.workers.map((worker) => worker.stop()));
+    }
+    const { signal } = this.fault;
+    if (signal === 'SIGKILL' || signal === 'SIGTERM') await service.restart(this.leader.nodeId);
+    return true;
+  }
+
+  private async measureFault(): Promise<void> {
+    const { network, durationMs } = this.setup;
+    const { nodeId } = this.leader;
+    const isOutage = this.scene in OUTAGES;
+    const connections = (): Promise<string[][]> =>
+      Promise.all(this.own.map(({ host }) => network.connections(host, nodeId)));
+    const openBefore = await connections();
+    const trafficBefore = await network.traffic();
+    await this.beginFault();
+    const fromMs = performance.now();
+    if (isOutage) for (const worker of this.workers) worker.wake();
+    await this.until(durationMs, ({ timeline }) => {
+      const nowMs = performance.now();
+      return isOutage && nowMs - fromMs >= OUTAGE_MS_MIN && timeline.hasRecovered(fromMs, nowMs);
+    });
+    const toMs = performance.now();
+    for (const worker of this.workers) {
+      this.add(worker, { ...worker.timeline.busyFigures(fromMs, toMs), fault_ms: toMs - fromMs });
+    }
+    if (isOutage) {
+      for (const worker of this.own) this.add(worker, worker.timeline.idleFigures(fromMs, toMs));
+      return;
+    }
+    const traffic = (await network.traffic()).since(trafficBefore);
+    const openAfter = await connections();
+    const followers = SERVERS.filter((each) => each !== nodeId);
+    for (const [at, worker] of this.own.entries()) {
+      this.add(worker, {
+        closed: openBefore[at]?.filter((each) => !openAfter[at]?.includes(each)).length ?? 0,
+        dials: traffic.dials(worker.host, followers),
+        leader_percent: 100 * traffic.share(worker.host, nodeId),
+      });
+    }
+  }
+
+  private async beginFault(): Promise<void> {
+    const { network, service } = this.setup;
+    const { links, signal, flushDelayMs } = this.fault;
+    if (links !== undefined) await network.set(links);
+    if (signal !== undefined) process.kill(service.pid(this.leader.nodeId), signal);
+    if (flushDelayMs !== undefined) service.disk?.delay(flushDelayMs);
+  }
+
+  private async endFault(): Promise<void> {
+    const { network, service } = this.setup;
+    await network.heal();
+    service.disk?.pass();
+    if (this.fault.signal === 'SIGSTOP') process.kill(service.pid(this.leader.nodeId), 'SIGCONT');
+  }
+
+  private async measureReturn(): Promise<void> {
+    const { network, service, durationMs } = this.setup;
+    const fromMs = performance.now();
+    const returns = new Map<Worker, number>();
+    let afterMs = 0;
+    while (afterMs < durationMs && returns.size < this.own.length) {
+      const before = await network.traffic();
+      await sleep(RETURN_WINDOW_MS);
+      const traffic = (await network.traffic()).since(before);
+      const { nodeId } = await service.leader();
+      for (const worker of this.own.filter((each) => !returns.has(each))) {
+        const { locks } = worker.timeline.busyFigures(fromMs + afterMs, performance.now());
+        const isBack = locks !== 0 && traffic.share(worker.host, nodeId) >= RETURN_SHARE;
+        if (isBack) returns.set(worker, afterMs);
+      }
+      afterMs = performance.now() - fromMs;
+    }
+    for (const worker of this.own) {
+      const gapMs = worker.timeline.gapMs(fromMs, fromMs + afterMs);
+      this.add(worker, { return_ms: returns.get(worker) ?? Infinity, return_gap_ms: gapMs });
+    }
+  }
+
+  private async until(limitMs: number, isDone: (worker: Worker) => boolean): Promise<void> {
+    const endMs = performance.now() + limitMs;
+    while (performance.now() < endMs && !this.workers.every(isDone)) {
+      await sleep(POLL_MS);
+      for (const worker of this.workers) worker.check();
+    }
+  }
+
+  private add({ client }: Worker, figures: Figures): void {
+    this.figures.set(client, { ...this.figures.get(client), ...figures });
+  }
+}
+
+/** Resolves with the figures of each client, once the cluster is healthy again. */
+export async function runScene(setup: Setup, scene: string): Promise<Map<string, Figures>> {
+  for (let start = 0; start < STARTS_MAX; start += 1) {
+    const run = new SceneRun(setup, scene, await setup.service.leader());
+    const isMeasured = await run.run();
+    await setup.service.settle();
+    if (isMeasured) return run.figures;
+    say(`${scene}: there was an election before the fault, so the scene starts again`);
+  }
+  const message = `${scene}: the leader keeps changing without a fault; use a quieter machine`;
+  throw new UsageError(message, EXIT_UNAVAILABLE);
+}
