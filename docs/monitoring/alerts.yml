@@ -77,6 +77,19 @@ groups:
         annotations:
           summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A node cannot reach another one, so the cluster tolerates fewer failures."
           runbook: docs/operations/runbooks.md#a-link-between-nodes-is-down
+      - alert: HoldfastLeaderLinksSlow
+        # The leader is compared with the best placed voter, so it fires only if a transfer helps.
+        expr: >-
+          (holdfast_quorum_round_trip_seconds and on (cluster, instance) holdfast_leader == 1)
+          * on (cluster, instance) group_left (shard) holdfast:node_shard
+          > on (cluster, shard) group_left ()
+          (0.025 + 2 * min by (cluster, shard) (holdfast_quorum_round_trip_seconds * on (cluster, instance) group_left (shard) holdfast:node_shard))
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}The leader's links are slow, and another node would decide faster."
+          runbook: docs/operations/runbooks.md#the-leader-has-slow-links
       - alert: HoldfastEntriesLost
         expr: >-
           (holdfast_lost_entries == 1)

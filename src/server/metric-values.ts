@@ -6,6 +6,7 @@
 
 import { MS_PER_S, US_PER_S } from '../collections/units.js';
 import type { ShardState } from '../core/locks/shards/shard-state.js';
+import { quorumRoundTripMs } from '../net/peers/round-trips.js';
 import type { Family, Sample } from '../observe/families.js';
 import { counter, gauge, histogram, labelled } from '../observe/families.js';
 import { readFamilies } from '../observe/metrics.js';
@@ -37,6 +38,8 @@ export interface NodeReadings {
   readonly spans: SpanCounts | null;
   /** ms since each peer was heard last, by node id. */
   readonly silencesMs: ReadonlyMap<number, number>;
+  /** Of each peer link that is up, by node id. */
+  readonly roundTripsMs: ReadonlyMap<number, number>;
   readonly version: string;
   readonly isReady: boolean;
   /** The value of --memory-max, or its default. */
@@ -253,6 +256,15 @@ const NODE_METRICS: readonly Family<NodeReadings & { pendingAgeMs: number; statu
         [...silencesMs].filter(([peer]) => isExpected(peer)),
         MS_PER_S,
       );
+    },
+  ),
+  gauge(
+    'holdfast_quorum_round_trip_seconds',
+    'Round trip from this voter to the nearest majority of voters; absent if it reaches none.',
+    ({ roundTripsMs, status: { nodeId, members } }) => {
+      const voterIds = members.filter(({ role }) => role === 'voter').map((each) => each.nodeId);
+      const ms = quorumRoundTripMs(nodeId, voterIds, roundTripsMs);
+      return ms === null ? [] : ms / MS_PER_S;
     },
   ),
   gauge('holdfast_circuit_open', '1 while a dependency is considered unavailable.', (node) =>

@@ -249,6 +249,7 @@ export class Node {
       isHistoryGivenUp: history.isGivenUp,
       spans: counts && { ...counts, dropped: counts.dropped + (traced?.unfollowed ?? 0) },
       silencesMs: contacts.silencesMs(),
+      roundTripsMs: peers.links.roundTripsMs(),
       version,
       isReady: whyNotReady(this.replica.health()) === '',
       memoryBytesMax: this.memoryBytesMax,

@@ -37,6 +37,7 @@ import { MemberProcess, type Standing } from './member-process.js';
 import { judgeHello, type Membership, type PeerMember } from './membership.js';
 import { CredentialsRefused, openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket, type PeerSocketOwner } from './peer-socket.js';
+import { RoundTrips } from './round-trips.js';
 
 export interface PeerDialerOwner extends Pick<SearchPlan, 'identify'> {
   hello(): PeerHello;
@@ -80,6 +81,7 @@ export class PeerDialer implements PeerSocketOwner {
   private redialTimer: NodeJS.Timeout | null = null;
   private handshakeTimer: NodeJS.Timeout | null = null;
   private probesLost = 0;
+  private roundTrips = new RoundTrips();
   /** The feature level that the peer announced last. */
   private announced = 0;
   private lastNote = '';
@@ -104,6 +106,11 @@ export class PeerDialer implements PeerSocketOwner {
 
   get isLinked(): boolean {
     return this.isUp;
+  }
+
+  /** Only while `isLinked`. */
+  get roundTripMs(): number {
+    return this.roundTrips.recentMs;
   }
 
   /** A host name is resolved at each dial. */
@@ -238,6 +245,7 @@ export class PeerDialer implements PeerSocketOwner {
       this.verdict !== PeerVerdict.Undecided && this.verdict !== PeerVerdict.OtherProcess;
     this.verdict = null;
     this.process.onLinkEnded();
+    this.roundTrips = new RoundTrips();
     if (this.isUp) {
       this.isUp = false;
       this.owner.onLink(this.member.nodeId, false);
@@ -271,6 +279,7 @@ export class PeerDialer implements PeerSocketOwner {
 
   private shakeHands(link: PeerSocket): void {
     this.process.sent += 1;
+    this.roundTrips.onSent(performance.now());
     encodePeerHello(link.out, this.owner.hello(), checksum);
     link.flush();
   }
@@ -304,6 +313,7 @@ export class PeerDialer implements PeerSocketOwner {
     if (!this.isKnown) return false;
     this.probesLost = 0;
     this.process.answered += 1;
+    this.roundTrips.onAnswered(performance.now());
     this.storage = reply.text;
     if (!this.isUp) this.onWelcome();
     return true;

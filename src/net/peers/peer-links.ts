@@ -178,6 +178,12 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     return this.dialerOf.get(nodeId)?.isLinked === true;
   }
 
+  /** The recent round trip of each link that is up, by node id. */
+  roundTripsMs(): Map<number, number> {
+    const linked = this.dialers.filter(({ isLinked }) => isLinked);
+    return new Map(linked.map(({ member, roundTripMs }) => [member.nodeId, roundTripMs]));
+  }
+
   /** True if both directions work, or if a dial has failed and the member seems to be down. */
   isSettled(nodeId: number): boolean {
     const isCalling = this.options.server.hasLinkFrom(nodeId);

@@ -56,6 +56,11 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
     ...stands('holdfast_peer_link_up{instance="1",pod="2",peer="3"}', 1, 0),
     ...stands('holdfast_peer_link_up{instance="1",pod="2",peer="4"}', 0, 0),
   ],
+  HoldfastLeaderLinksSlow: [
+    ...stands('holdfast_leader{instance="1"}', 1, 1),
+    ...stands('holdfast_quorum_round_trip_seconds{instance="1"}', 0.001, 0.2),
+    ...stands('holdfast_quorum_round_trip_seconds{instance="1",pod="2"}', 0.001, 0.001),
+  ],
   HoldfastEntriesLost: stands('holdfast_lost_entries', 0, 1),
   HoldfastNothingGranted: stands('holdfast_restore_grace_seconds', 0, 3_000),
   HoldfastStateNearBound: [
@@ -167,6 +172,26 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
   const replayed = restarts.map(([series = '', values = '']): Series => [series, values, values]);
   tests.push(ruleTest('HoldfastForcedRelease', replayed, false));
   judge(t, tests);
+});
+
+t.test('slow links ring only if another node of the shard would lead faster', async (t) => {
+  /** The first node leads. */
+  const nodes = (shard: string, roundTripsMs: readonly number[]): string[][] =>
+    roundTripsMs.flatMap((ms, at) => [
+      [`holdfast_shard_info{instance="${shard}${at}",shard="${shard}"}`, `1x${MINUTES}`],
+      [`holdfast_leader{instance="${shard}${at}"}`, `${Number(at === 0)}x${MINUTES}`],
+      [`holdfast_quorum_round_trip_seconds{instance="${shard}${at}"}`, `${ms / 1_000}x${MINUTES}`],
+    ]);
+  const input = [
+    ...nodes('slow-leader', [200, 1, 1, 1, 1]),
+    ...nodes('far-region', [70, 70, 1, 1, 1]),
+    ...nodes('all-slow', [200, 200, 200, 200, 200]),
+    ...nodes('uneven-regions', [110, 70, 70, 70, 70]),
+    ...nodes('slow-followers', [1, 1, 1, 200, 200]),
+    ...nodes('small-difference', [10, 1, 1, 1, 1]),
+    ...nodes('one-node', [0]),
+  ];
+  judge(t, [shardTest('HoldfastLeaderLinksSlow', input, ['far-region', 'slow-leader'])]);
 });
 
 /** These are about several shards, or about the exporter. */

@@ -570,6 +570,7 @@ t.test('a link whose other end does not answer is dialled anew', async (t) => {
   time.advance((PEER_PROBES_LOST_MAX + 1) * PEER_PROBE_MS);
   await upTo(one, 2);
   t.equal(handshakes, 2);
+  t.strictSame([...one.links!.roundTripsMs()], [[2, 0]], 'the lost probes are not timed');
   t.strictSame(one.states, ['2 up', '2 down', '2 up']);
   t.ok(one.notes.some((text) => /no answer for 3000 ms/.test(text)));
   one.links!.close();

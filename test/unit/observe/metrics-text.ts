@@ -18,7 +18,10 @@ const STATUS = {
   revision: 4,
   clusterTime: 5,
   featureLevel: 1,
-  members: [{ nodeId: 2, address: 'b:1', role: 'voter' }],
+  members: [
+    { nodeId: 1, address: 'a:1', role: 'voter' },
+    { nodeId: 2, address: 'b:1', role: 'voter' },
+  ],
   peers: [],
   counters: { match_index_2: 3, last_index: 3, disabled: 2 },
 } as const;
@@ -70,6 +73,7 @@ async function nodeText(): Promise<string> {
     historyBytes: 6,
     isHistoryGivenUp: true,
     spans: { sent: 7, failed: 8, dropped: 9, isFailing: true },
+    roundTripsMs: new Map([[2, 70]]),
     silencesMs: new Map([
       [2, 250],
       [9, 60_000],

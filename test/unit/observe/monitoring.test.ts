@@ -63,6 +63,7 @@ t.test('operations and histograms are counted, by operation and code', async (t)
 t.test('peers, circuits, spans and the build are reported', async (t) => {
   const text = await metricsText();
   t.match(text, /^holdfast_peer_last_contact_seconds\{peer="2"\} 0.25$/m);
+  t.match(text, /^holdfast_quorum_round_trip_seconds 0.07$/m);
   t.notMatch(text, /peer="9"/, 'a removed member is not reported');
   t.match(text, /^holdfast_spans_total\{state="sent"\} 7$/m);
   t.match(text, /^holdfast_spans_total\{state="failed"\} 8$/m);
