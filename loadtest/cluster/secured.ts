@@ -64,6 +64,8 @@ export class Secured {
     await auth.setPrincipal('root', { roles: ['admin'] }, WHY);
     const root = await auth.createToken('root', {}, WHY);
     const { token } = await auth.createToken('load', {}, WHY);
+    // Beyond loopback, authentication needs the replicated setting as well as the flag.
+    await client.settings.set({ tls: 'required' }, WHY);
     await auth.enable({}, WHY);
     await client.close();
     cluster.credentials = { ...cluster.credentials, authToken: () => root.token };
