@@ -28,6 +28,7 @@ import { EtcdService, HoldfastService, type Service } from './services.js';
 import type { Figures } from './timeline.js';
 import { buildWorkers, type Commands, requireNetworkPrograms } from './workers.js';
 
+const NODE_WARM_UP_S = 5;
 const WORKER_WARM_UP_S = 1;
 const SECURED = { security: { hasTlsAndAuth: true, hasEncryption: false } };
 
@@ -112,9 +113,13 @@ class Side {
     // A lease of 3 s is renewed every second, and each round's fault comes later in that second.
     const warmUpMs = (WORKER_WARM_UP_S + (round - 1) / options.rounds) * MS_PER_S;
     const durationMs = options.durationS * MS_PER_S;
+    const setup = { network, service, commands, warmUpMs, durationMs };
     await service.settle();
+    // Cold nodes would lengthen the gap of the first scene, with which the others are compared.
+    const coldMs = (options.warmUpS ?? NODE_WARM_UP_S) * MS_PER_S;
+    if (coldMs > 0) await runScene({ ...setup, durationMs: coldMs }, 'healthy');
     for (const scene of inTurn(scenes, round - 1)) {
-      const found = await runScene({ network, service, commands, warmUpMs, durationMs }, scene);
+      const found = await runScene(setup, scene);
       for (const [client, figures] of found) this.add(scene, client, figures);
     }
   }

@@ -54,7 +54,7 @@ class SceneRun {
     this.own = this.workers.filter(({ client }) => !isEtcd(client));
   }
 
-  /** False if there was an election before the fault, which would then hit the wrong node. */
+  /** False if an election or a failure came before the fault, and would be blamed on it. */
   async run(): Promise<boolean> {
     const { service, warmUpMs } = this.setup;
     try {
@@ -63,6 +63,7 @@ class SceneRun {
       if (late !== undefined) throw late.failure(`was not ready within ${START_MS_MAX} ms`);
       await sleep(warmUpMs);
       if ((await service.leader()).term !== this.leader.term) return false;
+      if (!this.workers.every(({ timeline }) => timeline.isUndisturbed)) return false;
       await this.measureFault();
       await this.endFault();
       await this.measureReturn();
@@ -70,9 +71,11 @@ class SceneRun {
       for (const worker of this.workers) {
         worker.check();
         this.add(worker, { ...worker.timeline.failures(), elections });
-        for (const line of worker.timeline.errors.slice(0, 1)) say(`${worker.client}: ${line}`);
       }
     } finally {
+      for (const { client, timeline } of this.workers) {
+        if (timeline.errors.length > 0) say(`${client}: ${timeline.errors[0]}`);
+      }
       await Promise.all(this.workers.map((worker) => worker.stop()));
     }
     const { signal } = this.fault;
@@ -173,8 +176,8 @@ export async function runScene(setup: Setup, scene: string): Promise<Map<string,
     const isMeasured = await run.run();
     await setup.service.settle();
     if (isMeasured) return run.figures;
-    say(`${scene}: there was an election before the fault, so the scene starts again`);
+    say(`${scene}: an election or a failure came before the fault, so the scene starts again`);
   }
-  const message = `${scene}: the leader keeps changing without a fault; use a quieter machine`;
+  const message = `${scene}: elections or failures keep coming before the fault; use a quieter machine`;
   throw new UsageError(message, EXIT_UNAVAILABLE);
 }

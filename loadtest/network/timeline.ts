@@ -32,6 +32,11 @@ export class Timeline {
   private readonly lost = new Set<number>();
   private readonly answeredAtMs = new Map<string, number>();
 
+  /** True while nothing has failed, and the idle clients still wait. */
+  get isUndisturbed(): boolean {
+    return this.errors.length + this.lost.size + this.answeredAtMs.size === 0;
+  }
+
   add(line: string, atMs: number): void {
     const [word = '', ...rest] = line.split(' ');
     const [first = 0, second = 0] = rest.map(Number);

@@ -90,6 +90,12 @@ t.test('an answer after the end of the fault is no recovery, but a loss counts',
   t.strictSame(timeline.failures(), { lost_3s: 0, lost_5s: 1, lost_10s: 0, errors: 0 });
 });
 
+t.test('a loss, an error or an early answer spoils the start of a scene', async (t) => {
+  const lines = ['ready', 'ok 5', 'held 3 2000', 'lost 3', 'error x', 'watch'];
+  const spoiling = lines.filter((text) => !timelineOf([[0, text]]).isUndisturbed);
+  t.strictSame(spoiling, lines.slice(3));
+});
+
 t.test('traffic is counted for each sender since an earlier reading', async (t) => {
   const now = new Traffic([
     [6, 1, 130, 1],
