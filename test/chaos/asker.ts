@@ -71,6 +71,10 @@ export class Asker {
   twice = 0;
   /** Requests that were cut within their frame. */
   cut = 0;
+  /** True: it ignores redirections, and asks whichever node it reaches for a relay. */
+  usesRelays = false;
+  /** Results that came over a relay. */
+  relayed = 0;
   private sendings = 0;
   private isGivenUp = false;
   private connection: RawConnection | null = null;
@@ -194,11 +198,12 @@ export class Asker {
   }
 
   private judged(reply: Reply, connection: RawConnection): Reply | null {
+    if (reply.clusterTimeMs >= 0 && connection.isRelayed) this.relayed += 1;
     if (reply.clusterTimeMs >= 0 || reply.code === OutcomeCode.WrongShard) return reply;
     if (reply.code === OutcomeCode.Forbidden) this.attached.clear();
     if (reply.code === ErrorCode.NotLeader && connection === this.connection) {
       const at = this.endpoints.indexOf(String(reply.fields[1]));
-      this.goTo(at >= 0 ? at : this.prng.below(this.endpoints.length));
+      this.goTo(at >= 0 && !this.usesRelays ? at : this.prng.below(this.endpoints.length));
     }
     return null;
   }
@@ -219,7 +224,7 @@ export class Asker {
   private async open(): Promise<RawConnection> {
     this.connection = null;
     const endpoint = this.endpoints[this.endpoint] as string;
-    const opening = RawConnection.open(endpoint, this.destination.login);
+    const opening = RawConnection.open(endpoint, this.destination.login, this.usesRelays);
     const connection = await withTimeout(opening, CONNECT_MS).catch((error: unknown) => {
       opening.then((late) => late.close()).catch(() => undefined);
       throw error;

@@ -29,6 +29,7 @@ export interface CallerOptions {
   readonly login: Login | undefined;
   readonly deaths: LeaderDeaths;
   readonly seed: number;
+  readonly usesRelays?: boolean;
 }
 
 /** What histories keep of an operation beside its request id. */
@@ -77,6 +78,11 @@ export class Caller {
     this.own = new Router(shards, login, this.prng);
     this.others = new Router(shards, login, this.prng);
     this.reader = new Router(shards, login, this.prng);
+    for (const asker of this.own.askers) asker.usesRelays = options.usesRelays === true;
+  }
+
+  get relayed(): number {
+    return this.own.askers.reduce((sum, { relayed }) => sum + relayed, 0);
   }
 
   /** Requests that were sent twice at once. */

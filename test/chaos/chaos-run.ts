@@ -33,6 +33,8 @@ export interface Experience {
   readonly failovers: number;
   /** Completed moves between shards. */
   readonly moves: number;
+  /** Results that came over a relay. */
+  readonly relayed: number;
 }
 
 /** Runs it. Returns the exit status. */
@@ -101,6 +103,7 @@ async function underFire(plan: ChaosPlan, site: Site): Promise<Experience> {
     faults: faults.total,
     overlapping: faults.total - faults.beganBeside[0]!,
     failovers: users.deaths.count,
+    relayed: users.relayed,
     moves: users.mover?.moves ?? 0,
   };
 }

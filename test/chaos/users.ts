@@ -47,7 +47,7 @@ export class Users {
     this.clients = Array.from({ length: CLIENTS }, (_, at) => {
       const usesSessions = at % SESSIONS_IN === 0;
       const own = { ...options, usesSessions, login: logins.client, seed: seed * 1_000 + at };
-      const client = new ChaosClient(at + 1, history, own);
+      const client = new ChaosClient(at + 1, history, { ...own, usesRelays: at < CLIENTS / 3 });
       client.caller.onAcknowledged = () => this.outages.onAcknowledged();
       return client;
     });
@@ -58,6 +58,11 @@ export class Users {
 
   static async start(site: Site, seed: number, say: (line: string) => void): Promise<Users> {
     return new Users(site, await logIn(site), seed, say);
+  }
+
+  /** Results that came over a relay. */
+  get relayed(): number {
+    return this.sum(({ relayed }) => relayed);
   }
 
   /** True once a request was asked again, one was sent twice, and one was cut within its frame. */

@@ -46,6 +46,7 @@ export function findShortfalls(
     ['faults', experience.faults, minutes * FAULTS_PER_MINUTE],
     ['overlapping faults', experience.overlapping, (plan.overlap ?? 1) > 1 ? minutes : 0],
     ['killed leaders', experience.failovers, Math.floor(minutes / 5)],
+    ['relayed results', experience.relayed, minutes],
     ['moves', experience.moves, plan.hasShards ? minutes : 0],
   ];
   return wanted
@@ -82,6 +83,7 @@ export async function runLinearizability(plan: ChaosPlan): Promise<string[]> {
   const { locks, calls, unknown, grants, shared_grants: shared } = judgement;
   say(`Porcupine accepted the histories of ${locks} locks, with ${calls} calls`);
   say(`${unknown} had an unknown outcome; ${grants} were grants, ${shared} of them shared`);
+  if (experience) say(`${experience.relayed} results came over a relay`);
   problems.push(...judgement.problems);
   if (experience && problems.length === 0)
     problems.push(...findShortfalls(plan, experience, judgement));

@@ -53,6 +53,7 @@ export function endpointOf(text: string): Endpoint {
 export class RawConnection {
   /** Replies with correlation 0. */
   readonly notices: Reply[] = [];
+  isRelayed = false;
   private readonly socket: Socket;
   private readonly assembler = new FrameAssembler(frameBytesAt);
   private readonly waiting = new Map<number, Waiting>();
@@ -68,10 +69,16 @@ export class RawConnection {
   }
 
   /** Connects to `host:port` and says hello. Rejects when the node is not reached. */
-  static async open(endpoint: string, login?: Login): Promise<RawConnection> {
+  static async open(endpoint: string, login?: Login, asksForRelay = false): Promise<RawConnection> {
     const connection = new RawConnection(endpointOf(endpoint), login);
     const [version, token] = login ? [VERSION_WITH_SHARDS, login.token] : [FRAME_VERSION, null];
-    const hello = await connection.call([CommandKind.Hello, version, 'acceptance', token]);
+    const greet = () => connection.call([CommandKind.Hello, version, 'acceptance', token]);
+    let hello = await greet();
+    if (asksForRelay && (await connection.call([CommandKind.Relay])).code === ErrorCode.Ok) {
+      const [, , nodeId] = hello.fields;
+      hello = await greet();
+      connection.isRelayed = hello.fields[2] !== nodeId;
+    }
     if (hello.code === ErrorCode.Ok) return connection;
     connection.close();
     throw new Error(`hello was answered ${hello.code}`);
