@@ -47,8 +47,8 @@ export class LivenessMonitor {
   }
 
   /**
-   * Pings now, and gives the connection up if it stays silent for `leastMs`. A slow link gets longer,
-   * because a new connection would be as slow, and the change would cost every lease its renewal.
+   * Pings now, and gives the connection up if it stays silent for `leastMs`. A slow link gets
+   * longer, because a new connection would be as slow.
    */
   suspect(leastMs: number): void {
     if (this.#isSuspected) return;

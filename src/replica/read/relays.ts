@@ -39,10 +39,10 @@ export function admitRelay(state: ReadContext, request: PendingRead): void {
   followLeader(state);
   const obstacle = obstacleOf(state, connection);
   const key = fullAccountOf(state, connection);
-  if (obstacle !== null) {
-    replyRefusal(state, connection, correlation, ErrorCode.BadRequest, obstacle);
-  } else if (raft.leaderId === options.nodeId) {
+  if (raft.leaderId === options.nodeId && connection.origin.isRelayed !== true) {
     accept(state, request);
+  } else if (obstacle !== null) {
+    replyRefusal(state, connection, correlation, ErrorCode.BadRequest, obstacle);
   } else if (raft.leaderId === 0 || state.isShuttingDown) {
     redirect(state, request);
   } else if (relays.all.size === RELAYS_MAX) {

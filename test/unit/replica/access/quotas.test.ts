@@ -102,6 +102,15 @@ t.test('sessions, watches and connections have quotas', async (t) => {
   t.equal(refused(node.connect(token)), 0, 'a closed connection frees its place and its watches');
 });
 
+t.test('checks of a silent node use none of the rate of renewals', async (t) => {
+  const { node, a1 } = tenants({ rateMax: 10 });
+  const lease = a1.call(node.acquire('a')).fields[0] as Uint8Array;
+  for (const row of [Commands.Ping, Commands.Members]) {
+    t.strictSame(tally(times(1_500, () => a1.call(operationOf(row, {})))), { OK: 1_500 });
+  }
+  t.equal(outcomeOf(a1.call(operationOf(Commands.Renew, { lease }))), 'OK');
+});
+
 t.test('a rate limit says when to retry, and spares releases and other tenants', async (t) => {
   const { node, a1, b } = tenants({ rateMax: 10 });
   const replies = a1.burst(times(100, (at) => node.acquire(`a/${at}`)));
