@@ -56,20 +56,15 @@ class SceneRun {
 
   /** False if an election or a failure came before the fault, and would be blamed on it. */
   async run(): Promise<boolean> {
-    const { service, warmUpMs } = this.setup;
+    const { service } = this.setup;
     try {
-      await this.until(START_MS_MAX, ({ timeline }) => timeline.isReady);
-      const late = this.workers.find(({ timeline }) => !timeline.isReady);
-      if (late !== undefined) throw late.failure(`was not ready within ${START_MS_MAX} ms`);
-      await sleep(warmUpMs);
-      if ((await service.leader()).term !== this.leader.term) return false;
-      if (!this.workers.every(({ timeline }) => timeline.isUndisturbed)) return false;
+      if (!(await this.startsWell())) return false;
       await this.measureFault();
       await this.endFault();
       await this.measureReturn();
       const elections = (await service.leader()).term - this.leader.term;
       for (const worker of this.workers) {
-        worker.check();
+        if (worker.failure !== null) throw new UsageError(worker.failure, EXIT_UNAVAILABLE);
         this.add(worker, { ...worker.timeline.failures(), elections });
       }
     } finally {
@@ -81,6 +76,17 @@ class SceneRun {
     const { signal } = this.fault;
     if (signal === 'SIGKILL' || signal === 'SIGTERM') await service.restart(this.leader.nodeId);
     return true;
+  }
+
+  private async startsWell(): Promise<boolean> {
+    const { service, warmUpMs } = this.setup;
+    await this.until(START_MS_MAX, ({ timeline, failure }) => timeline.isReady || failure !== null);
+    await sleep(warmUpMs);
+    const { term } = await service.leader();
+    for (const { failure } of this.workers) if (failure !== null) say(failure);
+    const isSound = ({ timeline, failure }: Worker): boolean =>
+      failure === null && timeline.isReady && timeline.isUndisturbed;
+    return term === this.leader.term && this.workers.every(isSound);
   }
 
   private async measureFault(): Promise<void> {
@@ -160,7 +166,6 @@ class SceneRun {
     const endMs = performance.now() + limitMs;
     while (performance.now() < endMs && !this.workers.every(isDone)) {
       await sleep(POLL_MS);
-      for (const worker of this.workers) worker.check();
     }
   }
 

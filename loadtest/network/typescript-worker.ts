@@ -43,7 +43,7 @@ for (const ttlS of ttls.split(',')) {
   setInterval(() => say(`held ${ttlS} ${lease.remainingMs()}`), REPORT_EVERY_MS);
 }
 
-const [busy, waiter, watcher, caller] = await Promise.all([open(), open(), open(), open()]);
+const [busy, waiter, watcher, caller] = [await open(), await open(), await open(), await open()];
 const awaited = await busy.acquire(`${prefix}/awaited`);
 const watched = await busy.acquire(`${prefix}/watched`);
 waiter.acquire(awaited.name, { waitMs: WAIT_MS }).then(() => say('wait'), sayError);

@@ -93,9 +93,10 @@ export async function buildWorkers(
 
 export class Worker {
   readonly timeline = new Timeline();
+  /** How the process ended, with its last error output; null while it runs. */
+  failure: string | null = null;
   private readonly child: ChildProcessWithoutNullStreams;
   private readonly ended: Promise<void>;
-  private end: string | null = null;
   private output = '';
 
   /** Of this process's environment it gets only PATH, so no proxy or credential applies. */
@@ -107,7 +108,7 @@ export class Worker {
   ) {
     const child = spawn(program, words, { env: { PATH: process.env['PATH'], ...environment } });
     this.child = child;
-    child.stdin.on('error', () => undefined); // `check` reports an early exit.
+    child.stdin.on('error', () => undefined); // `failure` reports an early exit.
     child.stderr.on('data', (chunk: Buffer) => {
       this.output = (this.output + chunk.toString()).slice(-OUTPUT_TAIL_LENGTH);
     });
@@ -115,7 +116,8 @@ export class Worker {
     lines.on('line', (line) => this.timeline.add(line, performance.now()));
     this.ended = new Promise((resolve) => {
       child.once('close', (status, signal) => {
-        this.end = signal ?? `exit code ${status}`;
+        const end = signal ?? `exit code ${status}`;
+        this.failure = `the worker for ${client} ended (${end})\n${this.output}`.trim();
         resolve();
       });
     });
@@ -123,16 +125,6 @@ export class Worker {
 
   wake(): void {
     this.child.stdin.write('\n');
-  }
-
-  /** Throws UsageError if the process has ended. */
-  check(): void {
-    if (this.end !== null) throw this.failure(`ended (${this.end})`);
-  }
-
-  failure(what: string): UsageError {
-    const message = `the worker for ${this.client} ${what}\n${this.output}`;
-    return new UsageError(message.trim(), EXIT_UNAVAILABLE);
   }
 
   stop(): Promise<void> {
