@@ -57,7 +57,7 @@ export class LibraryLoad implements Load {
 
   /** The built client of this checkout, or of `build`. */
   static holdfast(
-    target: Target,
+    target: Pick<Target, 'endpoints' | 'secured'>,
     inflight: number,
     isWithLock: boolean,
     build: OtherBuild | null,

@@ -26,7 +26,11 @@ export async function runStalls(
   build: OtherBuild | null,
 ): Promise<Figures> {
   const service = new HoldfastService(target);
-  const load = LibraryLoad.holdfast(target, connections, false, build, connections);
+  // With the leader first, no client needs a second handshake to connect.
+  const at = (await service.leader()).nodeId - 1;
+  const endpoints = [...target.endpoints.slice(at), ...target.endpoints.slice(0, at)];
+  const nodes = { endpoints, secured: target.secured };
+  const load = LibraryLoad.holdfast(nodes, connections, false, build, connections);
   await load.open();
   load.start();
   await warmUp(target, warmUpMsFor(durationS), 'leader-stalls');
