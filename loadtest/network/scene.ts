@@ -183,6 +183,6 @@ export async function runScene(setup: Setup, scene: string): Promise<Map<string,
     if (isMeasured) return run.figures;
     say(`${scene}: an election or a failure came before the fault, so the scene starts again`);
   }
-  const message = `${scene}: elections or failures keep coming before the fault; use a quieter machine`;
+  const message = `${scene}: no start was free of elections and failures; use a quieter machine`;
   throw new UsageError(message, EXIT_UNAVAILABLE);
 }
