@@ -77,6 +77,7 @@ interface Fetched {
 /** Polls the members in turn until one has a snapshot that is new enough. */
 async function fetchAny(input: CommandInput, asked: RepairTask): Promise<Fetched> {
   const { fetchFrom } = await import('../../ops/recovery/repair.js');
+  const { fromFirstAnswering } = await import('../../ops/recovery/silent-peers.js');
   const waitMs = WAIT.read(input);
   const untilMs = performance.now() + waitMs;
   let hasWarned = false;
@@ -85,9 +86,12 @@ async function fetchAny(input: CommandInput, asked: RepairTask): Promise<Fetched
     task = await refreshMembers(input, task);
     const reasons: string[] = [];
     let refusals = 0;
-    for (const [nodeId, address] of peersOf(input, task.state, task.bootstrapRecord)) {
+    const known = [...peersOf(input, task.state, task.bootstrapRecord)];
+    const peers = known.map(([nodeId, address]) => ({ ...address, nodeId }));
+    for (const peer of await fromFirstAnswering(peers, task.credentials)) {
+      const { nodeId } = peer;
       try {
-        return { nodeId, manifest: await fetchFrom(task, { ...address, nodeId }) };
+        return { nodeId, manifest: await fetchFrom(task, peer) };
       } catch (error) {
         if (error instanceof CredentialsRefused) refusals += 1;
         reasons.push(`node ${nodeId}: ${messageOf(error)}`);

@@ -36,6 +36,7 @@ import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { PEER_VERSION } from '../../wire/peer/messages.js';
 import { RestoreRefused } from './restore-refused.js';
+import { fromFirstAnswering } from './silent-peers.js';
 import type { Placement } from './taken-addresses.js';
 import { WaitNotes } from './wait-notes.js';
 import { demandEmpty, isDiskFailure, writeWhole } from './whole-directory.js';
@@ -113,8 +114,9 @@ function keyNeededBy(address: string): LogError {
 
 /** Polls the peers in turn. Chunks that were already fetched are kept for the next attempt. */
 async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null): Promise<Given> {
-  const { peers, leastIndex, waitMs, reachMs = waitMs, clusterId, credentials } = plan;
+  const { leastIndex, waitMs, reachMs = waitMs, clusterId, credentials } = plan;
   const startedMs = performance.now();
+  const peers = await fromFirstAnswering(plan.peers, credentials);
   const notes = new WaitNotes(plan.onNote);
   let isReached = false;
   for (let round = 0; ; round += 1) {
