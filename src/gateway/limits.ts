@@ -42,6 +42,8 @@ export const HTTP_CANCELS_MAX = 256;
 export const FORWARD_LINGER_MS = 2_000;
 /** Once another node leads, requests to a silent former leader are abandoned after this long. */
 export const FORWARD_SILENCE_MS = 300;
+/** The same while no leader is known. This node may be cut off, and another may serve a retry. */
+export const FORWARD_LEADERLESS_MS = 1_000;
 /** A forwarded request is abandoned this long after its own deadline. */
 export const FORWARD_SLACK_MS = 1_000;
 /** After this long without a connection, the next node of another shard is tried. */
@@ -53,6 +55,13 @@ export const PROBE_GAP_MS = 500;
 export const PROBE_MS = 1_000;
 /** The hops in progress leave a node after this many failed probes, which take at most 2.5 s. */
 export const PROBE_FAILURES = 2;
+/** After a hop has had no answer for this long, its shard is probed at the shorter gap. */
+export const HOP_LATE_MS = 300;
+export const PROBE_HURRIED_GAP_MS = 100;
+/** A node whose probe is this late is passed over if it is new, or another has a higher term. */
+export const PROBE_LATE_MS = 150;
+/** In the same term, a node is left once the leader was heard this long after its probe began. */
+export const PROBE_OVERTAKEN_MS = 600;
 /** A request with wait_ms that another shard has not answered by then is taken to be queued. */
 export const HOP_QUEUED_MS = 250;
 /** A stale map and a detour take four hops. Each further four follow a pause, which doubles. */

@@ -30,23 +30,35 @@ export const NO_MAP_YET = 'this node is catching up, and does not know the shard
 export interface NodeInfo {
   readonly nodeId: number;
   readonly leaderId: number;
+  /** The Raft term of that node. An older node of another shard names none. */
+  readonly term?: number | undefined;
 }
 
 /** The headers of every JSON answer, and the node information from which they were made. */
-let common = { nodeId: -1, leaderId: -1, headers: NO_HEADERS };
+let common: NodeInfo & { headers: Headers } = {
+  nodeId: -1,
+  leaderId: -1,
+  headers: NO_HEADERS,
+};
 
 export function nodeHeaders(node: NodeInfo): Headers {
   return [
     ['holdfast-node', String(node.nodeId)],
     ['holdfast-leader', String(node.leaderId)],
+    ...(node.term === undefined ? [] : [['holdfast-term', String(node.term)] as const]),
   ];
 }
 
 /** Returns the same objects until the leader changes, so that an engine can cache their text. */
 function jsonHeaders(node: NodeInfo): Headers {
-  const { nodeId, leaderId } = node;
-  if (nodeId !== common.nodeId || leaderId !== common.leaderId) {
-    common = { nodeId, leaderId, headers: [JSON_TYPE, NO_STORE, NO_SNIFF, ...nodeHeaders(node)] };
+  const { nodeId, leaderId, term } = node;
+  if (nodeId !== common.nodeId || leaderId !== common.leaderId || term !== common.term) {
+    common = {
+      nodeId,
+      leaderId,
+      term,
+      headers: [JSON_TYPE, NO_STORE, NO_SNIFF, ...nodeHeaders(node)],
+    };
   }
   return common.headers;
 }

@@ -153,7 +153,8 @@ export class HttpGateway {
   }
 
   private nodeInfo(): NodeInfo {
-    return { nodeId: this.options.nodeId, leaderId: this.options.replica.leaderId };
+    const { nodeId, replica } = this.options;
+    return { nodeId, leaderId: replica.leaderId, term: replica.term };
   }
 
   private gauges(): GatewayGauges {

@@ -4,6 +4,7 @@
  * None of them goes through the log or to the leader, so they are answered without a quorum
  * and under overload.
  */
+import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../../limits.js';
 import type { Health } from '../../replica/read/status.js';
 import { type ScrubService, scrubJson } from '../../storage/scrub/scrub-status.js';
@@ -21,6 +22,7 @@ import { statusJson, type ZoneSource } from './status-json.js';
 
 /** What these routes use of the replica. */
 export interface InspectedReplica {
+  readonly term: number;
   health(): Health;
   status(): StatusReply;
   tryFlushDigest(): boolean;
@@ -32,6 +34,7 @@ export interface NodeRoutesOptions {
   readonly clusterId: string;
   readonly version: string;
   readonly replica: InspectedReplica;
+  readonly shards: () => ShardState;
   readonly scrub: ScrubService;
   readonly zones: ZoneSource;
   readonly memberPoll: MemberPoll;
@@ -129,8 +132,10 @@ export class NodeRoutes {
     const { role, leaderId, ageMs } = health;
     const reason = whyNotReady(health);
     const ready = reason === '';
-    const node = this.options.nodeId;
-    const body = { ready, node, role, leader_id: leaderId, age_ms: ageMs, reason };
+    const { nodeId: node, replica, shards } = this.options;
+    // Terms and node ids can be compared only within one shard.
+    const election = { term: replica.term, shard_number: shards().self };
+    const body = { ready, node, role, leader_id: leaderId, age_ms: ageMs, reason, ...election };
     answerJson(call, this.nodeInfo(), ready ? 200 : 503, body);
   }
 }

@@ -80,7 +80,11 @@ export function replyOf(status: number, headers: Headers, text: string): HopRepl
   const idIn = (name: string): number => Number(headers.find(([each]) => each === name)?.[1] ?? 0);
   return {
     status,
-    node: { nodeId: idIn('holdfast-node'), leaderId: idIn('holdfast-leader') },
+    node: {
+      nodeId: idIn('holdfast-node'),
+      leaderId: idIn('holdfast-leader'),
+      term: idIn('holdfast-term') || undefined,
+    },
     headers: headers.filter(([name]) => name === 'retry-after' || name === 'www-authenticate'),
     text,
     error: status < 300 ? null : errorIn(text),

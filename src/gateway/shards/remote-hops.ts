@@ -18,6 +18,7 @@ import {
   FORWARD_SLACK_MS,
   HOP_CONNECT_MS,
   HOP_IDLE_MS,
+  HOP_LATE_MS,
   HOP_QUEUED_MS,
   PROBE_GAP_MS,
 } from '../limits.js';
@@ -103,15 +104,25 @@ interface Choice {
  * Calls `leave` when another node is ready and the chosen one is not. A write stays with a node
  * that still answers, to learn its outcome. Returns a function that ends this.
  */
-function whenUnfit({ node, nodes }: Choice, isRead: boolean, leave: () => void): () => void {
+function whenUnfit(
+  { node, nodes }: Choice,
+  isRead: boolean,
+  leave: (why: string) => void,
+): () => void {
   const review = (): void => {
     const isUnfit = node.lasting === 'silent' || (isRead && (node.lasting ?? 'ready') !== 'ready');
-    if (isUnfit && nodes.some(({ verdict }) => verdict === 'ready')) leave();
+    if (node.isLeftBehind(nodes)) leave('it is silent');
+    else if (isUnfit && nodes.some(({ verdict }) => verdict === 'ready'))
+      leave(`it is ${node.verdict}`);
   };
   for (const { listeners } of nodes) listeners.add(review);
   return () => {
     for (const { listeners } of nodes) listeners.delete(review);
   };
+}
+
+function hurry({ nodes }: Choice): void {
+  for (const node of nodes) node.hurry();
 }
 
 export class RemoteHops {
@@ -211,11 +222,12 @@ export class RemoteHops {
         finish(new HopFailure(isSent && method !== 'GET', message));
       const silenceMs = leftMs + waitMs + 2 * FORWARD_SLACK_MS;
       const timers = [setTimeout(fail, silenceMs, { message: 'no answer in time' })];
+      timers.push(setTimeout(hurry, HOP_LATE_MS, choice));
       if (waitMs > 0) timers.push(setTimeout(() => call.beginWait(), HOP_QUEUED_MS));
       // The closed connection abandons a wait. Any other write runs on, as it would on this node.
       if (waitMs > 0 || method === 'GET') call.onGone = () => fail({ message: 'the caller left' });
       // This lasts until the request closes, so it also ends a stream.
-      const leave = (): void => fail({ message: `it is ${choice.node.verdict}` });
+      const leave = (message: string): void => fail({ message });
       request.on('close', whenUnfit(choice, method === 'GET', leave));
       request.on('socket', () => {
         isSent = true;

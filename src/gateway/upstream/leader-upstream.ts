@@ -15,6 +15,7 @@ import { type ConnectionOwner, ProtocolConnection } from '../../wire/client/prot
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Dial, Endpoint, Transport } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { FORWARD_LINGER_MS } from '../limits.js';
 import { Upstream, type Waiting } from './upstream.js';
 import { forwardHello, type UpstreamCaller } from './upstream-caller.js';
 
@@ -66,10 +67,13 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
   isRetired = false;
   /** When the leader last sent something, by performance.now(). */
   heardAtMs = 0;
+  /** When the first request since then was sent; infinite if there was none. */
+  askedAtMs = Number.POSITIVE_INFINITY;
   private readonly connection: ProtocolConnection<Waiting>;
   private readonly openedAtMs = performance.now();
   private readonly shard: number | undefined;
   private isHandshakeDone = false;
+  private wasHeard = false;
   private isFlushScheduled = false;
 
   constructor(
@@ -104,7 +108,8 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
 
   tick(nowMs: number): void {
     if (!this.isHandshakeDone && nowMs - this.openedAtMs > HANDSHAKE_MS_MAX) this.end();
-    this.loseLate(nowMs);
+    // A firewall may have dropped this connection alone, so later requests get a new one.
+    if (this.loseLate(nowMs) && nowMs - this.askedAtMs > FORWARD_LINGER_MS) this.isRetired = true;
   }
 
   onHandshake(_reply: Reply, handshake: Handshake | null): void {
@@ -122,7 +127,11 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
   }
 
   onReceived(): void {
+    const isFirst = !this.wasHeard;
+    this.wasHeard = true;
     this.heardAtMs = performance.now();
+    // The first requests are sent only after the answer to the handshake.
+    this.askedAtMs = isFirst ? this.heardAtMs : Number.POSITIVE_INFINITY;
   }
 
   onClose(): void {
@@ -139,6 +148,7 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
     this.isFlushScheduled = true;
     setImmediate(() => {
       this.isFlushScheduled = false;
+      this.askedAtMs = Math.min(this.askedAtMs, performance.now());
       this.connection.flush();
     });
   }

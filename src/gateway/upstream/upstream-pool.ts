@@ -4,7 +4,7 @@
  */
 
 import { splitAddress } from '../../wire/client/transport.js';
-import { FORWARD_LINGER_MS, FORWARD_SILENCE_MS } from '../limits.js';
+import { FORWARD_LEADERLESS_MS, FORWARD_LINGER_MS, FORWARD_SILENCE_MS } from '../limits.js';
 import { type Forwarding, LeaderUpstream } from './leader-upstream.js';
 import { type LocalReplica, LocalUpstream } from './local-upstream.js';
 import type { Upstream } from './upstream.js';
@@ -72,6 +72,12 @@ export class UpstreamPool {
     this.leader = null;
   }
 
+  private silenceMsMax({ nodeId }: LeaderUpstream): number {
+    const { leaderId } = this.replica;
+    if (leaderId === nodeId) return Number.POSITIVE_INFINITY;
+    return leaderId === 0 ? FORWARD_LEADERLESS_MS : FORWARD_SILENCE_MS;
+  }
+
   private tick(): void {
     const now = performance.now();
     const { leader } = this;
@@ -79,13 +85,11 @@ export class UpstreamPool {
     if (leader !== null && (leader.isRetired || leader.nodeId !== this.replica.leaderId)) {
       this.retire(leader);
     }
-    // Without a new leader, failing the requests early is pointless: a retry could not be served.
-    const hasOtherLeader = (upstream: LeaderUpstream): boolean =>
-      this.replica.leaderId !== 0 && this.replica.leaderId !== upstream.nodeId;
     for (const [upstream, retiredAtMs] of this.retired) {
-      const isSilent = now - Math.max(upstream.heardAtMs, retiredAtMs) > FORWARD_SILENCE_MS;
+      // A request is owed an answer from its send on, and a wait from the change of the leader on.
+      const dueAtMs = Math.min(upstream.askedAtMs, Math.max(upstream.heardAtMs, retiredAtMs));
       const isOver =
-        now - retiredAtMs > FORWARD_LINGER_MS || (isSilent && hasOtherLeader(upstream));
+        now - retiredAtMs > FORWARD_LINGER_MS || now - dueAtMs > this.silenceMsMax(upstream);
       if (upstream.unanswered > 0 && !isOver) continue;
       upstream.end();
       this.retired.delete(upstream);

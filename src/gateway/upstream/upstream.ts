@@ -132,14 +132,16 @@ export abstract class Upstream implements ReplyHandler<Waiting> {
     for (const { caller } of all) caller.onLost(mayHaveTakenEffect);
   }
 
-  /** Reports overdue requests as lost. */
-  protected loseLate(nowMs: number): void {
-    if (this.waiting.size === 0) return;
-    for (const correlation of this.waiting.select(({ giveUpAtMs }) => giveUpAtMs <= nowMs)) {
+  /** Reports overdue requests as lost. Returns true if there were any. */
+  protected loseLate(nowMs: number): boolean {
+    if (this.waiting.size === 0) return false;
+    const late = this.waiting.select(({ giveUpAtMs }) => giveUpAtMs <= nowMs);
+    for (const correlation of late) {
       const entry = this.waiting.get(correlation);
       this.waiting.delete(correlation);
       entry?.caller.onLost(true);
     }
+    return late.length > 0;
   }
 
   onReply(entry: Waiting, reply: Reply): void {

@@ -24,6 +24,10 @@ export class TracedReplica implements GatewayReplica {
     return this.replica.waitWatchers;
   }
 
+  get term(): number {
+    return this.replica.term;
+  }
+
   get leaderId(): number {
     return this.replica.leaderId;
   }

@@ -40,6 +40,12 @@ t.test('a lock is acquired, seen, renewed and released through leader and follow
       granted.headers['holdfast-leader'],
       leader === base ? granted.headers['holdfast-node'] : String(await cluster.leader()),
     );
+    const ready = await client.get(`${base}/readyz`);
+    t.ok(Number(granted.headers['holdfast-term']) > 0);
+    t.strictSame(
+      [ready.json.term, ready.json.shard_number],
+      [Number(ready.headers['holdfast-term']), 0],
+    );
     const seen = await client.get(path);
     t.equal(seen.json.holder.fencing_token, fencing_token);
     t.equal(seen.json.holder.metadata, 'ü');

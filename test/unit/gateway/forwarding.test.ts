@@ -2,7 +2,7 @@
 
 import net from 'node:net';
 import t from 'tap';
-import { FORWARD_SILENCE_MS } from '../../../src/gateway/limits.js';
+import { FORWARD_LEADERLESS_MS, FORWARD_SILENCE_MS } from '../../../src/gateway/limits.js';
 import { ANONYMOUS_CALLER } from '../../../src/gateway/upstream/upstream-caller.js';
 import { UpstreamPool } from '../../../src/gateway/upstream/upstream-pool.js';
 import { CommandKind } from '../../../src/schema/commands.js';
@@ -42,7 +42,7 @@ async function forward(test: { teardown(end: () => void): unknown }, clusterId: 
   const lost = new Promise<boolean>((onLost) => {
     pool.toLeader()?.send([CommandKind.Ping], 60_000, 0, 0, { onReply: () => undefined, onLost });
   });
-  return { replica, received, lost };
+  return { pool, replica, received, lost };
 }
 
 t.test('nothing is sent to a node of another cluster', async (t) => {
@@ -62,4 +62,30 @@ t.test('a silent former leader is given up soon after another node leads', async
   }, 100);
   t.teardown(() => clearInterval(ticker));
   t.equal(await lost, true, 'the request may have had an effect');
+});
+
+for (const [when, leaderId, silenceMs] of [
+  ['another node leads', 3, FORWARD_SILENCE_MS],
+  ['this node has lost the leader', 0, FORWARD_LEADERLESS_MS],
+] as const) {
+  t.test(`the silence before the change counts when ${when}`, async (t) => {
+    let nowMs = 0;
+    t.capture(performance, 'now', () => nowMs);
+    const { replica, received, lost } = await forward(t, '07'.repeat(16));
+    await received;
+    nowMs = silenceMs + 1;
+    replica.leaderId = leaderId;
+    t.equal(await lost, true);
+  });
+}
+
+t.test('a connection that stays silent under the same leader is replaced', async (t) => {
+  let nowMs = 0;
+  t.capture(performance, 'now', () => nowMs);
+  const { pool, received, lost } = await forward(t, '07'.repeat(16));
+  await received;
+  const silent = pool.toLeader();
+  nowMs = 60_000;
+  await lost;
+  t.not(pool.toLeader(), silent);
 });

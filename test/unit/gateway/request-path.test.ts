@@ -37,18 +37,20 @@ t.test('an answer names the current node and leader, and only its own key', asyn
         .join(),
     );
   };
-  const answer = (nodeId: number, leaderId: number, drawnKey = ''): void => {
+  const answer = (nodeId: number, leaderId: number, drawnKey = '', term?: number): void => {
     const call = new HttpCall(new RequestHead('GET', '/', ''), {
       respond,
     } as unknown as ResponsePort);
     call.drawnKey = drawnKey;
-    answerJson(call, { nodeId, leaderId }, 200, {});
+    answerJson(call, { nodeId, leaderId, term }, 200, {});
   };
   answer(1, 2, 'key');
   answer(1, 2);
   answer(1, 3);
   answer(2, 3);
-  t.strictSame(seen, ['1,2,key', '1,2', '1,3', '2,3']);
+  answer(2, 3, '', 7);
+  answer(2, 3, '', 8);
+  t.strictSame(seen, ['1,2,key', '1,2', '1,3', '2,3', '2,3,7', '2,3,8']);
 });
 
 t.test('an id is 32 hexadecimal digits of either case', async (t) => {

@@ -206,14 +206,19 @@ const STRUCTURED: Properties = {
   Scrub: SCRUB,
   Shards: SHARDS,
   Live: object({ live: { ...FLAG, const: true }, node: COUNT }),
-  Ready: object({
-    ready: FLAG,
-    node: COUNT,
-    role: TEXT,
-    leader_id: COUNT,
-    age_ms: COUNT,
-    reason: TEXT,
-  }),
+  Ready: object(
+    {
+      ready: FLAG,
+      node: COUNT,
+      role: TEXT,
+      leader_id: COUNT,
+      age_ms: COUNT,
+      reason: TEXT,
+      term: { ...COUNT, description: 'the Raft term of this node, as in the header Holdfast-Term' },
+      shard_number: { ...COUNT, description: 'the shard whose term that is; 0 without shards' },
+    },
+    ['term', 'shard_number'],
+  ),
   Error: ERROR,
 };
 

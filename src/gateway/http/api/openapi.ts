@@ -24,6 +24,8 @@ const DESCRIPTION =
   'A distributed lock service. Times are cluster time in ms, 0 at bootstrap. ' +
   'While authentication is on, send a bearer token or present a TLS client certificate. ' +
   'Every route also accepts the header Holdfast-Cluster, with the id of the expected cluster. ' +
+  'The response headers Holdfast-Node, Holdfast-Leader and Holdfast-Term name the node that ' +
+  'served the request, its leader and its Raft term. ' +
   'Later releases may add members to responses, and values to each x-extensible-enum.';
 
 /** The statuses of error responses. */
