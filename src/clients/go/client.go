@@ -82,6 +82,7 @@ func (c *Client) Close() (err error) {
 		}
 		c.goroutines.Wait()
 		c.interrupt()
+		c.monitor.stop()
 		c.activities.flush()
 		c.log.lines.flush()
 	})

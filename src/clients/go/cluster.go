@@ -18,8 +18,10 @@ var probeTime = time.Second
 type shardMap struct {
 	ClusterID string `json:"cluster_id"` // An older node does not send this.
 	Attached  bool
+	Shard     string
 	Shards    []struct {
 		Name      string
+		Number    int
 		ClusterID string `json:"cluster_id"`
 	}
 }

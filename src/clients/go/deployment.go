@@ -60,21 +60,27 @@ func (c *connections) learn(ids []string) {
 func (c *connections) exchangeChecked(
 	ctx context.Context, conn connection, token string, r *request, check *nodeCheck,
 ) (*Error, error) {
+	c.monitor.expect(r, conn.peer.Load())
 	if r.isCheck {
 		return c.checkNode(context.WithValue(ctx, nodeCheckKey{}, check), conn, token, r, check)
 	}
 	fault, err := exchange(ctx, conn, token, c.knownIDs(), r)
 	if errors.Is(err, errUnchecked) {
 		ctx = context.WithValue(ctx, nodeCheckKey{}, check)
+		c.monitor.expect(r, nil)
 		fault, err = c.checkNode(ctx, conn, token, checkRequest(new(shardMap)), check)
 		if fault != nil || err != nil {
 			return fault, err
 		}
+		c.monitor.expect(r, conn.peer.Load())
 		fault, err = exchange(ctx, conn, token, c.knownIDs(), r)
 	}
 	check.hasPassed.Store(err == nil)
 	if fault != nil && strings.EqualFold(fault.refusal.Field, clusterHeader) {
 		return nil, errOtherCluster
+	}
+	if err == nil {
+		c.monitor.onAnswer(conn.peer.Load(), r)
 	}
 	if ids := r.header.Get(clusterHeader); err == nil && ids != "" {
 		c.learn(strings.Split(ids, ","))
@@ -103,6 +109,8 @@ func (c *connections) checkNode(
 	case known == nil || found.Attached:
 		c.learn(found.clusters())
 	}
+	conn.peer.Store(c.monitor.identify(conn, r, found))
+	c.monitor.onAnswer(conn.peer.Load(), r)
 	check.isInQuestion.Store(false)
 	check.hasPassed.Store(true)
 	return nil, nil

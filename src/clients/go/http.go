@@ -38,11 +38,13 @@ type request struct {
 	onFirstSend   func() // This runs once, after the wait for the first lane.
 	onFault       func(endpoint string, fault *Error)
 
-	began     instant // The request was first tried at this time.
-	sentAt    instant // The last attempt was sent at this time.
-	endpoint  string  // The last attempt went here.
-	isQueued  bool    // The answer is that the acquire waits.
-	isInDoubt bool    // An attempt was sent whose result is unknown.
+	began     instant  // The request was first tried at this time.
+	sentAt    instant  // The last attempt was sent at this time.
+	endpoint  string   // The last attempt went here.
+	isQueued  bool     // The answer is that the acquire waits.
+	isInDoubt bool     // An attempt was sent whose result is unknown.
+	attempt   *attempt // Without one, only its timeout ends an attempt.
+	peer      *peer    // The last attempt reached this node, if it is known.
 	header    http.Header
 	stream    io.Reader
 	endStream func()
@@ -54,6 +56,7 @@ type connections struct {
 	closed      context.Context
 	log         queuedLog
 	answeredAt  atomic.Int64 // A node of the deployment last answered at this instant.
+	monitor     monitor
 	pool        pool
 	// Requests that block have a pool of their own, so that they leave a connection for a renewal.
 	blocking pool
@@ -104,8 +107,13 @@ func (c *connections) send(
 	if c.isRefused(ctx) {
 		cancel()
 	}
+	attempt := r.attempt
+	if attempt != nil {
+		attempt.interrupt = cancel
+	}
 	r.endpoint, r.endStream = endpoint, func() {
 		cancel()
+		c.monitor.forget(attempt)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.attempts, r)
@@ -122,6 +130,8 @@ func (c *connections) send(
 	}
 	if r.stream == nil {
 		r.endStream()
+	} else {
+		c.monitor.expect(r, r.peer)
 	}
 	return fault
 }
@@ -137,6 +147,7 @@ func (c *connections) sendWith(
 	conn := pool.take(r.endpoint, name, config)
 	check := new(nodeCheck)
 	fault, err := c.exchangeChecked(ctx, conn, token, r, check)
+	r.peer = conn.peer.Load()
 	isInQuestion := check.isInQuestion.Load()
 	address, _ := conn.address.Load().(string)
 	// A wait, or an attempt that the caller has ended at once, says nothing about the address.

@@ -38,6 +38,7 @@ type hostName struct {
 	addresses []string // This is the last good answer.
 	// These addresses have failed since they last answered, the latest last.
 	silent    []string
+	preferred string        // This address has answered a ping while another was silent.
 	fault     string        // This says why the answer may be out of date.
 	lookup    chan struct{} // It is closed when the running lookup ends, and nil without one.
 	slowAt    instant
@@ -116,11 +117,38 @@ func (n *hostName) find(ctx context.Context, host string) ([]string, error) {
 	} else if !isConfirmed {
 		check.isInQuestion.Store(true)
 	}
+	return n.orderedLocked(), nil
+}
+
+func (n *hostName) orderedLocked() []string {
+	rank := func(address string) int {
+		if at := indexOf(n.silent, address); at >= 0 || address != n.preferred {
+			return at
+		}
+		return -2
+	}
 	addresses := append([]string(nil), n.addresses...)
 	sort.SliceStable(addresses, func(a, b int) bool {
-		return indexOf(n.silent, addresses[a]) < indexOf(n.silent, addresses[b])
+		return rank(addresses[a]) < rank(addresses[b])
 	})
-	return addresses, nil
+	return addresses
+}
+
+// choices returns the known addresses in order if there are several, and otherwise only "".
+func (n *hostName) choices() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.addresses) < 2 {
+		return []string{""}
+	}
+	return n.orderedLocked()
+}
+
+func (n *hostName) prefer(address string) {
+	n.note(address, false)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.preferred = address
 }
 
 // confirm looks the name up, and returns true if DNS has answered in time.

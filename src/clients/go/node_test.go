@@ -42,7 +42,7 @@ func refuse(code, cause string) script {
 }
 
 func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	line, subject := r.Method+" "+r.RequestURI, append(strings.Split(r.URL.Path, "/"), "")[3]
+	line, subject := r.Method+" "+r.RequestURI, append(strings.Split(r.URL.Path, "/"), "", "")[3]
 	answer := object{
 		"shards": nil, "session_id": "s", "secret": "hidden", "ttl_ms": 3.6e6, "expires_at": 3.6e6,
 		"names": []string{subject}, "lease_id": subject, "fencing_token": int64(1) << 50,
@@ -148,7 +148,7 @@ func waitFor(t *testing.T, what string, condition func() bool) {
 func TestMain(m *testing.M) {
 	os.Clearenv()
 	closeTime, probeTime, waitSilenceTime = 10*time.Minute, 10*time.Minute, 10*time.Minute
-	lateAnswerTime = 10 * time.Minute
+	lateAnswerTime, lateTime, pingTime = 10*time.Minute, 10*time.Minute, 10*time.Minute
 	node := httptest.NewServer(&fakeNode{})
 	defer node.Close()
 	os.Setenv("HOLDFAST_ENDPOINTS", node.URL)

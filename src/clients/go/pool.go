@@ -18,7 +18,8 @@ type connection struct {
 	*http.Transport
 	endpoint string
 	tls      *tls.Config
-	address  *atomic.Value // This is the address of the host that was dialled last, as a string.
+	address  *atomic.Value         // This is the address of the host that was dialled last, as a string.
+	peer     *atomic.Pointer[peer] // This node has answered its check.
 }
 
 type pool struct {
@@ -42,24 +43,33 @@ func (p *pool) take(endpoint string, name *hostName, config *tls.Config) connect
 		}
 	}
 	p.trimLocked(p.size() - p.busy)
+	return newConnection(place{endpoint: endpoint}, name, config, p.timeout)
+}
+
+// newConnection dials at its first request. Without an address, any of the name's will do.
+func newConnection(to place, name *hostName, config *tls.Config, timeout time.Duration) connection {
 	address := new(atomic.Value)
 	dial := func(ctx context.Context, _, hostPort string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, p.timeout)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
+		if _, port, _ := net.SplitHostPort(hostPort); to.address != "" {
+			hostPort = net.JoinHostPort(to.address, port)
+		}
 		address.Store("")
 		conn, reached, err := name.dial(ctx, hostPort)
 		address.Store(reached)
 		return conn, err
 	}
-	return connection{endpoint: endpoint, tls: config, address: address, Transport: &http.Transport{
+	transport := &http.Transport{
 		DialContext:         dial,
 		TLSClientConfig:     config,
-		TLSHandshakeTimeout: p.timeout,
+		TLSHandshakeTimeout: timeout,
 		MaxConnsPerHost:     1,
 		// A firewall may drop a connection that is idle for longer.
 		IdleConnTimeout:    30 * time.Second,
 		DisableCompression: true,
-	}}
+	}
+	return connection{transport, to.endpoint, config, address, new(atomic.Pointer[peer])}
 }
 
 func (p *pool) give(c connection, isReusable bool) {

@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// The search for the leader leaves out an endpoint for this long after it has failed.
-const avoidTime = 30 * time.Second
+const (
+	// Among older nodes, the search for the leader leaves out a failed endpoint for this long.
+	avoidTime = 30 * time.Second
+	// While a follower serves the calls, the leader is pinged at gaps that double between these.
+	seekTimeLeast, seekTimeMost = time.Second, 8 * time.Second
+)
 
 // route has the endpoints for one shard.
 type route struct {
@@ -19,6 +23,10 @@ type route struct {
 	avoided   map[int]instant
 	leader    string
 	followers map[int]bool
+	isDirect  bool // The preferred endpoint has answered as the leader.
+	seekTerm  int64
+	seekAt    instant
+	seekTime  time.Duration
 }
 
 func newRoute(endpoints []string) *route {
@@ -38,8 +46,63 @@ func (r *route) onFailure(at int) {
 	defer r.mu.Unlock()
 	r.avoided[at] = now() + avoidTime
 	if at == r.preferred {
-		r.preferred = r.after(at)
+		r.preferred, r.isDirect = r.after(at), false
 	}
+}
+
+// move replaces a silent endpoint with one that has answered.
+func (r *route) move(from, to string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at := indexOf(r.endpoints, from)
+	if at >= 0 {
+		r.avoided[at] = now() + avoidTime
+	}
+	if at == r.preferred {
+		r.preferred, r.isDirect = r.indexOr(to, r.after(at)), false
+	}
+}
+
+func (r *route) indexOr(endpoint string, otherwise int) int {
+	if at := indexOf(r.endpoints, endpoint); at >= 0 {
+		return at
+	}
+	return otherwise
+}
+
+func (r *route) onLeader(endpoint string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if at := indexOf(r.endpoints, endpoint); at >= 0 {
+		r.preferred, r.isDirect = at, true
+	}
+}
+
+// onServed keeps an endpoint that works, unless the leader's has been found meanwhile.
+func (r *route) onServed(at int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.isDirect {
+		r.preferred = at
+	}
+}
+
+// onForwarded notes that a follower has served a call. It says whether to ping the leader now.
+func (r *route) onForwarded(at int, term int64) (isDue bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isDirect && at != r.preferred {
+		return false
+	}
+	r.preferred, r.isDirect = at, false
+	if term != r.seekTerm || now() > r.seekAt+seekTimeMost {
+		r.seekTerm, r.seekTime = term, seekTimeLeast
+	} else if now() < r.seekAt {
+		return false
+	}
+	r.seekAt = now() + r.seekTime - time.Duration(time.Now().Nanosecond())%(r.seekTime/4)
+	r.seekTime = lesser(2*r.seekTime, seekTimeMost)
+	return len(r.endpoints) > 1
 }
 
 func (r *route) avoid(endpoint string) {
@@ -60,14 +123,14 @@ func (r *route) sound() (endpoints []string) {
 	return endpoints
 }
 
-// onReply looks for the leader among the endpoints, which saves a hop.
-func (r *route) onReply(at int, node, leader string) {
+// onOlderReply looks for the leader among nodes that name no term, by sending calls to each.
+func (r *route) onOlderReply(at int, node, leader string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if leader != r.leader {
 		r.leader, r.followers = leader, map[int]bool{}
 	}
-	r.preferred = at
+	r.preferred, r.isDirect = at, false
 	if node == leader {
 		return
 	}

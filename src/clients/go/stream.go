@@ -13,6 +13,7 @@ import (
 type stream struct {
 	request *request
 	route   *route
+	monitor *monitor
 	lines   *bufio.Reader
 }
 
@@ -22,7 +23,7 @@ func (t *transport) openStream(ctx context.Context, r *request) (*stream, error)
 	if err := t.call(ctx, r); err != nil {
 		return nil, err
 	}
-	return &stream{r, t.route(r.shard), bufio.NewReader(r.stream)}, nil
+	return &stream{r, t.route(r.shard), &t.monitor, bufio.NewReader(r.stream)}, nil
 }
 
 func (s *stream) close() { s.request.endStream() }
@@ -44,6 +45,7 @@ func (s *stream) next(silence time.Duration, data any) (kind string, err error) 
 			kind = strings.TrimSpace(value)
 		case field != "data":
 		case kind != "error":
+			s.monitor.onMessage(s.request.attempt)
 			return kind, nil
 		case failed.Error.Code == "UNAUTHENTICATED":
 			return "", newError(

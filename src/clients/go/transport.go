@@ -14,12 +14,11 @@ import (
 	"time"
 )
 
-const (
-	// A node has this long to answer. The time doubles when all nodes have been tried.
-	attemptTime = 2 * time.Second
-	// A wait without a stream is resent this often. It keeps its place in the queue.
-	resendWaitTime = 5 * time.Second
-)
+// A node has at most this long to answer. The time doubles when all nodes have been tried.
+var attemptTime = 2 * time.Second
+
+// A wait without a stream is resent this often. It keeps its place in the queue.
+const resendWaitTime = 5 * time.Second
 
 // errStillWaiting means that a request that blocks has had its time on one connection. Send it
 // again.
@@ -40,6 +39,7 @@ func (t *transport) start(config Config) error {
 	t.pool.timeout, t.pool.size = config.Timeout, func() int { return t.lanes.limit() + 1 }
 	t.blocking.timeout, t.blocking.size = config.Timeout, func() int { return lanesMost }
 	t.log.logger, t.log.quietUntil = config.Logger, map[[2]string]instant{}
+	t.monitor.init(&t.connections, &t.routes)
 	return t.credentials.start(&t.config, &t.log)
 }
 
@@ -78,7 +78,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		patience = r.timeout
 	}
 	route, seen := t.route(r.shard), faults{}
-	at, attempts, refusedUntil := -1, 0, forever
+	at, attempts, cuts, refusedUntil := -1, 0, 0, forever
 	for now() < deadline && ctx.Err() == nil {
 		until := deadline
 		if r.priority == behind && r.onFirstSend != nil {
@@ -101,11 +101,12 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			wait = lesser(resendWaitTime, greater(0, r.waitUntil-began))
 		}
 		isNew := (r.expects == "held" || r.expects == "holders") && !r.isInDoubt
+		r.attempt = &attempt{route: route, cuts: cuts}
 		fault := t.send(ctx, endpoint, r, lesser(patience, deadline-began)+wait)
 		t.leave(r, fault, began, isNew)
 		switch {
 		case fault == nil:
-			route.onReply(at, r.header.Get("Holdfast-Node"), r.header.Get("Holdfast-Leader"))
+			t.onReply(route, at, r)
 			return nil
 		case t.isRefused(ctx):
 			return ErrClosed
@@ -124,6 +125,14 @@ func (t *transport) call(ctx context.Context, r *request) error {
 				return err
 			}
 			at = route.first()
+		case r.attempt.movesTo != "":
+			// A node that is ready may still refuse this call, so the others must get their turn.
+			if next := r.attempt.movesTo; seen[next] == nil || cuts%2 == 0 {
+				at = route.indexOr(next, route.after(at))
+			} else {
+				at = route.after(at)
+			}
+			cuts++
 		default:
 			route.onFailure(at)
 			at = route.after(at)
@@ -152,6 +161,9 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		if fault.refusal.RetryAfterMs != nil {
 			pause = fromMs(*fault.refusal.RetryAfterMs)
 		}
+		if r.attempt.movesTo != "" && cuts == 1 {
+			continue // A node is known to be ready, so neither pause nor give up.
+		}
 		attempts++
 		if attempts%len(route.endpoints) == 0 {
 			refusedUntil = t.refusedUntil(r, seen, refusedUntil)
@@ -169,6 +181,21 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		return ErrClosed
 	}
 	return t.failure(ctx, r, seen)
+}
+
+// onReply steers the route to the leader, which saves a hop. No call is risked on that search.
+func (t *transport) onReply(route *route, at int, r *request) {
+	node, leader := r.header.Get("Holdfast-Node"), r.header.Get("Holdfast-Leader")
+	switch {
+	case r.peer == nil || r.header.Get("Holdfast-Term") == "":
+		route.onOlderReply(at, node, leader)
+	case r.isCheck || leader == "0" || r.answeringShard(r.peer) != r.shard:
+		route.onServed(at)
+	case node == leader && r.peer.node.shard == r.shard:
+		route.onLeader(r.endpoint)
+	case route.onForwarded(at, numberIn(r.header, "Holdfast-Term")) && t.closed.Err() == nil:
+		t.monitor.seek(route, nodeID{r.shard, numberIn(r.header, "Holdfast-Leader")})
+	}
 }
 
 func (r *request) takesLane() bool { return r.priority != laneless && !r.blocks }

@@ -12,7 +12,7 @@ import (
 )
 
 // A stream is dead after this silence, since a node reports progress about every five seconds.
-const silenceTime = 15 * time.Second
+var silenceTime = 15 * time.Second
 
 // Event is a change of a lock, a part of a snapshot, or a change of an election's leader.
 type Event struct {
