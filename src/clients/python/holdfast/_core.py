@@ -28,7 +28,6 @@ from ._ids import new_id
 from ._lease import BaseLease
 from ._mutex import exclusive
 from ._pending import Pending
-from ._process import Process
 from ._scope import Scope, block
 from ._session import Session, SessionHold
 from ._sessions import Sessions
@@ -46,7 +45,7 @@ class Core:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.transport = Transport(config)
-        self.scope = Scope(Process(self.transport.lanes.review))
+        self.scope = Scope(self.transport.process)
         self.cluster = Cluster(self.transport, self.scope)
         self.sessions = Sessions(self.transport, self.scope)
         self.claims = Claims()

@@ -14,6 +14,7 @@ from urllib.parse import urlencode
 
 from . import _clock, _plain_http
 from ._config import Endpoint
+from ._connection import Connection, CutShort, is_from_signal
 from ._deployment import (
     CLUSTER_HEADER,
     DETACHED,
@@ -25,7 +26,8 @@ from ._deployment import (
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
 from ._lanes import Kind
 from ._mutex import exclusive
-from ._names import Address, Name, Names
+from ._names import Address, Names
+from ._peers import NO_NODE, Attempt, Peer, Peers
 from ._scope import Scope
 from ._sockets import is_quiet, shut_down
 from ._sources import Sources
@@ -67,10 +69,12 @@ class Request:
     """True if an attempt was sent whose result is unknown."""
     is_check: bool = False
     """True if it asks a node for its cluster, so that it may go to any node."""
+    attempt: Attempt | None = None
+    """The newest attempt. Without one, only the timeout ends a wait for a node."""
 
 
-def check_request() -> Request:
-    return Request("GET", "/v1/shards", "shards", is_check=True)
+def check_request(attempt: Attempt | None = None) -> Request:
+    return Request("GET", "/v1/shards", "shards", is_check=True, attempt=attempt)
 
 
 class Reply(NamedTuple):
@@ -84,29 +88,25 @@ class Reply(NamedTuple):
     sock: socket.socket
 
 
-class _Connection(HTTPConnection):
-    address: Address | None = None
-    """The address of the host that has accepted the connection."""
-    is_in_question = False
-    """True while neither DNS nor the node has shown that this address is our deployment's."""
-    is_checked = False
-    """True once it may carry calls."""
-
-
 class _Idle(NamedTuple):
     endpoint: Endpoint
     tls: ssl.SSLContext | None
     since: float
-    connection: _Connection
+    connection: Connection
 
 
 class Connections:
     def __init__(
-        self, sources: Sources, names: Names, deployment: Deployment, size: Callable[[], int]
+        self,
+        sources: Sources,
+        names: Names,
+        deployment: Deployment,
+        peers: Peers,
+        size: Callable[[], int],
     ) -> None:
         """Idle connections are closed while the pool has more than `size` in all."""
         self._sources, self._names, self._size = sources, names, size
-        self._deployment = deployment
+        self._deployment, self._peers = deployment, peers
         self._busy: set[HTTPConnection] = set()
         self._idle: list[_Idle] = []
         self.lock = threading.RLock()
@@ -127,27 +127,28 @@ class Connections:
         scope.check()
         tls = self._sources.tls.get(scope.is_background) if endpoint.scheme == "https" else None
         token = self._sources.token.get(scope.is_background)
-        connection = self._take(endpoint, tls) or _Connection(endpoint.host, endpoint.port)
-        name = self._names.of(endpoint)
+        connection = self._take(endpoint, tls) or Connection(endpoint.host, endpoint.port)
+        name, attempt = self._names.of(endpoint), request.attempt
         is_kept, began, limit = False, _clock.now(), timeout
         try:
             self._busy.add(connection)
             can_check = bool(self._deployment.ids)
-            connect = partial(_connect, scope, connection, name, tls, timeout, can_check)
+            connect = partial(self._connect, scope, connection, endpoint, attempt, tls, timeout)
             if connection.sock is None:
                 self._trim()
                 connect()
             if can_check and not connection.is_checked and not request.is_check:
                 connection.sock.settimeout(timeout)
-                self._check_node(scope, connection, endpoint, token, connect)
+                self._check_node(scope, connection, endpoint, token, attempt, connect)
             limit += blocking_time(request, began)
             connection.sock.settimeout(limit)
             reply = self._ask(scope, connection, endpoint, request, token)
+            self._peers.forget(attempt)
             self._answered_at = self._deployment.answered_at = _clock.now()
             name.note(connection.address, False)
             if request.expects == STREAM and not reply.body:
                 is_kept = True
-            elif connection.sock and not scope.is_cancelled:
+            elif connection.sock and not scope.is_cancelled and not (attempt and attempt.moves_to):
                 is_kept = True
                 self._busy.discard(connection)
                 self._idle.append(_Idle(endpoint, tls, _clock.now(), connection))
@@ -161,6 +162,8 @@ class Connections:
             if is_from_signal(error, began, limit):
                 raise
             scope.check()
+            if attempt and attempt.moves_to:
+                raise Unavailable("it timed out while another node answered") from error
             if self._answered_at < began:
                 self.drop_idle()
             if connection.is_in_question or not blocking_time(request, began):
@@ -175,16 +178,44 @@ class Connections:
                 self._busy.discard(connection)
             if not is_kept:
                 connection.close()
+                self._peers.forget(attempt)
+
+    def _connect(
+        self,
+        scope: Scope,
+        connection: Connection,
+        to: Endpoint,
+        attempt: Attempt | None,
+        tls: ssl.SSLContext | None,
+        timeout: float,
+    ) -> None:
+        def on_wait(address: Address, sock: socket.socket) -> None:
+            self._expect(attempt, self._peers.target(to, address).peer(NO_NODE), sock, False)
+
+        name = self._names.of(to)
+        addresses, is_confirmed = name.addresses(scope, timeout, bool(self._deployment.ids))
+        connection.is_in_question = not is_confirmed
+        connection.open(scope, name, addresses, tls, timeout, on_wait)
+
+    def _expect(
+        self, attempt: Attempt | None, peer: Peer, sock: socket.socket, is_idle: bool
+    ) -> None:
+        if attempt and attempt.moves_to:
+            raise CutShort
+        if attempt:
+            self._peers.expect(attempt, peer, sock, is_idle)
 
     def _ask(
-        self, scope: Scope, connection: _Connection, to: Endpoint, request: Request, token: str
+        self, scope: Scope, connection: Connection, to: Endpoint, request: Request, token: str
     ) -> Reply:
         """Exchange a request for a reply, and note what that shows about the node's cluster."""
         sock, deployment = connection.sock, self._deployment
         clusters = "" if request.is_check else ",".join(deployment.ids)
+        peer = connection.peer or self._peers.target(to, connection.address).peer(NO_NODE)
+        self._expect(request.attempt, peer, sock, request.blocks)
         with listening(lambda: shut_down(sock), scope.signals):
             scope.check()
-            reply = _exchange(connection, to, request, token, clusters)
+            reply = exchange(connection, to, request, token, clusters)
         error = reply.body.get("error")
         if error and error.get("field") == CLUSTER_HEADER:
             raise ValueError(OTHER_CLUSTER)
@@ -192,9 +223,13 @@ class Connections:
             deployment.learn(reply.headers[CLUSTER_HEADER].split(","))
         if request.is_check and not error:
             connection.is_checked = self._accepts(connection, reply.body)
+            if connection.is_checked:
+                connection.peer = self._peers.identify(peer.target, reply.headers, reply.body)
+        if connection.peer:
+            connection.peer.on_answer(reply.headers, reply.sent_at)
         return reply
 
-    def _accepts(self, connection: _Connection, found: Json) -> bool:
+    def _accepts(self, connection: Connection, found: Json) -> bool:
         deployment, ids = self._deployment, clusters_of(found)
         if not ids or not deployment.ids:
             # An older node names no cluster, so only DNS can vouch for it.
@@ -207,13 +242,14 @@ class Connections:
     def _check_node(
         self,
         scope: Scope,
-        connection: _Connection,
+        connection: Connection,
         to: Endpoint,
         token: str,
+        attempt: Attempt | None,
         connect: Callable[[], None],
     ) -> None:
         """Raise unless this connection leads to the client's deployment."""
-        found = self._ask(scope, connection, to, check_request(), token).body
+        found = self._ask(scope, connection, to, check_request(attempt), token).body
         error = found.get("error")
         if error and connection.is_in_question:
             raise ValueError(f"it does not name its cluster: {error_of(error)}")
@@ -231,7 +267,7 @@ class Connections:
     def _trim(self) -> None:
         self.drop_idle(self._size() - len(self._busy))
 
-    def _take(self, to: Endpoint, tls: ssl.SSLContext | None) -> _Connection | None:
+    def _take(self, to: Endpoint, tls: ssl.SSLContext | None) -> Connection | None:
         while idle := self._newest(to):
             is_current = idle.tls is tls and _clock.now() - idle.since < IDLE_MAX_S
             if is_current and is_quiet(idle.connection.sock):
@@ -247,46 +283,12 @@ class Connections:
         return None
 
 
-def _connect(
-    scope: Scope,
-    connection: _Connection,
-    name: Name,
-    tls: ssl.SSLContext | None,
-    timeout: float,
-    can_check: bool,
-) -> None:
-    addresses, is_confirmed = name.addresses(scope, timeout, can_check)
-    connection.is_in_question = not is_confirmed
-    for address in addresses:
-        began = _clock.now()
-        try:
-            connection.sock = socket.socket(address[0])
-            connection.sock.settimeout(timeout)
-            connection.sock.connect(address[1])
-            connection.address = address
-            break
-        except OSError as error:
-            connection.close()
-            if is_from_signal(error, began, timeout):
-                raise
-            name.note(address, True)
-            # An address that times out has used up the attempt. The next one starts elsewhere.
-            if address == addresses[-1] or isinstance(error, TimeoutError):
-                raise
-    scope.process.note(connection.sock)
-    scope.check()
-    connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    if tls:
-        connection.default_port = 443
-        connection.sock = tls.wrap_socket(connection.sock, server_hostname=connection.host)
-
-
 def blocking_time(request: Request, now: float) -> float:
     """Return how long an attempt may stay unanswered because it waits for a lock."""
     return min(RESEND_WAIT_S, max(0, request.wait_until - now)) if request.blocks else 0
 
 
-def _exchange(
+def exchange(
     connection: HTTPConnection, endpoint: Endpoint, request: Request, token: str, clusters: str
 ) -> Reply:
     headers = {"Content-Type": _plain_http.JSON}
@@ -340,12 +342,6 @@ def _answers(body: object, request: Request, expects: str) -> bool:
     key = (request.body or {}).get("request_id")
     is_another = key is not None and inner.get("request_id", key) != key
     return not is_another and (expects if inner is body else "outcome") in inner
-
-
-def is_from_signal(error: Exception, began: float, timeout: float) -> bool:
-    """Tell the TimeoutError of a caller's own time limit from that of a socket."""
-    is_early = _clock.now() - began < timeout - 0.05
-    return isinstance(error, TimeoutError) and error.errno is None and is_early
 
 
 def _explain(error: Exception) -> Unavailable:

@@ -10,6 +10,7 @@ that can check whether the node belongs to its deployment.
 import codecs
 import ipaddress
 import socket
+from collections.abc import Sequence
 from typing import Any
 
 from . import _clock
@@ -37,6 +38,8 @@ class Name:
         self._addresses: list[Address] = []
         self._silent: list[Address] = []
         """The addresses that have failed since they last answered, the latest last."""
+        self._preferred: Address | None = None
+        """This address has answered a ping while another was silent."""
         self._lookup: Job | None = None
         self._slow_at = self._late_until = 0.0
         self._fault = ""
@@ -58,9 +61,19 @@ class Name:
             if not self._addresses or (fault and not can_keep):
                 raise Unavailable(fault)
             is_confirmed = not fault
-        silent = self._silent
-        ordered = sorted(self._addresses, key=lambda a: silent.index(a) if a in silent else -1)
-        return ordered, is_confirmed
+        return self._ordered(), is_confirmed
+
+    def choices(self) -> Sequence[Address | None]:
+        """Return the known addresses in order if there are several, and otherwise only None."""
+        return self._ordered() if len(self._addresses) > 1 else [None]
+
+    def _ordered(self) -> list[Address]:
+        ranks = {self._preferred: -2} | {each: at for at, each in enumerate(self._silent)}
+        return sorted(self._addresses, key=lambda each: ranks.get(each, -1))
+
+    def prefer(self, address: Address | None) -> None:
+        self.note(address, False)
+        self._preferred = address
 
     def note(self, address: Address | None, is_silent: bool) -> None:
         if address and (is_silent or self._silent):

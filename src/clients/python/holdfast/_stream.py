@@ -6,8 +6,10 @@ from http.client import HTTPException, HTTPResponse
 from typing import cast
 
 from . import _clock
+from ._connection import is_from_signal
 from ._errors import HoldfastError, Json, Unavailable, error_of
-from ._http import Request, is_from_signal
+from ._http import Request
+from ._peers import Attempt
 from ._scope import Scope, block
 from ._sockets import shut_down
 from ._threads import listening
@@ -21,21 +23,25 @@ def read_events(
 ) -> Generator[Message, None, None]:
     """Yield messages until an error, or until the stream has been silent for `silence` seconds."""
     reply = block(transport.call(scope, request, timeout))
-    stream = cast(HTTPResponse, reply.stream)
+    stream, attempt = cast(HTTPResponse, reply.stream), cast(Attempt, request.attempt)
     with reply.sock, stream, listening(lambda: shut_down(reply.sock), scope.signals):
         try:
             reply.sock.settimeout(silence)
+            transport.peers.expect(attempt, attempt.peer, reply.sock, True)
             kind = ""
             while True:
                 line = _read_line(scope, stream, silence)
                 if line.startswith(b"event:"):
                     kind = line[6:].strip().decode(errors="replace")
                 elif line.startswith(b"data:"):
+                    attempt.peer.heard_at = _clock.now()
                     yield kind, _data_of(kind, line[5:])
         except HoldfastError:
             if not scope.is_cancelled:
                 transport.routes[request.shard].on_failure(reply.endpoint)
             raise
+        finally:
+            transport.peers.forget(attempt)
 
 
 def _read_line(scope: Scope, stream: HTTPResponse, silence: float) -> bytes:

@@ -20,9 +20,13 @@ from ._errors import (
 )
 from ._http import Connections, Reply, Request, blocking_time
 from ._lanes import LANES_MOST, Lane, Lanes
+from ._monitor import Monitor
 from ._names import Names
 from ._notices import Log, Notices
 from ._outages import Faults, Outages, reasons_of
+from ._peers import Attempt, Node, Peers, number_in
+from ._pings import Pings
+from ._process import Process
 from ._route import Route
 from ._scope import Scope
 from ._sources import Sources
@@ -46,24 +50,28 @@ class Transport:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.lanes = lanes = Lanes()
+        self.process = Process(lanes.review)
         self.names = Names()
+        self.peers = Peers(self.names)
         self.deployment = Deployment()
         self.log = Log()
         self.outages = Outages(config, self.deployment, self.log)
         self._activities = Notices()
-        sources = Sources(config, self.log)
-        self.connections = Connections(
-            sources, self.names, self.deployment, lambda: lanes.limit + 1
-        )
-        self._blocking = Connections(sources, self.names, self.deployment, lambda: LANES_MOST)
+        shared = Sources(config, self.log), self.names, self.deployment, self.peers
+        self.connections = Connections(*shared, lambda: lanes.limit + 1)
+        self._blocking = Connections(*shared, lambda: LANES_MOST)
         """Requests that block have a pool of their own, so that they leave one for a renewal."""
         self.routes: dict[str, Route] = defaultdict(lambda: Route(config.endpoints))
+        self._monitor = Monitor(
+            self.process, self.names, self.peers, Pings(*shared), self.routes, self._drop_idle
+        )
         self.workers = Workers()
         self._was_accepted = False
 
     def close(self) -> None:
         self.connections.close()
         self._blocking.close()
+        self._monitor.close()
         self._activities.flush()
         self.log.flush()
 
@@ -75,6 +83,10 @@ class Transport:
         route = self.routes[shard]
         route.on_failure(route.preferred)
         self.connections.drop_idle()
+
+    def _drop_idle(self) -> None:
+        self.connections.drop_idle()
+        self._blocking.drop_idle()
 
     async def call(
         self, scope: Scope, request: Request, timeout: float = 0, once: bool = False
@@ -88,9 +100,10 @@ class Transport:
         route = self.routes[request.shard]
         faults: Faults = {}
         following: Endpoint | None = None
-        attempts, refused_until = 0, math.inf
+        attempts, cuts, refused_until = 0, 0, math.inf
         while _clock.now() < deadline:
             lane = Lane(request.shard)
+            request.attempt = attempt = Attempt(route, cuts)
             try:
                 if not await self._enter(scope, request, lane, deadline, 2 * patience + ATTEMPT_S):
                     break
@@ -100,8 +113,7 @@ class Transport:
                 endpoint, began = following or route.preferred, _clock.now()
                 limit = max(0.001, min(patience, deadline - began))
                 reply = await scope.run(partial(self._send, scope, endpoint, request, limit, lane))
-                header = reply.headers.get
-                route.on_reply(endpoint, header("holdfast-node", ""), header("holdfast-leader", ""))
+                self._steer(attempt, request, reply)
                 return reply
             except HoldfastError as error:
                 if not is_temporary(error) and not isinstance(error, Unauthenticated):
@@ -122,16 +134,23 @@ class Transport:
                 self.outages.warn(request.shard, called_at, faults)
             if self.outages.ends_wait(request, faults):
                 break
-            attempts += 1
             pause = fault.details.get("retry_after_ms", 0) / 1000
             if fault.details.get("reason") == "paused" and request.within and request.body:
                 request.body["within"] = request.within
             if fault.code == "WRONG_SHARD":
                 route = self._redirect(request, fault, endpoint.scheme)
                 following = route.preferred
+            elif ready := attempt.moves_to:
+                # A node that is ready may still refuse this call, so the others get their turn.
+                is_next = ready not in faults or cuts % 2 == 0
+                following = route.instead_of(endpoint, ready) if is_next else route.after(endpoint)
+                cuts += 1
+                if cuts == 1:
+                    continue  # Neither pause nor give up before that node was tried.
             else:
                 route.on_failure(endpoint)
                 following = route.after(endpoint)
+            attempts += 1
             if attempts % len(route.endpoints) == 0:
                 refused_until = self._refused_until(request, faults, refused_until)
                 if once or _clock.now() >= refused_until:
@@ -143,6 +162,19 @@ class Transport:
         scope.check()
         replaced = None if once else self.outages.replacement(request, faults)
         raise replaced or _failure(request, faults, self.config.has_token)
+
+    def _steer(self, attempt: Attempt, request: Request, reply: Reply) -> None:
+        """Steer the route to the leader, which saves a hop. No call is risked on that search."""
+        route, peer, headers = attempt.route, attempt.peer, reply.headers
+        node, leader = headers.get("holdfast-node", ""), headers.get("holdfast-leader", "")
+        if "holdfast-term" not in headers:
+            route.on_older_reply(reply.endpoint, node, leader)
+        elif request.is_check or leader == "0" or peer.answering_shard(headers) != request.shard:
+            route.on_served(reply.endpoint)
+        elif node == leader and peer.node.shard == request.shard:
+            route.on_leader(reply.endpoint)
+        elif route.on_forwarded(reply.endpoint, number_in(headers, "holdfast-term")):
+            self._monitor.seek(route, Node(request.shard, number_in(headers, "holdfast-leader")))
 
     async def _enter(
         self, scope: Scope, request: Request, lane: Lane, deadline: float, seconds: float

@@ -72,6 +72,11 @@ class Handler(BaseHTTPRequestHandler):
             self.wfile.write(f"event: {kind}\ndata: {json.dumps(data)}\n\n".encode())
             self.wfile.flush()
 
+    def end_headers(self):
+        for name, value in self.server.identity().items():
+            self.send_header(f"Holdfast-{name}", str(value))
+        super().end_headers()
+
     do_GET = do_POST = do_DELETE = answer
 
     def log_message(self, *arguments):
@@ -81,6 +86,8 @@ class Handler(BaseHTTPRequestHandler):
 class FakeNode(ThreadingHTTPServer):
     request_queue_size = 256
     block_on_close = closes_connections = False
+    identity = dict
+    """This returns the node, the leader and the term for the headers of an answer."""
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -140,6 +147,8 @@ class NodeTest(unittest.TestCase):
             "waits.SILENCE_S",
             "cluster.PROBE_S",
             "lanes.UNUSED_S",
+            "monitor.LATE_S",
+            "pings.PING_S",
         ):
             self.enterContext(mock.patch(f"holdfast._{limit}", 120))
         self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
