@@ -112,7 +112,7 @@ func (m *monitor) tick(ctx context.Context) (next instant) {
 		return at + pollTime/2
 	}
 	for _, t := range m.targets {
-		if !inUse[t] {
+		if !inUse[t] && at-t.pingedAt >= lingerTime {
 			t.closeSpare()
 		}
 	}
@@ -136,11 +136,6 @@ func (m *monitor) dueAt(a *attempt) instant {
 	return greater(due, p.probedAt+greater(nextNodeTime, (p.probedAt-a.since)/4))
 }
 
-// slowdown lengthens the gaps between pings in an outage that outlasts an election.
-func slowdown(age time.Duration) time.Duration {
-	return lesser(greater(0, age-time.Second)/10, backoffMax)
-}
-
 func (m *monitor) probeLocked(late map[*peer]*attempt, at instant) {
 	var newest *probe
 	routes := map[*route]bool{}
@@ -153,12 +148,13 @@ func (m *monitor) probeLocked(late map[*peer]*attempt, at instant) {
 		if !a.isIdle {
 			p.askOthersAt = lesser(p.askOthersAt, at+nextNodeTime+peer.slack())
 		}
+		pause := peer.target.slowdown(at)
 		if at >= p.pingAt && peer.target.pings < pingsMax {
 			m.pingLocked(peer.target)
-			p.pingAt = greater(p.askOthersAt, at+pingAgainTime+slowdown(at-p.began))
+			p.pingAt = greater(p.askOthersAt, at+pingAgainTime+pause)
 		}
 		if at >= p.askOthersAt {
-			routes[a.route] = true
+			routes[a.route], peer.target.doubtedAt = true, at
 			if newest == nil || p.began > newest.began {
 				newest = p
 			}
@@ -200,7 +196,7 @@ func (m *monitor) askOthersLocked(p *probe, others []*target, at instant) {
 			added = t
 		}
 	}
-	pause := slowdown(at - p.began)
+	pause := p.peer.target.slowdown(at)
 	if polled != nil && at >= m.pollAt {
 		m.pingLocked(polled)
 		m.pollAt = at + pollTime + pause
@@ -231,6 +227,9 @@ func (m *monitor) onStatusLocked(from *target, s status) {
 		from.onAnswer(s.node)
 		from.answeredAt = s.askedAt
 	}
+	// Nodes that are slow to answer a ping are asked less often.
+	lag := lesser(now()-s.askedAt, backoffMax)
+	m.pollAt = greater(m.pollAt, now()+lag)
 	isOtherNode := from.isBalanced && m.probes[from.peers[s.node]] == nil
 	if isOtherNode || m.targets[from.place] != from {
 		from.closeSpare() // A new connection may reach the node in question.
@@ -239,6 +238,7 @@ func (m *monitor) onStatusLocked(from *target, s status) {
 		switch p.judge(from, s, now()) {
 		case stay:
 			m.endLocked(p)
+			peer.probedAt += lag
 			m.resendLocked(peer, s)
 		case leave:
 			m.endLocked(p)

@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// An outage is over after this long without a doubt.
+const calmTime = 2 * time.Second
+
 // place is an endpoint, with one of its addresses if its host name has several.
 type place struct{ endpoint, address string }
 
@@ -27,6 +30,9 @@ type target struct {
 	isOlder    bool   // Its node names no term, so only timeouts apply.
 	isSilent   bool   // It was left or has missed a ping, and has not answered since.
 	pings      int    // This many are unanswered.
+	// Other nodes have been asked about it, with hardly a break, between these times.
+	doubtedSince, doubtedAt instant
+
 	pingedAt   instant
 	answeredAt instant     // The newest ping that was answered with a term began at this time.
 	spare      *connection // The next ping uses this connection.
@@ -65,6 +71,15 @@ func (t *target) peer(node nodeID) *peer {
 func (t *target) onAnswer(node nodeID) {
 	t.isBalanced = t.isBalanced || (t.node.number != 0 && t.node != node)
 	t.node, t.isSilent = node, false
+}
+
+// slowdown lengthens the gaps between pings in an outage that outlasts an election. It carries over
+// from one probe to the next, so that pings do not add to an overload.
+func (t *target) slowdown(at instant) time.Duration {
+	if t.doubtedAt == 0 || at-t.doubtedAt > calmTime {
+		t.doubtedSince = at
+	}
+	return lesser(greater(0, at-t.doubtedSince-time.Second)/10, backoffMax)
 }
 
 func (t *target) closeSpare() {

@@ -41,6 +41,8 @@ func (p *probe) judge(from *target, s status, at instant) verdict {
 	peer := p.peer
 	isDirect, isConnected := from == peer.target, peer.node.number != 0
 	isElected := s.node.shard == peer.node.shard && s.term > peer.term
+	// Where the other node is slow to answer, this one may be too.
+	slack := greater(peer.slack(), 2*(at-s.askedAt))
 	switch {
 	case isDirect && s.term == 0:
 		return stay
@@ -58,9 +60,9 @@ func (p *probe) judge(from *target, s status, at instant) verdict {
 		return leave // A peer that answers would be about to hear of the election too.
 	case s.askedAt-s.age < greater(p.began, p.confirmedAt):
 		return undecided // The leader may be silent for everyone.
-	case !isConnected:
+	case !isConnected && at-s.askedAt <= s.askedAt-p.began:
 		return leave // The request has not been sent, so nothing is lost.
-	case p.confirmedAt > 0 && s.askedAt >= p.confirmedAt+lastChanceTime+peer.slack():
+	case p.confirmedAt > 0 && s.askedAt >= p.confirmedAt+lastChanceTime+slack:
 		return leave
 	case p.confirmedAt == 0 && (p.isUnready || s.askedAt >= p.began+unansweredTime):
 		p.confirmedAt, p.pingAt = at, at+lastChanceTime/4

@@ -13,7 +13,7 @@ from contextlib import suppress
 from . import _clock
 from ._mutex import Gate
 from ._names import Names
-from ._peers import NO_NODE, Attempt, Node, Peer, Peers, Target
+from ._peers import NO_NODE, SLOWDOWN_MAX_S, Attempt, Node, Peer, Peers, Target
 from ._pings import Pings
 from ._probe import Probe, Status
 from ._process import Process
@@ -32,16 +32,10 @@ POLL_S = 0.05
 NEXT_NODE_S = 0.1
 """Until one answers, a further one is asked this often."""
 PING_AGAIN_S = 0.2
-SLOWDOWN_MAX_S = 0.5
 ABANDONED_S = 2
 """An attempt without a socket is dropped at this age. A signal handler has skipped its end."""
 LINGER_S = 1
 """The thread ends after this long without work."""
-
-
-def _slowdown(age: float) -> float:
-    """Lengthen the gaps between pings in an outage that outlasts an election."""
-    return min(max(0, age - 1) / 10, SLOWDOWN_MAX_S)
 
 
 class Monitor:
@@ -100,7 +94,7 @@ class Monitor:
                         if self._has_work():
                             gate.wait(min(LINGER_S, until - _clock.now()))
                 self._probes.clear()
-                self._pings.close_spares(())
+                self._pings.close_spares((), math.inf)
             finally:
                 self._running.release()
 
@@ -132,7 +126,7 @@ class Monitor:
         if late:
             self._probe(late, now)
             return now + POLL_S / 2
-        self._pings.close_spares({each.peer.target for each in attempts})
+        self._pings.close_spares({each.peer.target for each in attempts}, now - LINGER_S)
         return until
 
     def _due_at(self, attempt: Attempt) -> float:
@@ -152,9 +146,11 @@ class Monitor:
             others_at = now + (LATE_S + self._jitter if attempt.is_idle else NEXT_NODE_S)
             probe = self._probes.setdefault(peer, Probe(peer, now, math.inf))
             probe.ask_others_at = min(probe.ask_others_at, others_at + peer.slack)
+            again_at = now + PING_AGAIN_S + peer.target.slowdown(now)
+            if now >= probe.ask_others_at:
+                peer.target.doubted_at = now
             if now >= probe.ping_at:
                 self._pings.start(self._scope, peer.target)
-                again_at = now + PING_AGAIN_S + _slowdown(now - probe.began)
                 probe.ping_at = max(probe.ask_others_at, again_at)
         if asking := [each for each in self._probes.values() if now >= each.ask_others_at]:
             routes, probed = {late[e.peer].route for e in asking}, {each.target for each in late}
@@ -165,7 +161,8 @@ class Monitor:
     def _ask_others(self, probe: Probe, others: list[Target], now: float) -> None:
         """Poll the nodes that answer, in turn. Add others, because the first may be cut off too."""
         polled = [each for each in others if each.answered_at >= probe.began and not each.is_silent]
-        rest, pause = [each for each in others if each not in polled], _slowdown(now - probe.began)
+        rest = [each for each in others if each not in polled]
+        pause = probe.peer.target.slowdown(now)
         if polled and now >= self._poll_at:
             self._pings.start(self._scope, min(polled, key=probe.rank))
             self._poll_at = now + POLL_S + pause
@@ -181,12 +178,16 @@ class Monitor:
         if status.term:
             source.on_answer(status.node)
             source.answered_at = status.asked_at
+        # Nodes that are slow to answer a ping are asked less often.
+        lag = min(_clock.now() - status.asked_at, SLOWDOWN_MAX_S)
+        self._poll_at = max(self._poll_at, _clock.now() + lag)
         if source.is_balanced and source.peers.get(status.node) not in self._probes:
             self._pings.close_spare(source)  # A new connection may reach the node in question.
         for probe in list(self._probes.values()):
             verdict = probe.judge(source, status, _clock.now())
             if verdict == "stay":
                 self._end(probe)
+                probe.peer.probed_at += lag
                 self._resend(probe.peer, status)
             elif verdict == "leave":
                 self._end(probe)

@@ -17,6 +17,9 @@ from ._route import Route
 from ._threads import Callback
 
 SLACK_MAX_S = 1
+SLOWDOWN_MAX_S = 0.5
+CALM_S = 2
+"""An outage is over after this long without a doubt."""
 
 
 class Node(NamedTuple):
@@ -53,6 +56,18 @@ class Target:
     pinged_at: float = -math.inf
     answered_at: float = -math.inf
     """The newest ping that was answered with a term began at this time."""
+    doubted_since: float = -math.inf
+    doubted_at: float = -math.inf
+    """Other nodes have been asked about it, with hardly a break, between these two times."""
+
+    def slowdown(self, now: float) -> float:
+        """Lengthen the gaps between pings in an outage that outlasts an election.
+
+        This carries over from one probe to the next, so that pings do not add to an overload.
+        """
+        if now - self.doubted_at > CALM_S:
+            self.doubted_since = now
+        return min(max(0, now - self.doubted_since - 1) / 10, SLOWDOWN_MAX_S)
 
     def peer(self, node: Node) -> "Peer":
         return self.peers.get(node) or self.peers.setdefault(node, Peer(self, node))

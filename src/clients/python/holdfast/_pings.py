@@ -78,8 +78,8 @@ class Pings:
         if spare := self._spares.pop(target, None):
             spare.close()
 
-    def close_spares(self, kept: Container[Target]) -> None:
-        for target in [each for each in self._spares if each not in kept]:
+    def close_spares(self, kept: Container[Target], unused_since: float) -> None:
+        for target in [e for e in self._spares if e not in kept and e.pinged_at < unused_since]:
             self.close_spare(target)
 
     def _ask(self, scope: Scope, target: Target, connection: Connection, asked_at: float) -> Status:

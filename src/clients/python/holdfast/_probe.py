@@ -67,10 +67,12 @@ class Probe:
     def _is_left_behind(self, status: Status, now: float) -> bool:
         if status.asked_at - status.age < (self.confirmed_at or self.began):
             return False  # The leader may be silent for everyone.
-        if self.peer.node == NO_NODE:
+        took = now - status.asked_at  # Where the other node is slow to answer, this one may be too.
+        if self.peer.node == NO_NODE and took <= status.asked_at - self.began:
             return True  # The request has not been sent, so nothing is lost.
         if self.confirmed_at is not None:
-            return status.asked_at >= self.confirmed_at + LAST_CHANCE_S + self.peer.slack
+            slack = max(self.peer.slack, 2 * took)
+            return status.asked_at >= self.confirmed_at + LAST_CHANCE_S + slack
         if self.is_unready or status.asked_at >= self.began + UNANSWERED_S:
             self.confirmed_at, self.ping_at = now, now + LAST_CHANCE_S / 4
         return False
