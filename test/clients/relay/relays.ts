@@ -1,5 +1,6 @@
 /** Starts one relay for each node of a cluster. */
 import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { Cluster } from '../../cluster/harness/cluster.js';
 import { reservePorts } from '../../cluster/harness/ports.js';
@@ -26,14 +27,21 @@ export async function startRelays(protocol: Protocol, cluster: Cluster, traffic:
   const endpoints = ports.map((port) => endpointAt(protocol, port));
   const addresses = new Map(targets.map((target, at) => [target, endpoints[at]!]));
   const sockets = new Set<Socket>();
+  /** These have carried more than pings, whose number depends on the speed of the machine. */
+  const used = new WeakSet<Socket>();
   const count = (): void => {
-    const open = [...sockets].filter((socket) => socket.readable).length;
+    const open = [...sockets].filter((socket) => socket.readable && used.has(socket)).length;
     traffic.connectionsMax = Math.max(traffic.connectionsMax, open);
+  };
+  const onUse = (socket: Socket): void => {
+    if (used.has(socket)) return;
+    used.add(socket);
+    // One more turn of the event loop reads the ends of the connections that this one replaces.
+    setImmediate(() => setImmediate(count));
   };
   const onConnection = (socket: Socket): void => {
     sockets.add(socket.on('close', () => sockets.delete(socket)));
-    // One more turn of the event loop reads the ends of the connections that this one replaces.
-    setImmediate(() => setImmediate(count));
+    if (protocol !== 'http') onUse(socket);
   };
   let servers: Server[] = [];
   let isClosed = false;
@@ -49,6 +57,10 @@ export async function startRelays(protocol: Protocol, cluster: Cluster, traffic:
       const relay = protocol === 'http' ? httpRelay : binaryRelay;
       const server = relay(traffic, at + 1, Number(target.split(':').at(-1)), addresses);
       server.on('connection', onConnection);
+      server.on(
+        'request',
+        ({ url, socket }: IncomingMessage) => url === '/readyz' || onUse(socket),
+      );
       return server.listen(ports[at], '127.0.0.1');
     });
     await Promise.all(servers.map((server) => once(server, 'listening')));
