@@ -18,7 +18,7 @@ type connection struct {
 	*http.Transport
 	endpoint string
 	tls      *tls.Config
-	address  *atomic.Value         // This is the address of the host that was dialled last, as a string.
+	address  *atomic.Value         // This string is the address that was dialled last.
 	peer     *atomic.Pointer[peer] // This node has answered its check.
 }
 
