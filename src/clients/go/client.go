@@ -81,8 +81,8 @@ func (c *Client) Close() (err error) {
 			}
 		}
 		c.goroutines.Wait()
-		c.interrupt()
 		c.monitor.stop()
+		c.interrupt()
 		c.activities.flush()
 		c.log.lines.flush()
 	})

@@ -64,7 +64,10 @@ func (c *connections) exchangeChecked(
 	if r.isCheck {
 		return c.checkNode(context.WithValue(ctx, nodeCheckKey{}, check), conn, token, r, check)
 	}
-	fault, err := exchange(ctx, conn, token, c.knownIDs(), r)
+	fault, err := (*Error)(nil), errUnchecked
+	if conn.peer.Load() != nil || c.knownIDs() == nil {
+		fault, err = exchange(ctx, conn, token, c.knownIDs(), r)
+	}
 	if errors.Is(err, errUnchecked) {
 		ctx = context.WithValue(ctx, nodeCheckKey{}, check)
 		c.monitor.expect(r, nil)

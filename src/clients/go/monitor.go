@@ -232,7 +232,7 @@ func (m *monitor) onStatusLocked(from *target, s status) {
 	m.pollAt = greater(m.pollAt, now()+lag)
 	isOtherNode := from.isBalanced && m.probes[from.peers[s.node]] == nil
 	if isOtherNode || m.targets[from.place] != from {
-		from.closeSpare() // A new connection may reach the node in question.
+		defer from.closeSpare() // A new connection may reach the node in question.
 	}
 	for peer, p := range m.probes {
 		switch p.judge(from, s, now()) {
@@ -272,6 +272,12 @@ func (m *monitor) leaveLocked(p *peer, to *target) {
 	c.nameOf(to.endpoint).prefer(to.address)
 	c.pool.dropIdle()
 	c.blocking.dropIdle()
+	if to.isBalanced && to.spare != nil {
+		// A new connection might lead to the silent node again.
+		c.answeredAt.Store(int64(now()))
+		c.pool.adopt(*to.spare)
+		to.spare = nil
+	}
 	m.routes.Range(func(_, each any) bool {
 		each.(*route).move(from.endpoint, to.endpoint)
 		return true

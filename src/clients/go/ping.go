@@ -62,7 +62,7 @@ func (m *monitor) pingLocked(t *target) {
 }
 
 func ping(ctx context.Context, conn *connection, clusters []string) (found readiness, _ error) {
-	// The header stands in for the check of the connection, which never carries a call.
+	// For a ping, the header stands in for the check of the connection.
 	ctx = context.WithValue(ctx, nodeCheckKey{}, new(nodeCheck))
 	sent, err := http.NewRequestWithContext(ctx, http.MethodGet, conn.endpoint+"/readyz", nil)
 	if err != nil {

@@ -84,6 +84,13 @@ func (p *pool) give(c connection, isReusable bool) {
 	}
 }
 
+// adopt adds an idle connection. Its first call checks it.
+func (p *pool) adopt(c connection) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, c)
+}
+
 // dropIdle closes the idle connections. The fault of a silent connection may have hit them too.
 func (p *pool) dropIdle() {
 	p.mu.Lock()

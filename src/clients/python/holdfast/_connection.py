@@ -21,6 +21,7 @@ class Connection(HTTPConnection):
     """True while neither DNS nor the node has shown that this address is our deployment's."""
     is_checked = False
     """True once it may carry calls."""
+    tls: ssl.SSLContext | None = None
     peer: Peer | None = None
     """This node has answered its check."""
 
@@ -58,7 +59,7 @@ class Connection(HTTPConnection):
         scope.check()
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
-            self.default_port = 443
+            self.default_port, self.tls = 443, tls
             # `wrap_socket` takes the descriptor away from its socket before the handshake.
             with sock.dup() as twin, listening(partial(shut_down, twin), scope.signals):
                 scope.process.note(twin)

@@ -122,6 +122,11 @@ class Connections:
         while self._idle and len(self._idle) > keep:
             self._idle.pop(0).connection.close()
 
+    def adopt(self, endpoint: Endpoint, connection: Connection) -> None:
+        """Add an idle connection. Its first call checks it."""
+        self._idle.append(_Idle(endpoint, connection.tls, _clock.now(), connection))
+        self._trim()
+
     def send(self, scope: Scope, endpoint: Endpoint, request: Request, timeout: float) -> Reply:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
         scope.check()

@@ -11,6 +11,7 @@ import threading
 from contextlib import suppress
 
 from . import _clock
+from ._http import Connections
 from ._mutex import Gate
 from ._names import Names
 from ._peers import NO_NODE, SLOWDOWN_MAX_S, Attempt, Node, Peer, Peers, Target
@@ -20,7 +21,7 @@ from ._process import Process
 from ._route import Route
 from ._scope import Scope
 from ._sockets import shut_down
-from ._threads import Callback, listening, start_thread
+from ._threads import listening, start_thread
 
 LATE_S = 0.35
 """A ping may need a new connection, which a stall of 250 ms must not cause."""
@@ -48,10 +49,10 @@ class Monitor:
         peers: Peers,
         pings: Pings,
         routes: dict[str, Route],
-        drop_idle: Callback,
+        pools: tuple[Connections, Connections],
     ) -> None:
         self._process, self._names, self._peers, self._pings = process, names, peers, pings
-        self._routes, self._drop_idle = routes, drop_idle
+        self._routes, self._pools = routes, pools
         self._scope = Scope(process)
         self._running = threading.Lock()
         self._jitter = random.uniform(0, LATE_JITTER_S)
@@ -181,8 +182,7 @@ class Monitor:
         # Nodes that are slow to answer a ping are asked less often.
         lag = min(_clock.now() - status.asked_at, SLOWDOWN_MAX_S)
         self._poll_at = max(self._poll_at, _clock.now() + lag)
-        if source.is_balanced and source.peers.get(status.node) not in self._probes:
-            self._pings.close_spare(source)  # A new connection may reach the node in question.
+        is_other_node = source.is_balanced and source.peers.get(status.node) not in self._probes
         for probe in list(self._probes.values()):
             verdict = probe.judge(source, status, _clock.now())
             if verdict == "stay":
@@ -192,6 +192,8 @@ class Monitor:
             elif verdict == "leave":
                 self._end(probe)
                 self._leave(probe.peer, source)
+        if is_other_node:
+            self._pings.close_spare(source)  # A new connection may reach the node in question.
         if status.is_ready and status.leads and (route := self._routes.get(status.node.shard)):
             route.on_leader(source.endpoint)
 
@@ -213,7 +215,11 @@ class Monitor:
         left.is_silent = True
         self._names.of(left.endpoint).note(left.address, True)
         self._names.of(to.endpoint).prefer(to.address)
-        self._drop_idle()
+        for pool in self._pools:
+            pool.drop_idle()
+        # Through a load balancer, a new connection might lead to the silent node again.
+        if to.is_balanced and (spare := self._pings.take_spare(to)) and spare.sock:
+            self._pools[0].adopt(to.endpoint, spare)
         for route in self._routes.copy().values():
             route.move(left.endpoint, to.endpoint)
         for attempt in self._peers.attempts.copy():

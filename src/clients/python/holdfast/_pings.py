@@ -42,7 +42,7 @@ class Pings:
         if target.pings >= PINGS_MAX:
             return
         to, target.pinged_at = target.endpoint, (asked_at := _clock.now())
-        connection = self._spares.pop(target, None) or Connection(to.host, to.port)
+        connection = self.take_spare(target) or Connection(to.host, to.port)
 
         def run() -> None:
             status = None
@@ -74,8 +74,11 @@ class Pings:
                 self._spares[target] = connection
                 yield target, status
 
+    def take_spare(self, target: Target) -> Connection | None:
+        return self._spares.pop(target, None)
+
     def close_spare(self, target: Target) -> None:
-        if spare := self._spares.pop(target, None):
+        if spare := self.take_spare(target):
             spare.close()
 
     def close_spares(self, kept: Container[Target], unused_since: float) -> None:
@@ -90,7 +93,7 @@ class Pings:
             name, fixed = self._names.of(to), target.address
             addresses = [fixed] if fixed else name.addresses(scope, PING_S, True)[0]
             connection.open(scope, name, addresses, tls, PING_S)
-        # The header stands in for the check of the connection, which never carries a call.
+        # For a ping, the header stands in for the check of the connection.
         sock, clusters = connection.sock, ",".join(self._deployment.ids)
         sock.settimeout(PING_S)
         with listening(lambda: shut_down(sock), scope.signals):

@@ -62,8 +62,9 @@ class Transport:
         self._blocking = Connections(*shared, lambda: LANES_MOST)
         """Requests that block have a pool of their own, so that they leave one for a renewal."""
         self.routes: dict[str, Route] = defaultdict(lambda: Route(config.endpoints))
+        pools = self.connections, self._blocking
         self._monitor = Monitor(
-            self.process, self.names, self.peers, Pings(*shared), self.routes, self._drop_idle
+            self.process, self.names, self.peers, Pings(*shared), self.routes, pools
         )
         self.workers = Workers()
         self._was_accepted = False
@@ -83,10 +84,6 @@ class Transport:
         route = self.routes[shard]
         route.on_failure(route.preferred)
         self.connections.drop_idle()
-
-    def _drop_idle(self) -> None:
-        self.connections.drop_idle()
-        self._blocking.drop_idle()
 
     async def call(
         self, scope: Scope, request: Request, timeout: float = 0, once: bool = False

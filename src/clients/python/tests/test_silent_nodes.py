@@ -107,6 +107,17 @@ class SilentNodes(NodeTest):
         self.client.acquire("late")
         self.assertFalse(self.nodes[1].saw("/v1/"))
 
+    def test_behind_a_load_balancer_a_call_takes_the_connection_that_has_answered(self):
+        balancer = self.node
+        backends = itertools.chain(self.nodes[:2], itertools.repeat(self.nodes[0]))
+        balancer.finish_request = lambda *given: next(backends).finish_request(*given)
+        self.connect(balancer.url)
+        self.silent, self.leader = {1}, 2
+        self.nodes[0].scripts["/late/"] = self.hasten
+        self.client.acquire("late")
+        self.assertTrue(self.nodes[1].saw("/v1/shards"), "the connection was not checked")
+        self.over.set()
+
     def test_a_close_gets_past_a_silent_node_and_ends_all_threads(self):
         self.set_limit("cleanup.CLOSE_S", HOUR_S)
         self.set_limit("pings.PING_S", HOUR_S)
