@@ -80,7 +80,7 @@ export class ProbedNode {
   usedAtMs = 0;
   /** The hops in progress that need this node's verdicts. Each is called after every probe. */
   readonly listeners = new Set<() => void>();
-  /** From the latest answer: its term or else 0, when it was asked for, and its news of a leader. */
+  /** From the latest answer: its term or 0, when it was asked for, and its news of a leader. */
   private answer = { term: 0, askedAtMs: 0, leaderHeardAtMs: 0 };
   /** When the first probe since that answer began; infinite if there was none. */
   private unansweredSinceMs = Number.POSITIVE_INFINITY;
