@@ -12,12 +12,22 @@ import { BALANCER_ASKS_MAX } from '../bounds.js';
 export const LEADER_ASKS = { inAll: BALANCER_ASKS_MAX, ofOneNode: 3 };
 export const MEMBER_ASKS = { inAll: 48, ofOneNode: 12 };
 
+/** A balancer goes on choosing a node that has vanished, until its health check notices. */
+const SILENCES_MAX = 3;
+
 export class BalancerAsks {
   #count = 0;
+  #silences = 0;
   /** By address and node id. */
   readonly #answers = new Map<string, number>();
 
   constructor(private readonly max: typeof LEADER_ASKS) {}
+
+  /** Counts a silent attempt. True if another may be made beside it. */
+  tryBeside(): boolean {
+    this.#silences += 1;
+    return this.#silences <= SILENCES_MAX;
+  }
 
   /** Counts an answer of the wrong node. True if its address is worth another attempt. */
   tryAgain(address: string, handshake: Handshake): boolean {

@@ -118,6 +118,11 @@ export class ClusterAddresses {
     return this.#reached.size > 0;
   }
 
+  /** True if nodes have answered only at addresses that none advertises, such as a balancer's. */
+  get isOutside(): boolean {
+    return this.wasReached && !this.#advertised.some((address) => this.#reached.has(address));
+  }
+
   /** The handshake timeout. It adapts to a slow network. */
   get helloMs(): number {
     return this.#helloMs;

@@ -29,7 +29,7 @@ import { AnswerTimes } from './answer-times.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
 import { TokenRenewal } from './token-renewal.js';
-import { reasonOf } from './unreachable.js';
+import { NO_ANSWER, reasonOf } from './unreachable.js';
 
 export interface ConnectionListener {
   onReply(connection: Connection, call: Call, reply: Reply): void;
@@ -72,7 +72,8 @@ export class Connection {
   readonly #own = new Set<Call>();
   /** The waits and watches that the node has accepted. */
   readonly #queued = new Set<Call>();
-  #helloAgain: PackValue[] = [];
+  readonly #clientName: string;
+  #credential: Uint8Array | undefined;
   readonly #sources: { isRefused: boolean }[] = [];
   #hasStandIn = false;
   #batch: Call[] = [];
@@ -92,6 +93,7 @@ export class Connection {
   ) {
     const { clock, counters } = context;
     this.#context = context;
+    this.#clientName = options.clientName;
     this.#writtenAt = clock.read();
     this.#provenAt = this.#writtenAt;
     const dialledAtMs = this.#writtenAt.awakeMs;
@@ -104,7 +106,7 @@ export class Connection {
       ...options,
       dial: (to, events) => {
         const onOpen: typeof events.onOpen = (credential, source) => {
-          this.#helloAgain = helloOperation(options.clientName, credential);
+          this.#credential = credential;
           events.onOpen(credential, source);
         };
         return options.dial(to, { ...events, onOpen, onCredential });
@@ -252,7 +254,9 @@ export class Connection {
    */
   async relay(deadlineMs: number): Promise<boolean> {
     this.isSwitching = true;
+    const silence = this.#context.after(deadlineMs, () => this.close(NO_ANSWER));
     await Promise.allSettled([...this.#own].map(({ result }) => result));
+    silence.cancel();
     const isAccepted = await this.ask([CommandKind.Relay], deadlineMs).then(
       () => true,
       (error: HoldfastError) => {
@@ -262,7 +266,8 @@ export class Connection {
     );
     if (isAccepted) {
       this.#renewal?.stop();
-      const leader = decodeHandshake(await this.ask(this.#helloAgain, deadlineMs));
+      const hello = helloOperation(this.#clientName, this.#renewal?.accepted ?? this.#credential);
+      const leader = decodeHandshake(await this.ask(hello, deadlineMs));
       this.isRelayed = leader?.nodeId !== this.node?.nodeId;
       this.node = leader;
       if (!this.isClosed) this.#startRenewal(leader?.expiresInMs);

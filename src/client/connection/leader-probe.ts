@@ -108,6 +108,8 @@ export class LeaderProbe {
 
   #move(connection: Connection): void {
     this.#connections.delete(connection);
+    const { term = Number.POSITIVE_INFINITY } = connection.node ?? {};
+    if (term < (this.#leader.term ?? 0)) connection.close('it is a former leader');
     if (connection.isClosed) {
       this.#seekPath();
       return;

@@ -52,8 +52,8 @@ export class LeaderTracker {
   /** The new leader according to the former one. */
   #hint: Endpoint | undefined;
   #directPath: DirectPath | undefined;
-  /** Whether the last leader was reached over a relay, as the next one then probably is. */
-  #wasRelayed = false;
+  /** True if the next leader's own address is probably out of reach, as the last one's was. */
+  #expectsRelay = false;
   #silentAddress: string | undefined;
   #isClosed = false;
 
@@ -67,7 +67,7 @@ export class LeaderTracker {
   seek(): void {
     if (this.leader !== undefined || !this.#canSearch) return;
     const wanted = this.mustServe ? 'serving leader' : 'leader';
-    const relayAfterMs = this.#wasRelayed ? SEEK_STAGGER_MS : RELAY_AFTER_MS;
+    const relayAfterMs = this.#expectsRelay ? SEEK_STAGGER_MS : RELAY_AFTER_MS;
     const candidates = this.#candidates();
     const plan: SearchPlan = { ...this.#target, wanted, candidates, relayAfterMs };
     this.#hint = undefined;
@@ -141,7 +141,7 @@ export class LeaderTracker {
     this.#stopWatching();
     connection.listener = this.#events.listener;
     this.leader = connection;
-    this.#wasRelayed = connection.isRelayed;
+    this.#expectsRelay = connection.isRelayed || target.addresses.isOutside;
     const late = LateAnswers.watch(context, target, connection, {
       onReplaced: (hint) => this.#leaveSilent(connection, () => this.demote(connection, hint)),
       onOtherPath: (other) => this.#leaveSilent(connection, () => this.#adopt(other)),
@@ -198,7 +198,7 @@ export class LeaderTracker {
   }
 
   #candidates(): Endpoint[] {
-    const candidates = this.#target.addresses.shuffled(this.#wasRelayed, this.#silentAddress);
+    const candidates = this.#target.addresses.shuffled(this.#expectsRelay, this.#silentAddress);
     return this.#hint === undefined ? candidates : [this.#hint, ...candidates];
   }
 }

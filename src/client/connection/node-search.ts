@@ -165,6 +165,7 @@ export class NodeSearch implements ConnectionListener {
     const { clock } = this.#context;
     const dialledAtMs = clock.nowMs();
     this.#connections.set(connection, false);
+    this.#watchBalancer(endpoint, connection);
     this.#unanswered += 1;
     connection.handshake.then(
       (handshake) => this.#onHandshake(connection, handshake, clock.nowMs() - dialledAtMs),
@@ -173,6 +174,17 @@ export class NodeSearch implements ConnectionListener {
         this.#onError(connection, error, silenceOf(connection, handshakeMs));
       },
     );
+  }
+
+  #watchBalancer(endpoint: Endpoint, connection: Connection): void {
+    const { addresses, handshakeMs } = this.#plan;
+    const mayBalance = addresses.isOutside && addresses.isTrusted(connection.address);
+    if (!mayBalance || handshakeMs !== undefined) return;
+    const timer = this.#context.after(addresses.helloMs / 4, () => {
+      if (!this.#isOver && this.#balancerAsks.tryBeside()) this.#ask(endpoint);
+    });
+    const cancel = (): void => timer.cancel();
+    connection.handshake.then(cancel, cancel);
   }
 
   /** Makes candidates of a host name's further addresses, each of them once. */

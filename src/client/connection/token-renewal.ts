@@ -18,6 +18,7 @@ const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 3_600_000;
 
 export class TokenRenewal {
+  #accepted: Uint8Array | undefined;
   readonly #context: ClientContext;
   readonly #source: TokenSource;
   readonly #send: (hello: PackValue[]) => Promise<Reply>;
@@ -44,6 +45,11 @@ export class TokenRenewal {
     if (expiresInMs !== undefined) this.#schedule();
   }
 
+  /** The token of the last successful renewal. */
+  get accepted(): Uint8Array | undefined {
+    return this.#accepted;
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -64,6 +70,7 @@ export class TokenRenewal {
     if (this.#isStopped) return;
     const fields = { versionMax: FRAME_VERSION, credential, renews: true };
     const reply = await this.#send(operationOf(Commands.Hello, fields));
+    this.#accepted = credential;
     this.start(decodeHandshake(reply)?.expiresInMs);
   }
 }

@@ -56,7 +56,10 @@ export class Witnesses {
 
   /** The leader itself, or else a witness that follows it. Each is returned once in a term. */
   takeForRelay(): Connection | undefined {
-    const unasked = this.#unasked();
+    // One that owes an answer may have gone silent.
+    const unasked = this.#unasked().sort(
+      (one, other) => Number(one.connection.isWaiting) - Number(other.connection.isWaiting),
+    );
     const witness =
       unasked.find((each) => this.#leads(each)) ??
       unasked.find(({ view }) => view.term === this.#term && view.leaderId !== 0);

@@ -16,7 +16,7 @@ import type { Finding, Findings } from '../connection/search-findings.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
-import { StreamMonitor } from './stream-monitor.js';
+import { SILENT, StreamMonitor } from './stream-monitor.js';
 
 export class NodeRotation {
   /** Set once the node has proved to be of this cluster: revisions mean nothing in another. */
@@ -27,8 +27,9 @@ export class NodeRotation {
   /** False for a stream that the program has not opened itself. */
   warnsOfOutage = true;
   #searches: NodeSearch[] = [];
+  #last: Connection | undefined;
   #stagger: Timer | undefined;
-  /** Each of these has its next attempt to itself, so a distant node is reached in the end. */
+  /** Each of these gets an attempt to itself when there is time, in case it is only distant. */
   readonly #overtaken = new Set<string>();
   #outageSinceMs: number | undefined;
 
@@ -55,6 +56,7 @@ export class NodeRotation {
       if (connection.address !== address) this.#overtaken.add(address);
       connection.listener = this.listener;
       this.connection = connection;
+      this.#last = connection;
       this.address = connection.address;
       this.#outageSinceMs = undefined;
       this.monitor.start(connection);
@@ -64,7 +66,9 @@ export class NodeRotation {
       onFound,
       onFailed: (found) => onFailed(this.#fail(address, found)),
     });
-    if (this.#overtaken.delete(address)) return;
+    const isLate = this.#last?.endReason === SILENT;
+    this.#last = undefined;
+    if (!isLate && this.#overtaken.delete(address)) return;
     this.#stagger = this.context.after(STREAM_STAGGER_MS, () => {
       const others = addresses
         .shuffled(true, previous)

@@ -20,7 +20,7 @@ import type { Timer } from '../time/clock.js';
 const READ_MS = 50;
 /** An older node is not asked. It is left when it sends nothing, not even progress. */
 const OLDER_SILENCE_MS = 3 * WATCH_PROGRESS_MS;
-const SILENT = 'the node has stopped answering';
+export const SILENT = 'the node has stopped answering';
 
 export class StreamMonitor {
   /** False while the stream reads only what the node has already. */
