@@ -46,7 +46,7 @@ export const IO_STALL_MS_MAX = 5_000;
 /** Bytes queued for one peer. Past it messages are dropped; raft sends again. */
 export const PEER_OUT_BYTES_MAX = 32 << 20;
 /** Connections on the peer port at once, and body bytes of one frame before its hello passed. */
-export const PEER_CONNECTIONS_MAX = 64;
+export const PEER_CONNECTIONS_MAX = 224;
 export const PEER_HANDSHAKE_BYTES_MAX = 64 * 1_024;
 /** Timeout of a connect, a hello or a bootstrap reply. */
 export const PEER_HANDSHAKE_MS_MAX = 2_000;

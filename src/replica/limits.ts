@@ -43,7 +43,7 @@ export const CONNECTIONS_MAX = 10_000;
 /** Those of them that a follower relays to the leader. Full: OVERLOADED. */
 export const RELAYS_MAX = 2_048;
 /** Relays that are connecting to the leader's peer port at once. Full: the next one waits. */
-export const RELAY_DIALS_MAX = 4;
+export const RELAY_DIALS_MAX = 24;
 /** When an operation has waited this long for its commit, the leader admits less new work. */
 export const SHED_WAIT_MS = 1_000;
 /** How often it adjusts the number of undecided operations that it allows. */

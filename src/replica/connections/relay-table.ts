@@ -48,10 +48,13 @@ export class RelayTable {
     for (const key of keys) this.counts.set(key, this.countOf(key) + 1);
   }
 
-  /** The relay that may dial now, if there is one. */
+  /**
+   * The relay that may dial now, if there is one. It is the newest: in a long queue, the oldest
+   * would always reach its deadline during the dial, and none would open.
+   */
   takeQueued(): Relay | undefined {
-    const [relay] = this.queued;
-    if (relay === undefined || this.dialling.size === RELAY_DIALS_MAX) return undefined;
+    if (this.queued.size === 0 || this.dialling.size === RELAY_DIALS_MAX) return undefined;
+    const relay = [...this.queued].at(-1) as Relay;
     this.queued.delete(relay);
     this.dialling.add(relay);
     return relay;

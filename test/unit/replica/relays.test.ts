@@ -87,6 +87,7 @@ t.test('relays and their dials are bounded, and a caller that leaves makes room'
   callers[1]!.close();
   t.strictSame(new Caller(node).codes, []);
   t.strictSame([dials(), callers[1]!.isEnded], [RELAY_DIALS_MAX + 2, true]);
+  t.ok(callers.at(-1)!.events, 'the newest comes first, because it has the most time left');
   t.equal(node.replica.relays.openCount, 1);
 });
 
