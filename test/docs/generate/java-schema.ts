@@ -40,9 +40,11 @@ const SESSION_LEASE = [
 const COMMANDS: Partial<Record<keyof typeof Commands, readonly [sent: string, read?: string]>> = {
   Hello: [
     'version_max client_name credential renews',
-    'node_id leader_id cluster_id members:MemberRow* expires_in_ms shard',
+    'node_id leader_id cluster_id members:MemberRow* expires_in_ms shard term',
   ],
   Ping: [''],
+  Members: ['', 'leader_id members:MemberRow* term'],
+  Relay: [''],
   SessionAttach: ['session secret', 'ended'],
   Get: ['name', 'cluster_time lock:LockRow revision'],
   Watch: ['name revision', 'events:EventRow* revision'],

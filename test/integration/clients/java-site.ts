@@ -25,17 +25,20 @@ async function startDatabase(test: Teardown): Promise<string> {
 
 async function startSite(test: Teardown) {
   const options = { test, nodes: 1, hasSteadyLeader: true };
-  const [plain, shards, secured, database] = await Promise.all([
+  const [plain, shards, secured, three, database] = await Promise.all([
     Sharded.start(options, 1),
     Sharded.start(options, 2),
     Cluster.start({ ...options, tls: 'required' }),
+    Cluster.start({ ...options, nodes: 3 }),
     startDatabase(test),
   ]);
   const client = await plain.connect();
   await waitFor('the feature level', () => client.acquire('level', { ...LONG, waitMs: Infinity }));
+  await three.settled();
   return {
     TEST_NODE: plain.main.endpointList,
     TEST_SHARDS: shards.main.endpointList,
+    TEST_THREE_NODES: three.endpointList,
     TEST_TLS_NODE: secured.endpointList,
     TEST_CA_FILE: path.join(secured.certsDirectory, 'ca.crt'),
     TEST_JDBC_URL: database,

@@ -18,6 +18,19 @@ record Address(String host, int port) {
     return Optional.of(new Address(parts.group(parts.group(1) == null ? 2 : 1), port));
   }
 
+  /**
+   * On Java 17, a record's generated {@code equals} keeps its class loader from being collected.
+   */
+  @Override
+  public boolean equals(Object other) {
+    return other instanceof Address that && port == that.port && host.equals(that.host);
+  }
+
+  @Override
+  public int hashCode() {
+    return 31 * host.hashCode() + port;
+  }
+
   @Override
   public String toString() {
     return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;

@@ -47,6 +47,9 @@ final class Call {
   /** Null unless an attempt awaits its reply. */
   Connection connection;
 
+  /** True from the start of an attempt until its first reply, which may be QUEUED. */
+  boolean isAnswerDue;
+
   Connection answeredBy;
   long correlation;
   long firstSentAt;

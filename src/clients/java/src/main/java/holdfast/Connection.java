@@ -13,36 +13,44 @@ import java.util.concurrent.locks.LockSupport;
  * interrupt of a virtual thread closes the socket that it is using.
  */
 final class Connection {
-  /** While only waits and watches are open, a silence of this length is tested with a ping. */
-  private static final long QUIET = 2 * Clock.SECOND;
-
+  final Link link;
   private final Scheduler scheduler;
   private final Shard shard;
   private final Dialer dialer;
-  private final Dialer.Link link;
+  private final Liveness liveness;
   private final Map<Long, Call> pending = new HashMap<>();
   private Packer ready = new Packer();
   private Thread writer;
   private long correlation = 1;
   private boolean isClosed;
 
-  // Silence is measured without suspends, after which the node has had no chance to answer.
-  private long heardAt = System.nanoTime();
-  private long askedAt;
-  private boolean isAnswerDue;
-  private boolean hasPinged;
+  /** The number of pending calls with {@code isAnswerDue}. The others are waits and watches. */
+  private int answersDue;
 
-  Connection(Scheduler scheduler, Shard shard, Dialer dialer, Dialer.Link link) {
+  /** Null unless the connection is silent. */
+  private Probe probe;
+
+  /** Null unless the connection is relayed. */
+  private DirectRoute directRoute;
+
+  Connection(Scheduler scheduler, Shard shard, Dialer dialer, Link link) {
     this.scheduler = scheduler;
     this.shard = shard;
     this.dialer = dialer;
     this.link = link;
+    liveness =
+        new Liveness(link.view().hasTerm(), link.channel().roundTrip, link.channel().heardAt);
   }
 
   void start() {
     writer = scheduler.threads.start("writer", () -> untilClosed(this::writeAll));
     scheduler.threads.start("reader", () -> untilClosed(this::readAll));
     scheduleLogin(link.hello());
+    if (link.isRelayed()) {
+      scheduler.callbacks.debug(address() + " relays the connection to node " + link.nodeId());
+      directRoute = new DirectRoute(shard, this, new Dials(scheduler, dialer));
+      directRoute.start();
+    }
   }
 
   void write(Call call) {
@@ -51,6 +59,8 @@ final class Connection {
         Math.max(1, Math.min(Math.min(call.deadline - now, scheduler.timeout) / Clock.MS, 60_000));
     call.correlation = append(leftMs, call.beginAttempt(this, now));
     pending.put(call.correlation, call);
+    call.isAnswerDue = true;
+    answersDue++;
   }
 
   /** Sends an operation whose reply is ignored. */
@@ -60,6 +70,14 @@ final class Connection {
 
   void forget(Call call) {
     pending.remove(call.correlation);
+    expectNoAnswer(call);
+  }
+
+  private void expectNoAnswer(Call call) {
+    if (call.isAnswerDue) {
+      call.isAnswerDue = false;
+      answersDue--;
+    }
   }
 
   private long append(long deadlineMs, Object[] operation) {
@@ -71,31 +89,69 @@ final class Connection {
       scheduler.afterUnlock(() -> LockSupport.unpark(writer));
     }
     ready.request(correlation, deadlineMs, operation);
-    if (!isAnswerDue) {
-      isAnswerDue = true;
-      askedAt = System.nanoTime();
+    if (!liveness.isAnswerDue()) {
+      liveness.onAsked(System.nanoTime());
     }
     return correlation;
   }
 
-  /** A node that is only slow to commit still answers a ping, and so keeps its connection. */
   void checkSilence(long patience) {
-    long now = System.nanoTime();
-    if (isAnswerDue && hasPinged && now - askedAt > patience) {
-      shard.onSilence(this);
-    } else if (isAnswerDue
-        ? !hasPinged && now - askedAt > patience
-        : !pending.isEmpty() && now - heardAt > QUIET) {
-      tell(Wire.ping());
-      hasPinged = true;
-      askedAt = now;
+    if (link.channel().heardAt != liveness.heardAt()) {
+      onHeard(); // A large frame is still arriving, or the reader waits for the mutex.
     }
+    if (pending.isEmpty() && !liveness.isAnswerDue()) {
+      return;
+    }
+    long now = System.nanoTime();
+    switch (liveness.step(now, patience)) {
+      case PING -> tell(Wire.ping());
+      case PROBE -> startProbe();
+      case LEAVE -> shard.onSilence(this);
+      case NONE -> {}
+    }
+    if (link.view().hasTerm()) {
+      scheduler.tickBy(Clock.now() + liveness.untilStep(now, patience));
+    }
+  }
+
+  private void onHeard() {
+    liveness.onHeard(link.channel().heardAt, answersDue > 0);
+    stopProbe();
+  }
+
+  void startProbe() {
+    stopProbe();
+    probe = new Probe(shard, this, new Dials(scheduler, dialer));
+    probe.start();
+  }
+
+  private void stopProbe() {
+    if (probe != null) {
+      probe.stop();
+      probe = null;
+    }
+  }
+
+  boolean isProbing() {
+    return probe != null;
+  }
+
+  boolean isAnswerDue() {
+    return answersDue > 0;
+  }
+
+  long stretch() {
+    return liveness.stretch(shard.patience());
   }
 
   /** Returns the calls that were not answered. */
   List<Call> close() {
     isClosed = true;
     link.close();
+    stopProbe();
+    if (directRoute != null) {
+      directRoute.stop();
+    }
     LockSupport.unpark(writer);
     List<Call> unanswered = List.copyOf(pending.values());
     pending.clear();
@@ -132,7 +188,7 @@ final class Connection {
         // Callers that were woken together add their requests to the same frame.
         Thread.yield();
       } else {
-        spare.writeTo(link.out());
+        spare.writeTo(link.channel().out);
       }
     }
   }
@@ -145,22 +201,24 @@ final class Connection {
 
   private void readAll() throws IOException {
     while (true) {
-      List<Row> replies = Unpacker.readFrame(link.in());
+      List<Row> replies = Unpacker.readFrame(link.channel().in);
       scheduler.run(() -> deliver(replies));
     }
   }
 
   private void deliver(List<Row> replies) {
-    heardAt = System.nanoTime();
-    isAnswerDue = false;
-    hasPinged = false;
+    onHeard();
     for (Row reply : replies) {
       Call call = pending.get(reply.number(Reply.CORRELATION));
       if (call != null) {
+        expectNoAnswer(call);
         shard.onReply(this, call, reply);
       } else if (reply.number(Reply.CORRELATION) == 0) {
         shard.leave(this, HoldfastException.of(reply).getMessage(), null);
       }
+    }
+    if (answersDue == 0) {
+      liveness.onAllAnswered();
     }
   }
 

@@ -1,22 +1,13 @@
 package holdfast;
 
 import holdfast.Schema.HelloReply;
-import holdfast.Schema.MemberRow;
-import java.io.BufferedInputStream;
-import java.io.DataInputStream;
 import java.io.EOFException;
 import java.io.IOException;
-import java.io.OutputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.Proxy;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.security.cert.CertificateException;
-import java.util.HexFormat;
-import java.util.List;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
@@ -24,40 +15,7 @@ import javax.net.ssl.SSLSocket;
 
 /** Opens a connection and says hello. It blocks, so it runs in threads of its own. No mutex. */
 final class Dialer {
-  /** An open connection. Closing {@code socket}, which is below TLS, never blocks. */
-  record Link(Address address, Socket socket, DataInputStream in, OutputStream out, Row hello) {
-    String clusterId() {
-      return HexFormat.of().formatHex(hello.bytes(HelloReply.CLUSTER_ID));
-    }
-
-    boolean isLeader() {
-      return hello.number(HelloReply.NODE_ID) == hello.number(HelloReply.LEADER_ID);
-    }
-
-    boolean hasShards() {
-      return hello.has(HelloReply.SHARD);
-    }
-
-    /** The leader's address is first, if the node knows it. */
-    List<Address> members() {
-      return hello.row(HelloReply.MEMBERS).rows().stream()
-          .sorted((a, b) -> Boolean.compare(leads(b), leads(a)))
-          .flatMap(member -> Address.parse(member.text(MemberRow.ADDRESS)).stream())
-          .toList();
-    }
-
-    boolean knowsLeader() {
-      return hello.row(HelloReply.MEMBERS).rows().stream().anyMatch(this::leads);
-    }
-
-    private boolean leads(Row member) {
-      return member.number(MemberRow.NODE_ID) == hello.number(HelloReply.LEADER_ID);
-    }
-
-    void close() {
-      closeQuietly(socket);
-    }
-  }
+  static final int TIMEOUT_MS = 2_000;
 
   enum Kind {
     /** Nothing answered. */
@@ -94,73 +52,100 @@ final class Dialer {
   /** Whether any shard has accepted the credentials. */
   volatile boolean wasAccepted;
 
-  private final Set<Socket> opening = ConcurrentHashMap.newKeySet();
-  private volatile boolean isClosed;
+  private final Threads threads;
+  private final Sockets opening = new Sockets();
 
-  Dialer(Credentials credentials, HostNames names, String clientName) {
+  Dialer(Threads threads, Credentials credentials, HostNames names, String clientName) {
+    this.threads = threads;
     this.credentials = credentials;
     this.names = names;
     this.clientName = clientName;
   }
 
-  /** Tries each address of the host in turn. */
-  Link dial(Address address, int timeoutMs) throws Fault {
+  /** Adds its sockets to {@code group}, whose close ends the attempt and closes the link. */
+  Link dial(Address address, int timeoutMs, Sockets group) throws Fault {
     try {
       String token = credentials.token();
       SSLContext tls = credentials.tls();
-      IOException failure = null;
-      for (InetAddress ip : names.resolve(address.host())) {
-        try {
-          return open(address, ip, timeoutMs, token, tls);
-        } catch (IOException e) {
-          failure = e;
-          names.onFailure(address.host());
-        }
-      }
-      throw faultOf(failure);
+      AddressRace.Opener opener =
+          (socket, ip) -> {
+            group.add(socket);
+            return open(socket, address, ip, timeoutMs, token, tls);
+          };
+      return new AddressRace(threads, opener).run(names.resolve(address.host()));
     } catch (IOException | InterruptedException | RuntimeException e) {
+      throw faultOf(e);
+    }
+  }
+
+  /** Returns the link with the node's present view. A fault closes it. */
+  static Link refresh(Link link, int timeoutMs) throws Fault {
+    try {
+      View view = View.ofMembers(query(link, Wire.members(), timeoutMs));
+      return new Link(link.address(), link.channel(), link.hello(), view, link.isRelayed());
+    } catch (Fault | IOException | RuntimeException e) {
+      link.close();
+      throw faultOf(e);
+    }
+  }
+
+  /** Asks a follower to relay the link, and says hello to the leader. A fault closes the link. */
+  Link relay(Link link, int timeoutMs) throws Fault {
+    try {
+      String token = credentials.token();
+      query(link, Wire.relay(), timeoutMs);
+      Row hello = greet(link.channel(), token, timeoutMs);
+      // A node that has become the leader meanwhile answers the hello itself.
+      boolean isRelayed = hello.number(HelloReply.NODE_ID) != link.nodeId();
+      return new Link(link.address(), link.channel(), hello, View.ofHello(hello), isRelayed);
+    } catch (Fault | IOException | InterruptedException | RuntimeException e) {
+      link.close();
       throw faultOf(e);
     }
   }
 
   /** Ends the attempts that are under way. */
   void close() {
-    isClosed = true;
-    opening.forEach(Dialer::closeQuietly);
+    opening.close();
   }
 
-  private Link open(Address address, InetAddress ip, int timeoutMs, String token, SSLContext tls)
-      throws IOException, Fault {
-    boolean isExposed = token != null && tls == null && !ip.isLoopbackAddress();
-    if (isExposed && !credentials.allowsPlaintextToken) {
-      String advice = "the token would be sent in plain text; use TLS, or allowPlaintextToken";
-      throw new Fault(Kind.REFUSED, "BAD_REQUEST", advice);
-    }
-    Socket socket = new Socket(Proxy.NO_PROXY);
+  private Link open(
+      Socket socket, Address address, InetAddress ip, int timeoutMs, String token, SSLContext tls)
+      throws Fault {
     Link link = null;
     opening.add(socket);
     try {
-      if (isClosed) {
-        throw new IOException("the client is closed");
+      boolean isExposed = token != null && tls == null && !ip.isLoopbackAddress();
+      if (isExposed && !credentials.allowsPlaintextToken) {
+        String advice = "the token would be sent in plain text; use TLS, or allowPlaintextToken";
+        throw new Fault(Kind.REFUSED, "BAD_REQUEST", advice);
       }
       socket.connect(new InetSocketAddress(ip, address.port()), timeoutMs);
       socket.setTcpNoDelay(true);
       socket.setSoTimeout(timeoutMs);
-      Socket top = tls == null ? socket : secured(socket, address, tls);
-      var in = new DataInputStream(new BufferedInputStream(top.getInputStream(), 1 << 16));
-      Packer hello = new Packer();
-      hello.request(1, timeoutMs, Wire.hello(clientName, token, false));
-      hello.writeTo(top.getOutputStream());
-      Row reply = accepted(Unpacker.readFrame(in).get(0), token);
-      socket.setSoTimeout(0);
-      link = new Link(address, socket, in, top.getOutputStream(), reply);
+      var channel = new Channel(socket, tls == null ? socket : secured(socket, address, tls));
+      Row hello = greet(channel, token, timeoutMs);
+      link = new Link(address, channel, hello, View.ofHello(hello), false);
       return link;
+    } catch (IOException e) {
+      names.onFailure(address.host());
+      throw faultOf(e);
     } finally {
       opening.remove(socket);
       if (link == null) {
-        closeQuietly(socket);
+        Sockets.closeQuietly(socket);
       }
     }
+  }
+
+  private static Row query(Link link, Object[] operation, int timeoutMs) throws IOException, Fault {
+    Row reply = link.channel().ask(operation, timeoutMs);
+    String fault = ReplyCheck.faultOf((Integer) operation[0], reply);
+    if (fault != null || reply.code() != Schema.OK) {
+      throw new Fault(
+          Kind.PASSING, fault != null ? fault : HoldfastException.of(reply).getMessage());
+    }
+    return reply;
   }
 
   private static Socket secured(Socket socket, Address to, SSLContext tls) throws IOException {
@@ -173,7 +158,8 @@ final class Dialer {
     return top;
   }
 
-  private static Row accepted(Row reply, String token) throws Fault {
+  private Row greet(Channel channel, String token, int timeoutMs) throws IOException, Fault {
+    Row reply = channel.ask(Wire.hello(clientName, token, false), timeoutMs);
     String fault = ReplyCheck.faultOf(Schema.HelloRequest.COMMAND, reply);
     if (fault != null) {
       throw new Fault(Kind.REFUSED, fault);
@@ -190,9 +176,11 @@ final class Dialer {
     throw new Fault(Kind.PASSING, error.getMessage());
   }
 
-  private static Fault faultOf(Exception error) {
+  static Fault faultOf(Throwable error) {
     String message = String.valueOf(error.getMessage());
-    if (error instanceof SSLException && error.getCause() instanceof CertificateException) {
+    if (error instanceof Fault fault) {
+      return fault;
+    } else if (error instanceof SSLException && error.getCause() instanceof CertificateException) {
       return new Fault(Kind.REFUSED, "its certificate was not accepted: " + message);
     } else if (error instanceof SSLException && message.contains("unrecognized SSL message")) {
       return new Fault(Kind.REFUSED, "it does not speak TLS");
@@ -207,13 +195,5 @@ final class Dialer {
       return "it did not answer in time";
     }
     return error instanceof IOException ? String.valueOf(error.getMessage()) : error.toString();
-  }
-
-  private static void closeQuietly(Socket socket) {
-    try {
-      socket.close();
-    } catch (IOException e) {
-      // The descriptor is released in any case.
-    }
   }
 }

@@ -46,7 +46,7 @@ final class ForeignNodes {
   }
 
   private boolean isForeign(Shard shard, long since) {
-    List<Address> endpoints = shard.search.endpoints();
+    List<Address> endpoints = shard.nodes.endpoints();
     return !endpoints.isEmpty()
         && endpoints.stream()
             .map(foreign::get)

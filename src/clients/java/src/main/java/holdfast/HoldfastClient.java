@@ -278,7 +278,8 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
       Threads threads = new Threads();
       Scheduler scheduler = new Scheduler(threads, new Callbacks(threads, hook), timeout);
       String own = name == null ? Startup.processName() : name;
-      Dialer dialer = new Dialer(credentials(scheduler), new HostNames(threads, resolver), own);
+      Dialer dialer =
+          new Dialer(threads, credentials(scheduler), new HostNames(threads, resolver), own);
       ClientState state =
           new ClientState(scheduler, dialer, new Router(scheduler, dialer, given, clusterId));
       new Startup(state, dialer, given, clusterId).run(isInBackground);

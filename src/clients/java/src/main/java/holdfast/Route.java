@@ -39,7 +39,7 @@ final class Route {
     }
     Shard named = wanted == null ? null : router.numbered(wanted);
     shard = named == null ? router.ownerOf(name) : named;
-    if (shard.isEnded() || (router.isChecked && (shard.leader != null || !router.isSharded()))) {
+    if (shard.isEnded() || (router.isChecked && (shard.isAnswering() || !router.isSharded()))) {
       step.accept(shard);
     } else {
       shard.awaitLeader(() -> choose(isOver, step));

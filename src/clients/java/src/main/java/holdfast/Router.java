@@ -72,7 +72,7 @@ final class Router {
   }
 
   /** The wanted id may be that of another shard, which only the map can tell. */
-  boolean admitsFirst(Dialer.Link link) {
+  boolean admitsFirst(Link link) {
     return wantedId == null || wantedId.equals(link.clusterId()) || link.hasShards();
   }
 
@@ -88,7 +88,7 @@ final class Router {
     return used.isEmpty() ? List.of(home) : used;
   }
 
-  void onLink(Dialer.Link link) {
+  void onLink(Link link) {
     if (current.isEmpty() || hasCluster(link.clusterId())) {
       foreignNodes.onOwn(link.address());
     } else {
@@ -101,7 +101,7 @@ final class Router {
     return foreignNodes.haveReplaced(home, current.values(), now, scheduler.timeout);
   }
 
-  void onLeader(Shard shard, Dialer.Link link) {
+  void onLeader(Shard shard, Link link) {
     isSharded |= link.hasShards();
     if (current.isEmpty()) {
       shard.number = (int) link.hello().number(HelloReply.SHARD);
@@ -115,9 +115,9 @@ final class Router {
     if (known != null) {
       return known;
     }
-    return home.leader != null
+    return home.isAnswering()
         ? home
-        : current.values().stream().filter(each -> each.leader != null).findAny().orElse(home);
+        : current.values().stream().filter(Shard::isAnswering).findAny().orElse(home);
   }
 
   void note(String name, int owner) {
@@ -194,6 +194,6 @@ final class Router {
     shard.name = record.text("name");
     shard.base = record.number("base");
     List<String> listed = record.row("addresses").texts();
-    shard.search.list(listed.stream().flatMap(each -> Address.parse(each).stream()).toList());
+    shard.nodes.list(listed.stream().flatMap(each -> Address.parse(each).stream()).toList());
   }
 }

@@ -30,6 +30,16 @@ final class Schema {
     static final int LENGTH = 1;
   }
 
+  static final class MembersRequest {
+    static final int COMMAND = 4;
+    static final int LENGTH = 1;
+  }
+
+  static final class RelayRequest {
+    static final int COMMAND = 119;
+    static final int LENGTH = 1;
+  }
+
   static final class SessionAttachRequest {
     static final int COMMAND = 5;
     static final int LENGTH = 3;
@@ -152,8 +162,21 @@ final class Schema {
         Field.optional(12, "expires_in_ms", ValueType.NUMBER);
     static final Field SHARD =
         Field.optional(13, "shard", ValueType.NUMBER);
+    static final Field TERM =
+        Field.optional(14, "term", ValueType.NUMBER);
     static final List<Field> ALL =
-        List.of(NODE_ID, LEADER_ID, CLUSTER_ID, MEMBERS, EXPIRES_IN_MS, SHARD);
+        List.of(NODE_ID, LEADER_ID, CLUSTER_ID, MEMBERS, EXPIRES_IN_MS, SHARD, TERM);
+  }
+
+  static final class MembersReply {
+    static final Field LEADER_ID =
+        Field.required(4, "leader_id", ValueType.NUMBER);
+    static final Field MEMBERS =
+        Field.required(5, "members", ValueType.ROWS, MemberRow.ALL);
+    static final Field TERM =
+        Field.optional(6, "term", ValueType.NUMBER);
+    static final List<Field> ALL =
+        List.of(LEADER_ID, MEMBERS, TERM);
   }
 
   static final class SessionAttachReply {
@@ -361,6 +384,7 @@ final class Schema {
   static List<Field> resultOfCommand(int number) {
     return switch (number) {
       case HelloRequest.COMMAND -> HelloReply.ALL;
+      case MembersRequest.COMMAND -> MembersReply.ALL;
       case SessionAttachRequest.COMMAND -> SessionAttachReply.ALL;
       case GetRequest.COMMAND -> GetReply.ALL;
       case WatchRequest.COMMAND -> WatchReply.ALL;

@@ -2,13 +2,11 @@ package holdfast;
 
 import holdfast.Dialer.Fault;
 import holdfast.Dialer.Kind;
-import holdfast.Dialer.Link;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -20,16 +18,24 @@ import java.util.stream.Collectors;
 final class Search {
   private static final long STAGGER = 100 * Clock.MS;
 
+  /**
+   * A load balancer may have chosen a silent node, so an alias is dialled again after this time.
+   */
+  private static final long REDIAL = 500 * Clock.MS;
+
   private final Scheduler scheduler;
   private final Dialer dialer;
   private final Shard shard;
-  private final List<Address> given;
-  private List<Address> listed = List.of();
-  private List<Address> members = List.of();
+  private final Nodes nodes;
   private final Deque<Address> round = new ArrayDeque<>();
   private final Set<Address> tried = new HashSet<>();
-  private final Set<Address> dialing = new HashSet<>();
+
+  /** When the newest open attempt at each address began. */
+  private final Map<Address, Long> dialing = new HashMap<>();
+
   private final Map<Address, Fault> faults = new LinkedHashMap<>();
+  private Dials dials;
+  private RelaySearch relays;
   private boolean isRunning;
   private long refusedSince = Clock.NEVER;
 
@@ -39,32 +45,13 @@ final class Search {
   /** The searches and rounds since the last successful reply. */
   int failures;
 
-  Search(Scheduler scheduler, Dialer dialer, Shard shard, List<Address> given) {
+  Search(Scheduler scheduler, Dialer dialer, Shard shard, Nodes nodes) {
     this.scheduler = scheduler;
     this.dialer = dialer;
     this.shard = shard;
-    this.given = given;
-  }
-
-  /** Takes the addresses that the shard map has. */
-  void list(List<Address> addresses) {
-    listed = addresses;
-  }
-
-  Set<Address> addresses() {
-    Set<Address> all = new LinkedHashSet<>(members);
-    all.addAll(given);
-    all.addAll(listed);
-    return all;
-  }
-
-  /** The addresses that the program has given, or else those in the shard map. */
-  List<Address> endpoints() {
-    return given.isEmpty() ? listed : given;
-  }
-
-  boolean isMember(Address address) {
-    return members.contains(address) || listed.contains(address);
+    this.nodes = nodes;
+    dials = new Dials(scheduler, dialer);
+    relays = new RelaySearch(this, dials, false);
   }
 
   /** {@code hint} may be null. Only a first one is followed at once, as two nodes may disagree. */
@@ -74,6 +61,7 @@ final class Search {
     }
     isRunning = true;
     faults.clear();
+    relays.failure = null;
     refusedSince = Clock.NEVER;
     beginRound();
     if (hint != null) {
@@ -86,7 +74,17 @@ final class Search {
     }
   }
 
-  void stop() {
+  /** Ends all attempts. {@code isRelayed} makes the next search ask for a relay sooner. */
+  void stop(boolean isRelayed) {
+    pause();
+    dials.close();
+    dialing.clear();
+    dials = new Dials(scheduler, dialer);
+    relays = new RelaySearch(this, dials, isRelayed);
+  }
+
+  /** Open attempts go on, because on a slow link they may serve the next call. */
+  private void pause() {
     isRunning = false;
     step++;
   }
@@ -94,7 +92,7 @@ final class Search {
   private void beginRound() {
     round.clear();
     tried.clear();
-    round.addAll(addresses());
+    round.addAll(nodes.bestFirst());
   }
 
   private void nextAfter(long delay) {
@@ -110,19 +108,14 @@ final class Search {
 
   private void next() {
     if (!shard.isWanted()) {
-      stop();
+      pause();
       return;
     }
     while (!round.isEmpty()) {
       Address address = round.poll();
-      if (tried.add(address) && dialing.add(address)) {
+      if (tried.add(address) && mayDial(address)) {
         nextAfter(STAGGER);
-        int timeoutMs = 2_000 << Math.min(failures / 8, 2);
-        try {
-          scheduler.threads.start("dial", () -> dial(address, timeoutMs));
-        } catch (OutOfMemoryError noThread) {
-          dialing.remove(address);
-        }
+        dial(address);
         return;
       }
     }
@@ -131,37 +124,64 @@ final class Search {
     shard.onRoundFailed();
   }
 
-  private void dial(Address address, int timeoutMs) {
-    try {
-      Link link = dialer.dial(address, timeoutMs);
-      scheduler.run(() -> onLink(link));
-    } catch (Fault fault) {
-      scheduler.run(
-          () -> {
-            shard.router.foreignNodes.onUnknown(address);
-            onFault(address, fault);
-          });
-    } finally {
-      scheduler.run(() -> dialing.remove(address));
-    }
+  private boolean mayDial(Address address) {
+    Long since = dialing.get(address);
+    return since == null || (nodes.isAlias(address) && Clock.now() - since >= REDIAL << slowdown());
   }
 
-  private void onLink(Link link) {
+  /** How often the timeouts are doubled, in case the link is only slow. */
+  private int slowdown() {
+    return Math.min(failures / 8, 2);
+  }
+
+  private void dial(Address address) {
+    long began = Clock.now();
+    dialing.put(address, began);
+    nodes.onAsked(address);
+    dials.timeoutMs = Dialer.TIMEOUT_MS << slowdown();
+    dials.dial(
+        address,
+        link -> {
+          dialing.remove(address, began);
+          onLink(link);
+        },
+        fault -> {
+          dialing.remove(address, began);
+          shard.router.foreignNodes.onUnknown(address);
+          onFault(address, fault);
+        });
+  }
+
+  /**
+   * How long the leader's address has been silent: NEVER if it failed, and 0 if it is not asked.
+   */
+  long silenceOfLeader(View view) {
+    Address address = view.leaderAddress().orElse(null);
+    Fault fault = faults.get(address);
+    if (!isRunning) {
+      return 0;
+    } else if (address == null
+        || (fault != null
+            && (fault.kind != Kind.PASSING || nodes.isOtherNode(address, view.leaderId())))) {
+      return Clock.NEVER;
+    }
+    return dialing.containsKey(address) ? Clock.now() - dialing.get(address) : 0;
+  }
+
+  void onLink(Link link) {
     shard.router.onLink(link);
     boolean isOurs = shard.admits(link);
-    if (isOurs && isRunning) {
-      members = link.members();
-      if (link.isLeader()) {
-        dialer.wasAccepted = true;
-        stop();
-        members.forEach(member -> dialer.names.learn(member.host()));
-        shard.onLeader(link);
-        return;
-      } else if (link.knowsLeader() && !members.isEmpty()) {
-        round.addFirst(members.get(0));
-      }
+    if (!isOurs || !isRunning) {
+      link.close();
+    } else if (link.isLeader()) {
+      shard.onLeader(dials.keep(link));
+      return;
+    } else {
+      nodes.learnMembers(link.view());
+      nodes.onAnswer(link);
+      link.view().leaderAddress().ifPresent(round::addFirst);
+      relays.offer(link);
     }
-    link.close();
     String passing = "it does not lead, and knows no leader that answers";
     onFault(link.address(), isOurs ? new Fault(Kind.PASSING, passing) : foreign(link));
   }
@@ -201,7 +221,7 @@ final class Search {
   /** A credential that has worked before and can change gets the timeout to be replaced. */
   boolean isHopeless(long now) {
     long grace = dialer.wasAccepted && dialer.credentials.canChange ? scheduler.timeout : 0;
-    return isRunning && now - grace >= refusedSince && faults.keySet().containsAll(addresses());
+    return isRunning && now - grace >= refusedSince && faults.keySet().containsAll(nodes.all());
   }
 
   /** It changes only if the causes do, and not with their order or wording. */
@@ -216,13 +236,14 @@ final class Search {
 
   HoldfastException failure(boolean isInDoubt, boolean isReplaced) {
     String reasons =
-        addresses().stream()
+        nodes.all().stream()
             .map(
                 at ->
                     at
                         + ": "
                         + (faults.containsKey(at) ? faults.get(at).getMessage() : "no answer"))
-            .collect(Collectors.joining("; "));
+            .collect(
+                Collectors.joining("; ", "", relays.failure == null ? "" : "; " + relays.failure));
     if (isReplaced) {
       return HoldfastException.of(
           "BAD_REQUEST",

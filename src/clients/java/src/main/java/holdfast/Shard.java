@@ -19,6 +19,7 @@ final class Shard {
   private static final Set<String> PASSING_LIMITS = Set.of("rate", "operations", "sequence");
 
   final Scheduler scheduler;
+  final Nodes nodes;
   final Search search;
   final Sessions sessions;
   final Router router;
@@ -45,7 +46,8 @@ final class Shard {
     this.scheduler = scheduler;
     this.router = router;
     this.dialer = dialer;
-    search = new Search(scheduler, dialer, this, given);
+    nodes = new Nodes(given);
+    search = new Search(scheduler, dialer, this, nodes);
     outages = new OutageLog(scheduler, this);
     sessions = new Sessions(scheduler, this, dialer.clientName);
   }
@@ -112,6 +114,11 @@ final class Shard {
     return ended == null && (!calls.isEmpty() || Clock.now() < wantedUntil);
   }
 
+  /** Whether it has a leader whose silence is not being probed. */
+  boolean isAnswering() {
+    return leader != null && !leader.isProbing();
+  }
+
   boolean isEnded() {
     return ended != null;
   }
@@ -132,12 +139,16 @@ final class Shard {
     List.copyOf(calls).forEach(this::dispatch);
   }
 
-  boolean admits(Dialer.Link link) {
+  boolean admits(Link link) {
     return clusterId == null ? router.admitsFirst(link) : clusterId.equals(link.clusterId());
   }
 
-  void onLeader(Dialer.Link link) {
+  void onLeader(Link link) {
     scheduler.assertLocked();
+    search.stop(link.isRelayed());
+    dialer.wasAccepted = true;
+    nodes.learnMembers(link.view());
+    nodes.onAnswer(link);
     Connection connection = new Connection(scheduler, this, dialer, link);
     leader = connection;
     clusterId = link.clusterId();
@@ -145,6 +156,7 @@ final class Shard {
     outages.onLeader();
     try {
       connection.start();
+      link.view().addresses().forEach(member -> dialer.names.learn(member.host()));
     } catch (OutOfMemoryError noThread) {
       leave(connection, noThread.toString(), null);
       return;
@@ -166,6 +178,7 @@ final class Shard {
 
   void onSilence(Connection connection) {
     silences++;
+    nodes.onAsked(connection.address());
     leave(connection, "it has stopped answering", null);
   }
 
@@ -175,6 +188,25 @@ final class Shard {
     if (connection != leader) {
       return;
     }
+    disconnect(reason);
+    if (!sessions.all().isEmpty() || isWanted()) {
+      wantedUntil = Clock.now() + Clock.SECOND;
+      search.start(hint);
+    }
+  }
+
+  /** Replaces the present connection with a link on which a leader has answered. */
+  void move(Connection connection, String reason, Link link) {
+    if (connection != leader) {
+      throw new IllegalStateException("a closed connection looks for no other route");
+    }
+    disconnect(reason);
+    router.onLink(link);
+    onLeader(link);
+  }
+
+  private void disconnect(String reason) {
+    Connection connection = leader;
     leader = null;
     scheduler.callbacks.debug("leaving " + connection.address() + ": " + reason);
     for (Call call : connection.close()) {
@@ -182,10 +214,6 @@ final class Shard {
       if (call.isPinned) {
         end(call, null, HoldfastException.of("NO_QUORUM", reason, false));
       }
-    }
-    if (!sessions.all().isEmpty() || isWanted()) {
-      wantedUntil = Clock.now() + Clock.SECOND;
-      search.start(hint);
     }
   }
 
@@ -301,12 +329,24 @@ final class Shard {
     calls.stream().filter(c -> c.session == session).toList().forEach(c -> end(c, null, error));
   }
 
+  /**
+   * How long a node without terms may leave a request unanswered, and then a ping. Each connection
+   * that fell silent doubles it, in case the link is only slow.
+   */
+  long patience() {
+    long patience = Math.max(200 * Clock.MS, Math.min(Clock.SECOND, sessions.interval() / 4));
+    return patience << Math.min(silences, 3);
+  }
+
+  /** Half of the time in which a renewal or a call must be answered. */
+  long timeToSpare() {
+    return Math.min(sessions.interval(), scheduler.timeout / 2);
+  }
+
   void tick(long now) {
     sessions.tick(now);
     if (leader != null) {
-      // Each connection that fell silent doubles the patience, in case the link is only slow.
-      long patience = Math.max(200 * Clock.MS, Math.min(Clock.SECOND, sessions.interval() / 4));
-      leader.checkSilence(patience << Math.min(silences, 3));
+      leader.checkSilence(patience());
     }
     boolean isHopeless = leader == null && search.isHopeless(now);
     calls.stream()
@@ -319,7 +359,7 @@ final class Shard {
   /** Fails all calls, now and later. Leases are lost at their safe deadlines. */
   void end(HoldfastException error) {
     ended = error;
-    search.stop();
+    search.stop(false);
     if (leader != null) {
       leader.close().forEach(call -> call.endAttempt(false));
       leader = null;

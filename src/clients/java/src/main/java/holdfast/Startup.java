@@ -1,11 +1,12 @@
 package holdfast;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
-import static java.util.concurrent.TimeUnit.SECONDS;
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -19,6 +20,7 @@ import java.util.concurrent.CountDownLatch;
  */
 final class Startup {
   private static final int SURVEY_MS = 1_000;
+  private static final long MEMBER_PATIENCE = 250 * Clock.MS;
 
   private final ClientState state;
   private final Scheduler scheduler;
@@ -102,32 +104,69 @@ final class Startup {
     if (endpoints.size() < 2) {
       return;
     }
+    clusterIds()
+        .forEach(
+            (endpoint, id) -> {
+              if (!scheduler.get(() -> router.hasCluster(id))) {
+                throw HoldfastException.badRequest(
+                    "the endpoints are of two clusters: %s is of %s, and another is of %s"
+                        .formatted(endpoint, id, scheduler.get(() -> router.home().clusterId)));
+              }
+            });
+  }
+
+  /**
+   * The cluster of each endpoint that answers in time. The others are checked at their first use.
+   */
+  private Map<Address, String> clusterIds() {
     Map<Address, String> ids = new ConcurrentHashMap<>();
-    var asked = new CountDownLatch(endpoints.size());
-    for (Address endpoint : endpoints) {
-      scheduler.threads.start(
-          "dial",
-          () -> {
-            try {
-              Dialer.Link link = dialer.dial(endpoint, SURVEY_MS);
-              link.close();
-              ids.put(endpoint, link.clusterId());
-            } catch (Dialer.Fault fault) {
-              // It is checked when it is first used.
-            } finally {
-              asked.countDown();
-            }
+    Map<Address, CountDownLatch> asked = new HashMap<>();
+    Sockets sockets = new Sockets();
+    try {
+      endpoints.forEach(endpoint -> asked.put(endpoint, ask(endpoint, sockets, ids)));
+      long began = System.nanoTime();
+      asked.forEach(
+          (endpoint, done) -> {
+            long until = began + scheduler.get(() -> patienceFor(endpoint));
+            Uninterruptibly.await(() -> done.await(until - System.nanoTime(), NANOSECONDS));
           });
+    } finally {
+      sockets.close();
     }
-    Uninterruptibly.await(() -> asked.await(1, SECONDS));
-    ids.forEach(
-        (endpoint, id) -> {
-          if (!scheduler.get(() -> router.hasCluster(id))) {
-            throw HoldfastException.badRequest(
-                "the endpoints are of two clusters: %s is of %s, and another is of %s"
-                    .formatted(endpoint, id, scheduler.get(() -> router.home().clusterId)));
+    return ids;
+  }
+
+  private CountDownLatch ask(Address endpoint, Sockets sockets, Map<Address, String> ids) {
+    var done = new CountDownLatch(1);
+    scheduler.threads.start(
+        "dial",
+        () -> {
+          try {
+            Link link = dialer.dial(endpoint, SURVEY_MS, sockets);
+            ids.put(endpoint, link.clusterId());
+            scheduler.run(() -> noteAnswer(link));
+          } catch (Dialer.Fault fault) {
+            // A node that is down does not keep the client from starting.
+          } finally {
+            done.countDown();
           }
         });
+    return done;
+  }
+
+  private void noteAnswer(Link link) {
+    if (router.home().admits(link)) {
+      router.home().nodes.onAnswer(link);
+    }
+  }
+
+  /** An address that the leader lists as a member's is far more likely down than foreign. */
+  private long patienceFor(Address endpoint) {
+    Shard home = router.home();
+    long most = SURVEY_MS * Clock.MS;
+    return home.leader == null || home.nodes.isAlias(endpoint)
+        ? most
+        : Math.min(most, MEMBER_PATIENCE + 4 * home.leader.stretch());
   }
 
   /** {@code InetAddress.getLocalHost()} would wait for DNS. */

@@ -4,7 +4,9 @@ import holdfast.Schema.AcquireRequest;
 import holdfast.Schema.CancelRequest;
 import holdfast.Schema.GetRequest;
 import holdfast.Schema.HelloRequest;
+import holdfast.Schema.MembersRequest;
 import holdfast.Schema.PingRequest;
+import holdfast.Schema.RelayRequest;
 import holdfast.Schema.ReleaseRequest;
 import holdfast.Schema.RenewRequest;
 import holdfast.Schema.SessionAttachRequest;
@@ -58,6 +60,14 @@ final class Wire {
 
   static Object[] ping() {
     return new Operation(PingRequest.COMMAND, PingRequest.LENGTH).values;
+  }
+
+  static Object[] members() {
+    return new Operation(MembersRequest.COMMAND, MembersRequest.LENGTH).values;
+  }
+
+  static Object[] relay() {
+    return new Operation(RelayRequest.COMMAND, RelayRequest.LENGTH).values;
   }
 
   static Object[] attach(byte[] session, byte[] secret) {

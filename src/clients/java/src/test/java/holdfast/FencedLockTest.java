@@ -153,7 +153,7 @@ class FencedLockTest extends Site {
     for (Task<Long> task : tasks) {
       assertTrue(task.get() > ahead.token());
     }
-    assertEquals(1, relay.connections.get());
+    assertEquals(1, relay.used.get());
   }
 
   @Test

@@ -70,7 +70,7 @@ class JvmRulesTest extends Site {
     }
     rival.acquire(name, LONG.withWait(PATIENCE)).release();
     interrupts.set(Integer.MAX_VALUE / 2);
-    assertEquals(1, relay.connections.get());
+    assertEquals(1, relay.used.get());
   }
 
   @Test

@@ -78,7 +78,7 @@ class OutageTest extends Site {
     until("the outage", () -> state.scheduler.get(() -> home.leader == null));
     var nodes = new ForeignNodes();
     long before = Clock.now();
-    nodes.onForeign(home.search.endpoints().get(0), false);
+    nodes.onForeign(home.nodes.endpoints().get(0), false);
     long timeout = Clock.SECOND;
     assertFalse(nodes.haveReplaced(home, List.of(home), before, timeout));
     assertTrue(nodes.haveReplaced(home, List.of(home), Clock.now() + timeout, timeout));

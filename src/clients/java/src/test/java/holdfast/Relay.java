@@ -14,6 +14,10 @@ import java.util.function.UnaryOperator;
 /** Stands between a client and a node, whose own address the client cannot resolve. */
 final class Relay implements AutoCloseable {
   final AtomicInteger connections = new AtomicInteger();
+
+  /** The connections that have carried more than a hello. A stall can cause other ones. */
+  final AtomicInteger used = new AtomicInteger();
+
   volatile boolean losesReplies;
 
   /** Changes the body of each frame from the node. */
@@ -58,6 +62,10 @@ final class Relay implements AutoCloseable {
     return "localhost:" + server.getLocalPort();
   }
 
+  long openSockets() {
+    return sockets.stream().filter(socket -> !socket.isClosed()).count();
+  }
+
   void heal() {
     losesReplies = false;
     isCut = false;
@@ -85,7 +93,11 @@ final class Relay implements AutoCloseable {
         to) {
       to.setTcpNoDelay(true);
       var in = new DataInputStream(from.getInputStream());
+      int frames = 0;
       for (byte[] body = in.readNBytes(in.readInt()); !isCut; body = in.readNBytes(in.readInt())) {
+        if (++frames == 2 && !isReply) {
+          used.incrementAndGet();
+        }
         byte[] passed = isReply ? edit.apply(body) : body;
         if (!(isReply && losesReplies)) {
           var frame = ByteBuffer.allocate(4 + passed.length).putInt(passed.length).put(passed);

@@ -104,11 +104,15 @@ abstract class Site {
     return error;
   }
 
-  /** Runs a command of the CLI. */
+  /** Runs a command of the CLI that needs a reason. */
   static void holdfast(String endpoints, String... words) throws IOException, InterruptedException {
+    runCli(List.of(words), "--endpoints", endpoints, "--reason", "test");
+  }
+
+  static void runCli(List<String> words, String... flags) throws IOException, InterruptedException {
     List<String> command = new ArrayList<>(List.of(given("NODE_PROGRAM"), given("CLI")));
-    command.addAll(List.of(words));
-    command.addAll(List.of("--endpoints", endpoints, "--reason", "test"));
+    command.addAll(words);
+    command.addAll(List.of(flags));
     Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
     String output = new String(process.getInputStream().readAllBytes(), UTF_8);
     assertEquals(0, process.waitFor(), output);

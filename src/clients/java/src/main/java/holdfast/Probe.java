@@ -1,0 +1,230 @@
+package holdfast;
+
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Set;
+
+/**
+ * Finds out why a connection is silent, while that connection stays open. It asks other nodes who
+ * leads, and later tries other routes to the same leader. Any byte on the connection ends it.
+ *
+ * <p>Invariant: unless the other nodes report no terms, it moves the client only to a leader of a
+ * higher term, or to a route on which the leader has answered.
+ */
+final class Probe {
+  private static final long STAGGER = 100 * Clock.MS;
+  private static final long POLL_INTERVAL = 50 * Clock.MS;
+
+  /** The first node that answers may be cut off with the leader, so further ones are added. */
+  private static final long WIDEN_INTERVAL = 300 * Clock.MS;
+
+  private static final int FOLLOWERS_MAX = 3;
+
+  /** A probe starts after about this much silence, and tries other routes at this interval. */
+  private static final long ROUTE_INTERVAL = 400 * Clock.MS;
+
+  /** A leader that wakes from a stall may answer a new connection before the old one. */
+  private static final long GRACE = 200 * Clock.MS;
+
+  private final Shard shard;
+  private final Connection connection;
+  private final Dials dials;
+  private final Link silent;
+  private final long stretch;
+  private final Deque<Address> unasked = new ArrayDeque<>();
+  private final Set<Address> dialingLeader = new HashSet<>();
+  private final Set<Long> relayingIds = new HashSet<>();
+
+  /** The nodes that are being polled, by id. The one that was last asked for a relay is last. */
+  private final Map<Long, Link> followers = new LinkedHashMap<>();
+
+  /** A link on which the same leader has answered, or null. */
+  private Link replacement;
+
+  private boolean isTryingRoutes;
+
+  /** True if a relay is wanted, and waits for a follower that can be asked. */
+  private boolean isRelayDue;
+
+  private boolean hasMetOlderNode;
+
+  Probe(Shard shard, Connection connection, Dials dials) {
+    this.shard = shard;
+    this.connection = connection;
+    this.dials = dials;
+    silent = connection.link;
+    stretch = connection.stretch();
+  }
+
+  void start() {
+    unasked.addAll(shard.nodes.bestFirst());
+    unasked.remove(silent.address());
+    silent.view().leaderAddress().ifPresent(unasked::remove);
+    askNext();
+    if (silent.isRelayed() || shard.nodes.isAlias(silent.address())) {
+      // A node other than the leader may answer there, and may be the only one in reach.
+      unasked.addFirst(silent.address());
+    }
+    // The steps before the probe and the dials after it take longer on a slow link.
+    long spare = shard.timeToSpare() - ROUTE_INTERVAL - 8 * stretch;
+    long delay = Math.min(ROUTE_INTERVAL + stretch, spare);
+    dials.after(delay, this::tryRoutes);
+    dials.after(2 * shard.patience() - ROUTE_INTERVAL, this::leaveAmongOlderNodes);
+  }
+
+  void stop() {
+    dials.close();
+  }
+
+  private void askNext() {
+    if (!unasked.isEmpty() && followers.size() < FOLLOWERS_MAX && replacement == null) {
+      Address address = unasked.poll();
+      shard.nodes.onAsked(address);
+      dials.dial(address, this::onLink, fault -> unasked.add(address));
+    }
+    dials.after(
+        STAGGER + stretch,
+        () -> dials.after(followers.isEmpty() ? 0 : WIDEN_INTERVAL - STAGGER, this::askNext));
+  }
+
+  private void onLink(Link link) {
+    if (tryConclude(link)) {
+      return;
+    } else if (link.isRelayed() || followers.putIfAbsent(link.nodeId(), link) != null) {
+      link.close();
+    } else {
+      poll(link);
+    }
+  }
+
+  private void poll(Link link) {
+    if (isRelayDue) {
+      tryRelay();
+    }
+    dials.after(
+        POLL_INTERVAL, () -> dials.refresh(link, this::onPolled, fault -> onPollFailed(link)));
+  }
+
+  private void onPolled(Link link) {
+    if (tryConclude(link)) {
+      followers.remove(link.nodeId());
+    } else {
+      followers.put(link.nodeId(), link);
+      poll(link);
+    }
+  }
+
+  private void onPollFailed(Link link) {
+    followers.remove(link.nodeId());
+    unasked.add(link.address());
+  }
+
+  /** Acts on what a node says. Returns false, and leaves the link open, if it has no news. */
+  private boolean tryConclude(Link link) {
+    if (!shard.admits(link)) {
+      link.close();
+      return true;
+    }
+    shard.nodes.onAnswer(link);
+    View view = link.view();
+    boolean isNewer = view.term() > silent.view().term();
+    if (!view.hasTerm()) {
+      hasMetOlderNode = true;
+      link.close();
+    } else if (isNewer && view.knowsLeader()) {
+      follow(link);
+    } else if (link.isLeader() && view.term() == silent.view().term()) {
+      onSameLeader(link);
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  private void follow(Link link) {
+    String reason = "node " + link.view().leaderId() + " leads in term " + link.view().term();
+    if (!link.address().equals(silent.address())) {
+      shard.nodes.onAsked(silent.address());
+    }
+    if (link.isLeader()) {
+      shard.move(connection, reason, dials.keep(link));
+    } else {
+      shard.search.failures = 0;
+      shard.leave(connection, reason, link.view().leaderAddress().orElse(null));
+    }
+  }
+
+  private void onSameLeader(Link link) {
+    if (replacement != null) {
+      link.close();
+      return;
+    }
+    replacement = link;
+    if (isTryingRoutes) {
+      moveAfterGrace();
+    }
+  }
+
+  private void moveAfterGrace() {
+    String reason = "it is silent, but the leader answers at " + replacement.address();
+    dials.after(
+        Math.min(GRACE, shard.timeToSpare() / 5) + stretch,
+        () -> shard.move(connection, reason, dials.keep(replacement)));
+  }
+
+  /** A direct connection goes first, because a NAT may only have dropped the old one. */
+  private void tryRoutes() {
+    if (replacement == null) {
+      shard.nodes.routesToLeader(silent.view()).forEach(this::dialLeader);
+      dials.after(STAGGER, this::tryRelay);
+      dials.after(ROUTE_INTERVAL + stretch, this::tryRoutes);
+    } else if (!isTryingRoutes) {
+      moveAfterGrace();
+    }
+    isTryingRoutes = true;
+    if (followers.isEmpty()) {
+      shard.router.suspect(shard);
+    }
+  }
+
+  private void dialLeader(Address address) {
+    if (dialingLeader.add(address)) {
+      dials.dial(address, this::onLink, fault -> dialingLeader.remove(address));
+    }
+  }
+
+  /** The relay gets a connection of its own, so that the polls go on while the follower dials. */
+  private void tryRelay() {
+    Link follower =
+        followers.values().stream()
+            .filter(each -> each.canRelay() && !relayingIds.contains(each.nodeId()))
+            .findFirst()
+            .orElse(null);
+    isRelayDue = follower == null;
+    if (follower == null || replacement != null) {
+      return;
+    }
+    long id = follower.nodeId();
+    followers.put(id, followers.remove(id));
+    relayingIds.add(id);
+    dials.dial(
+        follower.address(),
+        link -> {
+          if (!tryConclude(link)) {
+            dials.relay(link, this::onLink, fault -> relayingIds.remove(id));
+          }
+        },
+        fault -> relayingIds.remove(id));
+  }
+
+  private void leaveAmongOlderNodes() {
+    if (hasMetOlderNode && followers.isEmpty() && replacement == null) {
+      shard.onSilence(connection);
+    } else {
+      dials.after(STAGGER, this::leaveAmongOlderNodes);
+    }
+  }
+}
