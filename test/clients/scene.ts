@@ -236,6 +236,7 @@ export class Scene {
 
   /** Breaks all connections of the clients, and changes where their endpoints lead. */
   async reroute(route: Route): Promise<void> {
+    await this.endpoints();
     await (await this.relays!).reroute(route);
   }
 

@@ -12,6 +12,7 @@ import { NAMESPACES } from './scenarios/namespaces.js';
 import { OUTAGES } from './scenarios/outages.js';
 import { PROCESSES } from './scenarios/processes.js';
 import { REQUESTS } from './scenarios/requests.js';
+import { ROUTES } from './scenarios/routes.js';
 import { SECURED } from './scenarios/secured.js';
 import { STREAMS } from './scenarios/streams.js';
 import { TICKETS } from './scenarios/tickets.js';
@@ -23,6 +24,7 @@ import type { Teardown } from './teardown.js';
 /** Those that wait longest come first, so that others run meanwhile. */
 export const SCENARIOS = [
   WAITS,
+  ROUTES,
   FAILURES,
   REQUESTS,
   DEADLINES,

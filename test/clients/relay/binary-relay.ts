@@ -17,7 +17,10 @@ const KINDS = new Map<unknown, Kind>([
   [Commands.Watch.number, 'watch'],
   [Commands.SessionLeases.number, 'leases'],
   [Commands.SessionTakeOver.number, 'take-over'],
+  [Commands.Members.number, 'members'],
+  [Commands.Relay.number, 'relay'],
 ]);
+const NEVER_REPEATED: readonly Kind[] = ['other', 'watch', 'members', 'relay'];
 /** The code of the interim reply to a waiting acquire. */
 const QUEUED = 1;
 const packr = new Packr({ useRecords: false, mapsAsObjects: false });
@@ -63,13 +66,13 @@ export function binaryRelay(
     const apply = (action: Action, to: net.Socket, item: unknown, call: Call): void => {
       if (action === 'drop') close();
       else writeItem(to, item);
-      const isRepeatable = call.kind !== 'other' && call.kind !== 'watch';
-      if (action === 'repeat' && isRepeatable) writeItem(to, item);
+      if (action === 'repeat' && !NEVER_REPEATED.includes(call.kind)) writeItem(to, item);
     };
     readItems(client, async (item) => {
       const [command, request, session] = item[2] as unknown[];
       const key = request == null ? '' : packr.pack([request, session]).toString('hex');
       const call = traffic.record(KINDS.get(command) ?? 'other', key, nodeId);
+      call.connection = client;
       calls.set(item[0], call);
       apply(await traffic.decide('request', call), node, item, call);
     });

@@ -10,6 +10,8 @@ export type Kind =
   | 'results'
   | 'leases'
   | 'take-over'
+  | 'members'
+  | 'relay'
   | 'other';
 /** `interim` is an answer that decides nothing: "queued", or any message of a `results` stream. */
 export type Stage = 'request' | 'interim' | 'reply';
@@ -27,6 +29,8 @@ export interface Call {
   readonly secret: string;
   /** The client sent the request at or before this time of the scene's clock. */
   readonly receivedAtMs: number;
+  /** The client's connection, in the binary protocol. */
+  connection?: { readonly destroyed: boolean };
   /** True once a reply was passed to the client. */
   isAnswered: boolean;
 }
@@ -73,10 +77,15 @@ export class Traffic {
 
   /** Delays all such messages until the gate is opened. */
   hold(stage: Stage, kind: Kind): Gate {
+    return this.holdAll((call, at) => at === stage && call.kind === kind);
+  }
+
+  /** Delays the chosen messages, in both directions, until the gate is opened. */
+  holdAll(isChosen: (call: Call, stage: Stage) => boolean): Gate {
     const calls: Call[] = [];
     const waiting: ((action: Action) => void)[] = [];
     const fault: Fault = (at, call) => {
-      if (at !== stage || call.kind !== kind) return 'pass';
+      if (!isChosen(call, at)) return 'pass';
       calls.push(call);
       return new Promise((resolve) => waiting.push(resolve));
     };
