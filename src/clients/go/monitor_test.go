@@ -161,6 +161,23 @@ func TestConnectAndClosePassOverSilentNodes(t *testing.T) {
 	cluster.connect(t)
 }
 
+func TestAnEndpointThatWasPassedOverIsStillAskedForItsCluster(t *testing.T) {
+	cluster := startCluster(t)
+	override(t, &lateTime, pollTime)
+	override(t, &probeTime, time.Hour)
+	slow, fast := cluster.members[0], cluster.members[1]
+	slow.isSilent.Store(true)
+	fast.scripts.Store("/v1/shards", func(*http.Request) object {
+		slow.isSilent.Store(false)
+		return object{"shard": mainShard, "cluster_id": "theirs", "shards": nil}
+	})
+	client, err := Connect(background, Config{Endpoints: cluster.endpoints[:2], Timeout: time.Hour})
+	if err == nil {
+		_ = client.Close()
+	}
+	wantError(t, err, ErrBadRequest)
+}
+
 func TestASlowCallStaysWithANodeThatAnswersPings(t *testing.T) {
 	cluster := startCluster(t)
 	cluster.endpoints = cluster.endpoints[:1]

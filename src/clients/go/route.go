@@ -21,6 +21,7 @@ type route struct {
 	mu        sync.Mutex
 	preferred int
 	avoided   map[int]instant
+	wasLeft   map[int]bool // These were left before their timeout, and so may only be slow.
 	leader    string
 	followers map[int]bool
 	isDirect  bool // The preferred endpoint has answered as the leader.
@@ -30,7 +31,10 @@ type route struct {
 }
 
 func newRoute(endpoints []string) *route {
-	return &route{endpoints: endpoints, avoided: map[int]instant{}, followers: map[int]bool{}}
+	return &route{
+		endpoints: endpoints, avoided: map[int]instant{},
+		wasLeft: map[int]bool{}, followers: map[int]bool{},
+	}
 }
 
 func (r *route) first() int {
@@ -56,7 +60,7 @@ func (r *route) move(from, to string) {
 	defer r.mu.Unlock()
 	at := indexOf(r.endpoints, from)
 	if at >= 0 {
-		r.avoided[at] = now() + avoidTime
+		r.avoided[at], r.wasLeft[at] = now()+avoidTime, true
 	}
 	if at == r.preferred {
 		r.preferred, r.isDirect = r.indexOr(to, r.after(at)), false
@@ -111,12 +115,12 @@ func (r *route) avoid(endpoint string) {
 	}
 }
 
-// sound returns the endpoints that have not failed lately.
+// sound returns the endpoints that have not failed lately, and those that may only be slow.
 func (r *route) sound() (endpoints []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for at, endpoint := range r.endpoints {
-		if r.avoided[at] <= now() {
+		if r.avoided[at] <= now() || r.wasLeft[at] {
 			endpoints = append(endpoints, endpoint)
 		}
 	}

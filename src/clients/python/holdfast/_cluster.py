@@ -42,7 +42,9 @@ class Cluster:
                 reply = transport.connections.send(self._scope, endpoint, check_request(), PROBE_S)
                 others[endpoint] = clusters_of(reply.body)
 
-        unasked = [each for each in transport.routes["main"].sound() if each != first.endpoint]
+        route = transport.routes["main"]
+        wanted = route.passed_over.union(route.sound()) - {first.endpoint}
+        unasked = [each for each in route.endpoints if each in wanted]
         probes = [Job(partial(probe, each)) for each in unasked if known]
         until = _clock.now() + PROBE_S
         for job in probes:

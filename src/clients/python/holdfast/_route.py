@@ -17,6 +17,8 @@ class Route:
     def __init__(self, endpoints: list[Endpoint]) -> None:
         self.endpoints = endpoints
         self.preferred = endpoints[0]
+        self.passed_over: set[Endpoint] = set()
+        """These were left before their timeout, and so may only be slow."""
         self._failed_at: dict[Endpoint, float] = {}
         self._leader = ""
         self._followers: set[Endpoint] = set()
@@ -43,6 +45,7 @@ class Route:
     def move(self, left: Endpoint, to: Endpoint) -> None:
         """Replace a silent endpoint with one that has answered."""
         self._failed_at[left] = _clock.now()
+        self.passed_over.add(left)
         if left == self.preferred:
             self.preferred, self._is_direct = self.instead_of(left, to), False
 

@@ -74,7 +74,18 @@ class SilentNodes(NodeTest):
 
         asyncio.run(work())
 
+    def test_an_endpoint_that_was_passed_over_is_still_asked_for_its_cluster(self):
+        def answer_last():
+            wait_for(lambda: self.nodes[1].saw("/v1/shards"))
+            return {"shards": [], "cluster_id": "theirs"}
+
+        self.nodes[0].scripts = {"/": answer_last}
+        self.hasten()
+        with self.assertRaisesRegex(holdfast.BadRequest, "two clusters"):
+            self.connect(self.urls[:2])
+
     def test_a_handshake_that_hangs_is_cut_short(self):
+        self.set_limit("cluster.PROBE_S", 0.01)
         frozen = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         self.hasten()
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
