@@ -7,10 +7,14 @@ import java.io.OutputStream;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/** Writes requests as MessagePack, and puts as many as fit into each frame. */
+/** Writes requests as MessagePack, and puts several into each frame. */
 final class Packer {
   private static final int FRAME_ITEMS_MAX = 4_096;
-  private static final int FRAME_BYTES = 1 << 19;
+
+  /** A node answers only whole frames, so on a slow link a large one would look like silence. */
+  private static final int FRAME_BYTES = 1 << 14;
+
+  private static final int KEPT_BYTES_MAX = 1 << 19;
   private static final int FIRST_BYTES = 1 << 13;
 
   private ByteBuffer out = ByteBuffer.allocate(FIRST_BYTES);
@@ -49,7 +53,7 @@ final class Packer {
   void writeTo(OutputStream stream) throws IOException {
     seal();
     stream.write(out.array(), 0, out.position());
-    out = out.capacity() > FRAME_BYTES ? ByteBuffer.allocate(FIRST_BYTES) : out.clear();
+    out = out.capacity() > KEPT_BYTES_MAX ? ByteBuffer.allocate(FIRST_BYTES) : out.clear();
   }
 
   private void seal() {
