@@ -69,6 +69,11 @@ final class Nodes {
     return !members.isEmpty() && !members.contains(address) && !listed.contains(address);
   }
 
+  /** Whether nodes have answered at this alias, and at no other address. */
+  boolean isOnlyRoute(Address address) {
+    return isAlias(address) && ids.keySet().equals(Set.of(address));
+  }
+
   boolean isOtherNode(Address address, long nodeId) {
     return ids.getOrDefault(address, nodeId) != nodeId;
   }

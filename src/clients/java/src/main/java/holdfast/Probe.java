@@ -22,6 +22,7 @@ final class Probe {
   private static final long WIDEN_INTERVAL = 300 * Clock.MS;
 
   private static final int FOLLOWERS_MAX = 3;
+  private static final int BALANCER_REDIALS_MAX = 4;
 
   /** A probe starts after about this much silence, and tries other routes at this interval. */
   private static final long ROUTE_INTERVAL = 400 * Clock.MS;
@@ -67,6 +68,7 @@ final class Probe {
     if (silent.isRelayed() || shard.nodes.isAlias(silent.address())) {
       // A node other than the leader may answer there, and may be the only one in reach.
       unasked.addFirst(silent.address());
+      redialBalancer(BALANCER_REDIALS_MAX);
     }
     // The steps before the probe and the dials after it take longer on a slow link.
     long spare = shard.timeToSpare() - ROUTE_INTERVAL - 8 * stretch;
@@ -80,7 +82,7 @@ final class Probe {
   }
 
   private void askNext() {
-    if (!unasked.isEmpty() && followers.size() < FOLLOWERS_MAX && replacement == null) {
+    if (!unasked.isEmpty() && wantsFollowers()) {
       Address address = unasked.poll();
       shard.nodes.onAsked(address);
       dials.dial(address, this::onLink, fault -> unasked.add(address));
@@ -88,6 +90,22 @@ final class Probe {
     dials.after(
         STAGGER + stretch,
         () -> dials.after(followers.isEmpty() ? 0 : WIDEN_INTERVAL - STAGGER, this::askNext));
+  }
+
+  /** A load balancer may have chosen a node that is silent or cut off. */
+  private void redialBalancer(int dialsLeft) {
+    dials.after(
+        WIDEN_INTERVAL + 3 * stretch,
+        () -> {
+          if (dialsLeft > 0 && wantsFollowers() && shard.nodes.isOnlyRoute(silent.address())) {
+            dials.dial(silent.address(), this::onLink, fault -> {});
+            redialBalancer(dialsLeft - 1);
+          }
+        });
+  }
+
+  private boolean wantsFollowers() {
+    return followers.size() < FOLLOWERS_MAX && replacement == null;
   }
 
   private void onLink(Link link) {
