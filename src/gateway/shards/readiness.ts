@@ -82,7 +82,7 @@ export class ProbedNode {
   readonly listeners = new Set<() => void>();
   /** From the latest answer: its term or 0, when it was asked for, and its news of a leader. */
   private answer = { term: 0, askedAtMs: 0, leaderHeardAtMs: 0 };
-  /** When the first probe since that answer began; infinite if there was none. */
+  /** Since when a probe is open and nothing was answered; infinite if no answer is owed. */
   private unansweredSinceMs = Number.POSITIVE_INFINITY;
   private hurriedUntilMs = 0;
   /** It is undefined while a probe runs. */
@@ -114,6 +114,11 @@ export class ProbedNode {
       if (answer.term > own.term) return answer.askedAtMs >= sinceMs + PROBE_LATE_MS;
       return answer.leaderHeardAtMs >= sinceMs + PROBE_OVERTAKEN_MS;
     });
+  }
+
+  /** The answer to a hop shows that the node is not silent, even if a probe's packet was lost. */
+  onHopAnswered(): void {
+    this.unansweredSinceMs = Math.max(this.unansweredSinceMs, performance.now());
   }
 
   /** Probes at the shorter gap, for as long as a probe of a silent node takes. */

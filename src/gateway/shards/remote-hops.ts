@@ -232,7 +232,10 @@ export class RemoteHops {
       request.on('socket', () => {
         isSent = true;
       });
-      request.on('response', (response) => void readReply(hop, response).then(finish, fail));
+      request.on('response', (response) => {
+        choice.node.onHopAnswered();
+        void readReply(hop, response).then(finish, fail);
+      });
       request.on('error', fail).end(body);
     });
   }

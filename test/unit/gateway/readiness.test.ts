@@ -57,6 +57,20 @@ for (const [when, before, after, wanted] of CASES) {
   });
 }
 
+t.test('a node whose probe hangs is left only once it answers no hops either', async (t) => {
+  const findings: (Finding | null)[] = [ready(5), ready(5)];
+  const { nodes, pass } = shardOf(t, findings);
+  await pass(STEP_MS);
+  findings[0] = null;
+  for (const node of nodes) node.hurry();
+  await pass(PROBE_OVERTAKEN_MS / 2);
+  nodes[0]?.onHopAnswered();
+  await pass(PROBE_OVERTAKEN_MS - STEP_MS);
+  t.notOk(nodes[0]?.isLeftBehind(nodes));
+  await pass(PROBE_OVERTAKEN_MS);
+  t.ok(nodes[0]?.isLeftBehind(nodes));
+});
+
 t.test('the first request for a shard does not wait out its silent nodes', async (t) => {
   const { nodes, pass } = shardOf(t, [null, null, ready(5)]);
   const chosen = firstReady(nodes, 60_000);
