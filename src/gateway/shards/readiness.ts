@@ -84,6 +84,7 @@ export class ProbedNode {
   private answer = { term: 0, askedAtMs: 0, leaderHeardAtMs: 0 };
   /** Since when a probe is open and nothing was answered; infinite if no answer is owed. */
   private unansweredSinceMs = Number.POSITIVE_INFINITY;
+  private firstTerm = 0;
   private hurriedUntilMs = 0;
   /** It is undefined while a probe runs. */
   private timer: NodeJS.Timeout | undefined;
@@ -109,8 +110,9 @@ export class ProbedNode {
   isLeftBehind(shard: readonly ProbedNode[]): boolean {
     const { answer: own, unansweredSinceMs: sinceMs } = this;
     if (own.term === 0) return false;
-    return shard.some(({ verdict, answer }) => {
-      if (verdict !== 'ready' || answer.term < own.term) return false;
+    return shard.some(({ verdict, answer, firstTerm }) => {
+      // A node that was always ahead may belong to another cluster.
+      if (verdict !== 'ready' || answer.term < own.term || firstTerm > own.term) return false;
       if (answer.term > own.term) return answer.askedAtMs >= sinceMs + PROBE_LATE_MS;
       return answer.leaderHeardAtMs >= sinceMs + PROBE_OVERTAKEN_MS;
     });
@@ -145,6 +147,7 @@ export class ProbedNode {
     );
     if (verdict !== 'silent') {
       this.unansweredSinceMs = Number.POSITIVE_INFINITY;
+      this.firstTerm ||= term;
       this.answer = { term, askedAtMs: startMs, leaderHeardAtMs: startMs - ageMs };
     }
     if (verdict !== this.verdict) this.repeats = 0;

@@ -57,6 +57,16 @@ for (const [when, before, after, wanted] of CASES) {
   });
 }
 
+t.test('a term that was higher from the start is no election', async (t) => {
+  const findings: (Finding | null)[] = [ready(5), ready(90)];
+  const { nodes, pass } = shardOf(t, findings);
+  await pass(STEP_MS);
+  findings[0] = null;
+  for (const node of nodes) node.hurry();
+  await pass(PROBE_LATE_MS + PROBE_OVERTAKEN_MS);
+  t.equal(nodes[0]?.isLeftBehind(nodes), false);
+});
+
 t.test('a node whose probe hangs is left only once it answers no hops either', async (t) => {
   const findings: (Finding | null)[] = [ready(5), ready(5)];
   const { nodes, pass } = shardOf(t, findings);
