@@ -9,7 +9,7 @@ import { FRAME_OPERATIONS_MAX, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { OutBuffer } from '../msgpack/out-buffer.js';
 import type { PackValue } from '../msgpack/writer.js';
-import { beginFrame, endFrame, FRAME_HEADER_BYTES, frameBytesAt, isFrameFull } from './frame.js';
+import { beginFrame, endFrame, FRAME_HEADER_BYTES, frameBytesAt } from './frame.js';
 import { FrameAssembler } from './frame-assembler.js';
 import { decodeHandshake, type Handshake, helloOperation } from './handshake.js';
 import { HELLO_CORRELATION, PendingRequests, type ReplyHandler } from './pending-requests.js';
@@ -22,6 +22,9 @@ import {
   type TokenSource,
   type Transport,
 } from './transport.js';
+
+/** A node answers only whole frames, so on a slow link a large one would look like silence. */
+const FRAME_BYTES = 16 * 1_024;
 
 export interface ConnectionOptions {
   readonly dial: Dial;
@@ -116,7 +119,10 @@ export class ProtocolConnection<Request> {
       throw error;
     }
     this.frameItems += 1;
-    if (this.frameItems === FRAME_OPERATIONS_MAX || isFrameFull(out, this.framePosition)) {
+    if (
+      this.frameItems === FRAME_OPERATIONS_MAX ||
+      out.length - this.framePosition >= FRAME_BYTES
+    ) {
       this.sealFrame();
     }
   }

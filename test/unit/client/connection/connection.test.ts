@@ -188,16 +188,14 @@ t.test('a large turn is written in parts, before it ends', async (t) => {
   );
 });
 
-t.test('more waiting requests than a frame takes are several frames in one write', async (t) => {
+t.test('a burst is one write, of frames that even a slow link delivers soon', async (t) => {
   const bench = new Bench();
   for (let tag = 1; tag <= FRAME_OPERATIONS_MAX + 10; tag += 1) bench.send(tag);
   bench.open();
   await settle();
   t.equal(bench.writes.length, 1);
-  t.same(
-    bench.frames().map((items) => items.length),
-    [FRAME_OPERATIONS_MAX, 10],
-  );
+  t.equal(bench.frames().flat().length, FRAME_OPERATIONS_MAX + 10);
+  t.ok(Buffer.from(bench.writes[0]!).readUInt32BE(0) < 17_000);
 });
 
 t.test('replies are read at every split of the stream', async (t) => {

@@ -104,11 +104,11 @@ t.test('all requests of one turn are one frame and one write', async (t) => {
   const [wire] = openWires(cluster);
   if (wire === undefined) throw new Error('no connection');
   const { frames, writes } = wire;
-  const acquires = Array.from({ length: 500 }, (_, index) => client.acquire(`lock/${index}`));
+  const acquires = Array.from({ length: 200 }, (_, index) => client.acquire(`lock/${index}`));
   await advanced(clock, Promise.all(acquires));
   t.equal(wire.frames - frames, 1);
   t.equal(wire.writes - writes, 1);
-  t.equal(cluster.live.length, 501);
+  t.equal(cluster.live.length, 201);
   await advanced(clock, client.close());
 });
 
