@@ -25,10 +25,14 @@ t.test('only net/dial.ts opens a socket for the client and peer protocols', asyn
   ]);
 });
 
-t.test('only the handshake builds Hello, and only the protocol connection sends it', async (t) => {
-  t.strictSame(filesWith(/[[(]\s*CommandKind\.Hello\b/), ['wire/client/handshake.ts']);
-  t.strictSame(filesWith(/\bhelloOperation\b/), [
-    'wire/client/handshake.ts',
-    'wire/client/protocol-connection.ts',
-  ]);
-});
+t.test(
+  'only the handshake builds Hello, and only a new or relayed connection sends it',
+  async (t) => {
+    t.strictSame(filesWith(/[[(]\s*CommandKind\.Hello\b/), ['wire/client/handshake.ts']);
+    t.strictSame(filesWith(/\bhelloOperation\b/), [
+      'client/connection/connection.ts',
+      'wire/client/handshake.ts',
+      'wire/client/protocol-connection.ts',
+    ]);
+  },
+);

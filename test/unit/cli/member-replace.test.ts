@@ -40,7 +40,12 @@ async function changesFrom(before: readonly MemberRecord[], ...refusals: ErrorCo
     changes.push(action);
   };
   const handshake = { nodeId: 1, leaderId: 1, members: [] };
-  const leader = { handshake, request, close: () => undefined };
+  const leader = {
+    endpoint: { host: '127.0.0.1', port: 1 },
+    handshake,
+    request,
+    close: () => undefined,
+  };
   NodeCall.search = async () => ({ call: leader as unknown as NodeCall, findings: new Map() });
   const sink = { write: () => undefined };
   const program = new Program(COMMANDS, {
@@ -74,6 +79,7 @@ t.test('after the timeout, an unknown outcome is not reported as no effect', asy
   const refusals: ErrorCode[] = [ErrorCode.UnknownOutcome];
   const request = () => Promise.reject(new HoldfastError(refusals.shift() ?? ErrorCode.NoQuorum));
   const leader = {
+    endpoint: { host: '127.0.0.1', port: 1 },
     handshake: { nodeId: 1, leaderId: 1, members: [] },
     request,
     close: () => undefined,

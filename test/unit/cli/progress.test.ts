@@ -57,7 +57,12 @@ async function catchUp(words: string, matches: number[]) {
     const rest = { cluster_time: 0, feature_level: 5, counters: { match_index_4: match } };
     return { fields: [{ ...numbers, ...rest, commit_index: 5_000 }] };
   };
-  const leader = { handshake: { nodeId: 1, leaderId: 1, members: [] }, request, close: () => 0 };
+  const leader = {
+    endpoint: { host: '127.0.0.1', port: 1 },
+    handshake: { nodeId: 1, leaderId: 1, members: [] },
+    request,
+    close: () => 0,
+  };
   NodeCall.search = async () => ({ call: leader as unknown as NodeCall, findings: new Map() });
   let screen = '';
   const sink = { write: (text: string) => (screen += text) };
