@@ -28,7 +28,7 @@ final class FakeBalancer implements AutoCloseable {
   /** The nodes for the next connections. Further ones are silent. */
   final Queue<Node> choices = new ConcurrentLinkedQueue<>();
 
-  private final ServerSocket server = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+  private final ServerSocket server = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
   private final Sockets sockets = new Sockets();
 
   /** All nodes advertise this port, which never answers. */
