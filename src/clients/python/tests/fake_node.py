@@ -139,6 +139,7 @@ class NodeTest(unittest.TestCase):
     """The client's clock runs on, and jumps when a test adds to `skipped`."""
 
     def setUp(self):
+        self.earlier_threads = set(threading.enumerate())
         real_now, self.skipped = _clock.now, 0
         self.enterContext(mock.patch.object(_clock, "now", lambda: real_now() + self.skipped))
         for limit in (
@@ -159,7 +160,9 @@ class NodeTest(unittest.TestCase):
         self.client = self.enterContext(holdfast.Client(self.node.url, timeout=600))
 
     def wait_for_threads(self):
-        wait_for(lambda: all(each.name != "holdfast" for each in threading.enumerate()))
+        """Ignore the threads of earlier tests, for which the clock has gone back by `skipped`."""
+        earlier = self.earlier_threads
+        wait_for(lambda: all(e.name != "holdfast" or e in earlier for e in threading.enumerate()))
 
     def hold_back(self, word):
         """Leave matching requests unanswered until the returned event is set."""
