@@ -19,12 +19,14 @@ import {
   HELLO_TIMEOUT_MS_MAX,
   IDLE_MS,
   LIVENESS_SILENCE_MS,
+  PATIENT_HELLO_MS_MAX,
   WRITE_REQUESTS_MAX,
 } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { ignore } from '../mark-handled.js';
 import { atEndOfTurn, elapsedMs, type Instant } from '../time/clock.js';
+import { afterPatiently } from '../time/patient-timer.js';
 import { AnswerTimes } from './answer-times.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
@@ -86,10 +88,12 @@ export class Connection {
   #isFlushScheduled = false;
   #isAnswerDue = false;
 
+  /** @param isPatient lets the handshake outlast its time while this process is overloaded */
   constructor(
     context: ClientContext,
     options: ConnectionOptions,
     public listener: ConnectionListener,
+    isPatient = false,
   ) {
     const { clock, counters } = context;
     this.#context = context;
@@ -150,9 +154,12 @@ export class Connection {
         this.#end(reasonOf(error));
       },
     });
-    const deadlineMs = options.handshakeMs;
+    const deadlineMs = isPatient ? PATIENT_HELLO_MS_MAX : options.handshakeMs;
     this.#hello = new Call(context, { operation: [], deadlineMs, isLogged: false });
     this.handshake = this.#hello.result.then(() => this.node);
+    if (!isPatient) return;
+    const timer = afterPatiently(clock, options.handshakeMs, () => this.timeOutHello());
+    this.#hello.result.then(timer.cancel, timer.cancel);
   }
 
   get address(): string {

@@ -5,7 +5,8 @@ import { DIRECT_RETRY_MS, DIRECT_RETRY_MS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import type { Timer } from '../time/clock.js';
 import type { Connection } from './connection.js';
-import { NO_RELAY, NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
+import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
+import { NO_RELAY } from './relay-choice.js';
 
 /** A move resends the undecided requests, so it first looks for a moment without any. */
 const CALM_CHECK_MS = 10;

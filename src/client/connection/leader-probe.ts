@@ -16,6 +16,7 @@ import {
 import { MOVE_GRACE_MS, NEXT_WITNESS_MS, OTHER_PATH_AFTER_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import type { Timer } from '../time/clock.js';
+import { afterPatiently } from '../time/patient-timer.js';
 import type { Connection } from './connection.js';
 import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
 import { Witnesses } from './witnesses.js';
@@ -141,6 +142,6 @@ export class LeaderProbe {
   }
 
   #after(afterMs: number, onTime: () => void): void {
-    this.#timers.push(this.context.after(afterMs, onTime));
+    this.#timers.push(afterPatiently(this.context.clock, afterMs, onTime));
   }
 }

@@ -24,16 +24,16 @@ import { ELECTION_POLL_MS, RELAY_AFTER_MS, SEEK_STAGGER_MS } from '../bounds.js'
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
+import { afterPatiently } from '../time/patient-timer.js';
 import { BalancerAsks, LEADER_ASKS, MEMBER_ASKS } from './balancer-asks.js';
 import type { Call } from './call.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
 import { Connection, type ConnectionListener, isSilence, settleWith } from './connection.js';
+import { RelayChoice } from './relay-choice.js';
 import { errorOf } from './reply.js';
 import { type Finding, Findings } from './search-findings.js';
 import { NO_ANSWER, NO_HANDSHAKE_REPLY, WRONG_PROTOCOL } from './unreachable.js';
 import { Witnesses } from './witnesses.js';
-
-export const NO_RELAY = Number.POSITIVE_INFINITY;
 
 /** A healthy node completes the handshake within this time. */
 const SILENCE_MS_MIN = 500;
@@ -80,11 +80,9 @@ export class NodeSearch implements ConnectionListener {
   #unanswered = 0;
   readonly #balancerAsks: BalancerAsks;
   readonly #witnesses: Witnesses;
-  #relayTimer: Timer | undefined;
+  readonly #relays: RelayChoice;
   #statusTimer: Timer | undefined;
   #stagger: Timer | undefined;
-  /** The highest term of a leader that has answered. */
-  #reachedTerm = -1;
   #isOver = false;
   #hasTimedOut = false;
   #wasBusy = false;
@@ -99,6 +97,10 @@ export class NodeSearch implements ConnectionListener {
       typeof plan.wanted === 'number' ? MEMBER_ASKS : LEADER_ASKS,
     );
     this.#witnesses = new Witnesses(context, () => this.#onElected());
+    const { clock } = context;
+    const { relayAfterMs = RELAY_AFTER_MS } = plan;
+    const ask = (connection: Connection): void => this.#askForRelay(connection);
+    this.#relays = new RelayChoice(clock, this.#witnesses, this.#findings, relayAfterMs, ask);
   }
 
   /** Must be called only once. */
@@ -137,10 +139,14 @@ export class NodeSearch implements ConnectionListener {
     const candidate = this.#nextCandidate();
     if (candidate !== undefined) {
       this.#ask(candidate);
-      this.#stagger = this.#context.clock.startTimer(SEEK_STAGGER_MS, () => this.#askNext());
-    } else if (this.#unanswered === 0 && !this.#tryRelay()) {
+      this.#askNextLater();
+    } else if (this.#unanswered === 0 && !this.#relays.tryNow()) {
       this.#fail();
     }
+  }
+
+  #askNextLater(): void {
+    this.#stagger ??= afterPatiently(this.#context.clock, SEEK_STAGGER_MS, () => this.#askNext());
   }
 
   #nextCandidate(): Endpoint | undefined {
@@ -161,7 +167,8 @@ export class NodeSearch implements ConnectionListener {
     const dial: Dial = (to, events) => this.#plan.dial(to, { ...events, onOtherAddresses });
     const handshakeMs = this.#handshakeMs;
     const options = { dial, endpoint, clientName, handshakeMs };
-    const connection = new Connection(this.#context, options, this);
+    const isPatient = this.#plan.handshakeMs === undefined;
+    const connection = new Connection(this.#context, options, this, isPatient);
     const { clock } = this.#context;
     const dialledAtMs = clock.nowMs();
     this.#connections.set(connection, false);
@@ -180,7 +187,7 @@ export class NodeSearch implements ConnectionListener {
     const { addresses, handshakeMs } = this.#plan;
     const mayBalance = addresses.isOutside && addresses.isTrusted(connection.address);
     if (!mayBalance || handshakeMs !== undefined) return;
-    const timer = this.#context.after(addresses.helloMs / 4, () => {
+    const timer = afterPatiently(this.#context.clock, addresses.helloMs / 4, () => {
       if (!this.#isOver && this.#balancerAsks.tryBeside()) this.#ask(endpoint);
     });
     const cancel = (): void => timer.cancel();
@@ -195,7 +202,7 @@ export class NodeSearch implements ConnectionListener {
       if (this.#asked.has(key)) continue;
       this.#asked.add(key);
       this.#candidates.push({ ...endpoint, ip });
-      this.#stagger ??= this.#context.clock.startTimer(SEEK_STAGGER_MS, () => this.#askNext());
+      this.#askNextLater();
     }
   }
 
@@ -236,7 +243,7 @@ export class NodeSearch implements ConnectionListener {
     }
     const { term } = this.#witnesses;
     this.#witnesses.add(connection);
-    this.#planRelay(this.#witnesses.term > term);
+    this.#relays.plan(this.#witnesses.term > term);
     this.#pass(connection, handshake, 'does not lead and knows no leader that answers');
   }
 
@@ -250,37 +257,14 @@ export class NodeSearch implements ConnectionListener {
   #onElected(): void {
     const endpoint = parseEndpoint(this.#witnesses.leader?.address ?? '');
     if (endpoint !== null) this.#candidates.unshift(endpoint);
-    this.#planRelay(true);
+    this.#relays.plan(true);
     this.#askNext();
   }
 
-  /** A follower that has become the leader answers a request for a relay itself. */
-  #planRelay(isNewLeader: boolean): void {
-    const { relayAfterMs = RELAY_AFTER_MS } = this.#plan;
-    if (relayAfterMs === NO_RELAY) return;
-    if (this.#witnesses.hasLeader) this.#tryRelay();
-    else if (isNewLeader) this.#relayLater(relayAfterMs);
-  }
-
-  #relayLater(afterMs: number): void {
-    this.#relayTimer?.cancel();
-    this.#relayTimer = this.#context.after(afterMs, () => {
-      if (!this.#tryRelay()) this.#relayLater(SEEK_STAGGER_MS);
-    });
-  }
-
-  /** A leader that has refused this caller would refuse it over a relay too. */
-  #tryRelay(): boolean {
-    const { kind } = this.#findings.at.get(this.#witnesses.leader?.address ?? '') ?? {};
-    const isPointless =
-      kind === 'notice' || kind === 'refusal' || this.#reachedTerm >= this.#witnesses.term;
-    if (isPointless || this.#plan.relayAfterMs === NO_RELAY) return false;
-    const connection = this.#witnesses.takeForRelay();
-    if (connection === undefined) return false;
+  #askForRelay(connection: Connection): void {
     const { clock } = this.#context;
     const askedAtMs = clock.nowMs();
     this.#unanswered += 1;
-    this.#relayLater(RELAY_AFTER_MS);
     connection.relay(this.#handshakeMs).then(
       (isAccepted) => {
         if (isAccepted) this.#onHandshake(connection, connection.node, clock.nowMs() - askedAtMs);
@@ -288,13 +272,12 @@ export class NodeSearch implements ConnectionListener {
       },
       (error: unknown) => this.#onError(connection, error, NO_ANSWER),
     );
-    return true;
   }
 
   #onRelayRefused(): void {
     if (this.#isOver) return;
     this.#unanswered -= 1;
-    if (!this.#tryRelay()) this.#askNext();
+    if (!this.#relays.tryNow()) this.#askNext();
   }
 
   get #handshakeMs(): number {
@@ -303,7 +286,7 @@ export class NodeSearch implements ConnectionListener {
 
   #askStatus(connection: Connection, handshake: Handshake): void {
     if (this.#isOver || connection.isClosed) return;
-    this.#reachedTerm = Math.max(this.#reachedTerm, handshake.term ?? -1);
+    this.#relays.onLeaderReached(handshake.term ?? -1);
     this.#unanswered += 1;
     const onStatus = (serves: boolean): void => {
       if (this.#isOver) return;
@@ -394,7 +377,7 @@ export class NodeSearch implements ConnectionListener {
   #finish(kept: Connection | undefined): void {
     this.#isOver = true;
     this.#witnesses.stop();
-    this.#relayTimer?.cancel();
+    this.#relays.stop();
     this.#statusTimer?.cancel();
     this.#stagger?.cancel();
     this.#stagger = undefined;
