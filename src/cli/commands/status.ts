@@ -151,8 +151,8 @@ async function run(input: CommandInput): Promise<number> {
   if (statuses.length === 0 && refusal !== undefined) throw refusal;
   const attachment = newestOf(statuses)?.counters['shard_attached'];
   if (attachment !== undefined && options.shard === undefined) {
-    const { readAnyMap, runOnEach } = await import('../shards/selection.js');
-    const map = await readAnyMap(options);
+    const { readRoutedMap, runOnEach } = await import('../shards/selection.js');
+    const map = await readRoutedMap(options);
     if (map !== null) return runOnEach(input, map, 'healthy', run);
   }
   const isDetached = attachment === 0;

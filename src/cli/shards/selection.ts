@@ -2,7 +2,7 @@
 import { isHoldfastError } from '../../client/errors.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { errorAt, NodeCall } from '../../ops/cluster/node-call.js';
-import { demandOwnAddresses } from '../../ops/shards/endpoint-shard.js';
+import { demandOwnAddresses, withGivenRoutes } from '../../ops/shards/endpoint-shard.js';
 import { namedShard } from '../../ops/shards/refusal.js';
 import type { CommandInput, Output } from '../../ops/terminal/command.js';
 import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
@@ -47,6 +47,12 @@ export async function readAnyMap(options: ClusterOptions): Promise<ShardMap | nu
   return { ...map, shards: map.shards.map(placed) };
 }
 
+/** The same, with every shard placed where this command's endpoints reach it. */
+export async function readRoutedMap(options: ClusterOptions): Promise<ShardMap | null> {
+  const map = await readAnyMap(options);
+  return map && withGivenRoutes(map, options);
+}
+
 /** `input` as if the shard's addresses had been given. Rejects if another shard answers there. */
 export async function inputFor(
   input: CommandInput,
@@ -65,7 +71,7 @@ export async function inputFor(
 
 /** Rejects with OptionError if there is no such shard. A cluster without shards is `main`. */
 export async function atShard(input: CommandInput, name: string): Promise<CommandInput> {
-  const map = await readAnyMap(readClusterOptions(input));
+  const map = await readRoutedMap(readClusterOptions(input));
   if (map === null && name === MAIN) return input;
   const layout = map ?? { shards: [] };
   return inputFor(input, layout, namedShard(layout, '--shard', name), input.text('http'));

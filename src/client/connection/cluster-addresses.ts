@@ -18,6 +18,8 @@ import { ClusterPin } from './cluster-pin.js';
 
 export interface AddressPlan {
   readonly endpoints: readonly Endpoint[];
+  /** Endpoints whose shard is not known. Each is tried until another cluster answers there. */
+  readonly guesses?: readonly Endpoint[];
   /** Absent: the cluster of the first node that answers. */
   readonly clusterId?: string | undefined;
   /** False: ignore the addresses that members advertise. Default true. */
@@ -57,6 +59,7 @@ export class ClusterAddresses {
   readonly #plan: AddressPlan;
   readonly #clock: Clock;
   #given: ReadonlyMap<string, Endpoint>;
+  readonly #guesses: Map<string, Endpoint>;
   readonly #learnsMembers: boolean;
   #all: ReadonlyMap<string, Endpoint>;
   /** Addresses at which a node of this cluster has answered. */
@@ -69,7 +72,8 @@ export class ClusterAddresses {
     this.#plan = plan;
     this.#clock = clock;
     this.#given = byAddress(plan.endpoints);
-    this.#all = this.#given;
+    this.#guesses = byAddress(plan.guesses ?? []);
+    this.#all = new Map([...this.#given, ...this.#guesses]);
     this.cluster = cluster;
     this.#learnsMembers = plan.learnsMembers ?? true;
   }
@@ -149,6 +153,7 @@ export class ClusterAddresses {
       const error = badRequest('endpoints', message);
       const foreign = { error, isShard: handshake.shard !== undefined };
       this.#failures.set(address, { atMs: this.#clock.nowMs(), foreign });
+      if (!this.#given.has(address) && this.#guesses.delete(address)) this.#forget(address);
       if (!this.isReplaceable) return error;
       const advice = 'if this shard was restored, run holdfast shard rejoin';
       return new HoldfastError(ErrorCode.NoQuorum, {
@@ -163,7 +168,7 @@ export class ClusterAddresses {
     this.#advertised = handshake.members.map((member) => member.address);
     if (this.#learnsMembers) {
       const members = handshake.members.flatMap((member) => parseEndpoint(member.address) ?? []);
-      this.#all = byAddress([...this.#given.values(), ...members]);
+      this.#all = byAddress([...this.#given.values(), ...this.#guesses.values(), ...members]);
     }
     return undefined;
   }
@@ -210,6 +215,10 @@ export class ClusterAddresses {
     // When everything has failed, every second attempt goes to a given endpoint.
     const given = isCautious ? this.#oldestFailure([...this.#given.keys()]) : undefined;
     return this.#all.get(trusted ?? usable[0] ?? given ?? this.#oldestFailure(inTurn))!;
+  }
+
+  #forget(address: string): void {
+    this.#all = new Map([...this.#all].filter(([each]) => each !== address));
   }
 
   #oldestFailure(addresses: readonly string[]): string {

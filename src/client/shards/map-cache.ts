@@ -15,7 +15,7 @@ import {
 } from '../../schema/shards/layout.js';
 import { Cell, findName, initialTable, summaryUnder, tableOf } from '../../schema/shards/table.js';
 import { mergeMaps, readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
-import { type Endpoint, parseEndpoint } from '../../wire/client/transport.js';
+import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { MAP_RELOAD_GAP_MS, MAP_SURVEY_GAP_MS, SHARD_SILENCE_MS } from '../bounds.js';
 import type { AddressPlan } from '../connection/cluster-addresses.js';
@@ -227,7 +227,8 @@ export class ShardMapCache {
     const record = shardNumbered(this.layout, number);
     if (record === undefined || record.state === 'removed') return undefined;
     const clusterId = record.cluster_id;
-    const shard = new Shard(this.#plan, { clusterId, endpoints: this.#given.get(clusterId) ?? [] });
+    const endpoints = this.#given.get(clusterId) ?? [];
+    const shard = new Shard(this.#plan, { clusterId, endpoints, guesses: this.#unplaced() });
     this.#describe(shard, record);
     this.#current[number] = shard;
     this.opened.push(shard);
@@ -236,6 +237,15 @@ export class ShardMapCache {
       shard.leader.close();
     }
     return shard;
+  }
+
+  /** The endpoints that are of no known shard, such as a tunnel that was down at the start. */
+  #unplaced(): Endpoint[] {
+    const placed = liveShards(this.layout).flatMap(({ cluster_id, addresses }) => [
+      ...addresses,
+      ...(this.#given.get(cluster_id) ?? []).map(formatEndpoint),
+    ]);
+    return this.#endpoints.filter((endpoint) => !placed.includes(formatEndpoint(endpoint)));
   }
 
   #merge(from: Shard, map: ShardMap): void {

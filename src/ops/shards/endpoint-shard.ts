@@ -24,6 +24,29 @@ async function probe(endpoints: readonly Endpoint[], { timeoutMs, credentials }:
   return call;
 }
 
+/**
+ * `map` with each shard at the given endpoints that lead to it, if the layout lists none of
+ * them. Such an endpoint may be a tunnel, and the only way to that shard.
+ */
+export async function withGivenRoutes<Known extends Shards>(
+  map: Known,
+  options: ClusterOptions,
+): Promise<Known> {
+  if (options.endpoints.length < 2) return map;
+  const listed = map.shards.flatMap(({ addresses }) => addresses);
+  const given = options.endpoints.map(formatEndpoint);
+  const unlisted = options.endpoints.filter((each) => !listed.includes(formatEndpoint(each)));
+  const calls = await Promise.all(unlisted.map((endpoint) => probe([endpoint], options)));
+  const placed = (record: ShardRecord): ShardRecord => {
+    const addresses = calls.flatMap((call) =>
+      call?.handshake.clusterId === record.cluster_id ? formatEndpoint(call.endpoint) : [],
+    );
+    const isGiven = record.addresses.some((address) => given.includes(address));
+    return isGiven || addresses.length === 0 ? record : { ...record, addresses };
+  };
+  return { ...map, shards: map.shards.map(placed) };
+}
+
 /** Rejects with CONFLICT if another shard answers at the addresses that the layout has for one. */
 export async function demandOwnAddresses(
   layout: Shards,

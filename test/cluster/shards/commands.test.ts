@@ -5,7 +5,9 @@ import { connect } from '../../../src/client/index.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { addHashSlots, HASH_SLOTS, noHashSlots } from '../../../src/schema/shards/hash-slot.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
+import { splitAddress } from '../../../src/wire/client/transport.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import { Relay } from '../acceptance/relay.js';
 import { reservePorts } from '../harness/ports.js';
 import { Wire } from '../security/wire.js';
 import { LONG, Sharded, WHY } from './sharded.js';
@@ -200,4 +202,16 @@ t.test('a removal that a detour outlasts does not close the shard', async (t) =>
   const refused = await shards.run('shard', 'remove', 's1', '--timeout', '1s');
   matchExactly(t, refused, { status: 1, err: /detour .* nothing was changed/ });
   t.equal((await shards.json('shard', 'list')).shards.at(-1).state, 'active');
+});
+
+t.test('a shard is reached at a given tunnel if its own address is out of reach', async (t) => {
+  const node = splitAddress(shards.at('s2').endpoint(1));
+  const [inside, tunnel] = [await Relay.start(node), await Relay.start(node)];
+  t.teardown(() => tunnel.close());
+  await shards.json('shard', 'set', 's2', '--at', inside.endpoint);
+  inside.close();
+  const endpoints = ['--endpoints', `${shards.main.endpointList},${tunnel.endpoint}`];
+  t.equal((await shards.run('member', 'list', '--shard', 's2', ...endpoints)).status, 0);
+  const { out } = await shards.run('status', '--json', ...endpoints);
+  matchExactly(t, JSON.parse(out).shards[1], { shard: 's2', healthy: true });
 });

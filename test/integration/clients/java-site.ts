@@ -38,6 +38,7 @@ async function startSite(test: Teardown) {
   return {
     TEST_NODE: plain.main.endpointList,
     TEST_SHARDS: shards.main.endpointList,
+    TEST_SECOND_SHARD: shards.at('s1').endpointList,
     TEST_THREE_NODES: three.endpointList,
     TEST_TLS_NODE: secured.endpointList,
     TEST_CA_FILE: path.join(secured.certsDirectory, 'ca.crt'),

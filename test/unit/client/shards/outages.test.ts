@@ -80,3 +80,57 @@ t.test('nor does a shard that was replaced, and still runs', async (t) => {
     await run(client.close());
   }
 });
+
+/** The client can reach only the tunnels. */
+async function behindTunnels() {
+  const shards = await sharded();
+  const { all, main, a, network } = shards;
+  await shards.run(shards.client.close());
+  network.servers.set('to-main:1', main).set('to-a:1', a);
+  for (const { address } of all) network.down.add(address);
+  return { ...shards, endpoints: ['to-main:1', 'to-a:1'] };
+}
+
+t.test('a tunnel to a shard is used although it was down at the start', async (t) => {
+  const { network, run, connect, endpoints } = await behindTunnels();
+  network.down.add('to-a:1');
+  const client = await connect({ endpoints });
+  network.down.delete('to-a:1');
+  t.equal((await run(client.acquire('a/1'))).shard, 'a');
+  await run(client.close());
+});
+
+t.test('a restored shard is found behind the tunnel of the old one', async (t) => {
+  const { main, a, b, network, run, connect, endpoints } = await behindTunnels();
+  const client = await connect({ endpoints });
+  await run(client.withLock('a/1', () => undefined));
+  a.stop();
+  const restored = new LoneShard(network, 'a', 1, 7);
+  network.down.add(restored.address);
+  network.reset('to-a:1');
+  network.servers.set('to-a:1', restored);
+  for (const shard of [restored, main, b]) shard.learn(restored, 1_000);
+  for (const shard of [main, b]) restored.learn(shard);
+  main.copy('a/', restored);
+  await run(client.get('a/1'));
+  t.equal(client.shard('a').clusterId, restored.clusterId);
+  await run(client.close());
+});
+
+t.test('an endpoint that turns out to be of another shard is not dialled again', async (t) => {
+  const { a, clock, network, run, connect, endpoints } = await behindTunnels();
+  network.down.add('to-main:1');
+  const client = await connect({ endpoints });
+  await run(client.get('a/1'));
+  network.down.delete('to-main:1');
+  a.stop();
+  network.down.add('to-a:1');
+  network.reset('to-a:1');
+  await run(client.get('x'));
+  const failing = client.get('a/1', { deadlineMs: 20_000 }).catch(({ code }) => code);
+  await clock.advance(5_000);
+  network.dials = [];
+  t.equal(await run(failing), 'NO_QUORUM');
+  t.notOk(network.dials.includes('to-main:1'));
+  await run(client.close());
+});

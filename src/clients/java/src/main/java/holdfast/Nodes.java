@@ -7,6 +7,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /** The addresses of one shard's nodes, and what the client has last found at each. */
 final class Nodes {
@@ -14,14 +15,23 @@ final class Nodes {
   private List<Address> listed = List.of();
   private List<Address> members = List.of();
 
+  /** The program's endpoints that may lead to this shard, such as tunnels. */
+  private final Set<Address> guesses;
+
   /** The node that has answered last at an address. */
   private final Map<Address, Long> ids = new HashMap<>();
 
   /** The addresses that have not answered since they were last asked. */
   private final Set<Address> unanswered = new HashSet<>();
 
-  Nodes(List<Address> given) {
+  Nodes(List<Address> given, List<Address> guesses) {
     this.given = given;
+    this.guesses = new LinkedHashSet<>(guesses);
+  }
+
+  /** Another cluster has answered at this address. */
+  void onForeign(Address address) {
+    guesses.remove(address);
   }
 
   /** Takes the addresses that the shard map has. */
@@ -50,6 +60,7 @@ final class Nodes {
     Set<Address> all = new LinkedHashSet<>(members);
     all.addAll(given);
     all.addAll(listed);
+    all.addAll(guesses);
     return all;
   }
 
@@ -82,7 +93,7 @@ final class Nodes {
   Set<Address> routesToLeader(View view) {
     Set<Address> routes = new LinkedHashSet<>();
     view.leaderAddress().ifPresent(routes::add);
-    given.stream()
+    Stream.concat(given.stream(), guesses.stream())
         .filter(each -> isAlias(each) && !isOtherNode(each, view.leaderId()))
         .forEach(routes::add);
     return routes;

@@ -24,6 +24,7 @@ final class Router {
 
   private final Scheduler scheduler;
   private final Dialer dialer;
+  private final List<Address> endpoints;
   private final Map<Integer, Shard> current = new HashMap<>();
   private final Map<String, Integer> owners = new LinkedHashMap<>();
   private final Set<Shard> loading = new HashSet<>();
@@ -45,7 +46,8 @@ final class Router {
     this.scheduler = scheduler;
     this.dialer = dialer;
     this.wantedId = wantedId;
-    home = new Shard(scheduler, this, dialer, endpoints);
+    this.endpoints = endpoints;
+    home = new Shard(scheduler, this, dialer, new Nodes(endpoints, List.of()));
     all.add(home);
   }
 
@@ -156,11 +158,13 @@ final class Router {
   }
 
   private void merge(Shard from, Row.Keyed map) {
+    List<Address> unlisted = new ArrayList<>(endpoints);
+    map.row("shards").maps().forEach(record -> unlisted.removeAll(addressesOf(record)));
     for (Row.Keyed record : map.row("shards").maps()) {
       // Until its rejoin, a restored shard's record of itself says nothing.
       if (map.flag("attached") || record.number("number") != from.number) {
         isSharded = true;
-        adopt(record);
+        adopt(record, unlisted);
       }
     }
     if (home.isEnded()) {
@@ -168,7 +172,7 @@ final class Router {
     }
   }
 
-  private void adopt(Row.Keyed record) {
+  private void adopt(Row.Keyed record, List<Address> unlisted) {
     int number = (int) record.number("number");
     String clusterId = record.text("cluster_id");
     boolean isRemoved = record.text("state").equals("removed");
@@ -185,7 +189,7 @@ final class Router {
     if (isRemoved) {
       return;
     } else if (shard == null) {
-      shard = new Shard(scheduler, this, dialer, List.of());
+      shard = new Shard(scheduler, this, dialer, new Nodes(List.of(), unlisted));
       shard.number = number;
       shard.clusterId = clusterId;
       current.put(number, shard);
@@ -193,7 +197,11 @@ final class Router {
     }
     shard.name = record.text("name");
     shard.base = record.number("base");
-    List<String> listed = record.row("addresses").texts();
-    shard.nodes.list(listed.stream().flatMap(each -> Address.parse(each).stream()).toList());
+    shard.nodes.list(addressesOf(record));
+  }
+
+  private static List<Address> addressesOf(Row.Keyed record) {
+    List<String> texts = record.row("addresses").texts();
+    return texts.stream().flatMap(each -> Address.parse(each).stream()).toList();
   }
 }

@@ -171,6 +171,9 @@ final class Search {
   void onLink(Link link) {
     shard.router.onLink(link);
     boolean isOurs = shard.admits(link);
+    if (!isOurs) {
+      nodes.onForeign(link.address());
+    }
     if (!isOurs || !isRunning) {
       link.close();
     } else if (link.isLeader()) {

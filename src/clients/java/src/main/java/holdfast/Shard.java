@@ -42,11 +42,11 @@ final class Shard {
   private int silences;
   private HoldfastException ended;
 
-  Shard(Scheduler scheduler, Router router, Dialer dialer, List<Address> given) {
+  Shard(Scheduler scheduler, Router router, Dialer dialer, Nodes nodes) {
     this.scheduler = scheduler;
     this.router = router;
     this.dialer = dialer;
-    nodes = new Nodes(given);
+    this.nodes = nodes;
     search = new Search(scheduler, dialer, this, nodes);
     outages = new OutageLog(scheduler, this);
     sessions = new Sessions(scheduler, this, dialer.clientName);

@@ -62,6 +62,19 @@ class ConnectTest extends Site {
     assertMessage("cluster", "BAD_REQUEST", builder(NODE).clusterId(other)::connect);
   }
 
+  @Test
+  void eachShardIsReachedThroughItsOwnTunnel() throws Exception {
+    holdfast(given("SHARDS"), "shard", "move", prefix, "--to", "s1");
+    Relay toMain = keep(new Relay());
+    Relay toSecond = keep(new Relay());
+    toMain.moveTo(given("SHARDS"));
+    toSecond.moveTo(given("SECOND_SHARD"));
+    HoldfastClient own =
+        connect(toMain.builder().endpoints(toMain.endpoint(), toSecond.endpoint()));
+    assertTrue(own.tryAcquire(name).isPresent());
+    assertTrue(own.tryAcquire("main/" + name).isPresent());
+  }
+
   private static String refusalOf(HoldfastClient.Builder builder) {
     try {
       builder.connect().close();
