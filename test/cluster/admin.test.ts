@@ -3,8 +3,11 @@
  * the audit stream, metrics and explain are told; and over the death of the leader.
  */
 
+import { once } from 'node:events';
+import net from 'node:net';
 import t from 'tap';
 import { connect, type LockEvent } from '../../src/client/index.js';
+import { splitAddress } from '../../src/wire/client/transport.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { runCli } from './harness/cli.js';
 import { runInProcess } from './harness/cli-in-process.js';
@@ -178,4 +181,31 @@ t.test('guards report, metrics count, the audit stream has it all with who and w
   t.ok(asked.slice(1, 3).every(({ reason }) => reason === SAID.reason));
   const verified = await run(['verify']);
   t.equal(verified.status, 0, verified.out + verified.err);
+});
+
+t.test('a transfer whose reply is lost still names the former leader', async (t) => {
+  await cluster.settled();
+  const previous = await cluster.leader();
+  const target = (previous % 3) + 1;
+  // After the handshake, the first connection loses its replies, and ends with the term.
+  let isFirst = true;
+  const tunnel = net.createServer((near) => {
+    const far = net.connect(splitAddress(cluster.endpoint(previous)));
+    for (const socket of [near, far]) socket.on('error', () => undefined);
+    near.on('close', () => far.destroy()).pipe(far);
+    if (!isFirst) return void far.pipe(near);
+    isFirst = false;
+    far.once('data', (hello) => {
+      near.write(hello);
+      far.once('data', () => {
+        const isOver = async () => (await cluster.leader()) !== previous;
+        void waitFor('the election', isOver).finally(() => near.destroy());
+      });
+    });
+  });
+  await once(tunnel.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void tunnel.close());
+  const endpoint = `127.0.0.1:${(tunnel.address() as net.AddressInfo).port}`;
+  const { out } = await runInProcess(['transfer', `${target}`, '--json'], endpoint);
+  t.strictSame(JSON.parse(out), { leader: target, previous });
 });

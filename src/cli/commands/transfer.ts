@@ -81,14 +81,17 @@ async function checkAnswers(
 async function run(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const nodeId = readNodeId('NODE', input.args[0] ?? '');
+  // A relay ends with the term, so the reply can be lost, and the retry then finds the new leader.
+  let asked: number | undefined;
   const { previous, target } = await withLeader(options, async (call) => {
     const leader = call.handshake.nodeId;
     const member = { nodeId, endpoint: findTarget(call.handshake.members, nodeId) };
     if (leader !== nodeId) {
       await checkAnswers(member, leader, options);
+      asked = leader;
       await call.request(operationOf(Commands.Transfer, { nodeId }));
     }
-    return { previous: leader, target: member };
+    return { previous: asked ?? leader, target: member };
   });
   if (previous !== nodeId) await waitUntilLeads(target, options);
   const text =
