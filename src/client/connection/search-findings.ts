@@ -53,6 +53,12 @@ export class Findings {
    */
   toError(wasEverReached: boolean, shardName = ''): HoldfastError {
     if (this.#unauthenticated !== undefined && !this.hasOtherAnswer) return this.#unauthenticated;
+    if (this.#unauthenticated !== undefined && this.#lastError?.number === ErrorCode.NoQuorum) {
+      // Nodes disagree while a CA or a revocation list is rolled out.
+      const refusal = `a node refused this caller: ${this.#unauthenticated.message}`;
+      const message = `${this.#lastError.message}; ${refusal}`;
+      return new HoldfastError(ErrorCode.NoQuorum, { message, cause: this.#lastError.cause });
+    }
     const silent = this.#silent;
     if (this.hasOtherAnswer || silent.length === 0) {
       const message = 'found no node to ask';

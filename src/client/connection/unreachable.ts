@@ -9,9 +9,10 @@ export interface SilentNode {
   readonly reason: string;
 }
 
-/** The other side closed the connection during the handshake. */
+/** The other side closed the connection during the handshake, as a tunnel to a dead node does. */
 export const WRONG_PROTOCOL =
-  'accepts connections but does not speak the client protocol: an HTTP or peer port?';
+  'accepts connections but does not speak the client protocol: an HTTP or peer port, ' +
+  'or a tunnel to a node that is down?';
 /** The other side kept the connection open but did not answer Hello. */
 export const NO_HANDSHAKE_REPLY =
   'accepts connections but does not answer: an HTTP or peer port, or it hangs';
