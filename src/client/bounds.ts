@@ -90,6 +90,8 @@ export const AFTER_IDLE_MS_MAX = 500;
 
 /** A leader that owes an answer and sends nothing for this long is pinged, again and again. */
 export const LATE_MS = 150;
+/** If its answers are usually slow, the first ping waits for twice their time, up to this. */
+export const LATE_MS_MAX = 800;
 /** While only waits or a stream are open, the node is asked after this much silence. */
 export const QUIET_MS = 1_500;
 /** Other nodes are asked who leads when the pings have been unanswered this long, plus jitter. */

@@ -1,5 +1,5 @@
 /** When a connection has last heard its node, and how long that node takes to answer. */
-import { SLACK_MS_MAX, SUSPECT_ROUND_TRIPS } from '../bounds.js';
+import { LATE_MS, LATE_MS_MAX, SLACK_MS_MAX, SUSPECT_ROUND_TRIPS } from '../bounds.js';
 
 export class AnswerTimes {
   /** How long recent requests took to be answered, in ms. It rises at once and falls slowly. */
@@ -8,11 +8,19 @@ export class AnswerTimes {
   pathMs = 0;
   /** When a request was last written while no other was undecided. */
   waitingSinceMs = 0;
+  /** The time of the last answer, and the lesser of the last two, which ignores one hiccup. */
+  #lastMs = 0;
+  #usualMs = 0;
 
   constructor(public heardAtMs: number) {}
 
   get slackMs(): number {
     return Math.min(SUSPECT_ROUND_TRIPS * this.pathMs, SLACK_MS_MAX);
+  }
+
+  /** When an answer counts as late. Pings after every request would add to a leader's overload. */
+  get lateAfterMs(): number {
+    return Math.min(Math.max(LATE_MS, 2 * this.#usualMs), LATE_MS_MAX);
   }
 
   onHandshake(tookMs: number): void {
@@ -25,5 +33,7 @@ export class AnswerTimes {
     const tookMs = this.heardAtMs - sentAtMs;
     this.roundTripMs = Math.max(tookMs, (tookMs + this.roundTripMs) / 2);
     this.pathMs = Math.min(this.pathMs, tookMs);
+    this.#usualMs = Math.min(this.#lastMs, tookMs);
+    this.#lastMs = tookMs;
   }
 }

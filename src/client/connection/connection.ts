@@ -199,9 +199,10 @@ export class Connection {
     return this.#times.slackMs;
   }
 
-  /** For how long the node has been silent although it owes an answer. */
-  lateMs(): number {
-    return Math.min(this.silentMs(), this.#context.clock.nowMs() - this.#times.waitingSinceMs);
+  /** For how much longer the node may stay silent before the answer that it owes is late. */
+  untilLateMs(): number {
+    const waitedMs = this.#context.clock.nowMs() - this.#times.waitingSinceMs;
+    return this.#times.lateAfterMs - Math.min(this.silentMs(), waitedMs);
   }
 
   /** Time since the last byte arrived, not counting time when the connection was idle. */

@@ -84,7 +84,7 @@ export class LateAnswers {
 
   #untilPingMs(): number {
     const { connection } = this;
-    if (connection.isWaiting) return LATE_MS - connection.lateMs();
+    if (connection.isWaiting) return connection.untilLateMs();
     return connection.unanswered > 0 ? QUIET_MS - connection.silentMs() : NEVER;
   }
 }

@@ -1,5 +1,7 @@
 /** The shipped client and five real replicas in virtual time, while machines and routes vanish. */
 import { connectWith } from '../../../src/client/connect.js';
+import { CommandKind } from '../../../src/schema/commands.js';
+import { FRAME_HEADER_BYTES, FrameReader, frameBytesAt } from '../../../src/wire/client/frame.js';
 import type { Dial } from '../../../src/wire/client/transport.js';
 import { atMost, electionMs, type Lab, rule } from './network-lab.js';
 
@@ -130,6 +132,26 @@ for (const [name, begin] of Object.entries(HICCUPS)) {
     t.equal(lab.scene.conditions.lastConnectionId, lastConnectionId);
   });
 }
+
+rule('a leader whose answers are always slow gets no pings on top', async (t, lab) => {
+  const { client, network } = await lab.connect();
+  lab.scene.conditions.slowLinkUs = 100_000;
+  const cycle = () => lab.settled(client.withLock('a', {}, () => undefined));
+  await cycle();
+  const commands: number[] = [];
+  for (const socket of network.sockets) {
+    const write = socket.write.bind(socket);
+    socket.write = (bytes) => {
+      const reader = new FrameReader();
+      reader.open(bytes, FRAME_HEADER_BYTES, frameBytesAt(bytes, 0, bytes.length));
+      while (reader.next()) commands.push(reader.command);
+      return write(bytes);
+    };
+  }
+  for (let round = 0; round < 3; round += 1) await cycle();
+  t.ok(commands.includes(CommandKind.Acquire));
+  t.notOk(commands.includes(CommandKind.Ping));
+});
 
 rule('a packet that is lost twice costs no client its connection', async (t, lab) => {
   const { gap, busy, holder } = await lab.work();
