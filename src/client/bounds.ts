@@ -67,7 +67,7 @@ export const HELLO_TIMEOUT_MS = 1_000;
 export const HELLO_TIMEOUT_MS_MAX = 4_000;
 /** A timer that comes this late shows that the process is overloaded, whatever the node does. */
 export const BUSY_TURN_MS = 250;
-/** A handshake then gets at most this many further turns of the event loop, and this long in all. */
+/** A handshake then gets up to this many more turns of the event loop, and this long in all. */
 export const BUSY_TURNS_MAX = 8;
 export const PATIENT_HELLO_MS_MAX = 15_000;
 /** One search asks an endpoint that may be a load balancer again, at most this often. */
