@@ -1,6 +1,6 @@
 /**
  * Keeps a service's files usable after a command that ran as root, by giving what root has written
- * to the service's user. For any other user these functions do nothing.
+ * to the service's user. For any other user, only `copyAccess` does anything.
  *
  * The service's user can change its directory meanwhile. So an owner is changed only through a
  * descriptor, no symbolic link is followed, and a file with several hard links is left alone.
@@ -56,6 +56,25 @@ export function giveTo(owner: Owner | null, location: string): void {
     if (!LEFT_ALONE.has((error as NodeJS.ErrnoException).code ?? '')) throw error;
   } finally {
     if (handle !== null) fs.closeSync(handle);
+  }
+}
+
+/**
+ * Gives the open `draft` the group and the mode of the file that it will replace, whatever the
+ * umask is. If this user may not set that group, the draft's own gets no more than everybody has:
+ * 640 becomes 600, and 644 stays.
+ */
+export function copyAccess(replaced: fs.Stats, draft: number): void {
+  let mode = replaced.mode & 0o777;
+  try {
+    fs.fchownSync(draft, -1, replaced.gid);
+  } catch {
+    mode = (mode & 0o707) | ((mode & 0o007) << 3);
+  }
+  try {
+    fs.fchmodSync(draft, mode);
+  } catch {
+    // Some file systems have no modes.
   }
 }
 

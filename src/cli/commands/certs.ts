@@ -1,8 +1,10 @@
 /** `holdfast certs`: creates a CA, and the certificates of nodes and clients. */
+import fs from 'node:fs';
 import { isIP } from 'node:net';
 import { NODE_ID_MAX } from '../../limits.js';
 import {
   certifiedHosts,
+  filesOf,
   issueInto,
   LEAF_DAYS,
 } from '../../ops/certificates/certificate-directory.js';
@@ -12,6 +14,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, optional, repeated, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { shellWord } from '../../views/shell-quote.js';
 
 const DIRECTORY_DEFAULT = 'certs';
 const DAYS_MAX = 7_300;
@@ -60,6 +63,19 @@ function initSubjects(input: CommandInput): Subject[] {
   ];
 }
 
+/** Only root can give a renewed file to the user who had the old one. */
+function warnOfLostAccess(input: CommandInput, file: string, before: fs.Stats): void {
+  const { uid, mode } = fs.statSync(file);
+  const isPublic = (mode & fs.constants.S_IROTH) !== 0;
+  if (isPublic || (uid === before.uid && mode === before.mode)) return;
+  const chown = `sudo chown ${before.uid}:${before.gid} ${shellWord(file)}`;
+  const chmod = `sudo chmod ${(before.mode & 0o777).toString(8)} ${shellWord(file)}`;
+  input.output.note(
+    `warning: ${file} no longer has its previous owner or group, so a node may be unable to ` +
+      `read it. To restore them: ${chown} && ${chmod}`,
+  );
+}
+
 async function create(
   input: CommandInput,
   subjects: readonly Subject[],
@@ -68,7 +84,12 @@ async function create(
   const directory = input.text('dir') ?? DIRECTORY_DEFAULT;
   const days = parseWhole('--days', input.text('days') ?? String(LEAF_DAYS), 1, DAYS_MAX);
   const replaces = !isNewAuthority && input.flag('force');
+  const replaced = subjects
+    .flatMap((subject) => Object.values(filesOf(directory, subject)))
+    .filter((file) => fs.existsSync(file))
+    .map((file) => ({ file, before: fs.statSync(file) }));
   const files = await issueInto({ directory, subjects, isNewAuthority, replaces, days });
+  for (const { file, before } of replaced) warnOfLostAccess(input, file, before);
   const lines = files.map(({ cert, key }) => `wrote ${cert} and ${key}`);
   if (isNewAuthority)
     lines.push('Keep ca.key off the nodes: whoever has it can act as any of them.');

@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Output } from '../../ops/terminal/command.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { NoKernelLocks, tryKernelLock } from '../../storage/log/kernel-lock.js';
+import { replaceFile } from '../../storage/replace-file.js';
 import { type Profiles, profilesPath, readProfiles } from './profile-file.js';
 
 const LOCK_PAUSE_MS = 20;
@@ -64,11 +65,7 @@ function write(file: string, { current, byName, others }: Profiles): void {
   const bytes = Buffer.from(`${JSON.stringify(stored, null, 2)}\n`);
   const draft = `${file}.${process.pid}`;
   try {
-    fs.rmSync(draft, { force: true });
-    const { mode } = fs.statSync(file);
-    fs.writeFileSync(draft, bytes, { flag: 'wx', mode: mode & 0o777, flush: true });
-    giveOwnerOf(file, draft);
-    fs.renameSync(draft, file);
+    replaceFile(file, bytes.toString(), { draft });
   } catch (error) {
     if (fs.existsSync(draft)) fs.rmSync(draft);
     if (!NOT_REPLACEABLE.includes((error as NodeJS.ErrnoException).code ?? '')) throw error;

@@ -1,6 +1,6 @@
 /**
  * A directory of certificates: `ca`, `node-ID` and `client-NAME`, each as a .crt and a .key file.
- * Only the owner can read a key, and a CA is never replaced. The X.509 library is loaded on use.
+ * Only the owner can read a new key, and a CA is never replaced. The X.509 library is loaded on use.
  */
 
 import fs from 'node:fs';
@@ -91,17 +91,17 @@ function readAuthority(directory: string): KeyPair {
 
 /**
  * Each file appears whole, because a running node may read it at any time. A replaced file keeps
- * its owner, and root gives a new one to `owner`.
+ * its mode, and under root its owner. Root gives a new one to `owner`.
  */
 function write(files: KeyPair, pair: KeyPair, replaces: boolean, owner: Owner | null): void {
   for (const part of ['key', 'cert'] as const) {
-    const options = { mode: MODES[part], flag: 'wx' };
+    const mode = MODES[part];
     const draft = `${files[part]}.${process.pid}.new`;
     if (replaces) {
       const kept = fs.existsSync(files[part]) ? ownerFor(files[part]) : owner;
-      replaceFile(files[part], pair[part], { ...options, draft, owner: kept });
+      replaceFile(files[part], pair[part], { mode, draft, owner: kept });
     } else {
-      fs.writeFileSync(files[part], pair[part], { ...options, flush: true });
+      fs.writeFileSync(files[part], pair[part], { mode, flag: 'wx', flush: true });
       giveTo(owner, files[part]);
     }
   }

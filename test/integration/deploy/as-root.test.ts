@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t from 'tap';
+import { replaceFile } from '../../../src/storage/replace-file.js';
 import { Cli, runCli } from '../../cluster/harness/cli.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
@@ -132,4 +133,46 @@ t.test('unsafe-recover leaves nothing of root’s in a survivor or in its result
   const consent = '--i-know-that-acknowledged-operations-may-be-lost';
   await holdfast('unsafe-recover', ...words, '--peers', '1=127.0.0.1:23601', consent);
   t.strictSame([...foreignIn(data), ...foreignIn(directory)], []);
+});
+
+function accessOf(file: string): string {
+  const { uid, gid, mode } = fs.statSync(file);
+  return `${uid}:${gid} ${(mode & 0o777).toString(8)}`;
+}
+
+t.test('a replaced file keeps its mode and its group, also under a strict umask', async (t) => {
+  const directory = fs.mkdtempSync(path.join(scratch, 'root-'));
+  const profiles = { XDG_CONFIG_HOME: directory };
+  const setProfile = () => runCli(t, ['profile', 'set', 'a', ...ENDPOINTS], profiles);
+  await holdfast('certs', 'init', '--dir', directory, '--node', '1=db-1');
+  await setProfile();
+  fs.writeFileSync(path.join(directory, 'metrics'), '');
+  const names = ['node-1.crt', 'node-1.key', 'holdfast/profiles.json', 'metrics'];
+  const files = names.map((name) => path.join(directory, name));
+  execFileSync('chown', [`:${SERVICE}`, ...files]);
+  execFileSync('chmod', ['640', ...files]);
+  const mask = process.umask(0o077);
+  t.teardown(() => void process.umask(mask));
+  await holdfast('certs', 'node', '1', '--dir', directory, '--force');
+  await setProfile();
+  replaceFile(path.join(directory, 'metrics'), 'new');
+  t.strictSame(files.map(accessOf), Array(4).fill(`0:${SERVICE} 640`));
+});
+
+t.test('a user who cannot keep the owner of a key is told so', async (t) => {
+  const directory = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-as-user-'));
+  t.teardown(() => fs.rmSync(directory, { recursive: true }));
+  await holdfast('certs', 'init', '--dir', directory, '--node', '1=db-1');
+  giveToService(directory);
+  const key = path.join(directory, 'node-1.key');
+  fs.chownSync(key, 1000, 1000);
+  fs.chmodSync(key, 0o640);
+  fs.chmodSync(path.join(directory, 'node-1.crt'), 0o644);
+  process.seteuid?.(SERVICE);
+  const output = await holdfast('certs', 'node', '1', '--dir', directory, '--force').finally(() =>
+    process.seteuid?.(0),
+  );
+  t.equal(accessOf(key), `${SERVICE}:0 600`);
+  t.match(output, `chown 1000:1000 ${key} && sudo chmod 640 ${key}`);
+  t.notMatch(output, /chown .*\.crt/);
 });
