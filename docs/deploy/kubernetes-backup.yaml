@@ -1,5 +1,6 @@
-# An hourly backup of the cluster of kubernetes.yaml; docs/operations/maintenance-kubernetes.md has
-# the steps.
+# An hourly backup of the cluster of kubernetes.yaml.
+# docs/operations/maintenance-kubernetes.md has the steps.
+# `npm run manifests` generates this file from docs/deploy/chart.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -30,7 +31,6 @@ spec:
             app.kubernetes.io/name: holdfast-tools
         spec:
           automountServiceAccountToken: false
-          restartPolicy: Never
           securityContext:
             runAsNonRoot: true
             runAsUser: 1000
@@ -38,25 +38,37 @@ spec:
             fsGroup: 1000
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile: { type: RuntimeDefault }
+          restartPolicy: Never
           containers:
             - name: backup
               # Replace this with the name in your registry.
               image: registry.example.com/holdfast:VERSION
-              # The number says how many backups are kept.
-              command: [tini, --, sh, /etc/holdfast-backup/backup.sh, /var/lib/backups, "48"]
-              args: [--auth-token-file=/etc/holdfast-backup/backup.token]
-              env:
-                - { name: HOLDFAST_ENDPOINTS, value: "holdfast.holdfast.svc:7401" }
-                - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-backup/ca.crt }
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
                 capabilities: { drop: [ALL] }
+              command: [tini, --, sh, /opt/holdfast/docs/deploy/backup.sh]
+              args:
+                - /var/lib/backups
+                # How many backups are kept.
+                - "48"
+                - --auth-token-file=/etc/holdfast-backup/backup.token
+              env:
+                # The pods' own names, because the service has no endpoints without a majority.
+                - name: HOLDFAST_ENDPOINTS
+                  value: holdfast-0.holdfast-peer.holdfast.svc:7401,holdfast-1.holdfast-peer.holdfast.svc:7401,holdfast-2.holdfast-peer.holdfast.svc:7401
+                - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
               volumeMounts:
                 - { name: files, mountPath: /etc/holdfast-backup, readOnly: true }
                 - { name: backups, mountPath: /var/lib/backups }
+                - { name: tls, mountPath: /etc/holdfast-tls, readOnly: true }
           volumes:
             - name: files
               secret: { secretName: holdfast-backup, defaultMode: 288 } # 0440
             - name: backups
               persistentVolumeClaim: { claimName: holdfast-backups }
+            - name: tls
+              secret:
+                secretName: "holdfast-tls"
+                defaultMode: 288 # 0440
+                items: [{ key: ca.crt, path: ca.crt }]

@@ -1,5 +1,6 @@
-# The canary for the cluster of kubernetes.yaml; docs/operations/maintenance-kubernetes.md has the
-# steps.
+# The canary for the cluster of kubernetes.yaml.
+# docs/operations/maintenance-kubernetes.md has the steps.
+# `npm run manifests` generates this file from docs/deploy/chart.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -19,7 +20,6 @@ spec:
             app.kubernetes.io/name: holdfast-tools
         spec:
           automountServiceAccountToken: false
-          restartPolicy: Never
           securityContext:
             runAsNonRoot: true
             runAsUser: 1000
@@ -27,10 +27,15 @@ spec:
             fsGroup: 1000
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile: { type: RuntimeDefault }
+          restartPolicy: Never
           containers:
             - name: canary
               # Replace this with the name in your registry.
               image: registry.example.com/holdfast:VERSION
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: { drop: [ALL] }
               args:
                 - drill
                 - --canary
@@ -38,16 +43,18 @@ spec:
                 - --json
                 - --auth-token-file=/etc/holdfast-canary/canary.token
               env:
+                # The canary uses the service, as clients do.
                 - { name: HOLDFAST_ENDPOINTS, value: "holdfast.holdfast.svc:7401" }
-                - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-canary/ca.crt }
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities: { drop: [ALL] }
+                - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
               volumeMounts:
                 - { name: files, mountPath: /etc/holdfast-canary, readOnly: true }
+                - { name: tls, mountPath: /etc/holdfast-tls, readOnly: true }
                 - { name: tmp, mountPath: /tmp }
           volumes:
             - name: files
               secret: { secretName: holdfast-canary, defaultMode: 288 } # 0440
+            - name: tls
+              secret:
+                secretName: "holdfast-tls"
+                items: [{ key: ca.crt, path: ca.crt }]
             - { name: tmp, emptyDir: {} }

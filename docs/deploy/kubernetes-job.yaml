@@ -19,6 +19,11 @@ spec:
           serviceAccountName: report
           automountServiceAccountToken: false
           restartPolicy: Never
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 1000
+            runAsGroup: 1000
+            seccompProfile: { type: RuntimeDefault }
           containers:
             - name: report
               # Replace this with the name in your registry.
@@ -33,6 +38,9 @@ spec:
               env:
                 - { name: HOLDFAST_ENDPOINTS, value: "holdfast.holdfast.svc:7401" }
                 - { name: HOLDFAST_TLS_CA, value: /var/run/secrets/holdfast/ca.crt }
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities: { drop: [ALL] }
               volumeMounts:
                 - { name: holdfast, mountPath: /var/run/secrets/holdfast, readOnly: true }
           volumes:

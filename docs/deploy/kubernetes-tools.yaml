@@ -1,5 +1,6 @@
-# A pod that mounts a volume at /volume, for a repair or a restore. CLAIM stands for the name of the
-# volume's claim; docs/operations/maintenance-kubernetes.md has the steps.
+# A pod that mounts the claim CLAIM at /volume, for a repair or a restore.
+# docs/operations/maintenance-kubernetes.md has the steps.
+# `npm run manifests` generates this file from docs/deploy/chart.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -10,7 +11,6 @@ metadata:
     app.kubernetes.io/name: holdfast-tools
 spec:
   automountServiceAccountToken: false
-  restartPolicy: Never
   securityContext:
     runAsNonRoot: true
     runAsUser: 1000
@@ -18,25 +18,29 @@ spec:
     fsGroup: 1000
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile: { type: RuntimeDefault }
+  restartPolicy: Never
   containers:
     - name: tools
       # Replace this with the name in your registry.
       image: registry.example.com/holdfast:VERSION
-      command: [tini, --, sleep, infinity]
-      env:
-        - { name: HOLDFAST_ENDPOINTS, value: "holdfast.holdfast.svc:7401" }
-        - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
         capabilities: { drop: [ALL] }
+      command: [tini, --, sleep, infinity]
+      env:
+        # The pods' own names, because the service has no endpoints without a majority.
+        - name: HOLDFAST_ENDPOINTS
+          value: holdfast-0.holdfast-peer.holdfast.svc:7401,holdfast-1.holdfast-peer.holdfast.svc:7401,holdfast-2.holdfast-peer.holdfast.svc:7401
+        - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
       volumeMounts:
         - { name: volume, mountPath: /volume }
-        - { name: ca, mountPath: /etc/holdfast-tls, readOnly: true }
+        - { name: tls, mountPath: /etc/holdfast-tls, readOnly: true }
   volumes:
     - name: volume
       persistentVolumeClaim: { claimName: CLAIM }
-    - name: ca
+    - name: tls
       secret:
-        secretName: holdfast-tls
+        secretName: "holdfast-tls"
+        defaultMode: 288 # 0440
         items: [{ key: ca.crt, path: ca.crt }]

@@ -1,4 +1,5 @@
 # Three nodes in the namespace holdfast; docs/operations/containers.md has the steps.
+# `npm run manifests` generates this file from docs/deploy/chart.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -12,7 +13,7 @@ data:
       1: holdfast-0.holdfast-peer.holdfast.svc
       2: holdfast-1.holdfast-peer.holdfast.svc
       3: holdfast-2.holdfast-peer.holdfast.svc
-    http-name: [holdfast.holdfast.svc]
+    http-name: ["holdfast.holdfast.svc"]
     tls-ca: /etc/holdfast-tls/ca.crt
     tls-cert: /etc/holdfast-tls/node-{node-id}.crt
     tls-key: /etc/holdfast-tls/node-{node-id}.key
@@ -100,14 +101,15 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast
+  # WARNING: when this template changes, Kubernetes stops the highest pod even if another is down,
+  # and that can stop the cluster. Make changes with `roll_out` of kubernetes.sh. It pauses the
+  # rollout through updateStrategy, so leave that at its default, RollingUpdate, and out of this file.
   template:
     metadata:
       labels:
         app.kubernetes.io/name: holdfast
     spec:
       automountServiceAccountToken: false
-      # The preStop pause, and up to 8 s for the node to stop.
-      terminationGracePeriodSeconds: 20
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -115,6 +117,8 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # The preStop pause, and up to 8 s for the node to stop.
+      terminationGracePeriodSeconds: 20
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -134,6 +138,10 @@ spec:
         - name: holdfast
           # Replace this with the name in your registry.
           image: registry.example.com/holdfast:VERSION
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           env:
             - { name: HOLDFAST_CONFIG, value: /etc/holdfast/holdfast.yaml }
             # Kubernetes 1.35 copies this label to the pod. Before that it is empty and ignored.
@@ -141,8 +149,13 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
-            # For commands that run inside the pod.
-            - { name: HOLDFAST_ENDPOINTS, value: "holdfast.holdfast.svc:7401" }
+            # This ConfigMap exists only while a pod with a new volume is admitted.
+            - name: HOLDFAST_JOIN
+              valueFrom:
+                configMapKeyRef: { name: holdfast-join, key: join, optional: true }
+            # The pods' own names, because the service has no endpoints without a majority.
+            - name: HOLDFAST_ENDPOINTS
+              value: holdfast-0.holdfast-peer.holdfast.svc:7401,holdfast-1.holdfast-peer.holdfast.svc:7401,holdfast-2.holdfast-peer.holdfast.svc:7401
             - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
           ports:
             - { name: client, containerPort: 7401 }
@@ -169,14 +182,12 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
-          # There is no CPU limit, because throttling delays heartbeats.
+          # Set no CPU limit, because throttling delays heartbeats.
           resources:
-            requests: { cpu: "1", memory: 2Gi }
-            limits: { memory: 2Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: "1"
           volumeMounts:
             - { name: data, mountPath: /var/lib/holdfast }
             - { name: config, mountPath: /etc/holdfast, readOnly: true }
@@ -185,7 +196,9 @@ spec:
         - name: config
           configMap: { name: holdfast }
         - name: tls
-          secret: { secretName: holdfast-tls, defaultMode: 288 } # 0440
+          secret:
+            secretName: "holdfast-tls"
+            defaultMode: 288 # 0440
   volumeClaimTemplates:
     - metadata:
         name: data

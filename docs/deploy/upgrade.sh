@@ -41,7 +41,7 @@ require_new_version() {
 complete_directory() {
   local file flags=()
   for file in "$(npm root -g)"/holdfast/docs/deploy/*; do
-    [ -e "${file##*/}" ] || cp "$file" .
+    [ -e "${file##*/}" ] || cp -R "$file" .
   done
   [[ $(holdfast profile list --json) = *'"profiles":[]'* ]] || return 0
   use_shard main

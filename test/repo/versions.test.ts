@@ -13,3 +13,8 @@ t.test('so has the Java package', async (t) => {
   const version = /^ {2}<version>(.*)<\/version>$/m.exec(read('src/clients/java/pom.xml'))?.[1];
   t.equal(version, JSON.parse(read('package.json')).version);
 });
+
+t.test('so has the chart', async (t) => {
+  const { version } = JSON.parse(read('package.json'));
+  t.match(read('docs/deploy/chart/Chart.yaml'), `version: ${version}\nappVersion: ${version}\n`);
+});

@@ -1,0 +1,55 @@
+// Decides whether Kubernetes may begin a rollout, which stops the highest pod even if another is
+// down. It may if a majority is ready without that pod, or if the cluster does not serve anyway.
+//
+// A pod that is told to stop stays ready for 5 s, and a rollout that is under way waits 10 s between
+// pods. So with three nodes, all can look ready for about 18 s although one is about to go. If only
+// one pod can be spared, that must therefore hold for longer.
+const STEADY_MS = 25_000;
+// A DNS cache may keep the old address of a pod for 30 s.
+const PATIENCE_MS = 35_000;
+const NODES_MAX = 5;
+const PAGE = 'docs/operations/maintenance-kubernetes.md';
+
+const nodes = Number(process.env.NODES);
+const majority = Math.floor(nodes / 2) + 1;
+
+/** @type {(pod: string) => Promise<'ready' | 'not ready' | 'not reached'>} */
+async function stateOf(pod) {
+  try {
+    const url = `http://${pod}.${process.env.DOMAIN}:7501/readyz`;
+    const { ok } = await fetch(url, { signal: AbortSignal.timeout(2_000) });
+    return ok ? 'ready' : 'not ready';
+  } catch (error) {
+    return ['ECONNREFUSED', 'ENOTFOUND'].includes(error.cause?.code) ? 'not ready' : 'not reached';
+  }
+}
+
+/** @type {(text: string) => never} */
+function refuse(text) {
+  process.stderr.write(`Nothing was changed. ${text}\n`);
+  process.exit(1);
+}
+
+const pods = Array.from({ length: NODES_MAX }, (_, at) => `holdfast-${at}`);
+const startMs = performance.now();
+let steadySinceMs = startMs;
+for (; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
+  const states = await Promise.all(pods.map(stateOf));
+  if (states.slice(nodes).includes('ready')) {
+    refuse(`More than ${nodes} nodes are running. See "Change the number of nodes" in ${PAGE}.`);
+  }
+  const count = (state) => states.slice(0, nodes).filter((each) => each === state).length;
+  const spare = count('ready') - majority;
+  const isStopped = count('ready') === 0 && count('not ready') >= majority;
+  const nowMs = performance.now();
+  if (spare < 1 && !isStopped) steadySinceMs = nowMs;
+  if (spare > 1 || nowMs - steadySinceMs >= STEADY_MS) process.exit(0);
+  if (steadySinceMs - startMs < PATIENCE_MS) continue;
+  const faults = pods.slice(0, nodes).flatMap((pod, at) => {
+    return states[at] === 'ready' ? [] : [`${pod} is ${states[at]}`];
+  });
+  refuse(
+    `A rollout could stop a pod that the majority needs: ${faults.join(', ')}. Wait for those ` +
+      `pods, or put \`roll_out\` before this command. See "Change the pods" in ${PAGE}.`,
+  );
+}

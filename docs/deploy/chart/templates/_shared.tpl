@@ -1,0 +1,112 @@
+{{/* The parts that several objects share. Object names are fixed: a namespace has one cluster. */}}
+
+{{- define "holdfast.domain" -}}
+holdfast-peer.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- define "holdfast.selector" -}}
+matchLabels:
+  app.kubernetes.io/name: holdfast
+{{- end }}
+
+{{- define "holdfast.toolLabels" -}}
+labels:
+  # The NetworkPolicy admits pods with this label, and the services ignore them.
+  app.kubernetes.io/name: holdfast-tools
+{{- end }}
+
+{{/* What every pod has in its spec. */}}
+{{- define "holdfast.pod" -}}
+automountServiceAccountToken: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- with get $.Values $key }}
+{{ dict $key . | toYaml }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* What every container has. */}}
+{{- define "holdfast.container" -}}
+image: {{ toYaml .Values.image }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* The variables with which the holdfast command finds the cluster. */}}
+{{- define "holdfast.commandEnv" -}}
+{{- $endpoints := list }}
+{{- range until (int .Values.nodes) }}
+{{- $endpoints = append $endpoints (printf "holdfast-%d.%s:7401" . (include "holdfast.domain" $)) }}
+{{- end -}}
+# The pods' own names, because the service has no endpoints without a majority.
+- name: HOLDFAST_ENDPOINTS
+  value: {{ join "," $endpoints }}
+- { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
+{{- with .Values.env }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* A mount for each of "holdfast.secretVolumes". */}}
+{{- define "holdfast.secretMounts" -}}
+- { name: tls, mountPath: /etc/holdfast-tls, readOnly: true }
+{{- range $at, $name := .Values.secrets }}
+- { name: secret-{{ $at }}, mountPath: /etc/holdfast-secrets/{{ $name }}, readOnly: true }
+{{- end }}
+{{- end }}
+
+{{/* Takes a list: the context, and whether the pod may read the keys of the nodes. */}}
+{{- define "holdfast.secretVolumes" -}}
+{{- $values := (first .).Values -}}
+- name: tls
+  secret:
+    secretName: {{ quote $values.tls.secretName }}
+    defaultMode: 288 # 0440
+    {{- if not (last .) }}
+    items: [{ key: ca.crt, path: ca.crt }]
+    {{- end }}
+{{- range $at, $name := $values.secrets }}
+- name: secret-{{ $at }}
+  secret: { secretName: {{ quote $name }}, defaultMode: 288 }
+{{- end }}
+{{- end }}
+
+{{/* Takes `size` and `className`. */}}
+{{- define "holdfast.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .className }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: { storage: {{ .size }} }
+{{- end }}
+
+{{- define "holdfast.config" -}}
+data: /var/lib/holdfast/data
+peers:
+{{- range until (int .Values.nodes) }}
+  {{ add1 . }}: holdfast-{{ . }}.{{ include "holdfast.domain" $ }}
+{{- end }}
+{{- $names := get .Values.config "http-name" | default list }}
+{{- $names = kindIs "string" $names | ternary (list $names) $names }}
+http-name: {{ prepend $names (printf "holdfast.%s.svc" .Release.Namespace) | toJson }}
+tls-ca: /etc/holdfast-tls/ca.crt
+tls-cert: /etc/holdfast-tls/node-{node-id}.crt
+tls-key: /etc/holdfast-tls/node-{node-id}.key
+tls-required: true
+auth-required: true
+# Keep this equal to the container's memory limit.
+memory-max: {{ .Values.resources.limits.memory }}B
+{{- with omit .Values.config "http-name" }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}

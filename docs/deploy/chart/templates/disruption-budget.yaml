@@ -1,0 +1,11 @@
+{{- if .Values.disruptionBudget.enabled -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: holdfast
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  maxUnavailable: 1
+  selector:
+    {{- include "holdfast.selector" . | nindent 4 }}
+{{- end }}

@@ -1,0 +1,143 @@
+/** What the chart generates and refuses. The group `containers` runs it on Kubernetes. */
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import t from 'tap';
+import { parse, parseAllDocuments } from 'yaml';
+import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
+import { SHUTDOWN_MS_MAX } from '../../../src/server/main.js';
+import { readPage } from '../../docs/markdown.js';
+import { projectFile } from '../../repo/paths.js';
+import { toolPath } from '../cluster/programs.js';
+
+const CHART = projectFile('docs/deploy/chart');
+const SWITCHES = ['backup', 'canary', 'podMonitor', 'alerts'].map((name) => `${name}.enabled=true`);
+
+function helm(command: string, values: readonly string[]) {
+  const flags = ['image=a/b:1', ...values].map((value) => `--set=${value}`);
+  const words = [command, CHART, '--namespace=locks', ...flags];
+  return spawnSync(toolPath('helm'), words, { encoding: 'utf8' });
+}
+
+function render(...values: string[]) {
+  const { status, stdout, stderr } = helm('template', values);
+  if (status !== 0) throw new Error(stderr);
+  const objects = parseAllDocuments(stdout).map((document) => document.toJS());
+  return Object.fromEntries(objects.map((each) => [`${each.kind}/${each.metadata.name}`, each]));
+}
+
+t.test('the plain manifests are those that the chart generates', async (t) => {
+  const words = [projectFile('src/tools/manifests.mjs'), '--check'];
+  const env = { ...process.env, HOLDFAST_TEST_TOOLS_BIN: path.dirname(toolPath('helm')) };
+  const { status, stderr } = spawnSync(process.execPath, words, { env, encoding: 'utf8' });
+  t.equal(status, 0, stderr);
+  t.equal(helm('lint', SWITCHES).status, 0);
+});
+
+t.test('a wrong value is refused by its name', async (t) => {
+  const wrong = [
+    ...['image=', 'image=a b', 'nodes=4', 'replicas=3', 'storage.size=ten', 'tls.secretName='],
+    ...['resources.limits.memory=256Mi', 'resources.limits.memory=2G', 'backup.keep=0'],
+    ...['config.bootstrap=true', 'config.peers=a', 'config.log-levle=debug', 'backup.enable=true'],
+    ...['backup.schedule=hourly', 'spreadOverZones=no', 'env[0].name=HOLDFAST_BOOTSTRAP'],
+  ];
+  for (const value of wrong) {
+    const { status, stderr } = helm('template', [value]);
+    const name = /([\w-]+)=/.exec(value)?.[1] ?? '';
+    t.ok(status === 1 && stderr.includes(name), `${value}: ${stderr}`);
+  }
+});
+
+t.test('every flag of a node is either set by the chart or allowed in config', async (t) => {
+  const { config, env } = JSON.parse(readPage('docs/deploy/chart/values.schema.json')).properties;
+  const owned: string[] = env.items.properties.name.not.enum;
+  const allowed = Object.keys(config.properties).map((key) => key.replace(/^settings$/, 'setting'));
+  t.strictSame(
+    [...allowed, ...owned.map((name) => name.slice(9).toLowerCase().replaceAll('_', '-'))].sort(),
+    SERVE_FLAGS.map(({ name }) => name).sort(),
+  );
+});
+
+t.test('the values reach the node, and the pods that run its commands', async (t) => {
+  const objects = render(
+    ...SWITCHES,
+    ...['resources.limits.memory=1.5Gi', 'config.http-name=locks.example', 'secrets={key}'],
+    ...['config.settings.leaseTtlMsDefault=10s', 'tls.secretName=mine', 'nodeSelector.pool=a'],
+  );
+  const config = parse(objects['ConfigMap/holdfast'].data['holdfast.yaml']);
+  t.equal(config.peers[5], 'holdfast-4.holdfast-peer.locks.svc');
+  t.equal(config['memory-max'], '1.5GiB');
+  t.strictSame(config['http-name'], ['holdfast.locks.svc', 'locks.example']);
+  t.strictSame(config.settings, { leaseTtlMsDefault: '10s' });
+  const node = objects['StatefulSet/holdfast'].spec.template;
+  const tools = [
+    objects['CronJob/holdfast-backup'].spec.jobTemplate.spec.template,
+    parse(objects['ConfigMap/holdfast-tools'].data.pod),
+  ];
+  for (const { spec } of [node, ...tools]) {
+    t.strictSame(spec.nodeSelector, { pool: 'a' });
+    t.match(JSON.stringify(spec), /\/etc\/holdfast-secrets\/key".*"mine".*"secretName":"key"/);
+  }
+  const [, admitted] = objects['NetworkPolicy/holdfast'].spec.ingress[0].from;
+  const others = [
+    objects['CronJob/holdfast-canary'].spec.jobTemplate.spec.template,
+    objects['Job/holdfast-upgrade-check'].spec.template,
+  ];
+  for (const { metadata, spec } of [...tools, ...others]) {
+    t.strictSame(metadata.labels, admitted.podSelector.matchLabels, 'it may reach the nodes');
+    const whole = (spec.volumes ?? []).filter(
+      ({ secret }: { secret?: { secretName: string; items?: unknown } }) =>
+        secret?.secretName === 'mine' && secret.items === undefined,
+    );
+    t.strictSame(whole, [], 'it has no key of a node');
+  }
+  const rules = parse(readPage('docs/monitoring/alerts.yml'));
+  t.strictSame(objects['PrometheusRule/holdfast'].spec, rules);
+});
+
+t.test('a pod has time to stop, and nothing creates a cluster', async (t) => {
+  const objects = render(...SWITCHES);
+  const pod = objects['StatefulSet/holdfast'].spec.template.spec;
+  const [, pauseS] = pod.containers[0].lifecycle.preStop.exec.command;
+  t.ok(Number(pauseS) + SHUTDOWN_MS_MAX / 1_000 < pod.terminationGracePeriodSeconds);
+  t.notMatch(
+    JSON.stringify({ ...objects, 'PrometheusRule/holdfast': null }),
+    /\binit\b|bootstrap/i,
+  );
+});
+
+/**
+ * Runs the check before an upgrade, on a virtual clock.
+ *
+ * @param answers JavaScript for a text with a letter for each pod at the second `s`: ready, not
+ *   ready, absent, or silent
+ */
+function check(nodes: number, answers: string): string {
+  const world = `let ms = 0;
+    performance.now = () => ms;
+    globalThis.setTimeout = (run, wait) => setImmediate(() => { ms += wait; run(); });
+    globalThis.fetch = async (url) => {
+      const s = ms / 1000, letter = (${answers})[/holdfast-(\\d)/.exec(url)[1]] ?? 'a';
+      if ('rn'.includes(letter)) return { ok: letter === 'r' };
+      throw letter === 'a' ? { cause: { code: 'ENOTFOUND' } } : new Error('timeout');
+    };
+    process.on('exit', (code) => code || process.stderr.write('allowed after ' + ms / 1000));`;
+  const script = world + fs.readFileSync(`${CHART}/files/upgrade-check.mjs`, 'utf8');
+  const options = { env: { NODES: String(nodes) }, encoding: 'utf8', input: script } as const;
+  return spawnSync(process.execPath, ['--input-type=module'], options).stderr;
+}
+
+t.test('an upgrade begins only if a pod can be spared, or nothing serves', async (t) => {
+  t.equal(check(5, '"rrrrr"'), 'allowed after 0');
+  t.equal(check(5, '"rsrrr"'), 'allowed after 25');
+  t.equal(check(3, '"rrr"'), 'allowed after 25');
+  t.equal(check(3, '"nna"'), 'allowed after 25');
+  t.equal(check(3, 's < 30 ? "rsr" : "rrr"'), 'allowed after 54.5', 'a DNS cache was stale');
+  t.match(check(3, '"nrr"'), /^Nothing was changed.*holdfast-0 is not ready\./);
+  t.match(check(3, '"rsr"'), /holdfast-1 is not reached\./);
+  t.match(check(3, '"sss"'), /holdfast-0 is not reached/, 'the check cannot see the pods');
+  t.match(check(5, '"rnrra"'), /holdfast-1 is not ready, holdfast-4 is not ready\./);
+  t.match(check(3, 's % 25 < 18 ? "rrr" : "rar"'), /^Nothing/, 'a rollout is under way');
+  t.match(check(3, '"rrrrr"'), /More than 3 nodes/);
+  t.match(check(5, '"rrr"'), /^Nothing/, 'two of the five do not exist');
+});
