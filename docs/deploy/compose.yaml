@@ -12,7 +12,6 @@ x-node: &node
   # Keep this equal to memory-max in holdfast.yaml.
   mem_limit: 2g
   ulimits:
-    nofile: 131072
     core: 0
   environment:
     HOLDFAST_CONFIG: /etc/holdfast/holdfast.yaml
@@ -24,7 +23,8 @@ x-node: &node
       - CMD
       - node
       - -e
-      - fetch('http://127.0.0.1:7501/readyz').then(({ ok }) => process.exit(Number(!ok)))
+      # This has no spaces, because podman would split it at them.
+      - fetch('http://127.0.0.1:7501/readyz').then(({ok})=>process.exit(Number(!ok)))
     interval: 10s
     timeout: 5s
     start_period: 1m
@@ -60,6 +60,18 @@ services:
       - ./certs/ca.crt:/etc/holdfast/certs/ca.crt:ro
       - ./certs/node-3.crt:/etc/holdfast/certs/node-3.crt:ro
       - ./certs/node-3.key:/etc/holdfast/certs/node-3.key:ro
+  # Runs the holdfast command with the files of this directory. `docker compose up` leaves it out.
+  command:
+    image: holdfast:local
+    profiles: [command]
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    working_dir: /work
+    volumes: [".:/work"]
+    environment:
+      HOLDFAST_ENDPOINTS: holdfast-1:7401,holdfast-2:7401,holdfast-3:7401
+      HOLDFAST_TLS_CA: /work/certs/ca.crt
+      HOLDFAST_AUTH_TOKEN: ${HOLDFAST_AUTH_TOKEN:-}
 
 volumes:
   data-1:

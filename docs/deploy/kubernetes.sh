@@ -1,33 +1,239 @@
-# Bash functions for the cluster of kubernetes.yaml. In the directory that has root.token, run
-# `source kubernetes.sh`. docs/operations/maintenance-kubernetes.md uses them.
+# shellcheck shell=bash
+# Bash functions for the cluster of the chart or of kubernetes.yaml. In the directory that has
+# root.token, run `source kubernetes.sh`. docs/operations/maintenance-kubernetes.md uses them.
+# Set KUBE_NAMESPACE if the cluster is not in the namespace holdfast.
+#
+# No function stops a node that the majority needs.
 
-# Runs holdfast in the pod POD, by default holdfast-0, with the token of root.token. The token
-# travels on standard input, so it is in no command line. If the last argument is -, the rest of
-# standard input is passed on too.
+in_namespace() {
+  kubectl -n "${KUBE_NAMESPACE:-holdfast}" "$@"
+}
+
+# Prints NAME,REVISION,STARTED,READY,DELETED for each pod, the lowest first.
+list_pods() {
+  local fields='{.metadata.name},{.metadata.labels.controller-revision-hash},'
+  fields+='{.status.containerStatuses[0].started},{.status.conditions[?(@.type=="Ready")].status},'
+  in_namespace get pods -l app.kubernetes.io/name=holdfast \
+    -o "jsonpath={range .items[*]}$fields{.metadata.deletionTimestamp}{'\n'}{end}"
+}
+
+# Prints POD, or else the lowest pod that is ready, or else the lowest whose node runs.
+choose_pod() {
+  [ -z "${POD:-}" ] || { echo "$POD"; return; }
+  local pods
+  pods=$(list_pods) || return
+  { grep ',True,$' <<< "$pods" || grep ',true,[^,]*,$' <<< "$pods" || echo holdfast-0; } |
+    sed -n '1s/,.*//p'
+}
+
+# Runs holdfast in a pod, with the token of root.token or of --auth-token-file. The token travels on
+# standard input, so it is in no command line. If the last argument is -, the rest of standard input
+# is passed on too.
 holdfast() {
-  local token=${HOLDFAST_AUTH_TOKEN-$(cat root.token)}
+  case ${1:-} in certs | profile) command holdfast "$@"; return ;; esac
+  local pod token flag value file='' words=()
+  while [ $# -gt 0 ] && [ "$1" != -- ]; do
+    flag=${1%%=*} value=${1#*=}
+    [ "$flag" != "$1" ] || value=${2:-}
+    if [ "$flag" = --auth-token-file ] && [[ -e $value || $value = [!/]* ]]; then
+      file=$value
+      [ "$flag" != "$1" ] || shift
+    elif names_own_file "${words[0]:-}" "$flag" "$value"; then
+      echo "This runs in a pod, which does not have $value. Use \`command holdfast\` instead." >&2
+      return 64
+    else
+      words+=("$1")
+    fi
+    shift
+  done
+  set -- ${words[@]+"${words[@]}"} "$@"
+  if [ -n "$file" ]; then
+    token=$(cat -- "$file") || return
+  elif [ "${1:-}" = init ]; then
+    token=''
+  else
+    token=${HOLDFAST_AUTH_TOKEN-$(cat root.token)}
+  fi
+  pod=$(choose_pod) || return
+  # shellcheck disable=SC2016 # The pod's shell expands this.
   { echo "$token"; [ "${*: -1}" != - ] || cat; } |
-    kubectl -n holdfast exec -i "${POD:-holdfast-0}" -- sh -c \
+    in_namespace exec -i "$pod" -- sh -c \
       'read -r token; HOLDFAST_AUTH_TOKEN=$token exec holdfast "$@"' holdfast "$@"
 }
 
-# Starts the pod holdfast-tools, with the volume of the given claim at /volume.
-open_volume() {
-  close_volume &&
-    sed "s/claimName: CLAIM/claimName: $1/" kubernetes-tools.yaml | kubectl create -f - &&
-    kubectl -n holdfast wait --for=condition=Ready --timeout=10m pod/holdfast-tools
+# names_own_file COMMAND FLAG VALUE: true for a relative path, which can only mean your own machine.
+names_own_file() {
+  [[ -n $3 && $3 != /* && $3 != - ]] || return
+  [[ $2 =~ ^--(.*-file|tls-(ca|cert|key)|backup|folder|checkpoint|dead-letters|marks|sqlite)$ ]] ||
+    [[ $1 =~ ^(backup|restore)$ && $2 =~ ^--(from|to)$ ]]
 }
 
-close_volume() {
-  kubectl -n holdfast delete pod holdfast-tools --ignore-not-found
+# Succeeds if a majority of the voters serves without the given pod.
+may_stop() {
+  local pod status
+  [[ ${1:-} =~ ^holdfast-[0-9]+$ ]] || { echo 'Name a pod, such as holdfast-2.' >&2; return 64; }
+  pod=$(choose_pod) || return
+  status=$(POD=$pod holdfast status --json) &&
+    in_namespace exec -i "$pod" -- node -e '
+      const status = JSON.parse(fs.readFileSync(0));
+      const { voters, missing, detached, impaired = [], broken_links: links = [] } = status;
+      const faulty = [...missing, ...detached, ...impaired].map((each) => each.node_id);
+      const out = new Set([Number(process.argv[1]), ...faulty]);
+      for (const { from, to } of links) if (!out.has(from)) out.add(to);
+      process.exit(Number(voters - out.size <= voters / 2));
+    ' $((${1#holdfast-} + 1)) <<< "$status" && return
+  POD=$pod holdfast status >&2 || true
+  echo "No majority would serve without $1, so it must not be stopped." >&2
+  return 1
 }
 
-# Runs a shell command in /volume of that pod.
-in_volume() {
-  kubectl -n holdfast exec -i holdfast-tools -- sh -ec "cd /volume; $1"
+# From now on, Kubernetes replaces no pod when the template changes. `roll_out` ends this.
+hold_rollout() {
+  in_namespace patch statefulset holdfast --type=merge \
+    -p '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}' > /dev/null
+}
+
+# roll_out [COMMAND...]: runs a command that changes the pods' template, and then replaces the pods.
+#
+# Kubernetes would begin with the highest pod. If holdfast-1 is down, that stops holdfast-2, and
+# leaves one node of three. So this replaces the pods that are not ready first, and stops a ready
+# one only while the whole cluster is healthy. If it fails or is interrupted, the rollout stays on
+# hold, and you can run it again.
+roll_out() {
+  # The chart's own check would refuse a change while a pod is down.
+  [ "${1:-}" != helm ] || set -- "$@" --no-hooks
+  hold_rollout || return
+  if "${@:-true}" && replace_outdated_pods; then
+    in_namespace patch statefulset holdfast --type=merge \
+      -p '{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":0}}}}' \
+      > /dev/null && wait_for_rollout
+  else
+    echo 'The rollout stays on hold. Fix the cause or undo the change, and use roll_out again.' >&2
+    return 1
+  fi
+}
+
+# is_needed POD STARTED: a node that is not ready yet may already be part of the majority.
+is_needed() {
+  [ "$2" = true ] || return
+  local status=0
+  holdfast status &> /dev/null || status=$?
+  # 69 means that the cluster does not serve.
+  [ "$status" != 69 ] && ! may_stop "$1" 2> /dev/null
+}
+
+# Gives up if no pod could be replaced for ROLLOUT_TIMEOUT seconds, by default 600.
+replace_outdated_pods() {
+  local set seen generation revision replicas pods name its started ready deleted
+  local next unready count reason said='' stop_after=0 since=$SECONDS
+  local fields='{.status.observedGeneration},{.metadata.generation},{.status.updateRevision}'
+  for (( ; SECONDS - since < ${ROLLOUT_TIMEOUT:-600}; )); do
+    set=$(in_namespace get statefulset holdfast -o "jsonpath=$fields,{.spec.replicas}") || return
+    IFS=, read -r seen generation revision replicas <<< "$set"
+    [ "$seen" = "$generation" ] || { sleep 1; continue; }
+    pods=$(list_pods) || return
+    next='' unready='' count=0
+    while IFS=, read -r name its started ready deleted; do
+      if [ -z "$name" ]; then
+        continue
+      elif [ "$ready$deleted" = True ]; then
+        count=$((count + 1))
+        [ "$its" = "$revision" ] || next=$name
+      else
+        unready+=" $name"
+        if [ "$its" != "$revision" ] && [ -z "$deleted" ] && ! is_needed "$name" "$started"; then
+          in_namespace delete pod "$name" --wait=false --ignore-not-found || return
+        fi
+      fi
+    done <<< "$pods"
+
+    if [ "$count" != "$replicas" ] || [ -n "$unready" ]; then
+      reason="waiting for${unready:- a new pod}"
+      # A node of version 0.4.0 is ready before the DNS caches of all others have its new address.
+      stop_after=$((SECONDS + 25))
+    elif [ -z "$next" ]; then
+      return 0
+    elif ((SECONDS < stop_after)); then
+      reason='waiting for DNS caches'
+    elif reason=$(holdfast status --require-healthy 2>&1); then
+      in_namespace delete pod "$next" --wait=false || return
+      since=$SECONDS
+      continue
+    else
+      reason=$(grep '^node [0-9]\| up[;,]\|^holdfast\|^error' <<< "$reason" || echo "$reason")
+    fi
+    [ "$reason" = "$said" ] || echo "$reason"
+    said=$reason
+    sleep 2
+  done
+  echo "Gave up after ${ROLLOUT_TIMEOUT:-600} s without progress: $said" >&2
+  return 1
 }
 
 # Waits until every pod runs the present template and is ready.
 wait_for_rollout() {
-  kubectl -n holdfast rollout status statefulset/holdfast --timeout=15m
+  in_namespace rollout status statefulset/holdfast --timeout=15m
+}
+
+# From now on, a pod that starts with an empty volume waits to be admitted. Members ignore this.
+allow_joining() {
+  in_namespace create configmap holdfast-join --from-literal=join=true --dry-run=client -o yaml |
+    kubectl apply -f -
+}
+
+forbid_joining() {
+  in_namespace delete configmap holdfast-join --ignore-not-found
+}
+
+# admit_pod POD REASON: makes a pod with an empty volume a voter, in place of its old disk if it
+# had one. The node logs the arguments for that.
+admit_pod() {
+  local since=$SECONDS pattern='holdfast member (add|replace) ([0-9]+) (--disk [^"]*) --reason' flags
+  until [[ $(in_namespace logs "$1" 2> /dev/null) =~ $pattern ]]; do
+    if ((SECONDS - since >= ${ROLLOUT_TIMEOUT:-600})); then
+      echo "$1 has not asked to join. Look at its log, and at \`kubectl describe pod\`." >&2
+      return 1
+    fi
+    sleep 2
+  done
+  local verb=${BASH_REMATCH[1]} node=${BASH_REMATCH[2]}
+  read -ra flags <<< "${BASH_REMATCH[3]}"
+  holdfast member "$verb" "$node" "${flags[@]}" --catch-up 10m --reason "$2" || return
+  [ "$verb" = replace ] || holdfast member promote "$node" --reason "$2" || return
+  in_namespace wait --for=condition=Ready --timeout=10m "pod/$1"
+}
+
+# Saves the StatefulSet and deletes it without its pods, so that a deleted pod stays away.
+detach_pods() {
+  in_namespace get statefulset holdfast -o json > statefulset.new &&
+    in_namespace get statefulset holdfast --show-managed-fields \
+      -o 'jsonpath={.metadata.managedFields}' > statefulset.owners &&
+    mv statefulset.new statefulset.json &&
+    in_namespace delete statefulset holdfast --cascade=orphan
+}
+
+# Creates the saved StatefulSet again. Helm 4 changes only fields that are recorded as its own.
+attach_pods() {
+  kubectl create -f statefulset.json &&
+    in_namespace patch statefulset holdfast --type=merge \
+      -p "{\"metadata\":{\"managedFields\":$(cat statefulset.owners)}}" > /dev/null &&
+    rm statefulset.json statefulset.owners
+}
+
+# Starts the pod holdfast-tools, with the volume of the given claim at /volume.
+open_volume() {
+  local pod
+  pod=$(in_namespace get configmap holdfast-tools --ignore-not-found -o 'jsonpath={.data.pod}') &&
+    pod=${pod:-$(cat kubernetes-tools.yaml)} && close_volume &&
+    kubectl create -f - <<< "${pod/claimName: CLAIM/claimName: $1}" &&
+    in_namespace wait --for=condition=Ready --timeout=10m pod/holdfast-tools
+}
+
+close_volume() {
+  in_namespace delete pod holdfast-tools --ignore-not-found --timeout=5m
+}
+
+# Runs a shell command in /volume of that pod.
+in_volume() {
+  in_namespace exec -i holdfast-tools -- sh -ec "cd /volume; $1"
 }
