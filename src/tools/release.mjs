@@ -1,9 +1,9 @@
 /**
  * `npm run release [DIRECTORY]`: writes the two npm tarballs, a server archive for this machine's
- * architecture, the packages for Python, Go and Java, and their checksums. The default directory is
- * dist-release/. It also takes the flags of pack-languages.mjs. `--npm-name` and
- * `--npm-client-name` rename the npm packages. `--source-url` and `--source-commit` name their git
- * repository and commit.
+ * architecture, the packages for Python, Go and Java, the Helm chart, and their checksums. The
+ * default directory is dist-release/. It also takes the flags of pack-languages.mjs. `--npm-name`
+ * and `--npm-client-name` rename the npm packages. `--source-url` and `--source-commit` name their
+ * git repository and commit.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -12,7 +12,7 @@ import path from 'node:path';
 import { buildAndCheck } from './build.mjs';
 import { packLanguages, readArguments } from './pack-languages.mjs';
 import * as packages from './packages.mjs';
-import { installMissing, readJson } from './project.mjs';
+import { installMissing, readJson, root } from './project.mjs';
 
 const { output, goModule, flags } = readArguments([
   'npm-name',
@@ -47,6 +47,17 @@ function packServer() {
   return packages.writeArchive(directory, output);
 }
 
+/** @returns {string} the file name of the chart, which is its directory as an archive */
+function packChart() {
+  const name = `holdfast-chart-${readJson('package.json').version}.tgz`;
+  const parent = packages.temporaryDirectory();
+  const directory = path.join(parent, 'holdfast');
+  fs.cpSync(path.join(root, 'docs/deploy/chart'), directory, { recursive: true });
+  const archive = path.join(parent, packages.writeArchive(directory, parent));
+  fs.copyFileSync(archive, path.join(output, name));
+  return name;
+}
+
 /** @type {(directory: string, name: string | undefined) => void} */
 function setNames(directory, name) {
   const file = path.join(directory, 'package.json');
@@ -71,6 +82,6 @@ for (const [flag, stage] of Object.entries(stages)) {
   setNames(directory, flags[flag]);
   files.push(run('npm', 'pack', directory, '--loglevel=error').trim());
 }
-files.push(...packLanguages(output, goModule, flags));
+files.push(...packLanguages(output, goModule, flags), packChart());
 fs.writeFileSync(path.join(output, 'SHA256SUMS'), run('sha256sum', ...files));
 for (const file of [...files, 'SHA256SUMS']) console.log(path.join(output, file));

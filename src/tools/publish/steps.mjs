@@ -91,7 +91,8 @@ export function npm(directory) {
   const config = path.join(cwd, 'npmrc');
   fs.writeFileSync(config, `${registry.replace(/^https?:/, '')}:_authToken=\${NPM_TOKEN}\n`);
   const flags = [`--userconfig=${config}`, `--registry=${registry}`, `--cache=${cwd}/cache`];
-  for (const file of checkedFiles(directory).filter((name) => name.endsWith('.tgz'))) {
+  const tarballs = checkedFiles(directory).filter((name) => name.endsWith('.tgz'));
+  for (const file of tarballs.filter((name) => name !== `holdfast-chart-${version}.tgz`)) {
     const tarball = path.join(directory, file);
     const own = JSON.parse(run(['tar', '-xzOf', tarball, 'package/package.json']));
     if (![given.NPM_PACKAGE, given.NPM_CLIENT_PACKAGE].includes(own.name)) {

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { projectFile, projectRoot } from '../../repo/paths.js';
+import { toolPath } from '../cluster/programs.js';
 import { run, scratchDirectory, useInstalled } from './project.js';
 
 const readJson = (file: string) => JSON.parse(readFileSync(file, 'utf8'));
@@ -22,7 +23,16 @@ t.test('the checksums cover all artifacts', async (t) => {
     `holdfast-${version}.tar.gz`,
     `holdfast-go-${version}.tar.gz`,
     ...['.jar', '-sources.jar', '-javadoc.jar', '.pom'].map((end) => `${CLIENT}${end}`),
+    `holdfast-chart-${version}.tgz`,
   ]);
+});
+
+t.test('the packed chart gives the same objects as its directory', async (t) => {
+  const render = (chart: string) =>
+    run(release, [toolPath('helm'), 'template', chart, '--set=image=a,alerts.enabled=true']);
+  const packed = await render(`./holdfast-chart-${version}.tgz`);
+  t.match(packed, 'kind: StatefulSet');
+  t.equal(packed, await render(projectFile('docs/deploy/chart')));
 });
 
 t.test('the server archive runs without an installation, also through a link', async (t) => {
