@@ -23,7 +23,8 @@ jobs:
         name: Read the groups from test/tiers.txt
         shell: bash
         run: |
-          names=$(bash .ci/long --groups | jq -Rnc '[inputs]')
+          # The group containers needs cgroups of version 1, which these runners do not have.
+          names=$(bash .ci/long --groups | grep -vx containers | jq -Rnc '[inputs]')
           echo "names=$names" >> "$GITHUB_OUTPUT"
 
   long:

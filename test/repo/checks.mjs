@@ -1,7 +1,9 @@
 /** The steps that are not test files. Each is a command, and counts as one test. */
 
+import fs from 'node:fs';
 import path from 'node:path';
 
+const labScripts = fs.readdirSync(new URL('../containers/lab', import.meta.url));
 const node = (...words) => [process.execPath, ...words];
 const types = (project) => node('src/tools/check-types.mjs', project);
 
@@ -20,5 +22,8 @@ export const CHECKS = {
     '.',
   ),
   workflows: [path.join(process.env.HOLDFAST_TEST_TOOLS_BIN ?? '', 'actionlint')],
-  scripts: ['shellcheck', '--external-sources', '.ci/run', '.ci/long'],
+  scripts: [
+    ...['shellcheck', '--external-sources', '.ci/run', '.ci/long', 'docs/deploy/kubernetes.sh'],
+    ...labScripts.map((name) => `test/containers/lab/${name}`),
+  ],
 };

@@ -69,6 +69,10 @@ export function node20Directory() {
 
 export const PROGRAMS = {
   root: { isThere: () => process.getuid?.() === 0, advice: 'Run it as root.' },
+  cgroups: {
+    isThere: () => fs.existsSync('/sys/fs/cgroup/memory/cgroup.procs'),
+    advice: 'Run it on a machine with cgroups of version 1.',
+  },
   node20: {
     isThere: () => node20Directory() !== undefined,
     advice: 'Set HOLDFAST_NODE20_BIN to the directory of a Node 20.',
@@ -79,7 +83,13 @@ export const PROGRAMS = {
   celery: debianPython('python3-celery', 'celery'),
   ceph: debian('radosgw ceph-mon ceph-osd', 'radosgw', 'ceph-mon', 'ceph-osd'),
   chromium: debian('chromium', 'chromium'),
-  compose: conda('docker-compose=5.5.1', 'docker-compose'),
+  compose: conda('docker-cli=29.5.2 docker-compose=5.5.1', 'docker', 'docker-compose'),
+  containerd: debian(
+    'containerd containernetworking-plugins conntrack',
+    'containerd',
+    'ctr',
+    'conntrack',
+  ),
   curl: debian('curl uuid-runtime', 'curl', 'uuidgen'),
   dotnet: conda('dotnet-sdk=8.0.408 dotnet-aspnetcore=8.0.15 dotnet-runtime=8.0.15', 'dotnet'),
   eventlet: debianPython('python3-eventlet', 'eventlet'),
@@ -95,6 +105,7 @@ export const PROGRAMS = {
   'go-pq': goLibrary('golang-github-lib-pq-dev', 'github.com/lib/pq'),
   gpg: debian('gnupg', 'gpg', 'gpgconf'),
   gunicorn: debianPython('gunicorn', 'gunicorn'),
+  helm: conda('kubernetes-helm=4.2.0', 'helm'),
   hosts: debian('iproute2 util-linux mount passwd', 'ip', 'nsenter', 'mount', 'useradd'),
   java: { apt: `openjdk-${OLDEST_JAVA}-jdk-headless`, isThere: () => findJdk(false) !== undefined },
   'java-newest': {
@@ -102,8 +113,11 @@ export const PROGRAMS = {
     isThere: () => findJdk(true) !== undefined,
   },
   kubernetes: conda(
-    'kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16',
+    'kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 ' +
+      'etcd=3.4.16 coredns=1.8.4',
     'kube-apiserver',
+    'kubelet',
+    'coredns',
     'kubectl',
     'etcd',
   ),
@@ -118,8 +132,16 @@ export const PROGRAMS = {
   // The link has another name because MariaDB also installs a mysqld.
   mysql: condaApart('mysql-server=8.4.2', 'mysql-server', 'mysqld'),
   node22: condaApart('nodejs=22.22.3', 'node22', 'node'),
+  node24: condaApart('nodejs=24.16.0', 'node24', 'node'),
   node26: condaApart('nodejs=26.10.0', 'node26', 'node'),
   openssl: debian('openssl', 'openssl'),
+  podman: debian(
+    'podman runc netavark aardvark-dns iptables mmdebstrap',
+    'podman',
+    'runc',
+    'iptables',
+    'mmdebstrap',
+  ),
   postgres: debian('postgresql', 'postgres'),
   promtool: debian('prometheus', 'promtool'),
   proxies: debian('nginx-light haproxy', 'nginx', 'haproxy'),
@@ -140,7 +162,6 @@ export const PROGRAMS = {
   sqlalchemy: debianPython('python3-sqlalchemy python3-greenlet', 'sqlalchemy, greenlet'),
   sqlite: debian('sqlite3', 'sqlite3'),
   systemd: debian('systemd', 'systemd-analyze'),
-  tini: debian('tini', 'tini'),
   uwsgi: debian('uwsgi-core uwsgi-plugin-python3', 'uwsgi-core', 'uwsgi_python3'),
   valkey: condaApart('valkey-server=9.1.0', 'valkey-server'),
   venv: debianPython('python3-venv', 'ensurepip'),

@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import t from 'tap';
 import { readPage } from '../../docs/markdown.js';
+import { compiledFile } from '../../repo/paths.js';
 import { type Job, Site } from './site.js';
 
 const site = await Site.open(t, ['holdfast']);
@@ -53,4 +54,14 @@ t.test('the flags of containers.md let other machines use a single node', async 
   t.match(await operator.run('holdfast lock a --endpoints holdfast:7401 -- echo ran'), 'ran\n');
   t.match(await operator.run('curl -sSf http://holdfast:7501/v1/locks/a'), '"name":"a"');
   t.notMatch(node.output, 'no IPv4 address');
+});
+
+t.test('a node that is process 1 ends when its disk fails', async (t) => {
+  const watchdog = JSON.stringify(compiledFile('src/storage/log/watchdog.ts'));
+  const script = `import(${watchdog}).then((it) => { it.endProcess('x'); console.log('alive'); })`;
+  const asFirst = ['prlimit', '--core=0', 'unshare', '--pid', '--fork'];
+  const job = operator.start([...asFirst, 'node', '-e', script]);
+  t.not(await job.ended, 0);
+  t.match(job.output, /^holdfast: x\n/);
+  t.notMatch(job.output, /^alive$/m);
 });

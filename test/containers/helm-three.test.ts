@@ -1,0 +1,91 @@
+/** Three nodes from the chart, where a rollout beside a pod that is down would stop the cluster. */
+import t from 'tap';
+import {
+  createPrincipals,
+  field,
+  imagesOf,
+  KUBECTL,
+  MAINTENANCE,
+  machineOf,
+  Observer,
+  ofPods,
+  rollOutUntilStuck,
+  setNewImage,
+  untilHealthy,
+} from './kubernetes.js';
+import { block, Lab } from './lab.js';
+
+const [OLD, NEW] = ['VERSION', 'NEW-VERSION'].map((tag) => `registry.example.com/holdfast:${tag}`);
+const UPGRADE = 'helm upgrade holdfast ./chart -n holdfast --reset-then-reuse-values';
+const REFUSAL = /could stop a pod that the majority needs: holdfast-\d is not/;
+
+const lab = await Lab.kubernetes(t, 5);
+await lab.shell(`mkdir -m 700 ~/holdfast-cluster && cd ~/holdfast-cluster
+  ${block('containers', 'Helm', 1).replace(/^docker run .* holdfast:local/, 'holdfast')}
+  ${block('containers', 'Helm', 2).replace('--set ', '--set nodes=3 --set ')}`);
+await lab.follow('containers', 'Helm', 3, 4);
+await createPrincipals(lab);
+const observer = await Observer.start(lab);
+const strategy = () => field(lab, 'statefulset/holdfast', '.spec.updateStrategy.type');
+
+t.test('while a pod is down, helm upgrade is refused and roll_out waits for it', async (t) => {
+  const machine = await machineOf(lab, 'holdfast-0');
+  await lab.shell(`kubectl drain ${machine} --ignore-daemonsets`);
+  const others = async () => (await ofPods(lab, '.metadata.uid')).slice(-2);
+  const before = await others();
+  await t.rejects(lab.shell(`${UPGRADE} --set resources.limits.memory=3Gi`), REFUSAL);
+  await t.rejects(lab.shell('may_stop holdfast-2'), /No majority would serve without holdfast-2/);
+  const change = block(MAINTENANCE, 'Change the pods', 1);
+  await t.rejects(lab.shell(`(ROLLOUT_TIMEOUT=20; ${change})`), /holdfast-0.*stays on hold/s);
+  t.strictSame(await others(), before, 'the two others were not touched');
+  await lab.shell(`kubectl uncordon ${machine}; roll_out`);
+  const limits = await ofPods(lab, '.spec.containers[0].resources.limits.memory');
+  t.strictSame(limits, ['3Gi', '3Gi', '3Gi']);
+  t.equal(await strategy(), 'RollingUpdate');
+  await observer.assertUnharmed(t);
+});
+
+t.test('a helm upgrade that sticks is rolled back', async (t) => {
+  await lab.follow('upgrading', 'Upgrade the pods', 1);
+  const upgrade = block('upgrading', 'Roll out the new image', 1);
+  // Without roll_out, as in a pipeline. The check's pod must not land on the machine that fails.
+  const machine = await machineOf(lab, 'holdfast-1');
+  await lab.shell(`kubectl cordon ${machine}`);
+  const bare = upgrade.replace('roll_out ', '').replace('holdfast verify', '');
+  await rollOutUntilStuck(lab, `${bare} kubectl uncordon ${machine}; sleep infinity`);
+  t.strictSame(await imagesOf(lab), [OLD, NEW, NEW]);
+  const back = block('upgrading', 'Return to the old image', 1);
+  await t.rejects(lab.shell(back.replace('roll_out ', '')), REFUSAL);
+  await lab.shell(back);
+  t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
+  await observer.assertUnharmed(t);
+  await setNewImage(lab, machine, true);
+});
+
+t.test('a volume is repaired', async (t) => {
+  const others = async () => (await ofPods(lab, '.metadata.uid')).slice(0, 2);
+  const before = await others();
+  await lab.follow(MAINTENANCE, 'Repair a volume', 1);
+  await untilHealthy(lab);
+  t.strictSame(await others(), before);
+  await observer.assertUnharmed(t);
+});
+
+t.test('a new image is rolled out with a limit on the level, and accepted', async (t) => {
+  const config = () => lab.shell(`${KUBECTL} exec holdfast-0 -- holdfast serve --check`);
+  await lab.follow('upgrading', 'Roll out the new image', 1);
+  t.match(await config(), /^feature-level-max\W+\d+.*holdfast\.yaml/m);
+  await lab.follow('upgrading', 'Accept the new image', 1);
+  t.notMatch(await config(), /^feature-level-max\W+\d+.*holdfast\.yaml/m);
+  t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
+  await observer.assertUnharmed(t);
+});
+
+t.test('the cluster grows to five nodes and shrinks to three', async (t) => {
+  await t.rejects(lab.shell(`${UPGRADE} --set nodes=5`), /has 3.*Change the number of nodes/);
+  await lab.follow(MAINTENANCE, 'From three to five', 1);
+  t.match(await untilHealthy(lab), '5 of 5 up; serving; tolerates 2 more failures');
+  await lab.follow(MAINTENANCE, 'From five to three', 1);
+  t.match(await untilHealthy(lab), '3 of 3 up; serving; tolerates 1 more failure');
+  await observer.assertUnharmed(t);
+});
