@@ -11,8 +11,10 @@ x-node: &node
   stop_grace_period: 20s
   # Keep this equal to memory-max in holdfast.yaml.
   mem_limit: 2g
-  ulimits:
-    core: 0
+  # A core dump would contain secrets. With `ulimits` instead, podman would also try to raise the
+  # limit on open files, which not every machine allows.
+  entrypoint: [tini, --, prlimit, --core=0, holdfast]
+  command: [serve]
   environment:
     HOLDFAST_CONFIG: /etc/holdfast/holdfast.yaml
     # For commands that run inside the container.
@@ -60,18 +62,17 @@ services:
       - ./certs/ca.crt:/etc/holdfast/certs/ca.crt:ro
       - ./certs/node-3.crt:/etc/holdfast/certs/node-3.crt:ro
       - ./certs/node-3.key:/etc/holdfast/certs/node-3.key:ro
-  # Runs the holdfast command with the files of this directory. `docker compose up` leaves it out.
+  # An idle container in which the holdfast command runs with the files of this directory.
   command:
     image: holdfast:local
-    profiles: [command]
+    entrypoint: [tini, --, sleep, infinity]
+    restart: unless-stopped
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    working_dir: /work
     volumes: [".:/work"]
     environment:
       HOLDFAST_ENDPOINTS: holdfast-1:7401,holdfast-2:7401,holdfast-3:7401
       HOLDFAST_TLS_CA: /work/certs/ca.crt
-      HOLDFAST_AUTH_TOKEN: ${HOLDFAST_AUTH_TOKEN:-}
 
 volumes:
   data-1:

@@ -22,7 +22,7 @@ choose_pod() {
   [ -z "${POD:-}" ] || { echo "$POD"; return; }
   local pods
   pods=$(list_pods) || return
-  { grep ',True,$' <<< "$pods" || grep ',true,[^,]*,$' <<< "$pods" || echo holdfast-0; } |
+  { grep ',True,$' <<< "$pods" || grep ',true,[^,]*,$' <<< "$pods" || echo holdfast-0,; } |
     sed -n '1s/,.*//p'
 }
 

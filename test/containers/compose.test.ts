@@ -37,18 +37,21 @@ t.test('Compose gives a secured cluster, also under a strict umask', { bail: tru
   t.equal(await lab.type('HOLDFAST_AUTH_TOKEN= holdfast lock jobs/a -- true').ended, 77);
   await lab.follow('containers', 'Compose', 2);
   t.match(await lab.shell('holdfast auth whoami'), /root/, 'a second init has kept the token');
+  const limits = await lab.shell('cat /proc/$(pgrep -of "bin/holdfast serve")/limits');
+  t.match(limits, /core file size +0 +0/);
   const ready = 'curl -s --cacert certs/ca.crt https://localhost:7502/readyz';
   t.match(await lab.shell(ready), '"node":2');
 });
 
 t.test('the nodes start with renewed certificates, and a lease survives', async (t) => {
   await untilHealthy();
+  // Root would keep the key's owner by itself, so the operator is an ordinary user from now on.
+  await lab.shell('chown 2000 . *.token certs certs/*.crt certs/ca.key; id() { echo 2000; }');
   const work = `sh -c 'touch held; until [ -e renewed ]; do sleep 0.2; done'`;
   const holder = lab.type(`holdfast lock jobs/held --ttl 10s -- ${work}`);
   await lab.until('[ -e held ]');
-  // Root would keep the key's owner by itself, so an ordinary user renews.
-  await lab.shell(`chown 2000 . certs certs/*.crt certs/ca.key; chmod 755 .
-    (id() { echo 2000; }; ${block('containers', "Renew the containers'", 1)})`);
+  const renewal = await lab.follow('containers', "Renew the containers'", 1);
+  t.match(renewal, 'node-3.key no longer has its previous owner');
   await untilHealthy();
   for (const n of [1, 2, 3]) {
     const served = `openssl s_client -connect localhost:750${n} < /dev/null 2> /dev/null`;

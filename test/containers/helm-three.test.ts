@@ -20,13 +20,18 @@ const UPGRADE = 'helm upgrade holdfast ./chart -n holdfast --reset-then-reuse-va
 const REFUSAL = /could stop a pod that the majority needs: holdfast-\d is not/;
 
 const lab = await Lab.kubernetes(t, 5);
-await lab.shell(`mkdir -m 700 ~/holdfast-cluster && cd ~/holdfast-cluster
+let observer: Observer;
+const strategy = () => field(lab, 'statefulset/holdfast', '.spec.updateStrategy.type');
+
+t.test('the cluster is created', { bail: true }, async (t) => {
+  await lab.shell(`mkdir -m 700 ~/holdfast-cluster && cd ~/holdfast-cluster
   ${block('containers', 'Helm', 1).replace(/^docker run .* holdfast:local/, 'holdfast')}
   ${block('containers', 'Helm', 2).replace('--set ', '--set nodes=3 --set ')}`);
-await lab.follow('containers', 'Helm', 3, 4);
-await createPrincipals(lab);
-const observer = await Observer.start(lab);
-const strategy = () => field(lab, 'statefulset/holdfast', '.spec.updateStrategy.type');
+  await lab.follow('containers', 'Helm', 3, 4);
+  await createPrincipals(lab);
+  t.match(await untilHealthy(lab), '3 of 3 up');
+  observer = await Observer.start(lab);
+});
 
 t.test('while a pod is down, helm upgrade is refused and roll_out waits for it', async (t) => {
   const machine = await machineOf(lab, 'holdfast-0');
@@ -47,6 +52,7 @@ t.test('while a pod is down, helm upgrade is refused and roll_out waits for it',
 
 t.test('a helm upgrade that sticks is rolled back', async (t) => {
   await lab.follow('upgrading', 'Upgrade the pods', 1);
+  const { version } = JSON.parse(await lab.shell('helm status holdfast -n holdfast -o json'));
   const upgrade = block('upgrading', 'Roll out the new image', 1);
   // Without roll_out, as in a pipeline. The check's pod must not land on the machine that fails.
   const machine = await machineOf(lab, 'holdfast-1');
@@ -54,7 +60,7 @@ t.test('a helm upgrade that sticks is rolled back', async (t) => {
   const bare = upgrade.replace('roll_out ', '').replace('holdfast verify', '');
   await rollOutUntilStuck(lab, `${bare} kubectl uncordon ${machine}; sleep infinity`);
   t.strictSame(await imagesOf(lab), [OLD, NEW, NEW]);
-  const back = block('upgrading', 'Return to the old image', 1);
+  const back = block('upgrading', 'Return to the old image', 1).replace('REVISION', version);
   await t.rejects(lab.shell(back.replace('roll_out ', '')), REFUSAL);
   await lab.shell(back);
   t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);

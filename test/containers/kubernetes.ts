@@ -110,8 +110,8 @@ export async function drainAll(lab: Lab): Promise<void> {
   await lab.shell(block(MAINTENANCE, 'Drain a machine', 1).replace('MACHINE', first));
   await lab.shell(`kubectl uncordon ${first}`);
   for (const machine of others) {
-    await lab.shell(`kubectl drain ${machine} --ignore-daemonsets --timeout=10m
-      kubectl uncordon ${machine}`);
+    const flags = '--ignore-daemonsets --delete-emptydir-data --timeout=10m';
+    await lab.shell(`kubectl drain ${machine} ${flags}; kubectl uncordon ${machine}`);
   }
   await untilHealthy(lab);
 }

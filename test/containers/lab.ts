@@ -53,11 +53,12 @@ export class Lab {
     fs.symlinkSync('/mnt/project', path.join(RUN, 'holdfast'));
     const env = { PATH: '/usr/sbin:/usr/bin', ...LAB_DIRECTORIES, RUN, OWNER };
     const start = projectFile('test/containers/lab/start.sh');
-    const job = new Job(spawn('bash', [start, ...words], { env }));
+    // The lab ends with its input, so it also goes away if this process is killed.
+    const life = 'bash "$@"; rm -rf --one-file-system "$RUN"';
+    const job = new Job(spawn('bash', ['-c', life, 'lab', start, ...words], { env }));
     t.teardown(async () => {
       job.child.stdin?.end();
       await job.ended;
-      fs.rmSync(RUN, { recursive: true, force: true });
     });
     await job.until('the lab', () => job.output.includes('the lab is ready'), START_MS_MAX);
     return new Lab(RUN, OWNER !== '');
@@ -81,7 +82,11 @@ export class Lab {
 
   /** Like `type`, and resolves with the output. */
   shell(script: string): Promise<string> {
-    return this.type(script).succeeded();
+    const job = this.type(script);
+    return job.ended.then((status) => {
+      if (status === 0) return job.output;
+      throw new Error(`${job.output}\nexit code ${status} from: ${script}`);
+    });
   }
 
   /** Repeats a command until it succeeds, for at most five minutes. */

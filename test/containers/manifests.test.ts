@@ -16,12 +16,17 @@ import {
 import { block, Lab, tokenIn } from './lab.js';
 
 const lab = await Lab.kubernetes(t, 7);
-await lab.follow('deploying', '2. ', 1);
-await lab.follow('containers', 'Kubernetes without Helm', 1);
-await lab.until(`[ $(${KUBECTL} get pods | grep -c Running) = 3 ]`);
-await lab.follow('containers', 'Kubernetes without Helm', 2);
-await createPrincipals(lab);
-const observer = await Observer.start(lab);
+let observer: Observer;
+
+t.test('the cluster is created', { bail: true }, async (t) => {
+  await lab.follow('deploying', '2. ', 1);
+  await lab.follow('containers', 'Kubernetes without Helm', 1);
+  await lab.until(`[ $(${KUBECTL} get pods | grep -c Running) = 3 ]`);
+  await lab.follow('containers', 'Kubernetes without Helm', 2);
+  await createPrincipals(lab);
+  t.match(await untilHealthy(lab), '3 of 3 up');
+  observer = await Observer.start(lab);
+});
 
 t.test('a second init keeps the token', async (t) => {
   const init = block('containers', 'Kubernetes without Helm', 2);

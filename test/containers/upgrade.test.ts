@@ -21,17 +21,22 @@ const released = (page: string, heading: string, number: number) =>
   block(page, heading, number, LAST_RELEASE_COMMIT);
 
 const lab = await Lab.kubernetes(t, 4);
-const archive = ['archive', '-o', `${lab.home}/files.tar`, `${LAST_RELEASE_COMMIT}:docs/deploy`];
-execFileSync('git', archive, { cwd: projectRoot });
-await lab.shell(`mkdir -m 700 ~/holdfast-cluster; cd ~/holdfast-cluster; tar xof ~/files.tar
+let observer: Observer;
+const ROLL_OUT = block('upgrading', 'Roll out the new image', 2);
+
+t.test('the cluster is created', { bail: true }, async (t) => {
+  const archive = ['archive', '-o', `${lab.home}/files.tar`, `${LAST_RELEASE_COMMIT}:docs/deploy`];
+  execFileSync('git', archive, { cwd: projectRoot });
+  await lab.shell(`mkdir -m 700 ~/holdfast-cluster; cd ~/holdfast-cluster; tar xof ~/files.tar
   sed -i 's/:VERSION/:RELEASED/' kubernetes*.yaml
   ${released('containers', 'Kubernetes', 1)}`);
-await lab.until(`[ $(${KUBECTL} get pods | grep -c Running) = 3 ]`);
-await lab.shell(released('containers', 'Kubernetes', 2));
-await untilHealthy(lab);
-await lab.follow('deploying', '5. ', 1);
-const observer = await Observer.start(lab);
-const ROLL_OUT = block('upgrading', 'Roll out the new image', 2);
+  await lab.until(`[ $(${KUBECTL} get pods | grep -c Running) = 3 ]`);
+  await lab.shell(released('containers', 'Kubernetes', 2));
+  await untilHealthy(lab);
+  await lab.follow('deploying', '5. ', 1);
+  t.match(await untilHealthy(lab), '3 of 3 up');
+  observer = await Observer.start(lab);
+});
 
 t.test('an upgrade that sticks is taken back, and no lease is lost', async (t) => {
   await lab.follow('upgrading', 'Upgrade the pods', 1);

@@ -50,6 +50,7 @@ for (; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
   });
   refuse(
     `A rollout could stop a pod that the majority needs: ${faults.join(', ')}. Wait for those ` +
-      `pods, or put \`roll_out\` before this command. See "Change the pods" in ${PAGE}.`,
+      `pods, or put \`roll_out\` before this command, and name the revision of a rollback. ` +
+      `See "Change the pods" in ${PAGE}.`,
   );
 }
