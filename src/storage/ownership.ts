@@ -62,10 +62,10 @@ export function giveTo(owner: Owner | null, location: string): void {
 /**
  * Gives the open `draft` the group and the mode of the file that it will replace, whatever the
  * umask is. If this user may not set that group, the draft's own gets no more than everybody has:
- * 640 becomes 600, and 644 stays.
+ * 640 becomes 600, and 644 stays. A secret never gets access for everybody.
  */
-export function copyAccess(replaced: fs.Stats, draft: number): void {
-  let mode = replaced.mode & 0o777;
+export function copyAccess(replaced: fs.Stats, draft: number, isSecret: boolean): void {
+  let mode = replaced.mode & (isSecret ? 0o770 : 0o777);
   try {
     fs.fchownSync(draft, -1, replaced.gid);
   } catch {

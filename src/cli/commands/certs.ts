@@ -71,7 +71,7 @@ function warnOfLostAccess(input: CommandInput, file: string, before: fs.Stats): 
   const chown = `sudo chown ${before.uid}:${before.gid} ${shellWord(file)}`;
   const chmod = `sudo chmod ${(before.mode & 0o777).toString(8)} ${shellWord(file)}`;
   input.output.note(
-    `warning: ${file} no longer has its previous owner or group, so a node may be unable to ` +
+    `warning: ${file} no longer has its previous owner or mode, so a node may be unable to ` +
       `read it. To restore them: ${chown} && ${chmod}`,
   );
 }

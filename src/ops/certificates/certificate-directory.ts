@@ -1,6 +1,6 @@
 /**
  * A directory of certificates: `ca`, `node-ID` and `client-NAME`, each as a .crt and a .key file.
- * Only the owner can read a new key, and a CA is never replaced. The X.509 library is loaded on use.
+ * Only the owner can read a new key, and a CA is never replaced. The X.509 library loads on use.
  */
 
 import fs from 'node:fs';

@@ -157,6 +157,9 @@ t.test('a replaced file keeps its mode and its group, also under a strict umask'
   await setProfile();
   replaceFile(path.join(directory, 'metrics'), 'new');
   t.strictSame(files.map(accessOf), Array(4).fill(`0:${SERVICE} 640`));
+  execFileSync('chmod', ['666', files[1] ?? '']);
+  t.match(await holdfast('certs', 'node', '1', '--dir', directory, '--force'), 'warning');
+  t.equal(accessOf(files[1] ?? ''), `0:${SERVICE} 660`, 'a new key is never open to everybody');
 });
 
 t.test('a user who cannot keep the owner of a key is told so', async (t) => {
