@@ -58,6 +58,10 @@ export class NodePeers {
     };
   }
 
+  get unreachedVoters(): number[] {
+    return this.firstLinks.voters.filter((nodeId) => !this.links.reaches(nodeId));
+  }
+
   onMembers({ records, committed }: NewestMembers): void {
     this.addresses.setMembers(records, committed.membersIndex);
     this.zones.onMembers(records);

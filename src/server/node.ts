@@ -288,6 +288,7 @@ export class Node {
       onSocketWork: () => this.replica.onSocketWork(),
       scrub: this.disk.scrub,
       zones: this.peers.zones,
+      unreachedVoters: () => this.peers.unreachedVoters,
       memberPoll: new MemberPoll(this.replica, this.peers.forwarding),
       assets: dashboardAssets(options.dashboardAdmin),
     });

@@ -37,6 +37,8 @@ export interface NodeRoutesOptions {
   readonly shards: () => ShardState;
   readonly scrub: ScrubService;
   readonly zones: ZoneSource;
+  /** The other voters whose peer port this node cannot reach. */
+  readonly unreachedVoters?: () => readonly number[];
   readonly memberPoll: MemberPoll;
 }
 
@@ -136,7 +138,8 @@ export class NodeRoutes {
     // Terms and node ids can be compared only within one shard.
     const election = { term: replica.term, shard_number: shards().self };
     const body = { ready, node, role, leader_id: leaderId, age_ms: ageMs, reason, ...election };
-    answerJson(call, this.nodeInfo(), ready ? 200 : 503, body);
+    const links = { unreached_voters: this.options.unreachedVoters?.() ?? [] };
+    answerJson(call, this.nodeInfo(), ready ? 200 : 503, { ...body, ...links });
   }
 }
 

@@ -46,6 +46,7 @@ t.test('a lock is acquired, seen, renewed and released through leader and follow
       [ready.json.term, ready.json.shard_number],
       [Number(ready.headers['holdfast-term']), 0],
     );
+    t.type(ready.json.unreached_voters, Array);
     const seen = await client.get(path);
     t.equal(seen.json.holder.fencing_token, fencing_token);
     t.equal(seen.json.holder.metadata, 'ü');

@@ -216,8 +216,12 @@ const STRUCTURED: Properties = {
       reason: TEXT,
       term: { ...COUNT, description: 'the Raft term of this node, as in the header Holdfast-Term' },
       shard_number: { ...COUNT, description: 'the shard whose term that is; 0 without shards' },
+      unreached_voters: {
+        ...listOf(COUNT),
+        description: 'the ids of the voters whose peer port this node cannot reach',
+      },
     },
-    ['term', 'shard_number'],
+    ['term', 'shard_number', 'unreached_voters'],
   ),
   Error: ERROR,
 };
