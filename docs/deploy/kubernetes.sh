@@ -17,13 +17,20 @@ list_pods() {
     -o "jsonpath={range .items[*]}$fields{.metadata.deletionTimestamp}{'\n'}{end}"
 }
 
-# Prints POD, or else the lowest pod that is ready, or else the lowest whose node runs.
+# Prints POD, or else the lowest pod that is ready, or else the lowest whose node runs. The pod of a
+# dead machine looks ready for a minute, so this also asks the machine, by way of the pod's log.
 choose_pod() {
   [ -z "${POD:-}" ] || { echo "$POD"; return; }
-  local pods
+  local pods pod
   pods=$(list_pods) || return
-  { grep ',True,$' <<< "$pods" || grep ',true,[^,]*,$' <<< "$pods" || echo holdfast-0,; } |
-    sed -n '1s/,.*//p'
+  pods=$(sed -n 's/,.*,True,$//p' <<< "$pods"; sed -n 's/,.*,true,False,$//p' <<< "$pods")
+  for pod in $pods; do
+    if in_namespace logs "$pod" --tail=0 --request-timeout=5s &> /dev/null; then
+      echo "$pod"
+      return
+    fi
+  done
+  echo "${pods:-holdfast-0}" | sed -n 1p
 }
 
 # Runs holdfast in a pod, with the token of root.token or of --auth-token-file. The token travels on
@@ -35,7 +42,11 @@ holdfast() {
   while [ $# -gt 0 ] && [ "$1" != -- ]; do
     flag=${1%%=*} value=${1#*=}
     [ "$flag" != "$1" ] || value=${2:-}
-    if [ "$flag" = --auth-token-file ] && [[ -e $value || $value = [!/]* ]]; then
+    if [[ $1 =~ ^--(reason|actor|owner|metadata)$ ]] && [ $# -gt 1 ]; then
+      # Free text may look like a flag.
+      words+=("$1" "$2")
+      shift
+    elif [ "$flag" = --auth-token-file ] && [[ -e $value || $value = [!/]* ]]; then
       file=$value
       [ "$flag" != "$1" ] || shift
     elif names_own_file "${words[0]:-}" "$flag" "$value"; then
@@ -52,7 +63,7 @@ holdfast() {
   elif [ "${1:-}" = init ]; then
     token=''
   else
-    token=${HOLDFAST_AUTH_TOKEN-$(cat root.token)}
+    token=${HOLDFAST_AUTH_TOKEN-$(cat root.token)} || true
   fi
   pod=$(choose_pod) || return
   # shellcheck disable=SC2016 # The pod's shell expands this.
@@ -68,23 +79,40 @@ names_own_file() {
     [[ $1 =~ ^(backup|restore)$ && $2 =~ ^--(from|to)$ ]]
 }
 
-# Succeeds if a majority of the voters serves without the given pod.
+# Succeeds if a majority of the voters serves without the given pod. A pod that was told to stop
+# serves for five more seconds, and does not count.
 may_stop() {
-  local pod status
+  local pod stopping status
   [[ ${1:-} =~ ^holdfast-[0-9]+$ ]] || { echo 'Name a pod, such as holdfast-2.' >&2; return 64; }
-  pod=$(choose_pod) || return
+  pod=$(choose_pod) && stopping=$(list_pods) || return
+  stopping=$(sed -n 's/,.*,.*,.*,..*//p' <<< "$stopping")
   status=$(POD=$pod holdfast status --json) &&
     in_namespace exec -i "$pod" -- node -e '
       const status = JSON.parse(fs.readFileSync(0));
       const { voters, missing, detached, impaired = [], broken_links: links = [] } = status;
       const faulty = [...missing, ...detached, ...impaired].map((each) => each.node_id);
-      const out = new Set([Number(process.argv[1]), ...faulty]);
+      const stopped = process.argv[1].match(/[0-9]+/g).map((ordinal) => Number(ordinal) + 1);
+      const out = new Set([...stopped, ...faulty]);
       for (const { from, to } of links) if (!out.has(from)) out.add(to);
       process.exit(Number(voters - out.size <= voters / 2));
-    ' $((${1#holdfast-} + 1)) <<< "$status" && return
+    ' "$1 $stopping" <<< "$status" && return
   POD=$pod holdfast status >&2 || true
-  echo "No majority would serve without $1, so it must not be stopped." >&2
+  echo "No majority is known to serve without $1, so this step must wait." >&2
   return 1
+}
+
+# Deletes the Node of the given pod, once Kubernetes has noticed that the machine is dead.
+remove_dead_machine() {
+  local machine
+  machine=$(in_namespace get pod "$1" -o 'jsonpath={.spec.nodeName}') || return
+  [ -n "$machine" ] || { echo "$1 is on no machine."; return; }
+  echo "waiting until Kubernetes sees that $machine is dead"
+  if kubectl wait --for=condition=Ready=Unknown --timeout=2m "node/$machine"; then
+    kubectl delete node "$machine"
+  else
+    echo "$machine is not known to be dead, so it was not removed." >&2
+    return 1
+  fi
 }
 
 # From now on, Kubernetes replaces no pod when the template changes. `roll_out` ends this.
@@ -100,8 +128,9 @@ hold_rollout() {
 # one only while the whole cluster is healthy. If it fails or is interrupted, the rollout stays on
 # hold, and you can run it again.
 roll_out() {
+  respects_hold "$@" || return
   # The chart's own check would refuse a change while a pod is down.
-  [ "${1:-}" != helm ] || set -- "$@" --no-hooks
+  [ "${1:-}" != helm ] || set -- "$@" --namespace "${KUBE_NAMESPACE:-holdfast}" --no-hooks
   hold_rollout || return
   if "${@:-true}" && replace_outdated_pods; then
     in_namespace patch statefulset holdfast --type=merge \
@@ -111,6 +140,32 @@ roll_out() {
     echo 'The rollout stays on hold. Fix the cause or undo the change, and use roll_out again.' >&2
     return 1
   fi
+}
+
+# Fails for a command that would change another StatefulSet than the one on hold, or end the hold.
+respects_hold() {
+  local namespace=${KUBE_NAMESPACE:-holdfast} before='' word named
+  for word; do
+    named=$namespace
+    case $before in -n | --namespace) named=$word ;; esac
+    case $word in
+      --namespace=* | -n=*) named=${word#*=} ;;
+      -n?*) named=${word#-n} ;;
+      --context* | --kube-context* | --kubeconfig* | --kube-apiserver* | --cluster* | --server=*)
+        echo "roll_out works in kubectl's present context, so leave out $word." >&2
+        return 64
+        ;;
+      replace | --force | --force=* | --force-replace*)
+        echo "$word would replace the StatefulSet, and Kubernetes would stop pods by itself." >&2
+        return 64
+        ;;
+    esac
+    if [ "$named" != "$namespace" ]; then
+      echo "roll_out works in the namespace $namespace. For $named, set KUBE_NAMESPACE." >&2
+      return 64
+    fi
+    before=$word
+  done
 }
 
 # is_needed POD STARTED: a node that is not ready yet may already be part of the majority.
@@ -177,6 +232,12 @@ wait_for_rollout() {
 
 # From now on, a pod that starts with an empty volume waits to be admitted. Members ignore this.
 allow_joining() {
+  local variables
+  variables=$(in_namespace get statefulset holdfast -o 'jsonpath={..env}') || return
+  if [[ $variables != *holdfast-join* ]]; then
+    echo 'These pods cannot join. First roll out the kubernetes.yaml of this version.' >&2
+    return 1
+  fi
   in_namespace create configmap holdfast-join --from-literal=join=true --dry-run=client -o yaml |
     kubectl apply -f -
 }
@@ -189,6 +250,7 @@ forbid_joining() {
 # had one. The node logs the arguments for that.
 admit_pod() {
   local since=$SECONDS pattern='holdfast member (add|replace) ([0-9]+) (--disk [^"]*) --reason' flags
+  echo "waiting until $1 asks to join"
   until [[ $(in_namespace logs "$1" 2> /dev/null) =~ $pattern ]]; do
     if ((SECONDS - since >= ${ROLLOUT_TIMEOUT:-600})); then
       echo "$1 has not asked to join. Look at its log, and at \`kubectl describe pod\`." >&2
@@ -205,6 +267,9 @@ admit_pod() {
 
 # Saves the StatefulSet and deletes it without its pods, so that a deleted pod stays away.
 detach_pods() {
+  local present
+  present=$(in_namespace get statefulset holdfast --ignore-not-found -o name) || return
+  [ -n "$present" ] || [ ! -e statefulset.json ] || return 0
   in_namespace get statefulset holdfast -o json > statefulset.new &&
     in_namespace get statefulset holdfast --show-managed-fields \
       -o 'jsonpath={.metadata.managedFields}' > statefulset.owners &&
@@ -214,7 +279,8 @@ detach_pods() {
 
 # Creates the saved StatefulSet again. Helm 4 changes only fields that are recorded as its own.
 attach_pods() {
-  kubectl create -f statefulset.json &&
+  [ -e statefulset.json ] || { echo 'No StatefulSet is saved in this directory.' >&2; return 1; }
+  { in_namespace get statefulset holdfast &> /dev/null || kubectl create -f statefulset.json; } &&
     in_namespace patch statefulset holdfast --type=merge \
       -p "{\"metadata\":{\"managedFields\":$(cat statefulset.owners)}}" > /dev/null &&
     rm statefulset.json statefulset.owners

@@ -1,6 +1,6 @@
 /** The image and compose.yaml under podman, with the commands of the manual. */
 import t from 'tap';
-import { block, Lab, tokenIn } from './lab.js';
+import { Lab, tokenIn } from './lab.js';
 
 const lab = await Lab.podman(t);
 

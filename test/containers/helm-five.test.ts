@@ -86,7 +86,7 @@ t.test('another number of nodes is refused', async (t) => {
 });
 
 t.test('a dead machine is replaced, and no lease is lost', async (t) => {
-  await lab.shell('holdfast transfer 3 --reason "its machine will die"');
+  await lab.shell('holdfast transfer 3');
   await killMachine(lab, await machineOf(lab, 'holdfast-2'));
   await lab.follow(MAINTENANCE, 'Remove a dead machine', 1);
   await lab.follow(MAINTENANCE, 'Replace a volume', 2);

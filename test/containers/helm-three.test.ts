@@ -4,6 +4,7 @@ import {
   createPrincipals,
   field,
   imagesOf,
+  installThree,
   KUBECTL,
   MAINTENANCE,
   machineOf,
@@ -19,15 +20,12 @@ const [OLD, NEW] = ['VERSION', 'NEW-VERSION'].map((tag) => `registry.example.com
 const UPGRADE = 'helm upgrade holdfast ./chart -n holdfast --reset-then-reuse-values';
 const REFUSAL = /could stop a pod that the majority needs: holdfast-\d is not/;
 
-const lab = await Lab.kubernetes(t, 5);
+const lab = await Lab.kubernetes(t, 4);
 let observer: Observer;
 const strategy = () => field(lab, 'statefulset/holdfast', '.spec.updateStrategy.type');
 
 t.test('the cluster is created', { bail: true }, async (t) => {
-  await lab.shell(`mkdir -m 700 ~/holdfast-cluster && cd ~/holdfast-cluster
-  ${block('containers', 'Helm', 1).replace(/^docker run .* holdfast:local/, 'holdfast')}
-  ${block('containers', 'Helm', 2).replace('--set ', '--set nodes=3 --set ')}`);
-  await lab.follow('containers', 'Helm', 3, 4);
+  await installThree(lab);
   await createPrincipals(lab);
   t.match(await untilHealthy(lab), '3 of 3 up');
   observer = await Observer.start(lab);
@@ -39,7 +37,10 @@ t.test('while a pod is down, helm upgrade is refused and roll_out waits for it',
   const others = async () => (await ofPods(lab, '.metadata.uid')).slice(-2);
   const before = await others();
   await t.rejects(lab.shell(`${UPGRADE} --set resources.limits.memory=3Gi`), REFUSAL);
-  await t.rejects(lab.shell('may_stop holdfast-2'), /No majority would serve without holdfast-2/);
+  await t.rejects(
+    lab.shell('may_stop holdfast-2'),
+    /No majority is known to serve without holdfast-2/,
+  );
   const change = block(MAINTENANCE, 'Change the pods', 1);
   await t.rejects(lab.shell(`(ROLLOUT_TIMEOUT=20; ${change})`), /holdfast-0.*stays on hold/s);
   t.strictSame(await others(), before, 'the two others were not touched');
@@ -47,6 +48,20 @@ t.test('while a pod is down, helm upgrade is refused and roll_out waits for it',
   const limits = await ofPods(lab, '.spec.containers[0].resources.limits.memory');
   t.strictSame(limits, ['3Gi', '3Gi', '3Gi']);
   t.equal(await strategy(), 'RollingUpdate');
+  await observer.assertUnharmed(t);
+});
+
+t.test('helm upgrade is refused while the followers cannot reach each other', async (t) => {
+  await lab.shell('holdfast transfer 3');
+  const [first, second] = await ofPods(lab, '.status.podIP');
+  const filter = `nsenter -t $(cat ~/${await machineOf(lab, 'holdfast-0')}/pid) -n iptables`;
+  const rule = `FORWARD -s ${first} -d ${second} -j DROP`;
+  await lab.shell(`${filter} -I ${rule}`);
+  const upgrade = `${UPGRADE} --set config.log-level=warn`;
+  await t.rejects(lab.shell(upgrade), /holdfast-0 cannot reach holdfast-1/);
+  await t.rejects(lab.shell('may_stop holdfast-2'), /No majority is known to serve/);
+  await lab.shell(`${filter} -D ${rule}`);
+  await untilHealthy(lab);
   await observer.assertUnharmed(t);
 });
 
@@ -80,18 +95,9 @@ t.test('a volume is repaired', async (t) => {
 t.test('a new image is rolled out with a limit on the level, and accepted', async (t) => {
   const config = () => lab.shell(`${KUBECTL} exec holdfast-0 -- holdfast serve --check`);
   await lab.follow('upgrading', 'Roll out the new image', 1);
-  t.match(await config(), /^feature-level-max\W+\d+.*holdfast\.yaml/m);
+  t.match(await config(), /^feature-level-max +\S+holdfast\.yaml/m);
   await lab.follow('upgrading', 'Accept the new image', 1);
-  t.notMatch(await config(), /^feature-level-max\W+\d+.*holdfast\.yaml/m);
+  t.notMatch(await config(), /^feature-level-max +\S+holdfast\.yaml/m);
   t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
-  await observer.assertUnharmed(t);
-});
-
-t.test('the cluster grows to five nodes and shrinks to three', async (t) => {
-  await t.rejects(lab.shell(`${UPGRADE} --set nodes=5`), /has 3.*Change the number of nodes/);
-  await lab.follow(MAINTENANCE, 'From three to five', 1);
-  t.match(await untilHealthy(lab), '5 of 5 up; serving; tolerates 2 more failures');
-  await lab.follow(MAINTENANCE, 'From five to three', 1);
-  t.match(await untilHealthy(lab), '3 of 3 up; serving; tolerates 1 more failure');
   await observer.assertUnharmed(t);
 });

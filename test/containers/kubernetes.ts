@@ -122,3 +122,11 @@ export function runCronJob(lab: Lab, namespace: string, name: string): Promise<s
     kubectl -n ${namespace} wait --for=condition=Complete --timeout=5m job/${name}-now
     kubectl -n ${namespace} logs job/${name}-now`);
 }
+
+/** Installs the chart with three nodes, and creates the cluster. */
+export async function installThree(lab: Lab): Promise<void> {
+  await lab.shell(`mkdir -m 700 ~/holdfast-cluster && cd ~/holdfast-cluster
+  ${block('containers', 'Helm', 1).replace(/^docker run .* holdfast:local/, 'holdfast')}
+  ${block('containers', 'Helm', 2).replace('--set ', '--set nodes=3 --set ')}`);
+  await lab.follow('containers', 'Helm', 3, 4);
+}

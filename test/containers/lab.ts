@@ -26,7 +26,8 @@ const COMMANDS = {
 
 /** Restores the shell's variables, functions, mask and directory, and saves them at the end. */
 const KEEP_STATE = `source ~/shell; set -a
-trap '{ export -p; declare -f; umask -p; echo "cd $PWD"; } > ~/shell.$$; mv ~/shell.$$ ~/shell' EXIT`;
+print_state() { export -p; declare -f; umask -p; echo "cd $PWD"; }
+trap 'print_state > ~/shell.$$; mv ~/shell.$$ ~/shell' EXIT`;
 
 export class Lab {
   private constructor(

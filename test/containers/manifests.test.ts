@@ -81,7 +81,7 @@ t.test('a machine is retired, and then one dies, and no lease is lost', async (t
   const machines = await ofPods(lab, '.spec.nodeName');
   const at = machines.findIndex((machine) => machine !== own);
   const forPod = (script: string) => script.replace('pod=holdfast-2', `pod=holdfast-${at}`);
-  await lab.shell(`holdfast transfer ${at + 1} --reason "its machine will die"`);
+  await lab.shell(`holdfast transfer ${at + 1}`);
   await killMachine(lab, machines[at] ?? '');
   await lab.shell(forPod(block(MAINTENANCE, 'Remove a dead machine', 1)));
   await lab.shell(forPod(block(MAINTENANCE, 'Replace a volume', 2)));
@@ -96,14 +96,17 @@ t.test('without a majority, status names what is missing, and a backup restores'
   for (const pod of lost) await killMachine(lab, await machineOf(lab, pod));
   await lab.shell(`${KUBECTL} wait --for=condition=Ready=false --timeout=5m pod/holdfast-0`);
   await t.rejects(lab.shell('holdfast status'), /1 of 3 up; not serving: a majority needs 2/);
-  await t.rejects(lab.follow(MAINTENANCE, 'Replace a volume', 2), /No majority would serve/);
+  await t.rejects(lab.follow(MAINTENANCE, 'Replace a volume', 2), /No majority is known to serve/);
   const steps = [
     block(MAINTENANCE, 'Remove a dead machine', 1),
     block(MAINTENANCE, 'Restore the volumes', 1),
   ];
   for (const step of steps) {
-    for (const pod of lost) await lab.shell(step.replace('pod=holdfast-2', `pod=${pod}`));
+    for (const pod of lost) await lab.shell(step.replace(/^pod=.*/, `pod=${pod}`));
   }
+  await lab.shell('mv fetched elsewhere');
+  await t.rejects(lab.follow(MAINTENANCE, 'Restore the volumes', 2), /fetched/);
+  await lab.shell('mv elsewhere fetched');
   await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3);
   await lab.until(`[[ $(holdfast status) = *'3 of 3 up; serving;'* ]]`);
   t.ok((await takeToken(lab)) > token);

@@ -39,6 +39,8 @@ t.test('a wrong value is refused by its name', async (t) => {
     ...['image=', 'image=a b', 'nodes=4', 'replicas=3', 'storage.size=ten', 'tls.secretName='],
     ...['resources.limits.memory=256Mi', 'resources.limits.memory=2G', 'backup.keep=0'],
     ...['config.bootstrap=true', 'config.peers=a', 'config.log-levle=debug', 'backup.enable=true'],
+    ...['config.log-level=loud', 'config.election-timeout-ms=soon', 'config.http=off'],
+    ...['config.client=0.0.0.0:9000', 'config.http-name=5', 'config.redact-names=maybe'],
     ...['backup.schedule=hourly', 'spreadOverZones=no', 'env[0].name=HOLDFAST_BOOTSTRAP'],
   ];
   for (const value of wrong) {
@@ -110,7 +112,7 @@ t.test('a pod has time to stop, and nothing creates a cluster', async (t) => {
  * Runs the check before an upgrade, on a virtual clock.
  *
  * @param answers JavaScript for a text with a letter for each pod at the second `s`: ready, not
- *   ready, absent, or silent
+ *   ready, absent, silent, or cut off from holdfast-1
  */
 function check(nodes: number, answers: string): string {
   const world = `let ms = 0;
@@ -118,7 +120,8 @@ function check(nodes: number, answers: string): string {
     globalThis.setTimeout = (run, wait) => setImmediate(() => { ms += wait; run(); });
     globalThis.fetch = async (url) => {
       const s = ms / 1000, letter = (${answers})[/holdfast-(\\d)/.exec(url)[1]] ?? 'a';
-      if ('rn'.includes(letter)) return { ok: letter === 'r' };
+      const json = () => ({ unreached_voters: letter === 'c' ? [2] : undefined });
+      if ('rnc'.includes(letter)) return { ok: letter !== 'n', json };
       throw letter === 'a' ? { cause: { code: 'ENOTFOUND' } } : new Error('timeout');
     };
     process.on('exit', (code) => code || process.stderr.write('allowed after ' + ms / 1000));`;
@@ -135,6 +138,8 @@ t.test('an upgrade begins only if a pod can be spared, or nothing serves', async
   t.equal(check(3, 's < 30 ? "rsr" : "rrr"'), 'allowed after 54.5', 'a DNS cache was stale');
   t.match(check(3, '"nrr"'), /^Nothing was changed.*holdfast-0 is not ready\./);
   t.match(check(3, '"rsr"'), /holdfast-1 is not reached\./);
+  t.match(check(3, '"crr"'), /holdfast-0 cannot reach holdfast-1\./);
+  t.equal(check(5, '"csccc"'), 'allowed after 25', 'a pod that is down counts once');
   t.match(check(3, '"sss"'), /holdfast-0 is not reached/, 'the check cannot see the pods');
   t.match(check(5, '"rnrra"'), /holdfast-1 is not ready, holdfast-4 is not ready\./);
   t.match(check(3, 's % 25 < 18 ? "rrr" : "rar"'), /^Nothing/, 'a rollout is under way');

@@ -13,15 +13,41 @@ const PAGE = 'docs/operations/maintenance-kubernetes.md';
 const nodes = Number(process.env.NODES);
 const majority = Math.floor(nodes / 2) + 1;
 
-/** @type {(pod: string) => Promise<'ready' | 'not ready' | 'not reached'>} */
-async function stateOf(pod) {
+/**
+ * `cuts` are the ids of the voters that the pod cannot reach. Version 0.4.0 does not report them.
+ *
+ * @type {(pod: string) => Promise<{ state: 'ready' | 'not ready' | 'not reached', cuts: number[] }>}
+ */
+async function ask(pod) {
   try {
     const url = `http://${pod}.${process.env.DOMAIN}:7501/readyz`;
-    const { ok } = await fetch(url, { signal: AbortSignal.timeout(2_000) });
-    return ok ? 'ready' : 'not ready';
+    const answer = await fetch(url, { signal: AbortSignal.timeout(2_000) });
+    const { unreached_voters: cuts = [] } = await answer.json();
+    return { state: answer.ok ? 'ready' : 'not ready', cuts };
   } catch (error) {
-    return ['ECONNREFUSED', 'ENOTFOUND'].includes(error.cause?.code) ? 'not ready' : 'not reached';
+    const isDown = ['ECONNREFUSED', 'ENOTFOUND'].includes(error.cause?.code);
+    return { state: isDown ? 'not ready' : 'not reached', cuts: [] };
   }
+}
+
+/**
+ * Says for each pod that the majority cannot count on why that is so. Of two ready pods without a
+ * link, only one counts: both follow the leader, but they could not elect another.
+ *
+ * @type {(answers: Awaited<ReturnType<typeof ask>>[]) => Map<number, string>}
+ */
+function faultsOf(answers) {
+  const faults = new Map();
+  for (const [at, { state }] of answers.entries()) {
+    if (state !== 'ready') faults.set(at, `holdfast-${at} is ${state}`);
+  }
+  for (const [from, { cuts }] of answers.entries()) {
+    for (const to of cuts.map((nodeId) => nodeId - 1)) {
+      if (to >= answers.length || faults.has(from) || faults.has(to)) continue;
+      faults.set(to, `holdfast-${from} cannot reach holdfast-${to}`);
+    }
+  }
+  return faults;
 }
 
 /** @type {(text: string) => never} */
@@ -34,20 +60,19 @@ const pods = Array.from({ length: NODES_MAX }, (_, at) => `holdfast-${at}`);
 const startMs = performance.now();
 let steadySinceMs = startMs;
 for (; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
-  const states = await Promise.all(pods.map(stateOf));
+  const answers = await Promise.all(pods.map(ask));
+  const states = answers.map(({ state }) => state);
   if (states.slice(nodes).includes('ready')) {
     refuse(`More than ${nodes} nodes are running. See "Change the number of nodes" in ${PAGE}.`);
   }
   const count = (state) => states.slice(0, nodes).filter((each) => each === state).length;
-  const spare = count('ready') - majority;
+  const faults = [...faultsOf(answers.slice(0, nodes)).values()];
+  const spare = nodes - faults.length - majority;
   const isStopped = count('ready') === 0 && count('not ready') >= majority;
   const nowMs = performance.now();
   if (spare < 1 && !isStopped) steadySinceMs = nowMs;
   if (spare > 1 || nowMs - steadySinceMs >= STEADY_MS) process.exit(0);
   if (steadySinceMs - startMs < PATIENCE_MS) continue;
-  const faults = pods.slice(0, nodes).flatMap((pod, at) => {
-    return states[at] === 'ready' ? [] : [`${pod} is ${states[at]}`];
-  });
   refuse(
     `A rollout could stop a pod that the majority needs: ${faults.join(', ')}. Wait for those ` +
       `pods, or put \`roll_out\` before this command, and name the revision of a rollback. ` +

@@ -1,0 +1,80 @@
+/** The guards of docs/deploy/kubernetes.sh, with a mock of kubectl. */
+import t, { type Test } from 'tap';
+import { projectFile } from '../../repo/paths.js';
+import { runScript } from './script-shell.js';
+
+/** Runs `exec` here, prints the file `pods` for `get pods`, and fails for the pod DEAD. */
+const KUBECTL = `[ "$1" != -n ] || shift 2
+case $1 in
+  exec) echo "in $3" >&2; shift 4; exec "$@" ;;
+  logs) [ "$2" != "$DEAD" ] ;;
+  get) [ "$2" != pods ] || cat pods ;;
+  *) echo "kubectl $*" ;;
+esac`;
+const HOLDFAST = `[ "$*" != "status --json" ] || exec cat status
+printf '%s|' "$HOLDFAST_AUTH_TOKEN" "$@"`;
+const READY = 'r1,true,True,';
+
+function run(t: Test, script: string, pods = [READY, READY, READY], status: object = {}) {
+  const directory = t.testdir({
+    pods: pods.map((state, at) => `holdfast-${at},${state}\n`).join(''),
+    status: JSON.stringify({ voters: pods.length, missing: [], detached: [], ...status }),
+    'root.token': 'root\n',
+    'worker.token': 'worker\n',
+  });
+  const all = `set -eu; source ${projectFile('docs/deploy/kubernetes.sh')}; ${script}`;
+  return runScript(directory, all, { kubectl: KUBECTL, holdfast: HOLDFAST });
+}
+
+t.test('holdfast takes the token from this machine, and passes text on unchanged', async (t) => {
+  t.equal(run(t, 'holdfast get "a b"').stdout, 'root|get|a b|');
+  for (const flag of ['--auth-token-file worker.token', '--auth-token-file=worker.token']) {
+    t.equal(run(t, `holdfast lock ${flag} -- x --tls-ca y`).stdout, 'worker|lock|--|x|--tls-ca|y|');
+  }
+  t.equal(run(t, 'holdfast x --reason --key-file=a').stdout, 'root|x|--reason|--key-file=a|');
+  t.equal(run(t, 'rm root.token; holdfast --version').stdout, '|--version|');
+  t.match(run(t, 'holdfast backup --to here').stderr, 'does not have here');
+});
+
+t.test('holdfast runs in a pod that can answer', async (t) => {
+  const podOf = (pods: string[], dead = '') =>
+    run(t, `export DEAD=${dead}; holdfast status`, pods).stderr;
+  t.equal(podOf(['r1,,,', 'r1,true,False,', READY]), 'in holdfast-2\n');
+  t.equal(podOf([`${READY}2027-01-01T00:00:00Z`, READY, READY]), 'in holdfast-1\n');
+  t.equal(podOf(['r1,true,False,', READY, READY], 'holdfast-1'), 'in holdfast-2\n');
+  t.equal(podOf(['r1,false,False,', 'r1,true,False,', READY], 'holdfast-2'), 'in holdfast-1\n');
+  t.equal(podOf(['r1,false,False,']), 'in holdfast-0\n');
+});
+
+t.test('a pod may stop only if a majority serves without it', async (t) => {
+  const three = [READY, READY, READY];
+  const mayStop = (pods: string[], status = {}) =>
+    run(t, 'may_stop holdfast-2', pods, status).status === 0;
+  t.ok(mayStop(three));
+  t.ok(mayStop(three, { missing: [{ node_id: 3 }] }));
+  t.notOk(mayStop(three, { missing: [{ node_id: 1 }] }));
+  t.notOk(mayStop(three, { impaired: [{ node_id: 2 }] }));
+  t.notOk(mayStop(three, { broken_links: [{ from: 1, to: 2 }] }));
+  t.ok(mayStop(three, { broken_links: [{ from: 3, to: 2 }] }));
+  t.notOk(mayStop([READY, `${READY}2027-01-01T00:00:00Z`, READY]), 'another is about to stop');
+  t.ok(mayStop([...three, READY, READY], { missing: [{ node_id: 1 }] }));
+});
+
+t.test('roll_out refuses a command that its hold would not cover', async (t) => {
+  const commands = [
+    'helm upgrade holdfast chart -n staging',
+    'helm upgrade holdfast chart --namespace=staging',
+    'helm upgrade holdfast chart --kube-context other',
+    'helm upgrade holdfast chart --force-replace',
+    'kubectl -nstaging rollout restart statefulset/holdfast',
+    'kubectl replace -f kubernetes.yaml',
+  ];
+  for (const command of commands) {
+    const { status, stdout } = run(t, `roll_out ${command}`);
+    t.strictSame([status, stdout], [64, ''], command);
+  }
+});
+
+t.test('no volume is given up for a pod that could not join', async (t) => {
+  t.match(run(t, 'allow_joining').stderr, 'These pods cannot join');
+});
