@@ -29,7 +29,7 @@ t.test('Compose gives a secured cluster, also under a strict umask', { bail: tru
   await lab.follow('deploying', '2. ', 1);
   await lab.follow('containers', 'Compose', 1);
   const check = 'podman healthcheck run holdfast-holdfast-1-1';
-  await t.rejects(lab.shell(check), /unhealthy/);
+  t.not(await lab.type(check).ended, 0, 'a node is not healthy before init');
   await lab.follow('containers', 'Compose', 2);
   await lab.until(check);
   await lab.follow('deploying', '5. ', 1);

@@ -54,9 +54,11 @@ export class Lab {
     fs.symlinkSync('/mnt/project', path.join(RUN, 'holdfast'));
     const env = { PATH: '/usr/sbin:/usr/bin', ...LAB_DIRECTORIES, RUN, OWNER };
     const start = projectFile('test/containers/lab/start.sh');
-    // The lab ends with its input, so it also goes away if this process is killed.
+    // The lab ends with its input, so it also cleans up if this process and its group are killed.
     const life = 'bash "$@"; rm -rf --one-file-system "$RUN"';
-    const job = new Job(spawn('bash', ['-c', life, 'lab', start, ...words], { env }));
+    const job = new Job(
+      spawn('bash', ['-c', life, 'lab', start, ...words], { env, detached: true }),
+    );
     t.teardown(async () => {
       job.child.stdin?.end();
       await job.ended;
