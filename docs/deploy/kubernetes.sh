@@ -37,7 +37,7 @@ choose_pod() {
 # standard input, so it is in no command line. If the last argument is -, the rest of standard input
 # is passed on too.
 holdfast() {
-  case ${1:-} in certs | profile) command holdfast "$@"; return ;; esac
+  case ${1:-} in certs | key | profile) command holdfast "$@"; return ;; esac
   local pod token flag value file='' words=()
   while [ $# -gt 0 ] && [ "$1" != -- ]; do
     flag=${1%%=*} value=${1#*=}
@@ -59,7 +59,7 @@ holdfast() {
   done
   set -- ${words[@]+"${words[@]}"} "$@"
   if [ -n "$file" ]; then
-    token=$(cat -- "$file") || return
+    token=$(tr -d '[:space:]' < "$file") || return
   elif [ "${1:-}" = init ]; then
     token=''
   else
@@ -118,7 +118,9 @@ remove_dead_machine() {
 # From now on, Kubernetes replaces no pod when the template changes. `roll_out` ends this.
 hold_rollout() {
   in_namespace patch statefulset holdfast --type=merge \
-    -p '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}' > /dev/null
+    -p '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}' > /dev/null && return
+  [ ! -e statefulset.json ] || echo 'If a repair or a restore is unfinished, run attach_pods.' >&2
+  return 1
 }
 
 # roll_out [COMMAND...]: runs a command that changes the pods' template, and then replaces the pods.
@@ -129,8 +131,10 @@ hold_rollout() {
 # hold, and you can run it again.
 roll_out() {
   respects_hold "$@" || return
+  # With this flag, kubectl refuses a manifest for another namespace.
+  case ${1:-} in helm | kubectl) set -- "$@" --namespace "${KUBE_NAMESPACE:-holdfast}" ;; esac
   # The chart's own check would refuse a change while a pod is down.
-  [ "${1:-}" != helm ] || set -- "$@" --namespace "${KUBE_NAMESPACE:-holdfast}" --no-hooks
+  [ "${1:-}" != helm ] || set -- "$@" --no-hooks
   hold_rollout || return
   if "${@:-true}" && replace_outdated_pods; then
     in_namespace patch statefulset holdfast --type=merge \
@@ -145,6 +149,10 @@ roll_out() {
 # Fails for a command that would change another StatefulSet than the one on hold, or end the hold.
 respects_hold() {
   local namespace=${KUBE_NAMESPACE:-holdfast} before='' word named
+  if [ -n "${HELM_KUBECONTEXT:-}${HELM_KUBEAPISERVER:-}" ]; then
+    echo "roll_out works in kubectl's present context, so unset the HELM_KUBE variables." >&2
+    return 64
+  fi
   for word; do
     named=$namespace
     case $before in -n | --namespace) named=$word ;; esac
@@ -289,7 +297,8 @@ attach_pods() {
 # Starts the pod holdfast-tools, with the volume of the given claim at /volume.
 open_volume() {
   local pod
-  pod=$(in_namespace get configmap holdfast-tools --ignore-not-found -o 'jsonpath={.data.pod}') &&
+  in_namespace get pvc "$1" > /dev/null &&
+    pod=$(in_namespace get configmap holdfast-tools --ignore-not-found -o 'jsonpath={.data.pod}') &&
     pod=${pod:-$(cat kubernetes-tools.yaml)} && close_volume &&
     kubectl create -f - <<< "${pod/claimName: CLAIM/claimName: $1}" &&
     in_namespace wait --for=condition=Ready --timeout=10m pod/holdfast-tools

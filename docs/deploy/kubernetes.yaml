@@ -6,21 +6,20 @@ metadata:
   name: holdfast
   namespace: holdfast
 data:
-  # A pod finds its node id by its host name: holdfast-0 is node 1.
+  # A pod finds its node id by its host name: holdfast-0 is node 1. A change here reaches every
+  # container that restarts, so give further options as variables in the pods' template.
   holdfast.yaml: |
     data: /var/lib/holdfast/data
     peers:
       1: holdfast-0.holdfast-peer.holdfast.svc
       2: holdfast-1.holdfast-peer.holdfast.svc
       3: holdfast-2.holdfast-peer.holdfast.svc
-    http-name: ["holdfast.holdfast.svc"]
+    http-name: [holdfast.holdfast.svc]
     tls-ca: /etc/holdfast-tls/ca.crt
     tls-cert: /etc/holdfast-tls/node-{node-id}.crt
     tls-key: /etc/holdfast-tls/node-{node-id}.key
     tls-required: true
     auth-required: true
-    # Keep this equal to the container's memory limit.
-    memory-max: 2GiB
 ---
 # Only the nodes and the pods for backups and repairs reach the peer port. Label a namespace to let
 # its pods reach the other two ports.
@@ -144,6 +143,9 @@ spec:
             capabilities: { drop: [ALL] }
           env:
             - { name: HOLDFAST_CONFIG, value: /etc/holdfast/holdfast.yaml }
+            - name: HOLDFAST_MEMORY_MAX
+              valueFrom:
+                resourceFieldRef: { resource: limits.memory }
             # Kubernetes 1.35 copies this label to the pod. Before that it is empty and ignored.
             - name: HOLDFAST_ZONE
               valueFrom:

@@ -1,6 +1,7 @@
 /** The life of a cluster of five from the chart, with the commands of the manual. */
 import fs from 'node:fs';
 import t from 'tap';
+import { codeBlocks, readPage } from '../docs/markdown.js';
 import {
   createPrincipals,
   drainAll,
@@ -63,10 +64,16 @@ t.test('a scrape with the settings of the PodMonitor gets the metrics', async (t
   t.match(await lab.shell(`${scrape} | grep ^holdfast_leader`), /^holdfast_leader [01]$/m);
 });
 
-t.test('a helm upgrade restarts every pod, and no lease is lost', async (t) => {
+t.test('a helm upgrade gives every pod a master key, and no lease is lost', async (t) => {
   const before = await ofPods(lab, '.metadata.uid');
-  await lab.shell(`helm upgrade holdfast ./chart -n holdfast --reset-then-reuse-values \\
-    --set config.snapshot-entries=2000000`);
+  const [values] = codeBlocks(readPage('docs/operations/containers.md')).filter(
+    ({ language }) => language === 'yaml',
+  );
+  fs.writeFileSync(`${lab.home}/key.yaml`, `${values?.text}  snapshot-entries: 2000000\n`);
+  await lab.shell(`holdfast key generate master.key
+    ${KUBECTL} create secret generic master --from-file=master.key
+    export HOLDFAST_ENCRYPTION_KEY_FILE=$PWD/master.key
+    helm upgrade holdfast ./chart -n holdfast --reset-then-reuse-values -f ~/key.yaml`);
   await untilHealthy(lab);
   const kept = (await ofPods(lab, '.metadata.uid')).filter((uid) => before.includes(uid));
   t.strictSame(kept, []);
@@ -100,8 +107,9 @@ t.test('a reinstall continues the cluster, and the backups stay', async (t) => {
   await lab.shell(`helm uninstall holdfast -n holdfast
     ${KUBECTL} wait --for=delete --timeout=5m pods -l app.kubernetes.io/name=holdfast`);
   await observer.untilLeaseIsLost();
+  const values = '-f ~/key.yaml --set backup.enabled=true';
   await t.rejects(lab.shell(`${INSTALL.trim()} --set nodes=3`), /has 5.*Change the number/);
-  t.match(await lab.shell(`${INSTALL.trim()} --set backup.enabled=true`), /continue the cluster/);
+  t.match(await lab.shell(`${INSTALL.trim()} ${values}`), /continue the cluster/);
   await untilHealthy(lab);
   t.equal(await clusterId(), id);
   t.ok((await takeToken(lab)) > token);

@@ -83,6 +83,15 @@ t.test('a helm upgrade that sticks is rolled back', async (t) => {
   await setNewImage(lab, machine, true);
 });
 
+t.test('a wrong option does not reach a pod that was not replaced', async (t) => {
+  const check = `${KUBECTL} exec holdfast-0 -- holdfast serve --check`;
+  await lab.shell(`hold_rollout; ${UPGRADE} --set config.election-timeout-ms=1 --no-hooks`);
+  t.match(await lab.shell(check), /^memory-max +HOLDFAST_MEMORY_MAX +3/m);
+  const file = await field(lab, 'configmap/holdfast', '.data');
+  t.notMatch(file, 'election-timeout-ms');
+  await lab.shell(`roll_out ${UPGRADE} --set config.election-timeout-ms=null`);
+});
+
 t.test('a volume is repaired', async (t) => {
   const others = async () => (await ofPods(lab, '.metadata.uid')).slice(0, 2);
   const before = await others();
@@ -95,9 +104,9 @@ t.test('a volume is repaired', async (t) => {
 t.test('a new image is rolled out with a limit on the level, and accepted', async (t) => {
   const config = () => lab.shell(`${KUBECTL} exec holdfast-0 -- holdfast serve --check`);
   await lab.follow('upgrading', 'Roll out the new image', 1);
-  t.match(await config(), /^feature-level-max +\S+holdfast\.yaml/m);
+  t.match(await config(), /^feature-level-max +HOLDFAST_FEATURE_LEVEL_MAX/m);
   await lab.follow('upgrading', 'Accept the new image', 1);
-  t.notMatch(await config(), /^feature-level-max +\S+holdfast\.yaml/m);
+  t.notMatch(await config(), /^feature-level-max +HOLDFAST_FEATURE_LEVEL_MAX/m);
   t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
   await observer.assertUnharmed(t);
 });

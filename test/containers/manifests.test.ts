@@ -104,9 +104,8 @@ t.test('without a majority, status names what is missing, and a backup restores'
   for (const step of steps) {
     for (const pod of lost) await lab.shell(step.replace(/^pod=.*/, `pod=${pod}`));
   }
-  await lab.shell('mv fetched elsewhere');
-  await t.rejects(lab.follow(MAINTENANCE, 'Restore the volumes', 2), /fetched/);
-  await lab.shell('mv elsewhere fetched');
+  // As if an earlier attempt had been interrupted.
+  await lab.shell('detach_pods');
   await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3);
   await lab.until(`[[ $(holdfast status) = *'3 of 3 up; serving;'* ]]`);
   t.ok((await takeToken(lab)) > token);

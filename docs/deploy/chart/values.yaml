@@ -27,12 +27,12 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 
-# Further keys of the node's configuration file, such as `election-timeout-ms: 1s`.
+# Further options of the node, such as `election-timeout-ms: 1s`. The pods get them as variables.
 config: {}
 # Further variables, in the form of a container's `env`.
 env: []
 # The names of further secrets, such as one with a master key. Each is mounted at
-# /etc/holdfast-secrets/NAME. The backup job and the pod for repairs get these and `env` too.
+# /etc/holdfast-secrets/NAME. The backup job and the pod for repairs get these, `config` and `env`.
 secrets: []
 
 tls:

@@ -65,18 +65,24 @@ t.test('the values reach the node, and the pods that run its commands', async (t
     ...SWITCHES,
     ...['resources.limits.memory=1.5Gi', 'config.http-name=locks.example', 'secrets={key}'],
     ...['config.settings.leaseTtlMsDefault=10s', 'tls.secretName=mine', 'nodeSelector.pool=a'],
+    ...['config.settings.freeResultsMax=2000000', 'config.encryption-key-command=echo $(cat key)'],
+    ...['config.redact-names=false', 'config.log-level=null'],
   );
   const config = parse(objects['ConfigMap/holdfast'].data['holdfast.yaml']);
   t.equal(config.peers[5], 'holdfast-4.holdfast-peer.locks.svc');
-  t.equal(config['memory-max'], '1.5GiB');
-  t.strictSame(config['http-name'], ['holdfast.locks.svc', 'locks.example']);
-  t.strictSame(config.settings, { leaseTtlMsDefault: '10s' });
+  t.strictSame(objects['ConfigMap/holdfast'], render()['ConfigMap/holdfast'], 'old pods share it');
   const node = objects['StatefulSet/holdfast'].spec.template;
   const tools = [
     objects['CronJob/holdfast-backup'].spec.jobTemplate.spec.template,
     parse(objects['ConfigMap/holdfast-tools'].data.pod),
   ];
   for (const { spec } of [node, ...tools]) {
+    t.strictSame(spec.containers[0].env.slice(-4), [
+      { name: 'HOLDFAST_ENCRYPTION_KEY_COMMAND', value: 'echo $$(cat key)' },
+      { name: 'HOLDFAST_HTTP_NAME', value: 'holdfast.locks.svc,locks.example' },
+      { name: 'HOLDFAST_REDACT_NAMES', value: 'false' },
+      { name: 'HOLDFAST_SETTING', value: 'freeResultsMax=2000000,leaseTtlMsDefault=10s' },
+    ]);
     t.strictSame(spec.nodeSelector, { pool: 'a' });
     t.match(JSON.stringify(spec), /\/etc\/holdfast-secrets\/key".*"mine".*"secretName":"key"/);
   }

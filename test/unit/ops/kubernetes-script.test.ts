@@ -73,6 +73,7 @@ t.test('roll_out refuses a command that its hold would not cover', async (t) => 
     const { status, stdout } = run(t, `roll_out ${command}`);
     t.strictSame([status, stdout], [64, ''], command);
   }
+  t.equal(run(t, 'HELM_KUBECONTEXT=other roll_out helm rollback holdfast 1').status, 64);
 });
 
 t.test('no volume is given up for a pod that could not join', async (t) => {

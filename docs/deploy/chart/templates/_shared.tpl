@@ -41,7 +41,7 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end }}
 
-{{/* The variables with which the holdfast command finds the cluster. */}}
+{{/* The variables with which the holdfast command finds the cluster, and the user's options. */}}
 {{- define "holdfast.commandEnv" -}}
 {{- $endpoints := list }}
 {{- range until (int .Values.nodes) }}
@@ -51,6 +51,7 @@ securityContext:
 - name: HOLDFAST_ENDPOINTS
   value: {{ join "," $endpoints }}
 - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
+{{- include "holdfast.configEnv" . }}
 {{- with .Values.env }}
 {{ toYaml . }}
 {{- end }}
@@ -90,23 +91,35 @@ resources:
   requests: { storage: {{ .size }} }
 {{- end }}
 
-{{- define "holdfast.config" -}}
-data: /var/lib/holdfast/data
-peers:
-{{- range until (int .Values.nodes) }}
-  {{ add1 . }}: holdfast-{{ . }}.{{ include "holdfast.domain" $ }}
+{{/* A value as the text of a variable. toString would write a large number with an exponent. */}}
+{{- define "holdfast.text" -}}
+{{ kindIs "string" . | ternary . (toJson .) }}
 {{- end }}
-{{- $names := get .Values.config "http-name" | default list }}
-{{- $names = kindIs "string" $names | ternary (list $names) $names }}
-http-name: {{ prepend $names (printf "holdfast.%s.svc" .Release.Namespace) | toJson }}
-tls-ca: /etc/holdfast-tls/ca.crt
-tls-cert: /etc/holdfast-tls/node-{node-id}.crt
-tls-key: /etc/holdfast-tls/node-{node-id}.key
-tls-required: true
-auth-required: true
-# Keep this equal to the container's memory limit.
-memory-max: {{ .Values.resources.limits.memory }}B
-{{- with omit .Values.config "http-name" }}
-{{ toYaml . }}
+
+{{/*
+`config` as variables. They belong to the pod, so a pod that has not been replaced keeps its options.
+A wrong value in the ConfigMap would instead stop every node whose container restarts.
+*/}}
+{{- define "holdfast.configEnv" -}}
+{{- range $key, $value := .Values.config }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $items := kindIs "slice" $value | ternary $value (list $value) }}
+{{- if eq $key "http-name" }}
+{{- $items = prepend $items (printf "holdfast.%s.svc" $.Release.Namespace) }}
+{{- else if eq $key "settings" }}
+{{- $key = "setting" }}
+{{- $items = list }}
+{{- range $name, $setting := $value }}
+{{- $items = append $items (printf "%s=%s" $name (include "holdfast.text" $setting)) }}
+{{- end }}
+{{- end }}
+{{- $texts := list }}
+{{- range $items }}
+{{- $texts = append $texts (include "holdfast.text" .) }}
+{{- end }}
+- name: HOLDFAST_{{ upper $key | replace "-" "_" }}
+  {{- /* Kubernetes reads $$ as $, and would expand $(NAME). */}}
+  value: {{ join "," $texts | replace "$" "$$" | quote }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -4,6 +4,17 @@ metadata:
   name: holdfast
   namespace: {{ quote .Release.Namespace }}
 data:
-  # A pod finds its node id by its host name: holdfast-0 is node 1.
+  # A pod finds its node id by its host name: holdfast-0 is node 1. A change here reaches every
+  # container that restarts, so give further options as variables in the pods' template.
   holdfast.yaml: |
-    {{- include "holdfast.config" . | nindent 4 }}
+    data: /var/lib/holdfast/data
+    peers:
+    {{- range until (int .Values.nodes) }}
+      {{ add1 . }}: holdfast-{{ . }}.{{ include "holdfast.domain" $ }}
+    {{- end }}
+    http-name: [holdfast.{{ .Release.Namespace }}.svc]
+    tls-ca: /etc/holdfast-tls/ca.crt
+    tls-cert: /etc/holdfast-tls/node-{node-id}.crt
+    tls-key: /etc/holdfast-tls/node-{node-id}.key
+    tls-required: true
+    auth-required: true

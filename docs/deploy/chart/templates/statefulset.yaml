@@ -20,12 +20,9 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: holdfast
-      annotations:
-        # The chart restarts the pods when the ConfigMap changes.
-        checksum/config: {{ include "holdfast.config" . | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "holdfast.pod" . | nindent 6 }}
       # The preStop pause, and up to 8 s for the node to stop.
@@ -50,6 +47,9 @@ spec:
           {{- include "holdfast.container" . | nindent 10 }}
           env:
             - { name: HOLDFAST_CONFIG, value: /etc/holdfast/holdfast.yaml }
+            - name: HOLDFAST_MEMORY_MAX
+              valueFrom:
+                resourceFieldRef: { resource: limits.memory }
             # Kubernetes 1.35 copies this label to the pod. Before that it is empty and ignored.
             - name: HOLDFAST_ZONE
               valueFrom:
