@@ -72,7 +72,7 @@ t.test('a helm upgrade that sticks is rolled back', async (t) => {
   // Without roll_out, as in a pipeline. The check's pod must not land on the machine that fails.
   const machine = await machineOf(lab, 'holdfast-1');
   await lab.shell(`kubectl cordon ${machine}`);
-  const bare = upgrade.replace('roll_out ', '').replace('holdfast verify', '');
+  const bare = upgrade.replace('roll_out ', '').replace(/holdfast verify.*/, '');
   await rollOutUntilStuck(lab, `${bare} kubectl uncordon ${machine}; sleep infinity`);
   t.strictSame(await imagesOf(lab), [OLD, NEW, NEW]);
   const back = block('upgrading', 'Return to the old image', 1).replace('REVISION', version);
@@ -103,6 +103,7 @@ t.test('a volume is repaired', async (t) => {
 
 t.test('a new image is rolled out with a limit on the level, and accepted', async (t) => {
   const config = () => lab.shell(`${KUBECTL} exec holdfast-0 -- holdfast serve --check`);
+  await lab.follow('upgrading', 'Upgrade the pods', 1);
   await lab.follow('upgrading', 'Roll out the new image', 1);
   t.match(await config(), /^feature-level-max +HOLDFAST_FEATURE_LEVEL_MAX/m);
   await lab.follow('upgrading', 'Accept the new image', 1);
