@@ -136,7 +136,7 @@ function check(nodes: number, answers: string): string {
   return spawnSync(process.execPath, ['--input-type=module'], options).stderr;
 }
 
-t.test('an upgrade begins only if a pod can be spared, or nothing serves', async (t) => {
+t.test('an upgrade begins only if a pod may stop, or nothing serves', async (t) => {
   t.equal(check(5, '"rrrrr"'), 'allowed after 0');
   t.equal(check(5, '"rsrrr"'), 'allowed after 25');
   t.equal(check(3, '"rrr"'), 'allowed after 25');

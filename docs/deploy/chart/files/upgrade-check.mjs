@@ -3,7 +3,7 @@
 //
 // A pod that is told to stop stays ready for 5 s, and a rollout that is under way waits 10 s between
 // pods. So with three nodes, all can look ready for about 18 s although one is about to go. If only
-// one pod can be spared, that must therefore hold for longer.
+// one pod may stop, that must therefore hold for longer.
 const STEADY_MS = 25_000;
 // A DNS cache may keep the old address of a pod for 30 s.
 const PATIENCE_MS = 35_000;

@@ -1,4 +1,5 @@
-# Stops an upgrade or a rollback before it changes anything, unless a pod can be spared.
+# Stops an upgrade or a rollback before it changes anything, unless a majority would serve
+# without one more pod.
 apiVersion: batch/v1
 kind: Job
 metadata:
