@@ -7,7 +7,7 @@ export const HTTP_BODY_BYTES_MAX = 64 * 1_024;
 /** A request that has not arrived completely after this long gets status 408. */
 export const HTTP_RECEIVE_MS_MAX = 60_000;
 /** The fast path takes a request of this size, and waits this long for its body. */
-export const HTTP_SIMPLE_BYTES_MAX = 8 * 1_024;
+export const HTTP_SIMPLE_BYTES_MAX = 32 * 1_024;
 export const HTTP_SIMPLE_WAIT_MS = 100;
 /** Bytes that may be pipelined behind a wait on the fast path. More: the connection is closed. */
 export const HTTP_BEHIND_WAIT_BYTES_MAX = 1 << 20;
@@ -38,6 +38,8 @@ export const SESSION_PROGRESS_MS = 2_000;
 export const SESSION_UNREAD_RESULTS_MAX = 4_096;
 /** Request ids in one `POST /v1/requests/cancel`. More: BAD_REQUEST. */
 export const HTTP_CANCELS_MAX = 256;
+/** Items in one `POST /v1/batch`. More: BAD_REQUEST. */
+export const HTTP_BATCH_ITEMS_MAX = 256;
 /** How long a former leader may still answer forwarded requests. */
 export const FORWARD_LINGER_MS = 2_000;
 /** Once another node leads, requests to a silent former leader are abandoned after this long. */

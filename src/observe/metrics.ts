@@ -23,7 +23,10 @@ export interface GatewayMetrics {
   readonly sockets: number;
 }
 
-interface ProcessReadings extends GatewayMetrics, DelayMetrics, NodeJS.MemoryUsage {}
+interface ProcessReadings extends GatewayMetrics, DelayMetrics, NodeJS.MemoryUsage {
+  readonly batches: number;
+  readonly batchItems: number;
+}
 
 /** The C library's latest figures for this process, by state. Empty if it gives none. */
 export const allocatorBytes = new Map<'used' | 'free' | 'mapped', number>();
@@ -37,6 +40,12 @@ const PROCESS_METRICS: readonly Family<ProcessReadings>[] = [
     'holdfast_http_calls',
     'HTTP requests that were not answered yet, waits included.',
     (now) => now.calls,
+  ),
+  counter('holdfast_http_batches_total', 'HTTP batches that were run.', (now) => now.batches),
+  counter(
+    'holdfast_http_batch_items_total',
+    'Items of those batches. Each also counts as a request of its own route.',
+    (now) => now.batchItems,
   ),
   gauge('holdfast_http_streams', 'Streams of events over HTTP.', (now) => now.streams),
   gauge('holdfast_http_websockets', 'Open WebSockets.', (now) => now.sockets),
@@ -86,6 +95,8 @@ export function readFamilies<Source>(
 export class Metrics {
   readonly loopDelays = new LoopDelays();
   private readonly requests = new RequestDurations();
+  private batches = 0;
+  private batchItems = 0;
 
   /** @param readNode called at each scrape */
   constructor(private readonly readNode: () => Metric[]) {}
@@ -94,10 +105,17 @@ export class Metrics {
     this.requests.observe(routeId, status, seconds);
   }
 
+  onBatch(items: number): void {
+    this.batches += 1;
+    this.batchItems += items;
+  }
+
   /** Everything as text, with its media type. */
   async read(gateway: GatewayMetrics): Promise<{ readonly type: string; readonly text: string }> {
     const { calls, streams, sockets } = gateway;
-    const now = { calls, streams, sockets, ...this.loopDelays.read(), ...process.memoryUsage() };
+    const { batches, batchItems } = this;
+    const http = { calls, streams, sockets, batches, batchItems };
+    const now = { ...http, ...this.loopDelays.read(), ...process.memoryUsage() };
     const metrics = [
       ...this.readNode(),
       ...readFamilies([REQUEST_DURATIONS], this.requests),

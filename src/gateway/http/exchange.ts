@@ -26,6 +26,14 @@ import type { HttpCall } from './http-call.js';
 const TAKE_OVER_LEASES_MAX = 10_000;
 const ACCEPTED = 202;
 
+/** A session and its secret, as bytes and in lower-case hexadecimal. */
+export interface NamedSession {
+  readonly id: Uint8Array;
+  readonly secret: Uint8Array;
+  readonly idText: string;
+  readonly secretText: string;
+}
+
 /** The operation that an exchange forwards. */
 export interface ForwardedRequest {
   readonly route: Route;
@@ -36,7 +44,7 @@ export interface ForwardedRequest {
   /** True if a wait is answered at once, because its result goes to the session's stream. */
   readonly answersQueued: boolean;
   /** The session that the operation names, with its secret; null for none. */
-  readonly session: { readonly id: Uint8Array; readonly secret: Uint8Array } | null;
+  readonly session: NamedSession | null;
   /** For a change that shards pass on: resolves with those that do not have it yet. */
   readonly awaitShards?: ((reply: Reply) => Promise<Lacking>) | undefined;
 }
@@ -73,7 +81,7 @@ export class Exchange implements Caller {
   start(): void {
     this.call.onGone = () => this.onGone();
     const { session } = this.forwarded;
-    if (session === null || this.upstream.isAttached(hexOf(session.id), hexOf(session.secret))) {
+    if (session === null || this.upstream.isAttached(session.idText, session.secretText)) {
       this.send();
     } else {
       this.attach();
@@ -86,7 +94,7 @@ export class Exchange implements Caller {
       return;
     }
     if (reply.code === ErrorCode.Forbidden && this.forwarded.session !== null) {
-      this.upstream.forgetAttached(hexOf(this.forwarded.session.id));
+      this.upstream.forgetAttached(this.forwarded.session.idText);
       if (!this.hasAttachedAgain) {
         this.hasAttachedAgain = true;
         this.attach();
@@ -143,7 +151,7 @@ export class Exchange implements Caller {
         if (this.call.isGone) {
           this.done(0);
         } else if (reply.code === ErrorCode.Ok) {
-          this.upstream.noteAttached(hexOf(id), hexOf(secret));
+          this.upstream.noteAttached(session.idText, session.secretText);
           this.send();
         } else {
           this.answer(reply);
@@ -256,7 +264,7 @@ export class Exchange implements Caller {
       this.upstream.noteAttached(hexOf(id), hexOf(secret));
     }
     if (route.id === 'session-close' && session !== null) {
-      this.upstream.forgetAttached(hexOf(session.id));
+      this.upstream.forgetAttached(session.idText);
     }
   }
 

@@ -40,6 +40,14 @@ export interface ResponsePort {
   abort(): void;
 }
 
+function ignore(): void {
+  // Nothing waits for the caller yet.
+}
+
+function rethrow(error: unknown): void {
+  throw error;
+}
+
 export class HttpCall {
   /** The response is complete, or the client has gone. */
   isOver = false;
@@ -47,11 +55,9 @@ export class HttpCall {
   /** The request id that the node generated because the caller gave none; '' otherwise. */
   drawnKey = '';
   /** Called once when the connection ends before the response is complete. */
-  onGone: () => void = () => undefined;
+  onGone: () => void = ignore;
   /** Called with an exception inside `guard`. It may answer the call, or throw. */
-  onError: (error: unknown) => void = (error) => {
-    throw error;
-  };
+  onError: (error: unknown) => void = rethrow;
   /** False once the answer can no longer wait for a check of the caller's credentials. */
   mayWait = true;
   /** Set for a JSON Web Token, so that its signature is checked only once. */

@@ -32,6 +32,7 @@ import {
 } from './api/requests.js';
 import { HttpHeader, pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller } from './authentication.js';
+import { type BatchMeter, BatchRoute } from './batch-route.js';
 import { cancelMany } from './cancel-many.js';
 import { ClusterHeader, OTHER_CLUSTER } from './cluster-header.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
@@ -62,7 +63,7 @@ export interface GatewayReplica
     SyncingReplica,
     WaitingReplica {}
 
-export interface GatewayMeter extends OperationMeter {
+export interface GatewayMeter extends OperationMeter, BatchMeter {
   read(gauges: GatewayGauges): Promise<MetricsText>;
 }
 
@@ -109,6 +110,7 @@ export class HttpGateway {
   private readonly streams: StreamRoutes;
   private readonly own: NodeRoutes;
   private readonly router: ShardRouter;
+  private readonly batches: BatchRoute;
   private readonly hellos = new HelloTimeouts();
   private readonly serve = (call: HttpCall): void => this.guard(call, () => this.onCall(call));
   private lastSocketId = 0;
@@ -125,6 +127,16 @@ export class HttpGateway {
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
     const { serve } = this;
     this.router = new ShardRouter(options, nodeInfo, this.authentication, serve);
+    this.batches = new BatchRoute({
+      authentication: this.authentication,
+      operations: this.operations,
+      router: this.router,
+      meter: options.meter,
+      nodeInfo,
+      isAdmitted: (call, caller, route) => this.isAdmitted(call, caller, route),
+      fail: (call, error) => failCall(call, error, nodeInfo(), options.logger),
+      onSocketWork: () => options.onSocketWork?.(),
+    });
     this.server = options.engine.createServer({
       onCall: serve,
       onUpgrade: (call, accept) => {
@@ -207,6 +219,7 @@ export class HttpGateway {
     if (path === WEBSOCKET_PATH) answerBad(call, this.nodeInfo(), 'upgrade', WEBSOCKET_ADVICE);
     else if (route === null) answerNoRoute(call, this.nodeInfo(), path, allowed);
     else if (isBroken) answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
+    else if (route.id === 'batch') this.batches.start(call, caller, route);
     else if (this.router.takes(call, route, subject))
       this.router.start({ call, caller, route, subject });
     else if (call.routing !== null && this.router.refusesHop(call, caller, route)) return;

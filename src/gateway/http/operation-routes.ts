@@ -10,6 +10,7 @@ import { MS_PER_S } from '../../collections/units.js';
 import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX, WAIT_UNLIMITED_MS } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
 import { Commands, isAccessChange, isConfigChange, mayNarrow } from '../../schema/commands.js';
+import { hexOf } from '../../views/event-json.js';
 import type { ExplainSteps } from '../../views/explain/question.js';
 import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -19,20 +20,13 @@ import type { Forwarding } from '../upstream/leader-upstream.js';
 import { ANONYMOUS_CALLER, type UpstreamCaller, withAddress } from '../upstream/upstream-caller.js';
 import type { LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool.js';
 import { answerBad, answerNoSecret, answerOverloaded, type NodeInfo } from './answer.js';
-import {
-  askedOptions,
-  BadParameter,
-  checkTogether,
-  type Names,
-  routeOperation,
-  type Values,
-  withQuery,
-} from './api/requests.js';
+import { BadParameter, checkTogether, type Values, withQuery } from './api/requests.js';
 import { bytesOfHex } from './api/responses.js';
 import { HttpHeader, pathParameter, type Route } from './api/route.js';
+import { askedOptions, type Names, routeOperation } from './api/route-operation.js';
 import type { GatedReplica, HttpCaller } from './authentication.js';
 import type { HttpEngine } from './engines/engine.js';
-import { Exchange, type ForwardedRequest } from './exchange.js';
+import { Exchange, type ForwardedRequest, type NamedSession } from './exchange.js';
 import { ExplainExchange } from './explain-exchange.js';
 import type { HttpCall } from './http-call.js';
 import { keyFault } from './idempotency-key.js';
@@ -55,7 +49,7 @@ export interface OperationMeter {
 /** An operation's request id and session. */
 interface Named {
   readonly names: Names;
-  readonly session: { id: Uint8Array; secret: Uint8Array } | null;
+  readonly session: NamedSession | null;
 }
 
 /** A request whose parameters are valid. */
@@ -67,17 +61,20 @@ interface ValidRequest {
   readonly deadlineMs: number;
 }
 
+const NO_TARGET = { name: null, session: null, request: null, lease: null };
+
 /** The steps of an explain route that has no lock name; null for every other route. */
 function explainStepsOf({ id }: Route, { subject }: Names): ExplainSteps | null {
-  const target = { name: null, session: null, request: null, lease: null };
-  if (id === 'explain-request') return explainSteps({ ...target, request: String(subject) });
+  if (id === 'explain-request') return explainSteps({ ...NO_TARGET, request: String(subject) });
   if (!(subject instanceof Uint8Array)) return null;
-  if (id === 'explain-lease') return explainSteps({ ...target, lease: subject });
-  return id === 'explain-session' ? explainSteps({ ...target, session: subject }) : null;
+  if (id === 'explain-lease') return explainSteps({ ...NO_TARGET, lease: subject });
+  return id === 'explain-session' ? explainSteps({ ...NO_TARGET, session: subject }) : null;
 }
 
 export class OperationRoutes {
   private readonly upstreams: CallerPools;
+  /** Consecutive requests mostly have the same session, above all those of a batch. */
+  private lastSession: NamedSession | null = null;
 
   constructor(
     private readonly options: OperationRoutesOptions,
@@ -170,7 +167,7 @@ export class OperationRoutes {
         subject,
         leaseId: hexAt(values, 'lease_id'),
         nodeId: Number(values.get('node_id') ?? 0),
-        key: named.names.key ?? '',
+        key: named.names.request ?? '',
         more: drawn
           ? { token: drawn.token, token_id: drawn.id }
           : askedOptions(route, subject, values),
@@ -220,7 +217,7 @@ export class OperationRoutes {
     const names = {
       subjectName: parameter,
       subject: parameter === '' ? null : (id ?? subject),
-      key: route.isNamed ? key : null,
+      request: route.isNamed ? key : null,
       session: route.carriesSecret ? id : (session?.id ?? null),
       trace: sampledTraceId(head.trace),
     };
@@ -233,14 +230,19 @@ export class OperationRoutes {
     route: Route,
     pathId: Uint8Array | null,
     values: Values,
-  ): { id: Uint8Array; secret: Uint8Array } | null | undefined {
+  ): NamedSession | null | undefined {
     const named = values.get('session_id');
     const id = route.session === 'path' ? pathId : named instanceof Uint8Array ? named : null;
     if (route.session === 'none' || id === null) return null;
+    const { lastSession } = this;
+    if (lastSession?.id === id && lastSession.secretText === call.head.secret) return lastSession;
     const secret = bytesOfHex(call.head.secret);
-    if (secret !== null) return { id, secret };
-    answerNoSecret(call, this.nodeInfo());
-    return undefined;
+    if (secret === null) {
+      answerNoSecret(call, this.nodeInfo());
+      return undefined;
+    }
+    this.lastSession = { id, secret, idText: hexOf(id), secretText: hexOf(secret) };
+    return this.lastSession;
   }
 
   /** The audit event of an access change has the caller's address. */

@@ -95,7 +95,11 @@ export class ShardRouter {
   /**
    * True if the router handles the call. Without a map, it takes only those that may name a shard.
    */
-  takes({ routing, head: { query, secret } }: HttpCall, route: Route, subject: string): boolean {
+  takes(
+    { routing, head: { query, secret } }: Pick<HttpCall, 'routing' | 'head'>,
+    route: Route,
+    subject: string,
+  ): boolean {
     if (routing !== null) return false;
     const isAsked = query !== '' && (takesName(route) || /(^|&)shard=/.test(query));
     if (isAsked || this.parts.map().isSharded) return takesShard(route);

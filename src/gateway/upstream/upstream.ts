@@ -37,7 +37,12 @@ class GuardedCaller implements Caller {
   ) {}
 
   onReply(reply: Reply): void {
-    this.call.guard(() => this.caller.onReply(reply));
+    // This runs for every operation, so it makes no closure for `guard`.
+    try {
+      this.caller.onReply(reply);
+    } catch (error) {
+      this.call.onError(error);
+    }
   }
 
   onLost(mayHaveTakenEffect: boolean): void {

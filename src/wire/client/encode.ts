@@ -66,10 +66,23 @@ export function operationOf<Row extends CommandRow>(
   const positions = positionsOf(command);
   for (const key in fields) {
     const value = (fields as Readonly<Record<string, PackValue | undefined>>)[key] ?? null;
-    const position = positions.get(key);
-    if (value === null || position === undefined) continue;
-    while (operation.length < position) operation.push(null);
-    operation[position] = value;
+    put(operation, positions.get(key), value);
   }
   return operation;
+}
+
+/** Sets one more field of an operation, by its key. */
+export function putField(
+  operation: PackValue[],
+  command: CommandRow,
+  key: string,
+  value: PackValue,
+): void {
+  put(operation, positionsOf(command).get(key), value);
+}
+
+function put(operation: PackValue[], position: number | undefined, value: PackValue): void {
+  if (value === null || position === undefined) return;
+  while (operation.length < position) operation.push(null);
+  operation[position] = value;
 }

@@ -8,6 +8,7 @@ import { Cluster } from '../harness/cluster.js';
 import { HttpClient, SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
 import { driveAccessRoutes } from './access-routes.js';
+import { driveBatchRoute } from './batch-route.js';
 import { drivePrimitiveRoutes } from './primitive-routes.js';
 import { driveWaitRoutes } from './wait-routes.js';
 
@@ -653,6 +654,11 @@ t.test('waits are answered at once, and end on the stream of their session', asy
     driveWaitRoutes(t, client, leader, follower),
     driveWaitRoutes(t, client, follower, leader),
   ]);
+});
+
+t.test('a batch has the result of each item, at the leader and through a follower', async (t) => {
+  await driveBatchRoute(t, client, leader, follower);
+  await driveBatchRoute(t, client, follower, leader);
 });
 
 t.test('transfer through a follower; the document says nothing that was not driven', async (t) => {

@@ -198,6 +198,33 @@ export class Matrix {
     };
     // All callers run at once. With all their routes too, a request would wait behind thousands.
     for (const each of cases) await run(each);
+    await this.runBatch(caller, url, where);
+  }
+
+  /** Each item is judged as it is alone, whatever becomes of the others. */
+  private async runBatch(caller: MatrixCaller, url: string, where: string) {
+    const items = PLACES.flatMap((place) => [
+      { place, id: 'acquire', members: { name: `${place}x`, request_id: USED_ID } },
+      {
+        place,
+        id: 'acquire',
+        members: { name: 'in/x', more_names: [`${place}y`], request_id: USED_ID },
+      },
+      { place: null, id: 'release', members: { lease_id: hex(UNKNOWN_ID) } },
+    ]);
+    const body = { requests: items.map(({ id, members }) => ({ [id]: members })) };
+    const headers = { ...bearer(caller.token), 'holdfast-deadline-ms': '60000' };
+    const { status, json, text } = await waitFor('a batch', async () => {
+      const question = { body, headers, tls: caller.tls };
+      const answer = await this.http.ask('POST', `${url}/v1/batch`, question);
+      return answer.text.includes('"NOT_LEADER"') ? null : answer;
+    });
+    for (const [at, { id, place }] of items.entries()) {
+      const route = ROUTES.find((each) => each.id === id)!;
+      const found = statusVerdict(route, json.statuses?.[at] ?? status, text);
+      const wanted = expectedVerdict(caller, expectedVerb(id), place);
+      this.note(`a batch to ${where}`, `${id} ${place ?? ''}`, caller, found, wanted);
+    }
   }
 }
 
@@ -218,6 +245,7 @@ function requestFor(route: Route, caller: MatrixCaller, field: string, place: Pl
     secret: hex(UNKNOWN_ID),
     node_id: NO_NODE,
     request_ids: ['x'],
+    requests: [{ release: { lease_id: hex(UNKNOWN_ID) } }],
   };
   const subject = pathParameter(route.path);
   const path = route.path.replace(/\{.*\}/, encodeURIComponent(String(known[subject] ?? 'x')));

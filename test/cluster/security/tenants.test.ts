@@ -233,6 +233,36 @@ t.test('a tenant can neither follow nor cancel the waits of another', async (t) 
   t.equal(stream.events.at(-1)?.data.error.code, 'UNAUTHENTICATED', 'it ends with its credential');
 });
 
+t.test('a batch gives a tenant neither more quota nor the leases of another', async (t) => {
+  const { http } = operator;
+  const base = cluster.httpUrl(await cluster.follower());
+  const owner = bearer(await tenant('batch-owner', {}));
+  const other = bearer(await tenant('batch-other', { leases: 3 }));
+  await operator.applied();
+  const send = async (login: Record<string, string>, requests: object[]) => {
+    const { results } = (await http.post(`${base}/v1/batch`, { requests }, login)).json;
+    return results as { lease_id: string; error?: { code: string } }[];
+  };
+  const session = await HttpSession.open(http, base, '', owner);
+  const own = { name: 'batch/own', request_id: 'shared-id', session_id: session.id };
+  const [{ lease_id }] = (await send(session.headers, [{ acquire: own }])) as [
+    { lease_id: string },
+  ];
+  const session_secret = session.headers['holdfast-session-secret'];
+  const pried = await send(other, [
+    { release: { lease_id } },
+    { acquire: { ...own, name: 'batch/in-session', request_id: 'new' }, session_secret },
+    { acquire: { name: own.name, request_id: own.request_id } },
+  ]);
+  const alone = await http.delete(`${base}/v1/leases/${lease_id}`, other);
+  const codes = pried.map(({ error }) => error?.code);
+  t.strictSame(codes, [alone.json.error.code, 'SESSION_EXPIRED', 'LOCK_BUSY']);
+  t.ok((await operator.get('/v1/locks/batch%2Fown')).json.holder, 'the lease is still held');
+  const many = Array.from({ length: 20 }, (_, at) => ({ acquire: { name: `batch/${at}` } }));
+  const outcomes = (await send(other, many)).map(({ error }) => error?.code ?? 'granted');
+  t.strictSame(outcomes.sort(), [...Array(17).fill('LIMIT'), ...Array(3).fill('granted')]);
+});
+
 t.test('a watch resumes from the history on disk after take-overs of another tenant', async (t) => {
   const authToken = await tenant('watcher', { rate: 100 });
   const endpoints = [cluster.endpoint(leader)];

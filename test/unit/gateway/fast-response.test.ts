@@ -2,8 +2,9 @@
 import t from 'tap';
 import { Prng } from '../../../src/collections/prng.js';
 import { fastResponse } from '../../../src/gateway/http/api/fast-response.js';
-import { askedOptions, type Values } from '../../../src/gateway/http/api/requests.js';
+import type { Values } from '../../../src/gateway/http/api/requests.js';
 import { answerOf } from '../../../src/gateway/http/api/responses.js';
+import { askedOptions } from '../../../src/gateway/http/api/route-operation.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
 import { Mode } from '../../../src/schema/primitives.js';
 

@@ -11,6 +11,7 @@ import { type LoneShard, loneShards } from '../client/shards/lone-shards.js';
 export async function serve(
   t: Test,
   shard: Pick<LoneShard, 'node' | 'clusterId'>,
+  onAnswered: (route: string, status: number) => void = () => undefined,
 ): Promise<string> {
   const { node, clusterId } = shard;
   const { replica } = node;
@@ -23,7 +24,7 @@ export async function serve(
   const gateway = new HttpGateway({
     ...{ nodeId: 1, clusterId, host: '127.0.0.1', names: [], prefix: '', assets: new Map() },
     ...{ engine, replica, shards: () => replica.shards },
-    meter: { onAnswered: () => undefined },
+    meter: { onAnswered, onBatch: () => undefined },
     memberPoll: { close: () => undefined },
     logger: { error: (...details: unknown[]) => t.fail('the gateway threw', { details }) },
   } as unknown as HttpGatewayOptions);
@@ -39,9 +40,11 @@ export async function serve(
 export async function loneGateways(t: Test, unlisted: readonly string[] = []) {
   const shards = loneShards();
   const addresses = new Map<LoneShard, string>();
+  /** The route and status of each operation, as the metrics count them. */
+  const answered: string[] = [];
   shards.join();
   for (const shard of shards.all) {
-    const address = await serve(t, shard);
+    const address = await serve(t, shard, (route, status) => answered.push(`${route} ${status}`));
     addresses.set(shard, address);
     if (unlisted.includes(shard.name)) continue;
     const record = shardNumbered(shard.node.replica.shards, shard.number);
@@ -59,5 +62,5 @@ export async function loneGateways(t: Test, unlisted: readonly string[] = []) {
     });
     return JSON.parse(await response.text());
   };
-  return { ...shards, ask, urlOf };
+  return { ...shards, ask, urlOf, answered };
 }

@@ -170,6 +170,13 @@ const STRUCTURED: Properties = {
       description: 'for each request id, in order: a Cancellation or an Error',
     },
   }),
+  BatchResults: object({
+    results: {
+      ...listOf({ type: 'object' }),
+      description: 'for each item, in order: a Grant, a Queued, a Release or an Error',
+    },
+    statuses: { ...listOf(COUNT), description: 'the status that each item would have had alone' },
+  }),
   Queued: object({
     queued: { ...FLAG, const: true },
     place: PLACE,

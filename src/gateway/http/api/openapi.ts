@@ -1,7 +1,9 @@
 /** Generates the OpenAPI 3.1 document from the route table. */
 
 import { ERROR_ROWS } from '../../../schema/errors.js';
-import { COUNT, ID, nullable, ref, type Schema } from './json-schema.js';
+import { HTTP_BATCH_ITEMS_MAX } from '../../limits.js';
+import { ITEM_HEADERS, ITEM_KINDS } from './batch-items.js';
+import { COUNT, ID, listOf, nullable, ref, type Schema } from './json-schema.js';
 import { HTTP_SCHEMAS } from './json-schemas.js';
 import { addedAt, withNewMembersLast } from './member-order.js';
 import { HttpHeader, type Parameter, pathParameter, type Route } from './route.js';
@@ -15,6 +17,7 @@ const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
   flag: { type: 'boolean' },
   id: ID,
   names: { type: 'array', items: { type: 'string' } },
+  items: { ...listOf(ref('BatchItem')), minItems: 1, maxItems: HTTP_BATCH_ITEMS_MAX },
 };
 
 /** Client certificates are described in prose, because NSwag stops at the scheme `mutualTLS`. */
@@ -54,11 +57,12 @@ function headersOf(route: Route): Schema[] {
       'between workers. If absent, the node generates one and returns it.';
     headers.push(header(HttpHeader.Key, false, { type: 'string', maxLength: 64 }, text));
   }
-  if (route.session !== 'none') {
+  const isBatch = route.id === 'batch';
+  if (route.session !== 'none' || isBatch) {
     const isNeeded = route.session === 'path';
     headers.push(header(HttpHeader.Secret, isNeeded, SCHEMA_OF.id, 'Secret of the session.'));
   }
-  if (route.kind === 'leader' || route.kind === 'read') {
+  if (route.kind === 'leader' || route.kind === 'read' || isBatch) {
     const text = 'How long to wait for a decision, in ms: 1 to 60,000. Default 10,000.';
     headers.push(header(HttpHeader.Deadline, false, SCHEMA_OF.count, text));
     const trace = { type: 'string' };
@@ -84,17 +88,28 @@ function parametersOf(route: Route): Schema[] {
   return [...parameters, ...headersOf(route)];
 }
 
-function bodyOf(route: Route): Schema {
+function objectOf(parameters: readonly Parameter[], more: Schema = {}): Schema {
   const properties: { [name: string]: Schema } = {};
-  for (const { name, type, meaning, field, isNeeded } of route.body) {
+  for (const { name, type, meaning, field, isNeeded } of parameters) {
     const words = field?.words ? { enum: field.words } : null;
     const schema = { ...SCHEMA_OF[type], ...words, description: meaning };
     // Null means absent. Without it, a generated client sends 0 for each number that is not set.
     properties[name] = addedAt(field?.level, isNeeded ? schema : nullable(schema));
   }
-  const required = route.body.filter((field) => field.isNeeded).map((field) => field.name);
-  return json({ type: 'object', properties, required, additionalProperties: false });
+  const required = parameters.filter((field) => field.isNeeded).map((field) => field.name);
+  const all = { ...more, ...properties };
+  return { type: 'object', properties: all, required, additionalProperties: false };
 }
+
+const [ACQUIRE_ITEM, RELEASE_ITEM] = ITEM_KINDS.map(({ parameters }) => objectOf(parameters));
+const BATCH_SCHEMAS = {
+  BatchItem: objectOf(ITEM_HEADERS, {
+    acquire: nullable(ref('BatchAcquire')),
+    release: nullable(ref('BatchRelease')),
+  }),
+  BatchAcquire: ACQUIRE_ITEM,
+  BatchRelease: RELEASE_ITEM,
+};
 
 /** The body of a route's successful response. */
 function successOf({ answer, media = 'text/plain' }: Route): Schema {
@@ -130,7 +145,9 @@ export function openApiOf(version: string): Schema {
       'x-holdfast-scope': scopeOf(route),
       ...(route.verb === null ? { security: [] } : { 'x-holdfast-verb': route.verb }),
       parameters: parametersOf(route),
-      ...(route.method === 'POST' ? { requestBody: { required: true, ...bodyOf(route) } } : {}),
+      ...(route.method === 'POST' && {
+        requestBody: { required: true, ...json(objectOf(route.body)) },
+      }),
       responses: answersOf(route),
     };
   }
@@ -146,6 +163,9 @@ export function openApiOf(version: string): Schema {
     paths,
     // Credentials are needed only while authentication is on.
     security: [{}, { bearer: [] }],
-    components: { schemas: HTTP_SCHEMAS, securitySchemes: SECURITY_SCHEMES },
+    components: {
+      schemas: { ...HTTP_SCHEMAS, ...BATCH_SCHEMAS },
+      securitySchemes: SECURITY_SCHEMES,
+    },
   });
 }

@@ -1,15 +1,11 @@
 /**
- * Converts an HTTP request's parameters into a binary protocol operation. Rejects wrong types and
- * unknown names; the node checks ranges.
+ * Reads an HTTP request's parameters. Rejects wrong types and unknown names; the node checks
+ * ranges.
  */
 
 import { NAME_BYTES_MAX } from '../../../limits.js';
-import { Commands } from '../../../schema/commands.js';
-import { FEATURE_LEVEL_UNFINISHED, MODE_NAMES, Mode } from '../../../schema/primitives.js';
 import type { Json } from '../../../views/event-json.js';
 import { defaultRangeNote } from '../../../views/range-message.js';
-import { operationOf } from '../../../wire/client/encode.js';
-import { INVENTORY_KINDS, isInventoryKind } from '../../../wire/client/inventory.js';
 import { isPrintable, LONE_SURROGATE } from '../../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../../wire/msgpack/writer.js';
 import { bytesOfHex } from './responses.js';
@@ -31,15 +27,32 @@ export const NO_VALUES: Values = new Map();
 const UTF8 = new TextEncoder();
 const DIGITS = /^\d{1,16}$/;
 
+interface ParameterIndex {
+  readonly byName: ReadonlyMap<string, Parameter>;
+  readonly needed: readonly Parameter[];
+}
+
+const INDEXES = new WeakMap<readonly Parameter[], ParameterIndex>();
+
+export function indexParameters(parameters: readonly Parameter[]): ParameterIndex {
+  const known = INDEXES.get(parameters);
+  if (known !== undefined) return known;
+  const byName = new Map(parameters.map((each) => [each.name, each]));
+  const index = { byName, needed: parameters.filter(({ isNeeded }) => isNeeded) };
+  INDEXES.set(parameters, index);
+  return index;
+}
+
 /** Reads the body's members. Absent and null are the same. */
 export function readBody(body: unknown, parameters: readonly Parameter[]): Values | BadParameter {
   if (typeof body !== 'object' || body === null || Array.isArray(body)) {
     return new BadParameter('body', 'is JSON, but not an object');
   }
   const values: Values = new Map();
-  for (const name of Object.keys(body)) {
+  const { byName } = indexParameters(parameters);
+  for (const name in body) {
     const value = (body as Json)[name];
-    const parameter = parameters.find((each) => each.name === name);
+    const parameter = byName.get(name);
     if (parameter === undefined) return unknownName(name, parameters);
     if (value === null) continue;
     const read = readJson(parameter, value);
@@ -91,8 +104,10 @@ function unknownName(name: string, parameters: readonly Parameter[]): BadParamet
 }
 
 function missing(values: Values, parameters: readonly Parameter[]): BadParameter | undefined {
-  const absent = parameters.find((each) => each.isNeeded && !values.has(each.name));
-  return absent && new BadParameter(absent.name, 'is needed');
+  for (const { name } of indexParameters(parameters).needed) {
+    if (!values.has(name)) return new BadParameter(name, 'is needed');
+  }
+  return undefined;
 }
 
 function wholeNumber(name: string): string {
@@ -137,6 +152,8 @@ function readJson(parameter: Parameter, value: unknown): PackValue | BadParamete
   switch (type) {
     case 'names':
       return readNames(parameter, value);
+    case 'items':
+      return Array.isArray(value) ? value : new BadParameter(name, 'give an array of objects');
     case 'count':
       if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
       return new BadParameter(name, `${wholeNumber(name)}, not ${shownJson(value)}`);
@@ -144,9 +161,23 @@ function readJson(parameter: Parameter, value: unknown): PackValue | BadParamete
       return typeof value === 'boolean' ? value : new BadParameter(name, 'give true or false');
     default:
       if (typeof value !== 'string') return new BadParameter(name, 'give a string');
+      if (type === 'id' && value === lastId.text) return lastId.bytes;
       if (LONE_SURROGATE.test(value)) return new BadParameter(name, 'has half a surrogate pair');
       return type === 'text' ? value : readText(parameter, value);
   }
+}
+
+/** Consecutive requests mostly name the same session. Nothing writes to the bytes of an id. */
+let lastId: { text: string; bytes: Uint8Array } = {
+  text: '0'.repeat(32),
+  bytes: new Uint8Array(16),
+};
+
+function readId(name: string, text: string): Uint8Array | BadParameter {
+  const bytes = bytesOfHex(text);
+  if (bytes === null) return new BadParameter(name, 'give 32 hexadecimal digits');
+  lastId = { text, bytes };
+  return bytes;
 }
 
 function readText(parameter: Parameter, text: string): PackValue | BadParameter {
@@ -159,7 +190,7 @@ function readText(parameter: Parameter, text: string): PackValue | BadParameter 
       if (text === 'true' || text === 'false') return text === 'true';
       return new BadParameter(name, `give true or false, not '${text}'`);
     case 'id':
-      return bytesOfHex(text) ?? new BadParameter(name, 'give 32 hexadecimal digits');
+      return readId(name, text);
     default:
       return text;
   }
@@ -175,58 +206,4 @@ export function checkTogether(route: Route, values: Values): BadParameter | null
   if (isNamed !== (values.get('any') === true)) return null;
   const message = 'identify the lease with fencing_token or lease_id, or else give any: true';
   return new BadParameter(isNamed ? 'any' : 'fencing_token', message);
-}
-
-/** The inputs of an operation that are not in its body or query. */
-export interface Names {
-  /** The name of the path parameter, and its decoded value: bytes for an id. */
-  readonly subjectName: string;
-  readonly subject: PackValue;
-  /** Free-form request id, null for none. */
-  readonly key: string | null;
-  readonly session: Uint8Array | null;
-  readonly trace: Uint8Array | null;
-}
-
-/** The operation of a route that runs one command. `fields` holds those that the gateway gives. */
-export function routeOperation(
-  route: Route,
-  values: Values,
-  names: Names,
-  fields: Record<string, PackValue> = {},
-): PackValue[] {
-  const { command, id } = route;
-  if (command === undefined) throw new Error(`http: no operation for route ${id}`);
-  const subject = command.fields.find(({ json }) => json === names.subjectName);
-  if (subject !== undefined) fields[subject.key] = names.subject;
-  const parameters = route.method === 'POST' ? route.body : route.query;
-  for (const [name, value] of values) {
-    const field = parameters.find((each) => each.name === name)?.field;
-    if (field === undefined) continue;
-    // False is the default, and a cluster below the field's feature level would refuse it.
-    if (value === false && field.level >= FEATURE_LEVEL_UNFINISHED) continue;
-    fields[field.key] = field.type === 'bytes' ? UTF8.encode(String(value)) : value;
-  }
-  // Whoever asks for a maximum hold knows that the lease ends then.
-  if (command === Commands.Acquire && values.has('hold_ms_max')) fields['acceptsHoldMax'] ??= true;
-  if (command === Commands.Inventory && isInventoryKind(id)) fields['kind'] = INVENTORY_KINDS[id];
-  const { key: request, session, trace } = names;
-  return operationOf(command, fields, { request, session, trace });
-}
-
-/** What the answer about a lease repeats from the request, because the reply does not have it. */
-export function askedOptions(
-  { command }: Route,
-  subject: string,
-  values: Values,
-): Json | undefined {
-  if (command === Commands.Upgrade) return { mode: 'exclusive' };
-  if (command === Commands.Downgrade) return { mode: 'shared' };
-  if (command !== Commands.Acquire) return undefined;
-  const mode = Number(values.get('mode') ?? Mode.Exclusive);
-  const more = values.get('more_names') as string[] | undefined;
-  const names = more === undefined ? [subject] : [subject, ...more];
-  const options = { mode: MODE_NAMES[mode], names };
-  if (mode !== Mode.Semaphore) return options;
-  return { ...options, permits: values.get('permits') ?? 1, capacity: values.get('capacity') };
 }

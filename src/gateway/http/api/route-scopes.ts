@@ -23,7 +23,7 @@ export const ROUTES_BY_SCOPE: Readonly<Record<RouteScope, readonly string[]>> = 
     ...['session-renew', 'session-close', 'session-take-over', 'session-leases', 'session-watch'],
     ...['campaign', 'proclaim', 'resign', 'election', 'observe', 'watch-lock'],
     ...['explain', 'explain-session', 'explain-request', 'explain-lease'],
-    ...['force-release', 'expire-session', 'report-refusal', 'clients'],
+    ...['force-release', 'expire-session', 'report-refusal', 'clients', 'batch'],
   ],
   prefix: ['list', 'search', 'watch-prefix'],
   change: [
@@ -59,8 +59,9 @@ export function scopeOf({ id }: Route): RouteScope {
 
 /** True if the router adds `shard` to the answer, or to each message of the stream. */
 export function namesShard(route: Route): boolean {
-  // The map names its shard itself.
+  // The map names its shard itself, and each result of a batch has its own.
   return (
+    route.id !== 'batch' &&
     route.path.startsWith('/v1/') &&
     !route.path.startsWith('/v1/shards') &&
     scopeOf(route) !== 'change'

@@ -3,7 +3,7 @@ import type { CommandRow, FieldRow, HttpBinding } from '../../../schema/define.j
 import type { Verb } from '../../../schema/verbs.js';
 
 /** In a body a parameter has its JSON type. In a query or a path it is text. */
-export type ParameterType = 'text' | 'count' | 'flag' | 'id' | 'names';
+export type ParameterType = 'text' | 'count' | 'flag' | 'id' | 'names' | 'items';
 
 export interface Parameter {
   readonly name: string;

@@ -2,7 +2,7 @@
 import { COMMAND_ROWS, Commands } from '../../../schema/commands.js';
 import type { CommandRow, HttpBinding } from '../../../schema/define.js';
 import { ATTRIBUTION } from '../../../schema/fields.js';
-import { HTTP_CANCELS_MAX } from '../../limits.js';
+import { HTTP_BATCH_ITEMS_MAX, HTTP_CANCELS_MAX } from '../../limits.js';
 import {
   commandRoute,
   optionalParameter,
@@ -101,6 +101,27 @@ const WAITS = [
     answer: 'Cancellations',
   }),
 ];
+
+/** Each item needs the verb of its own route, so the batch needs none. */
+const BATCH = route(
+  'own',
+  'batch',
+  '/v1/batch',
+  'Runs many acquires and releases, each as if it came alone. It is not atomic.',
+  {
+    verb: 'self',
+    method: 'POST',
+    body: [
+      {
+        name: 'requests',
+        type: 'items',
+        isNeeded: true,
+        meaning: `1 to ${HTTP_BATCH_ITEMS_MAX} objects, each with either acquire or release`,
+      },
+    ],
+    answer: 'BatchResults',
+  },
+);
 
 /** These take several reads, because the caller does not name the lock. */
 const EXPLANATIONS = ['session', 'request', 'lease'].map((subject) =>
@@ -231,4 +252,5 @@ export const ROUTES: readonly Route[] = [
   ...ELECTIONS,
   ...INVENTORY,
   ...NODE,
+  BATCH,
 ];

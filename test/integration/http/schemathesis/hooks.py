@@ -81,6 +81,18 @@ def use_real_values(case, route):
                 values[key] = value
 
 
+def use_real_items(case):
+    """Gives the items of a batch free locks and live leases."""
+    items = case.body.get("requests") if isinstance(case.body, dict) else None
+    for item in items[:3] if isinstance(items, list) else []:
+        if not isinstance(item, dict):
+            continue
+        for kind, key in (("acquire", "name"), ("release", "lease_id")):
+            members = item.get(kind)
+            if isinstance(members, dict) and isinstance(members.get(key), str):
+                members[key] = real_values(kind)[key] or members[key]
+
+
 def drop_optional(case):
     """Leaves what the document requires, so that one odd option does not get it refused."""
     definition = case.operation.definition.raw
@@ -110,6 +122,7 @@ def before_call(_context, case, _kwargs):
         drop_optional(case)
     if turn >= 1:
         use_real_values(case, route)
+        use_real_items(case)
 
 
 @schemathesis.hook
@@ -119,7 +132,10 @@ def after_call(_context, case, response):
 
 
 @schemathesis.check
-def no_internal_error(_context, response, _case):
+def no_internal_error(_context, response, case):
     """The built-in check would also reject 503 and 504, which are documented refusals."""
     if response.status_code == 500:
         raise AssertionError("The node answered 500")
+    is_batch = case.operation.definition.raw["operationId"] == "batch"
+    if is_batch and response.status_code == 200 and 500 in response.json()["statuses"]:
+        raise AssertionError("The node answered an item with 500")

@@ -1,0 +1,163 @@
+/**
+ * Serves `POST /v1/batch`, which carries many acquires and releases in one request.
+ *
+ * Invariant: an item becomes a call of its own with the credentials of its batch, and takes the
+ * same steps as a request that came alone. The batch itself grants no right and uses no quota.
+ *
+ * For example, a caller may lock `a/`, has two requests left in its rate, and sends acquires of
+ * `b/1`, `a/1` and `a/2`. The results are those of three requests: FORBIDDEN, and then whatever the
+ * rate still allows. None of them undoes or prevents another.
+ */
+import { InputBudget } from '../../net/input-budget.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { HTTP_BATCH_ITEMS_MAX, HTTP_BODY_BYTES_MAX } from '../limits.js';
+import type { ShardRouter } from '../shards/shard-router.js';
+import { answerBad, answerError, type NodeInfo } from './answer.js';
+import { type BatchItem, itemKindOf, readItem } from './api/batch-items.js';
+import { BadParameter, readBody, withQuery } from './api/requests.js';
+import { HttpHeader, type Route } from './api/route.js';
+import { shardParametersOf } from './api/shard-parameters.js';
+import type { Authentication, HttpCaller } from './authentication.js';
+import { BatchResponse } from './batch-response.js';
+import type { HttpCall } from './http-call.js';
+import { isJson, parseJson } from './json-body.js';
+import type { OperationRoutes } from './operation-routes.js';
+import { RequestHead } from './request-head.js';
+
+export interface BatchMeter {
+  /** Called for each batch whose items are started. */
+  onBatch(items: number): void;
+}
+
+/** The parts of the gateway that serve a request which comes alone. */
+export interface BatchHost {
+  readonly authentication: Authentication;
+  readonly operations: OperationRoutes;
+  readonly router: ShardRouter;
+  readonly meter: BatchMeter;
+  nodeInfo(): NodeInfo;
+  /** Returns false after it has refused the call. */
+  isAdmitted(call: HttpCall, caller: HttpCaller, route: Route): boolean;
+  /** Ends a call after an exception. */
+  fail(call: HttpCall, error: unknown): void;
+  onSocketWork(): void;
+}
+
+const TOO_LARGE = `a batch may have ${HTTP_BODY_BYTES_MAX} bytes; split it`;
+
+/** Returns the items, or why the whole batch is refused. */
+function itemsOf(call: HttpCall, route: Route, body: Buffer): readonly unknown[] | BadParameter {
+  if (!isJson(call)) return new BadParameter('content-type', 'send application/json');
+  if (call.head.key !== '') {
+    return new BadParameter(HttpHeader.Key, 'a batch has no id; give each acquire a request_id');
+  }
+  const json = parseJson(body);
+  const given = json instanceof BadParameter ? json : readBody(json, route.body);
+  if (given instanceof BadParameter) return given;
+  const values = withQuery(given, call.head.query, shardParametersOf(route));
+  if (values instanceof BadParameter) return values;
+  const items = given.get('requests') as readonly unknown[];
+  if (items.length > 0 && items.length <= HTTP_BATCH_ITEMS_MAX) return items;
+  return new BadParameter(
+    'requests',
+    `has ${items.length} items; give 1 to ${HTTP_BATCH_ITEMS_MAX}`,
+  );
+}
+
+/** The head that an item would have alone. Items with the same headers share one. */
+function headOf(batch: RequestHead, secret: string, deadline: string, last?: RequestHead) {
+  const [ownSecret, ownDeadline] = [secret || batch.secret, deadline || batch.deadline];
+  if (last?.secret === ownSecret && last.deadline === ownDeadline) return last;
+  const head = new RequestHead(batch.method, batch.path, batch.query, batch.peer);
+  head.identity = batch.identity;
+  head.contentType = batch.contentType;
+  head.trace = batch.trace;
+  head.authorization = batch.authorization;
+  head.websocketProtocols = batch.websocketProtocols;
+  head.secret = ownSecret;
+  head.deadline = ownDeadline;
+  return head;
+}
+
+export class BatchRoute {
+  /** A batch costs as much as hundreds of requests, so a flood of them must not delay timers. */
+  private readonly budget: InputBudget;
+
+  constructor(private readonly host: BatchHost) {
+    this.budget = new InputBudget(host.onSocketWork);
+  }
+
+  start(call: HttpCall, caller: HttpCaller, route: Route): void {
+    const { budget } = this;
+    call.readBody((body) => {
+      if (body === null) this.refuse(call, null);
+      else if (!budget.mustWait(body.length, -1)) this.run(call, caller, route, body);
+      else {
+        const kept = Buffer.from(body);
+        budget.wait(() => call.isOver || call.guard(() => this.run(call, caller, route, kept)));
+      }
+    });
+  }
+
+  private run(call: HttpCall, given: HttpCaller, route: Route, body: Buffer): void {
+    const startMs = performance.now();
+    // The credential may have been revoked while the body arrived.
+    const caller = this.host.authentication.recheck(call, given);
+    if (caller === null) return;
+    const items = itemsOf(call, route, body);
+    if (items instanceof BadParameter) this.refuse(call, items);
+    else this.startItems(call, caller, items);
+    this.budget.charge(performance.now() - startMs);
+  }
+
+  /** A batch that is refused counts as one request of its address. Null means too large. */
+  private refuse(call: HttpCall, fault: BadParameter | null): void {
+    const { authentication, nodeInfo } = this.host;
+    if (!authentication.isWithinRate(call, false)) return;
+    if (fault === null) answerError(call, nodeInfo(), ErrorCode.TooLarge, TOO_LARGE);
+    else answerBad(call, nodeInfo(), fault.field, fault.message);
+  }
+
+  private startItems(batch: HttpCall, caller: HttpCaller, items: readonly unknown[]): void {
+    const { host } = this;
+    const response = new BatchResponse(batch, items.length, host.nodeInfo);
+    host.meter.onBatch(items.length);
+    let head = headOf(batch.head, '', '');
+    for (const given of items) {
+      const kind = itemKindOf(given);
+      const item = readItem(given, kind);
+      if (item instanceof BadParameter) {
+        const call = response.add(head);
+        const isHigh = kind?.route.command?.priority === 'high';
+        if (host.authentication.isWithinRate(call, isHigh)) {
+          answerBad(call, host.nodeInfo(), item.field, item.message);
+        }
+        continue;
+      }
+      head = headOf(batch.head, item.secret, item.deadline, head);
+      this.startItem(response, head, caller, item);
+    }
+  }
+
+  private startItem(
+    response: BatchResponse,
+    head: RequestHead,
+    caller: HttpCaller,
+    { kind: { route, subjectName }, subject, members, values }: BatchItem,
+  ): void {
+    const { host } = this;
+    const isRouted = host.router.takes({ routing: null, head }, route, subject);
+    const body = isRouted ? JSON.stringify({ ...members, [subjectName]: undefined }) : '';
+    const call = response.add(head, body);
+    call.credential = response.call.credential;
+    call.onError = (error) => host.fail(call, error);
+    try {
+      if (isRouted) host.router.start({ call, caller, route, subject });
+      else if (host.isAdmitted(call, caller, route)) {
+        host.operations.start(call, caller, route, subject, values);
+      }
+    } catch (error) {
+      call.onError(error);
+    }
+  }
+}
