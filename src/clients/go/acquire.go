@@ -30,7 +30,7 @@ func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, err
 	if t.own != "" {
 		defer c.letGo(t.own)
 	}
-	lease, err := c.acquireAs(ctx, own, t)
+	lease, err := c.acquireAs(ctx, own, t, began)
 	own.place()
 	own.setWaiting(&c.lanes, false)
 	if err != nil {
@@ -40,23 +40,25 @@ func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, err
 		})
 		return nil, err
 	}
-	c.config.report(Activity{Kind: Acquired, Name: name, Lease: lease, Duration: now() - began})
+	c.config.report(Activity{Kind: Acquired, Name: name, Lease: lease, Duration: lease.since - began})
 	return lease, nil
 }
 
 // waitEnd returns when the cluster is to end a wait. That is just before the context ends, because
 // the cluster would otherwise grant the lock to a caller that has left.
-func (c *Client) waitEnd(ctx context.Context, wait time.Duration) (_ instant, isOfContext bool) {
+func (c *Client) waitEnd(
+	ctx context.Context, began instant, wait time.Duration,
+) (_ instant, isOfContext bool) {
 	if deadline, ok := ctx.Deadline(); ok && wait > 0 && time.Until(deadline) < wait {
 		left := time.Until(deadline)
-		margin := 2*time.Duration(c.roundTrip.Load()) + 5*time.Millisecond
+		margin := 2*time.Duration(c.lanes.roundTrip.Load()) + 5*time.Millisecond
 		return now() + left - lesser(left/4, margin), true
 	}
-	return now() + wait, false
+	return began + wait, false
 }
 
-func (c *Client) acquireAs(ctx context.Context, own *claim, t terms) (*Lease, error) {
-	waitUntil, isOfContext := c.waitEnd(ctx, fromMs(t.WaitMs))
+func (c *Client) acquireAs(ctx context.Context, own *claim, t terms, began instant) (*Lease, error) {
+	waitUntil, isOfContext := c.waitEnd(ctx, began, fromMs(t.WaitMs))
 	isChosen := !isOfContext && t.WaitMs < toMs(forever)
 	standby := standby{until: waitUntil, outlastsOutages: t.outlastsOutages}
 	for restarts := 0; ; restarts++ {
@@ -153,7 +155,7 @@ func (s *session) attempt(ctx context.Context, p *pending) (*Lease, error) {
 	p.RequestID, p.SessionID = newKey(), s.id
 	l := &Lease{session: s, claim: p.claim, terms: p.terms, done: make(chan struct{})}
 	r := s.request("POST", "/v1/locks/"+segment(name)+"/acquire", "held", nil, &l.grant)
-	p.since = now()
+	p.since, r.subject = now(), name
 	r.key, r.waitUntil, r.priority = p.RequestID, p.since+fromMs(p.WaitMs), ordinary
 	if p.WaitMs == unlimitedWaitMs {
 		r.waitUntil = p.since + forever
@@ -187,14 +189,16 @@ func (s *session) confirm(ctx context.Context, l *Lease, sentAt instant) error {
 	latest := l.grant.period
 	isLengthened, err := s.lengthen(ctx, latest.TTLMs)
 	// A replayed lease may have ended, and after a wait little of a lease is provably left.
-	isOld := now()-sentAt > fromMs(latest.ExpiresAt-latest.ClusterTime)/3
+	confirmedAt := now()
+	isOld := confirmedAt-sentAt > fromMs(latest.ExpiresAt-latest.ClusterTime)/3
 	if err == nil && (l.grant.Replay || isOld || isLengthened) {
 		latest, sentAt, err = s.renewLease(ctx, l.grant.ID, object{})
+		confirmedAt = now()
 	}
 	if err != nil {
 		return err
 	}
-	l.renewedAt, l.expiresAt, l.since = sentAt, latest.ExpiresAt, now()
+	l.renewedAt, l.expiresAt, l.since = sentAt, latest.ExpiresAt, confirmedAt
 	l.deadline = safeDeadline(sentAt, latest.ExpiresAt-latest.ClusterTime)
 	return s.adopt(l)
 }

@@ -124,8 +124,15 @@ func (c *credentials) ask(ctx context.Context) (string, error) {
 	return checkToken(token, "TokenFunc")
 }
 
+// credential is what one attempt presents, or why it cannot.
+type credential struct {
+	token string
+	tls   *tls.Config
+	fault *Error
+}
+
 // current fails only if TokenFunc has never given a token.
-func (c *credentials) current(ctx context.Context) (string, *tls.Config, *Error) {
+func (c *credentials) current(ctx context.Context) credential {
 	token, config, err := c.token.last(), c.tls.last(), error(nil)
 	if c.config.CAFile != "" || c.config.CertFile != "" {
 		config, _ = c.tls.get(isBackground(ctx), c.tlsFiles.get)
@@ -139,7 +146,7 @@ func (c *credentials) current(ctx context.Context) (string, *tls.Config, *Error)
 		failure := refusal{
 			Code: "UNAUTHENTICATED", Message: "TokenFunc failed: " + err.Error(), Outcome: "none",
 		}
-		return "", nil, failure.toError()
+		return credential{fault: failure.toError()}
 	}
-	return token, config, nil
+	return credential{token: token, tls: config}
 }

@@ -28,6 +28,7 @@ type request struct {
 	body, answer  any
 	expects       string // The answer must have this JSON member, unless this is eventStream.
 	key           string // key is the request id in the body, if there is one.
+	subject       string // This lock name or lease id is set if a batch can carry the request.
 	shard, secret string
 	timeout       time.Duration // A timeout of 0 selects that of the Config.
 	waitUntil     instant
@@ -35,20 +36,38 @@ type request struct {
 	blocks        bool // The node answers only when the wait ends.
 	isCheck       bool // It asks a node for its cluster, so it may go to any node.
 	priority      priority
-	onFirstSend   func() // This runs once, after the wait for the first lane.
+	onFirstSend   func(at instant) // This runs once, after the wait for the first lane.
 	onFault       func(endpoint string, fault *Error)
+	credential    *credential // Without one, each attempt asks for the current one.
 
-	began     instant  // The request was first tried at this time.
-	sentAt    instant  // The last attempt was sent at this time.
-	endpoint  string   // The last attempt went here.
-	isQueued  bool     // The answer is that the acquire waits.
-	isInDoubt bool     // An attempt was sent whose result is unknown.
-	attempt   *attempt // Without one, only its timeout ends an attempt.
-	peer      *peer    // The last attempt reached this node, if it is known.
-	header    http.Header
-	stream    io.Reader
-	endStream func()
+	began       instant  // The request was first tried at this time.
+	calledAt    instant  // Its newest call of transport.call began at this time.
+	sentAt      instant  // The last attempt was sent at this time.
+	endpoint    string   // The last attempt went here.
+	isQueued    bool     // The answer is that the acquire waits.
+	isInDoubt   bool     // An attempt was sent whose result is unknown.
+	hasResponse bool     // Something has answered the request itself, if not always a node.
+	attempt     *attempt // Without one, only its timeout ends an attempt.
+	peer        *peer    // The last attempt reached this node, if it is known.
+	header      http.Header
+	stream      io.Reader
+	endStream   func()
 }
+
+func (r *request) beforeSend(at instant) {
+	if r.onFirstSend != nil {
+		r.onFirstSend(at)
+		r.onFirstSend = nil
+	}
+}
+
+// noteSent takes account of an attempt that may have reached a node.
+func (r *request) noteSent(fault *Error) {
+	hasNoEffect := r.method == http.MethodGet || (fault != nil && fault.refusal.Outcome == "none")
+	r.isInDoubt = r.isInDoubt || !hasNoEffect
+}
+
+func unansweredError() *Error { return newError("NO_QUORUM", "it did not answer in time") }
 
 type connections struct {
 	config      Config
@@ -118,11 +137,16 @@ func (c *connections) send(
 		defer c.mu.Unlock()
 		delete(c.attempts, r)
 	}
-	token, config, fault := c.credentials.current(ctx)
+	given := r.credential
+	if given == nil {
+		current := c.credentials.current(ctx)
+		given = &current
+	}
+	fault := given.fault
 	defer time.AfterFunc(timeout, cancel).Stop()
 	if fault == nil {
 		handshakes := c.credentials.boundedHandshakes.Load()
-		fault = c.sendWith(ctx, token, config, r)
+		fault = c.sendWith(ctx, given.token, given.tls, r)
 		mayBeRefused := fault != nil && (fault.refusal.Code == "" || fault.Is(ErrUnauthenticated))
 		if mayBeRefused && c.credentials.boundedHandshakes.Load() > handshakes {
 			c.credentials.needsCertificate.Store(true)
@@ -165,7 +189,7 @@ func (c *connections) sendWith(
 	// The error may be the context's cause, which can be any error, even another call's refusal.
 	fault = explain(err)
 	if ctx.Err() != nil {
-		fault = newError("NO_QUORUM", "it did not answer in time")
+		fault = unansweredError()
 	}
 	if isInQuestion {
 		// ErrTLS would end the retries, but the certificate may be a stranger's.
@@ -184,9 +208,8 @@ func exchange(
 	var isSent atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
 	fault, err := roundTrip(httptrace.WithClientTrace(ctx, trace), conn, token, clusters, r)
-	hasNoEffect := r.method == http.MethodGet || (fault != nil && fault.refusal.Outcome == "none")
-	if isSent.Load() && !hasNoEffect {
-		r.isInDoubt = true
+	if isSent.Load() {
+		r.noteSent(fault)
 	}
 	return fault, err
 }
@@ -232,16 +255,22 @@ func roundTrip(
 	if err != nil {
 		return nil, err
 	}
+	r.hasResponse = true
+	return r.readAnswer(response.StatusCode, text)
+}
+
+// readAnswer returns a node's refusal, or else an error if this is no answer of a node.
+func (r *request) readAnswer(status int, text []byte) (*Error, error) {
 	// The response may be a proxy's page, or a copy of the answer to another request.
 	has := func(word string) bool {
 		return word == "" || bytes.Contains(text, []byte(`"`+word+`"`))
 	}
 	var failed struct{ Error refusal }
 	switch {
-	case response.StatusCode == http.StatusAccepted && has("queued") && has(r.key):
+	case status == http.StatusAccepted && has("queued") && has(r.key):
 		r.isQueued = true
 		return nil, nil
-	case response.StatusCode == http.StatusOK && has(r.expects) && has(r.key):
+	case status == http.StatusOK && has(r.expects) && has(r.key):
 		if r.answer == nil {
 			return nil, nil
 		}
@@ -250,9 +279,7 @@ func roundTrip(
 		(failed.Error.RequestID == "" || has(r.key)):
 		return failed.Error.toError(), nil
 	}
-	return nil, fmt.Errorf(
-		"the response with status %d is not a node's answer", response.StatusCode,
-	)
+	return nil, fmt.Errorf("the response with status %d is not a node's answer", status)
 }
 
 func explain(err error) *Error {

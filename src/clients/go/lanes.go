@@ -1,4 +1,5 @@
-// Bounds the requests in flight, and so the connections of a client. A request takes one lane.
+// Bounds the requests in flight, and so the connections of a client. A request takes one lane, and
+// so does a batch.
 
 package holdfast
 
@@ -6,12 +7,18 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
 	lanesLeast  = 8
 	lanesMost   = 128
 	manyWaiters = 64 // With this many waiting acquires, the number of lanes stays at its minimum.
+	// A further batch begins when one call is queued for this many in flight. A small batch costs
+	// the cluster a whole commit, so a few calls do better to go with the next large one.
+	inFlightPerQueued = 4
+	// With a longer round trip than this, no call waits for that of another.
+	nearTime = 20 * time.Millisecond
 )
 
 // priority says when a request gets its lane. The first three take turns, so that a burst of one
@@ -27,22 +34,37 @@ const (
 )
 
 type lanes struct {
-	more    atomic.Int64 // There are this many lanes beyond the least.
-	waiting atomic.Int64 // This many acquires are in a lock's queue, or will be.
+	more      atomic.Int64 // There are this many lanes beyond the least.
+	waiting   atomic.Int64 // This many acquires are in a lock's queue, or will be.
+	roundTrip atomic.Int64 // This is the recent time of a request in ns.
 
-	mu      sync.Mutex
-	busy    int
-	byShard map[string]*shardLanes
+	mu sync.Mutex
+	// Batches take at most half of the lanes. An urgent request that goes alone, such as a renewal,
+	// counts only others that go alone, so it never waits behind a batch.
+	busy, busyAlone int
+	queues          map[laneKey]*laneQueues
 }
 
-type shardLanes struct {
-	busy   int
-	queues [laneless][]*queuedRequest
-	last   priority // This kind had the last turn.
+type laneKey struct {
+	shard       string
+	isBatchable bool
+}
+
+type laneQueues struct {
+	laneKey
+	busy     int
+	inFlight int // The busy lanes have this many calls.
+	queues   [laneless][]*turn
+	last     priority // This kind had the last turn.
+	// A call has been given a lane, and has yet to take the queued calls along.
+	isGathering bool
+	// This many calls have been woken by the end of their batch, and have yet to run. A lane stays
+	// closed until they have, or the first of their next calls would go alone.
+	resuming int
 }
 
 // next returns the kind whose turn it is, or laneless if nothing is queued.
-func (s *shardLanes) next() priority {
+func (s *laneQueues) next() priority {
 	if len(s.queues[urgent]) > 0 {
 		return urgent
 	}
@@ -54,30 +76,57 @@ func (s *shardLanes) next() priority {
 	return laneless
 }
 
-// queuedRequest is a request's place in a queue for a lane.
-type queuedRequest struct {
-	opened         chan struct{}
-	isOpen, isLeft bool
+func (s *laneQueues) queued() (count int) {
+	for _, queue := range s.queues {
+		count += len(queue)
+	}
+	return count
+}
+
+// pop removes the first request of a kind, which has then had its turn.
+func (s *laneQueues) pop(p priority) *turn {
+	first := s.queues[p][0]
+	s.queues[p][0], s.queues[p] = nil, s.queues[p][1:]
+	if p != urgent {
+		s.last = p
+	}
+	return first
+}
+
+// turn is one attempt of a call: its place in a queue, and then its lane or its place in a batch.
+type turn struct {
+	request    *request
+	credential *credential // A turn that is batchable has one.
+	patience   time.Duration
+	deadline   instant
+	wake       chan struct{}
+
+	// The mutex of the lanes protects the following fields while the turn is queued.
+	isBatchable    bool
+	isOpen, isLeft bool // With isOpen, it has a lane or is in a batch.
+	overlaps       bool // Other calls were under way when it got its lane.
+	batch          *batch
+	at             int // This is its position in the batch.
+}
+
+func (t *turn) key() laneKey { return laneKey{t.request.shard, t.isBatchable} }
+
+func (t *turn) timeoutAt(began instant) time.Duration {
+	return lesser(t.patience, t.deadline-began)
 }
 
 func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
 
-// enter waits for a lane. If it returns true, the caller must leave the lane.
-func (l *lanes) enter(
-	ctx, closed context.Context, shard string, p priority, deadline instant,
-) bool {
-	own := &queuedRequest{opened: make(chan struct{})}
+// enter waits for a lane or a batch. If it returns true with a lane, the caller must leave that. A
+// batchable request must first call take.
+func (l *lanes) enter(ctx, closed context.Context, own *turn, deadline instant) bool {
+	own.wake = make(chan struct{}, 1)
 	l.mu.Lock()
-	s := l.byShard[shard]
-	if s == nil {
-		s = &shardLanes{}
-		l.byShard[shard] = s
-	}
-	s.queues[p] = append(s.queues[p], own)
+	l.queueLocked(own)
 	l.openLocked()
 	isOpen := own.isOpen
 	l.mu.Unlock()
-	if isOpen || await(ctx, closed, own.opened, deadline) {
+	if isOpen || await(ctx, closed, own.wake, deadline) {
 		return true
 	}
 	l.mu.Lock()
@@ -86,42 +135,108 @@ func (l *lanes) enter(
 	return own.isOpen
 }
 
-// leave frees a lane. isServed means that new work was done at once, so more lanes would get more
-// done.
-func (l *lanes) leave(shard string, isServed bool) {
+func (l *lanes) queueLocked(own *turn) {
+	key, p := own.key(), own.request.priority
+	s := l.queues[key]
+	if s == nil {
+		s = &laneQueues{laneKey: key}
+		l.queues[key] = s
+	}
+	s.queues[p] = append(s.queues[p], own)
+}
+
+// take returns the call that has a lane, and then the queued calls that fit into its batch, in the
+// order in which they would have got lanes. If there are any, they are all in the batch now.
+func (l *lanes) take(first *turn, b *batch, mayTake bool) []*turn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.byShard[shard]
-	l.busy, s.busy = l.busy-1, s.busy-1
+	s, members := l.queues[first.key()], []*turn{first}
+	bytes := itemBytes(first.request)
+	for p := s.next(); mayTake && p != laneless && len(members) < batchItemsMax; p = s.next() {
+		if next := s.queues[p][0]; *next.credential != *first.credential {
+			next.isBatchable = false
+			l.queueLocked(next)
+		} else if !next.isLeft {
+			bytes += itemBytes(next.request)
+			if bytes > batchBytesMax {
+				break
+			}
+			next.isOpen, next.batch, next.at = true, b, len(members)
+			members, first.batch = append(members, next), b
+		}
+		s.pop(p)
+	}
+	s.isGathering, s.inFlight = false, s.inFlight+len(members)-1
+	l.openLocked()
+	return members
+}
+
+// leave frees a lane that had this many calls. isServed means that new work was done at once, so
+// more lanes would get more done.
+func (l *lanes) leave(key laneKey, calls int, isServed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.queues[key]
+	isWanted := s.next() != laneless && (!key.isBatchable || l.isFullOfBatchesLocked())
+	l.countLocked(s, -1, -calls)
 	if l.waiting.Load() >= manyWaiters {
 		l.more.Store(0)
-	} else if isServed && s.next() != laneless && l.limit() < lanesMost {
+	} else if isServed && isWanted && l.limit() < lanesMost {
 		l.more.Add(1)
 	}
 	l.openLocked()
 }
 
-// openLocked lets every shard have one lane, so that a shard that is down does not stop the others.
+// resume counts calls that are about to read the result of their batch, or with -1 have done so.
+func (l *lanes) resume(key laneKey, change int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.queues[key]
+	s.resuming += change
+	if s.resuming == 0 {
+		l.openLocked()
+	}
+}
+
+func (l *lanes) countLocked(s *laneQueues, change, calls int) {
+	l.busy, s.busy, s.inFlight = l.busy+change, s.busy+change, s.inFlight+calls
+	if !s.isBatchable {
+		l.busyAlone += change
+	}
+}
+
+// hasRoomLocked lets every shard have one lane, so that one that is down does not stop the others.
+func (l *lanes) hasRoomLocked(s *laneQueues) bool {
+	if !s.isBatchable {
+		return s.busy == 0 || l.busy < l.limit() || (s.next() == urgent && l.busyAlone < l.limit())
+	}
+	if s.isGathering || s.resuming > 0 {
+		return false
+	}
+	isFar := time.Duration(l.roundTrip.Load()) > nearTime
+	isWorthALane := isFar || s.queued()*inFlightPerQueued >= s.inFlight
+	return s.busy == 0 || (isWorthALane && !l.isFullOfBatchesLocked())
+}
+
+func (l *lanes) isFullOfBatchesLocked() bool {
+	return l.busy >= l.limit() || l.busy-l.busyAlone >= l.limit()/2
+}
+
 func (l *lanes) openLocked() {
 	for {
-		var next *shardLanes
-		for _, s := range l.byShard {
-			if s.next() != laneless && (next == nil || s.busy < next.busy) {
+		var next *laneQueues
+		for _, s := range l.queues {
+			if s.next() != laneless && l.hasRoomLocked(s) && (next == nil || s.busy < next.busy) {
 				next = s
 			}
 		}
-		if next == nil || (l.busy >= l.limit() && next.busy > 0) {
+		if next == nil {
 			return
+		} else if first := next.pop(next.next()); !first.isLeft {
+			first.overlaps = next.busy > 0 || next.next() != laneless
+			first.isOpen, next.isGathering = true, next.isBatchable
+			l.countLocked(next, 1, 1)
+			notify(first.wake)
 		}
-		p := next.next()
-		queue := &next.queues[p]
-		if p != urgent {
-			next.last = p
-		}
-		if first := (*queue)[0]; !first.isLeft {
-			l.busy, next.busy, first.isOpen = l.busy+1, next.busy+1, true
-			close(first.opened)
-		}
-		*queue = (*queue)[1:]
 	}
 }

@@ -149,9 +149,9 @@ func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	} else if err != nil {
 		return err
 	}
-	s.client.config.report(Activity{
-		Kind: Released, Name: l.Name(), Lease: l, Duration: now() - l.since,
-	})
+	if config := &s.client.config; config.OnActivity != nil {
+		config.report(Activity{Kind: Released, Name: l.Name(), Lease: l, Duration: now() - l.since})
+	}
 	err = s.release(ctx, l.grant.ID, l.terms, kind)
 	switch cause := refusalOf(err).Cause; {
 	case cause == "expired" || cause == "session_expired" || cause == "max_hold":

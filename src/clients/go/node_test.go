@@ -24,7 +24,10 @@ type fakeNode struct {
 	*httptest.Server
 	requests, scripts sync.Map
 	connections       atomic.Int32
-	results           chan object // Each goes to the stream of a session, and nil ends that stream.
+	batches           atomic.Int32
+	// If it is set, this handler gets the batches.
+	onBatch atomic.Pointer[http.HandlerFunc]
+	results chan object // Each goes to the stream of a session, and nil ends that stream.
 }
 
 // A script answers the requests whose line has its word. For nil, the usual answer follows.
@@ -41,7 +44,46 @@ func refuse(code, cause string) script {
 	}
 }
 
+// serveBatch serves each item as a request of its own, so the scripts apply to it.
+func (n *fakeNode) serveBatch(w http.ResponseWriter, r *http.Request) {
+	var sent struct {
+		Requests []struct{ Acquire, Release object }
+	}
+	text, _ := io.ReadAll(r.Body)
+	_ = json.Unmarshal(text, &sent)
+	count := len(sent.Requests)
+	results, statuses := make([]json.RawMessage, count), make([]int, count)
+	var items sync.WaitGroup
+	for at, item := range sent.Requests {
+		body, _ := json.Marshal(item.Acquire)
+		method, path := "DELETE", fmt.Sprint("/v1/leases/", item.Release["lease_id"])
+		if name, ok := item.Acquire["name"].(string); ok {
+			method, path = "POST", "/v1/locks/"+segment(name)+"/acquire"
+		}
+		alone := httptest.NewRequest(method, path, bytes.NewReader(body)).WithContext(r.Context())
+		alone.Header = r.Header
+		items.Add(1)
+		go func(at int) {
+			defer items.Done()
+			answer := httptest.NewRecorder()
+			n.ServeHTTP(answer, alone)
+			results[at], statuses[at] = answer.Body.Bytes(), answer.Code
+		}(at)
+	}
+	items.Wait()
+	_ = json.NewEncoder(w).Encode(object{"results": results, "statuses": statuses})
+}
+
 func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == batchPath {
+		n.batches.Add(1)
+		if handler := n.onBatch.Load(); handler != nil {
+			(*handler)(w, r)
+		} else {
+			n.serveBatch(w, r)
+		}
+		return
+	}
 	line, subject := r.Method+" "+r.RequestURI, append(strings.Split(r.URL.Path, "/"), "", "")[3]
 	answer := object{
 		"shards": nil, "session_id": "s", "secret": "hidden", "ttl_ms": 3.6e6, "expires_at": 3.6e6,

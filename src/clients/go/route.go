@@ -12,28 +12,36 @@ const (
 	avoidTime = 30 * time.Second
 	// While a follower serves the calls, the leader is pinged at gaps that double between these.
 	seekTimeLeast, seekTimeMost = time.Second, 8 * time.Second
+	// After a batch has failed, its endpoint gets none for a time that doubles between these.
+	batchPauseLeast, batchPauseMost = time.Second, time.Minute
 )
 
 // route has the endpoints for one shard.
 type route struct {
 	endpoints []string
 
-	mu        sync.Mutex
-	preferred int
-	avoided   map[int]instant
-	wasLeft   map[int]bool // These were left before their timeout, and so may only be slow.
-	leader    string
-	followers map[int]bool
-	isDirect  bool // The preferred endpoint has answered as the leader.
-	seekTerm  int64
-	seekAt    instant
-	seekTime  time.Duration
+	mu          sync.Mutex
+	preferred   int
+	avoided     map[int]instant
+	wasLeft     map[int]bool // These were left before their timeout, and so may only be slow.
+	leader      string
+	followers   map[int]bool
+	isDirect    bool // The preferred endpoint has answered as the leader.
+	seekTerm    int64
+	seekAt      instant
+	seekTime    time.Duration
+	batchPauses map[int]batchPause
+}
+
+type batchPause struct {
+	length time.Duration
+	until  instant
 }
 
 func newRoute(endpoints []string) *route {
 	return &route{
 		endpoints: endpoints, avoided: map[int]instant{},
-		wasLeft: map[int]bool{}, followers: map[int]bool{},
+		wasLeft: map[int]bool{}, followers: map[int]bool{}, batchPauses: map[int]batchPause{},
 	}
 }
 
@@ -107,6 +115,30 @@ func (r *route) onForwarded(at int, term int64) (isDue bool) {
 	r.seekAt = now() + r.seekTime - time.Duration(time.Now().Nanosecond())%(r.seekTime/4)
 	r.seekTime = lesser(2*r.seekTime, seekTimeMost)
 	return len(r.endpoints) > 1
+}
+
+// takesBatches says whether the preferred endpoint may be sent a batch.
+func (r *route) takesBatches() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pause, isKnown := r.batchPauses[r.preferred]
+	return !isKnown || now() >= pause.until
+}
+
+// pauseBatches allows for an older node, and for a proxy that refuses or drops the route.
+func (r *route) pauseBatches(at int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if last := r.batchPauses[at]; now() >= last.until {
+		length := lesser(greater(batchPauseLeast, 2*last.length), batchPauseMost)
+		r.batchPauses[at] = batchPause{length, now() + length}
+	}
+}
+
+func (r *route) onBatchServed(at int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.batchPauses, at)
 }
 
 func (r *route) avoid(endpoint string) {

@@ -27,7 +27,7 @@ var errStillWaiting = errors.New("holdfast: still waiting")
 type transport struct {
 	connections
 	lanes       lanes
-	roundTrip   atomic.Int64 // This is the recent time of a request in ns.
+	asking      atomic.Int64 // This many calls are getting their credentials before they queue.
 	wasAccepted atomic.Bool
 	routes      sync.Map // The key is the name of the shard.
 	// Every given endpoint has led to another cluster since this instant, if it is > answeredAt.
@@ -35,7 +35,7 @@ type transport struct {
 }
 
 func (t *transport) start(config Config) error {
-	t.config, t.attempts, t.lanes.byShard = config, map[*request]func(){}, map[string]*shardLanes{}
+	t.config, t.attempts, t.lanes.queues = config, map[*request]func(){}, map[laneKey]*laneQueues{}
 	t.pool.timeout, t.pool.size = config.Timeout, func() int { return t.lanes.limit() + 1 }
 	t.blocking.timeout, t.blocking.size = config.Timeout, func() int { return lanesMost }
 	t.log.logger, t.log.quietUntil = config.Logger, map[[2]string]instant{}
@@ -69,22 +69,27 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		share = lesser(share, greater(time.Until(end)/3, attemptTime/4))
 	}
 	calledAt := now()
+	r.calledAt = calledAt
 	if r.began == 0 {
 		r.began = calledAt
 	}
 	deadline := greater(calledAt, r.waitUntil) + r.timeout
-	patience := lesser(attemptTime, greater(share, 2*time.Duration(t.roundTrip.Load())))
+	patience := lesser(attemptTime, greater(share, 2*time.Duration(t.lanes.roundTrip.Load())))
 	if r.once {
 		patience = r.timeout
 	}
 	route, seen := t.route(r.shard), faults{}
 	at, attempts, cuts, refusedUntil := -1, 0, 0, forever
-	for now() < deadline && ctx.Err() == nil {
+	for startedAt := calledAt; startedAt < deadline && ctx.Err() == nil; startedAt = now() {
 		until := deadline
 		if r.priority == behind && r.onFirstSend != nil {
 			until = lesser(deadline, r.waitUntil+overdueTime)
 		}
-		if !t.enter(ctx, r, until) {
+		own := &turn{request: r, patience: patience, deadline: deadline}
+		if at < 0 {
+			t.offer(ctx, own, route)
+		}
+		if !t.enter(ctx, own, until) {
 			if until < deadline && ctx.Err() == nil && !t.isRefused(ctx) {
 				return waitTimeout()
 			}
@@ -92,24 +97,27 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		} else if at < 0 {
 			at = route.first()
 		}
-		if r.onFirstSend != nil {
-			r.onFirstSend()
-			r.onFirstSend = nil
+		if own.isBatchable && own.batch == nil {
+			t.gather(ctx, own, route, at)
 		}
-		endpoint, began, wait := route.endpoints[at], now(), time.Duration(0)
-		if r.blocks {
-			wait = lesser(resendWaitTime, greater(0, r.waitUntil-began))
+		fault, began, wait, mustGoAlone := (*Error)(nil), instant(0), time.Duration(0), false
+		if own.batch == nil {
+			r.attempt = &attempt{route: route, cuts: cuts}
+			fault, began, wait = t.sendAlone(ctx, own, route.endpoints[at])
+		} else {
+			route, at = own.batch.route, own.batch.at
+			fault, began, mustGoAlone = t.outcome(ctx, own)
 		}
-		isNew := (r.expects == "held" || r.expects == "holders") && !r.isInDoubt
-		r.attempt = &attempt{route: route, cuts: cuts}
-		fault := t.send(ctx, endpoint, r, lesser(patience, deadline-began)+wait)
-		t.leave(r, fault, began, isNew)
+		endpoint := route.endpoints[at]
 		switch {
 		case fault == nil:
+			t.wasAccepted.Store(true)
 			t.onReply(route, at, r)
 			return nil
 		case t.isRefused(ctx):
 			return ErrClosed
+		case mustGoAlone:
+			continue
 		case !fault.isTemporary() && !fault.Is(ErrUnauthenticated):
 			return fault
 		case ctx.Err() != nil && (wait > 0 || now()-began < attemptTime/20):
@@ -200,27 +208,42 @@ func (t *transport) onReply(route *route, at int, r *request) {
 
 func (r *request) takesLane() bool { return r.priority != laneless && !r.blocks }
 
-func (t *transport) enter(ctx context.Context, r *request, deadline instant) bool {
-	closed := t.closed
+func (t *transport) enter(ctx context.Context, own *turn, deadline instant) bool {
+	r, closed := own.request, t.closed
 	if ctx.Value(closingKey{}) != nil {
 		closed = ctx
 	}
-	return !r.takesLane() || t.lanes.enter(ctx, closed, r.shard, r.priority, deadline)
+	return !r.takesLane() || t.lanes.enter(ctx, closed, own, deadline)
 }
 
-func (t *transport) leave(r *request, fault *Error, began instant, isNew bool) {
-	if fault == nil {
-		t.wasAccepted.Store(true)
+// sendAlone makes an attempt in the call's own lane. A request that blocks has wait as extra time.
+func (t *transport) sendAlone(
+	ctx context.Context, own *turn, endpoint string,
+) (fault *Error, began instant, wait time.Duration) {
+	r := own.request
+	began, r.credential = now(), own.credential
+	r.beforeSend(began)
+	if r.blocks {
+		wait = lesser(resendWaitTime, greater(0, r.waitUntil-began))
 	}
-	if !r.takesLane() {
-		return
+	isNew := (r.expects == "held" || r.expects == "holders") && !r.isInDoubt
+	fault = t.send(ctx, endpoint, r, own.timeoutAt(began)+wait)
+	if r.takesLane() {
+		isAnswered := fault == nil || fault.Code == "LOCK_BUSY"
+		t.lanes.leave(own.key(), 1, isAnswered && isNew && !r.isQueued)
+		if isAnswered {
+			t.measure(began)
+		}
 	}
-	isAnswered := fault == nil || fault.Code == "LOCK_BUSY"
-	t.lanes.leave(r.shard, isAnswered && isNew && !r.isQueued)
-	if took, mean := int64(now()-began), t.roundTrip.Load(); isAnswered && mean == 0 {
-		t.roundTrip.Store(took)
-	} else if isAnswered {
-		t.roundTrip.Store(mean + (took-mean)/8)
+	return fault, began, wait
+}
+
+// measure takes account of the time of a request that has just been answered.
+func (t *transport) measure(began instant) {
+	if took, mean := int64(now()-began), t.lanes.roundTrip.Load(); mean == 0 {
+		t.lanes.roundTrip.Store(took)
+	} else {
+		t.lanes.roundTrip.Store(mean + (took-mean)/8)
 	}
 }
 

@@ -87,7 +87,9 @@ func (p *pending) attachBody(ctx context.Context, r *request) *terms {
 	r.body = &body
 	// The time without a lane counts toward the wait. After this, every attempt must have the same
 	// wait.
-	r.onFirstSend = func() { body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-now()))) }
+	r.onFirstSend = func(at instant) {
+		body.WaitMs = lesser(p.WaitMs, greater(1, toMs(r.waitUntil-at)))
+	}
 	r.onFault = func(_ string, fault *Error) {
 		if fault.refusal.Reason == "paused" {
 			body.Within = closestName(ctx, p.claim.names[0])
@@ -109,11 +111,10 @@ func (s *session) sendAcquire(ctx context.Context, r *request, p *pending, body 
 		p.claim.place()
 	}
 	body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
-	began := now()
 	err := s.client.call(ctx, r)
 	if err == errStillWaiting || (err == nil && r.isQueued) {
 		s.mu.Lock()
-		p.waitingAt = began
+		p.waitingAt = r.calledAt
 		s.mu.Unlock()
 	}
 	return err

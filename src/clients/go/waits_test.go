@@ -283,48 +283,10 @@ func TestManyWaitsShareFewConnectionsAndAreCancelledTogether(t *testing.T) {
 	}
 }
 
-func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
-	l := &lanes{byShard: map[string]*shardLanes{}}
-	for count := 0; count < lanesLeast; count++ {
-		l.enter(background, background, "main", ordinary, 0)
-	}
-	if l.enter(background, background, "main", urgent, 0) ||
-		!l.enter(background, background, "other", ordinary, 0) {
-		t.Fatal("the wrong shard got a lane")
-	}
-	l.leave("other", false)
-	var queued [laneless]*queuedRequest
-	for p := range queued {
-		queued[p] = &queuedRequest{opened: make(chan struct{})}
-		l.byShard["main"].queues[p] = append(l.byShard["main"].queues[p], queued[p])
-	}
-	l.leave("main", false)
-	if queued[ordinary].isOpen || !queued[urgent].isOpen {
-		t.Fatal("the urgent request did not go first")
-	}
-	for count := 0; count < 100; count++ {
-		l.byShard["main"].queues[behind] = append(
-			l.byShard["main"].queues[behind], &queuedRequest{opened: make(chan struct{})},
-		)
-	}
-	for count := 0; count < 3; count++ {
-		l.leave("main", false)
-	}
-	if !queued[ordinary].isOpen || !queued[mayWait].isOpen || !queued[behind].isOpen {
-		t.Fatal("the kinds did not take turns")
-	}
-	l.leave("main", true)
-	if l.limit() != lanesLeast+1 {
-		t.Fatal("served work with a backlog added no lane")
-	}
-}
-
 func TestAWaitBehindAnotherEndsInTimeWithoutALane(t *testing.T) {
 	node, client := start(t)
 	_, _ = client.Acquire(background, "a")
-	for count := 0; count < lanesLeast; count++ {
-		client.lanes.enter(background, background, mainShard, ordinary, forever)
-	}
+	holdBatches(client)
 	_, err := client.Acquire(background, "a", WithWait(time.Millisecond))
 	wantError(t, err, ErrWaitTimeout)
 	if node.saw("/acquire") != 1 {

@@ -1,0 +1,176 @@
+// Sends the acquires and releases that wait for a lane together, as one request.
+//
+// A batch is one attempt of each of its calls, and only ever the first. Each call reads its own
+// result, and goes on alone by the rules of transport.call.
+//
+// Invariant: a call that has joined a batch is in doubt, unless a node has said what became of its
+// item. For example, A and B are in one batch, and A's context ends. The batch goes on for B, so
+// A's lock may yet be granted. A therefore returns in doubt, and its session cancels the acquire.
+
+package holdfast
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"runtime"
+	"sync"
+)
+
+// batch is one request for several calls. Its first call holds the lane.
+type batch struct {
+	request
+	route   *route
+	at      int // This is the position of its endpoint in the route.
+	results batchResults
+	// Read the request, the results and the fault only after done is closed.
+	done  chan struct{}
+	fault *Error
+
+	// The first call holds mu while it reads the requests of the others.
+	mu      sync.Mutex
+	takenAt instant
+	callers int  // This many have not left.
+	isLate  bool // One has left because its attempt has timed out.
+	cancel  func()
+}
+
+type batchResults struct {
+	Results  []json.RawMessage
+	Statuses []int
+}
+
+// offer lets the first attempt of a call join a batch, if it can be an item.
+//
+// TokenFunc may give each caller its own token, so each asks for it before it joins others. No lane
+// bounds those calls, so a caller that finds many of them under way goes alone.
+func (t *transport) offer(ctx context.Context, own *turn, route *route) {
+	if !isItem(own.request) || isBackground(ctx) || !route.takesBatches() {
+		return
+	}
+	defer t.asking.Add(-1)
+	if t.asking.Add(1) <= lanesLeast || !t.config.canChange() {
+		given := t.credentials.current(ctx)
+		own.credential, own.isBatchable = &given, given.fault == nil
+	}
+}
+
+// gather makes the call that has a lane the first of a batch, if other calls are queued.
+func (t *transport) gather(ctx context.Context, first *turn, route *route, at int) {
+	if first.overlaps {
+		// The callers that one response has woken are about to queue their next calls.
+		runtime.Gosched()
+	}
+	b := &batch{route: route, at: at}
+	b.mu.Lock()
+	members := t.lanes.take(first, b, ctx.Err() == nil && route.takesBatches())
+	if len(members) == 1 {
+		b.mu.Unlock()
+		return
+	}
+	shared, cancel := context.WithCancel(context.Background())
+	b.done, b.takenAt, b.callers, b.cancel = make(chan struct{}), now(), len(members), cancel
+	items := b.fill(members)
+	b.mu.Unlock()
+	for _, m := range members[1:] {
+		// The others sleep on until the answer, unless they may have to give up before it.
+		if m.timeoutAt(b.takenAt) < b.timeout {
+			notify(m.wake)
+		}
+	}
+	go t.sendBatch(shared, b, members, items)
+}
+
+// fill makes the batch's request. It copies those of the calls, which may leave at any time.
+func (b *batch) fill(members []*turn) []batchItem {
+	first, items := members[0].request, make([]batchItem, len(members))
+	b.request = request{
+		method: "POST", path: batchPath, body: object{"requests": items}, answer: &b.results,
+		expects: "statuses", shard: first.shard, secret: first.secret,
+		credential: members[0].credential, attempt: &attempt{route: b.route},
+	}
+	for at, m := range members {
+		m.request.beforeSend(b.takenAt)
+		items[at] = itemOf(m.request, first.secret)
+		b.timeout = greater(b.timeout, m.timeoutAt(b.takenAt))
+	}
+	return items
+}
+
+func (t *transport) sendBatch(ctx context.Context, b *batch, members []*turn, items []batchItem) {
+	defer b.cancel()
+	b.fault = t.send(ctx, b.route.endpoints[b.at], &b.request, b.timeout)
+	statuses, isServed := b.results.Statuses, false
+	if b.fault == nil && (len(statuses) != len(items) || len(b.results.Results) != len(items)) {
+		b.fault = newError("NO_QUORUM", "its answer is that of another batch")
+	}
+	for at := 0; b.fault == nil && at < len(items) && !isServed; at++ {
+		isServed = items[at].Acquire != nil && statuses[at] == http.StatusOK
+	}
+	key := laneKey{b.shard, true}
+	b.mu.Lock()
+	isAbandoned := (b.callers == 0 && !b.isLate) || t.closed.Err() != nil
+	if b.fault == nil {
+		t.measure(b.takenAt)
+		b.route.onBatchServed(b.at)
+	} else if !isAbandoned && !b.isOrdinaryFault() {
+		t.log.debug("a batch failed, so calls go alone for a while", "error", b.fault)
+		b.route.pauseBatches(b.at)
+	}
+	t.lanes.resume(key, b.callers)
+	close(b.done)
+	b.mu.Unlock()
+	t.lanes.leave(key, len(members), isServed)
+	for _, m := range members[1:] {
+		notify(m.wake)
+	}
+}
+
+// isOrdinaryFault is true if a node has refused the batch as it would have each of its calls.
+func (b *batch) isOrdinaryFault() bool {
+	return b.fault.refusal.Code != "" && (b.fault.isTemporary() || b.fault.Is(ErrUnauthenticated))
+}
+
+// outcome waits for the batch, and leaves the call's request as an attempt of its own would have.
+// With isRefused, something has answered that does not take batches, so the call must go alone.
+func (t *transport) outcome(ctx context.Context, m *turn) (fault *Error, began instant, isRefused bool) {
+	b, r := m.batch, m.request
+	b.mu.Lock()
+	began = b.takenAt
+	b.mu.Unlock()
+	r.endpoint, r.sentAt, r.attempt = b.route.endpoints[b.at], began, &attempt{route: b.route}
+	if !await(ctx, ctx, b.done, began+m.timeoutAt(began)) && b.leave(ctx.Err() != nil) {
+		r.isInDoubt = true
+		return unansweredError(), began, false
+	}
+	defer t.lanes.resume(m.key(), -1)
+	r.header, r.peer, r.attempt.movesTo = b.header, b.peer, b.attempt.movesTo
+	if b.fault != nil {
+		r.isInDoubt = r.isInDoubt || b.isInDoubt
+		own := *b.fault
+		return &own, began, b.hasResponse && !b.isOrdinaryFault()
+	}
+	r.sentAt = b.sentAt
+	fault, err := r.readAnswer(b.results.Statuses[m.at], b.results.Results[m.at])
+	r.noteSent(fault)
+	if err != nil {
+		return explain(err), began, true
+	}
+	return fault, began, false
+}
+
+// leave returns false if the batch has just ended. Otherwise it ends with its last caller.
+func (b *batch) leave(isCancelled bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	select {
+	case <-b.done:
+		return false
+	default:
+	}
+	b.callers, b.isLate = b.callers-1, b.isLate || !isCancelled
+	if b.callers == 0 {
+		b.cancel()
+	}
+	return true
+}
