@@ -23,7 +23,8 @@ export type Feature =
   | 'warnings'
   | 'callbacks'
   | 'token_function'
-  | 'threads';
+  | 'threads'
+  | 'batches';
 
 /** The members of all results and stream items. Each operation sets only its own. */
 export interface Result {

@@ -3,6 +3,7 @@ import type { ClusterOptions } from '../cluster/harness/cluster.js';
 import type { TestClock } from '../cluster/harness/test-clock.js';
 import { Sharded } from '../cluster/shards/sharded.js';
 import { Adapter, ClientError } from './adapter.js';
+import { BATCHES } from './scenarios/batches.js';
 import { CROWDS } from './scenarios/crowds.js';
 import { DEADLINES } from './scenarios/deadlines.js';
 import { FAILURES } from './scenarios/failures.js';
@@ -34,6 +35,7 @@ export const SCENARIOS = [
   NAMESPACES,
   TICKETS,
   CROWDS,
+  BATCHES,
   PROCESSES,
   OUTAGES,
   SECURED,

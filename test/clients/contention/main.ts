@@ -9,6 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Command } from 'commander';
 import pg from 'pg';
 import { PostgresGuard } from '../../../src/guards/index.js';
+import { readBatches } from '../../cluster/harness/batch-counts.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { Sharded } from '../../cluster/shards/sharded.js';
 import { PostgresServer } from '../../guards/servers/postgres-server.js';
@@ -28,6 +29,7 @@ if (!(flags.seconds >= 1)) program.error('--seconds must be a number of at least
 
 const CLIENTS = [...LANGUAGES, 'java-newest', 'python-gevent'] as const;
 const FORK_GAP_MS = 4_000;
+const BURST_GAP_MS = 50;
 /** So many children live at a time. Each outlives the time after which an idle session closes. */
 const CHILDREN_MAX = 9;
 
@@ -78,7 +80,7 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     }
   };
   let [owner, other] = ['main', 's1'];
-  let [kills, moves, forks] = [0, 0, 0];
+  let [kills, moves, forks, batches] = [0, 0, 0, 0];
   const disturbCluster = async (round: number): Promise<void> => {
     if (round % 3 === 1) {
       await shards.json('shard', 'move', LOCK, '--to', other, '--pause', '15s');
@@ -88,6 +90,7 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     }
     const cluster = shards.at(owner);
     const leader = await cluster.leader();
+    batches += (await readBatches(cluster, [leader])).batches;
     await cluster.kill(leader);
     await cluster.leaderOtherThan(leader);
     await cluster.restart(leader);
@@ -108,15 +111,20 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     if (children.push(child) > CHILDREN_MAX) children.shift()?.kill();
     if (round % 2 === 1) await child.increment();
   };
+  const goWorkers = workers.filter(({ language }) => language === 'go');
   await Promise.all([
     repeat(FORK_GAP_MS, forkWorker),
     repeat(7_000, disturbCluster),
     repeat(5_500, pauseWorker),
     ...workers.map((worker) => repeat(0, () => worker.increment())),
+    ...goWorkers.map((worker) => repeat(BURST_GAP_MS, () => worker.burst())),
   ]);
+  for (const name of [owner, other]) batches += (await readBatches(shards.at(name))).batches;
   console.log(
     `${flags.seconds} s, ${kills} leaders killed, ${moves} moves between shards, ${forks} forks`,
   );
+  console.log(`the nodes ran ${batches} batches`);
+  assert.ok(batches > 0, 'the Go client sent no batch');
 }
 
 async function check(pool: pg.Pool, workers: readonly Worker[]): Promise<void> {

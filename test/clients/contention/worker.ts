@@ -8,6 +8,7 @@ import type { ClientName } from '../adapters/build.js';
 
 export const LOCK = 'contention/counter';
 const TTL_MS = 2_000;
+const BURST_CALLS = 12;
 
 /** Each committed write leaves a row in `writes`, even if the worker never learns of the commit. */
 export const TABLES = `CREATE TABLE counter AS SELECT 0 AS value;
@@ -48,6 +49,21 @@ export class Worker {
       this.count(error);
     }
     await this.client.call('release', { lease }).catch((error) => this.count(error));
+  }
+
+  /**
+   * Takes and releases several locks at once, so that the client sends batches. They are below the
+   * counter's name and move with it, and the counter's own calls join those batches.
+   */
+  async burst(): Promise<void> {
+    const cycle = async (_: unknown, at: number): Promise<void> => {
+      const names = [`${LOCK}/${this.client.pid}/${at}`];
+      const fields = { names, ttl_ms: TTL_MS, wait_ms: 10_000 };
+      const { id: lease, result } = this.client.start('acquire', fields);
+      await result.then(() => this.client.call('release', { lease }));
+    };
+    const cycles = Array.from({ length: BURST_CALLS }, cycle);
+    await Promise.all(cycles.map((each) => each.catch((error) => this.count(error))));
   }
 
   /** Returns a worker in a forked child. It inherits this one's wait, lease or release. */

@@ -1,7 +1,7 @@
 /** A relay in front of one node's HTTP port. It passes request targets on unchanged. */
 import http from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import type { Call, Kind, Traffic } from './traffic.js';
+import type { Action, Call, Kind, Stage, Traffic } from './traffic.js';
 
 const ROUTES: readonly [RegExp, Kind][] = [
   [/^POST .*\/(acquire|campaign)$/, 'acquire'],
@@ -16,7 +16,7 @@ const ROUTES: readonly [RegExp, Kind][] = [
 /** The status of the answer to an acquire that waits, and whose result comes on a stream. */
 const QUEUED = 202;
 /** A node plays a released one when it gets these under names that it does not know. */
-const NEW_ROUTES = /^\/v1\/(sessions\/[^/]*\/watch|requests\/cancel)(?=\?|$)/;
+const NEW_ROUTES = /^\/v1\/(sessions\/[^/]*\/watch|requests\/cancel|batch)(?=\?|$)/;
 const NEW_MEMBER = 'answer_queued';
 /** It has the same length, so that Content-Length stays right. */
 const UNKNOWN_MEMBER = 'answer_QUEUED';
@@ -39,6 +39,42 @@ function kindOf({ method, url = '' }: http.IncomingMessage): Kind {
 function keyOf({ headers }: http.IncomingMessage, body: Buffer): string {
   const inBody = /"request_id":\s*"([^"]*)"/.exec(body.toString())?.[1];
   return String(headers['idempotency-key'] ?? inBody ?? '');
+}
+
+interface BatchItem {
+  readonly acquire?: { readonly request_id?: string };
+  readonly session_secret?: string;
+}
+
+/** Records a request, or each item of a batch. */
+function callsOf(traffic: Traffic, nodeId: number, request: http.IncomingMessage, body: Buffer) {
+  const secret = String(request.headers['holdfast-session-secret'] ?? '');
+  if (request.url?.split('?')[0] !== '/v1/batch') {
+    return [traffic.record(kindOf(request), keyOf(request, body), nodeId, secret)];
+  }
+  const items: readonly BatchItem[] = JSON.parse(body.toString()).requests;
+  return items.map(({ acquire, session_secret = secret }) => {
+    const kind = acquire ? 'acquire' : 'release';
+    const call = traffic.record(kind, acquire?.request_id ?? '', nodeId, session_secret);
+    return Object.assign(call, { isBatched: true });
+  });
+}
+
+/** Returns the stage of each call. The refusal of a whole batch decides none of its items. */
+function stagesOf(calls: readonly Call[], reply: http.IncomingMessage, body: Buffer): Stage[] {
+  const [first] = calls as [Call];
+  if (!first.isBatched) {
+    return [first.kind === 'acquire' && isInterim(reply, body) ? 'interim' : 'reply'];
+  }
+  const statuses: number[] = reply.statusCode === 200 ? JSON.parse(`${body}`).statuses : [];
+  return calls.map((_, at) => ((statuses[at] ?? QUEUED) === QUEUED ? 'interim' : 'reply'));
+}
+
+/** What any item of a batch is to suffer, they all do. */
+async function decideAll(traffic: Traffic, calls: readonly Call[], stages: readonly Stage[] = []) {
+  const decisions = calls.map((call, at) => traffic.decide(stages[at] ?? 'request', call));
+  const actions = await Promise.all(decisions);
+  return (['drop', 'repeat'] as Action[]).find((each) => actions.includes(each)) ?? 'pass';
 }
 
 /** Yields the text of each server-sent event. */
@@ -89,8 +125,8 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
 
   async function relay(request: http.IncomingMessage, response: http.ServerResponse) {
     const given = await buffer(request);
-    const secret = String(request.headers['holdfast-session-secret'] ?? '');
-    const call = traffic.record(kindOf(request), keyOf(request, given), nodeId, secret);
+    const calls = callsOf(traffic, nodeId, request, given);
+    const [call] = calls as [Call];
     const isReleased = traffic.releasedNodes.has(nodeId);
     const path = isReleased ? request.url?.replace(NEW_ROUTES, '$&-unknown') : request.url;
     const body = isReleased ? replaced(given, NEW_MEMBER, UNKNOWN_MEMBER) : given;
@@ -102,7 +138,7 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
         // A delayed request still reaches the node if its client has left before this point.
         response.once('close', () => response.writableEnded || sent.destroy());
       });
-    const action = await traffic.decide('request', call);
+    const action = await decideAll(traffic, calls);
     if (action === 'drop') return response.destroy();
     // HTTP has one reply for each request, so the client gets the reply to the second copy.
     const isStream = call.kind === 'watch' || call.kind === 'results';
@@ -114,9 +150,9 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
     }
     if (call.kind === 'watch') response.flushHeaders();
     for await (const part of call.kind === 'watch' ? reply : [await buffer(reply)]) {
-      const stage = call.kind === 'acquire' && isInterim(reply, part) ? 'interim' : 'reply';
-      if ((await traffic.decide(stage, call)) === 'drop') return response.destroy();
-      call.isAnswered ||= stage === 'reply';
+      const stages = stagesOf(calls, reply, part);
+      if ((await decideAll(traffic, calls, stages)) === 'drop') return response.destroy();
+      for (const [at, each] of calls.entries()) each.isAnswered ||= stages[at] === 'reply';
       response.write(isReleased ? replaced(part, UNKNOWN_MEMBER, NEW_MEMBER) : part);
     }
     return response.end();

@@ -31,6 +31,8 @@ export interface Call {
   readonly receivedAtMs: number;
   /** The client's connection, in the binary protocol. */
   connection?: { readonly destroyed: boolean };
+  /** True for an item of an HTTP batch. It shares the delays and the loss of the other items. */
+  isBatched?: boolean;
   /** True once a reply was passed to the client. */
   isAnswered: boolean;
 }

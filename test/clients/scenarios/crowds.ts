@@ -67,6 +67,8 @@ async function crowd(scene: Scene, abortable: boolean): Promise<void> {
   const isQueued = async () => sent() >= waiters && (await waitersOf(scene)) === waiters;
   await waitFor('all to queue', () => isCrowded() || isQueued(), 2 * PATIENCE_MS);
   checkBounds();
+  const isBatched = scene.traffic.calls.some((call) => call.isBatched);
+  assert.ok(isBatched || !scene.subject.features.includes('batches'), 'no batch was sent');
   await scene.caughtUp(client);
   await scene.renewed(held);
 

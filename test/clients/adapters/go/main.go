@@ -154,7 +154,7 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 	case "hello":
 		features := []string{
 			"namespaces", "prefix_watches", "tickets", "standby", "lead", "warnings", "callbacks",
-			"token_function", "threads",
+			"token_function", "threads", "batches",
 		}
 		return object{"protocol": "http", "features": features}, nil
 	case "clock":

@@ -1,0 +1,25 @@
+/** Reads from the nodes' metrics how many HTTP batches they have run since their start. */
+import type { Cluster } from './cluster.js';
+import { HttpClient } from './http-client.js';
+
+/** A node of an older build has no such metrics, and counts as 0. */
+export async function readBatches(
+  cluster: Cluster,
+  nodeIds: readonly number[] = cluster.runningIds,
+): Promise<{ batches: number; items: number }> {
+  const { authToken, tls } = cluster.credentials;
+  const token = await authToken?.();
+  const headers: Record<string, string> = token ? { authorization: `Bearer ${token}` } : {};
+  const http = new HttpClient();
+  const read = async (nodeId: number): Promise<string> => {
+    const url = `${cluster.httpUrl(nodeId)}/metrics`;
+    return (await http.ask('GET', url, { headers, tls })).text;
+  };
+  const pages = await Promise.all(nodeIds.map(read)).finally(() => http.close());
+  const sum = (line: RegExp): number =>
+    pages.reduce((total, page) => total + Number(line.exec(page)?.[1] ?? 0), 0);
+  return {
+    batches: sum(/^holdfast_http_batches_total (\d+)$/m),
+    items: sum(/^holdfast_http_batch_items_total (\d+)$/m),
+  };
+}
