@@ -1,5 +1,6 @@
 /** Parses the flags of `npm run bench`. Scripts rely on their names. */
 import { parseArgs } from 'node:util';
+import { HTTP_BATCH_ITEMS_MAX } from '../src/gateway/limits.js';
 import { IO_THREADS_MAX } from '../src/net/limits.js';
 import {
   isSettingValid,
@@ -85,6 +86,8 @@ const OWN_NODES = [
   'load-curve',
   'http',
   'http-fleet',
+  'http-batch',
+  'go',
 ];
 /**
  * With --against, these profiles use this benchmark with the other build's nodes and client,
@@ -104,6 +107,7 @@ export const DRIVEN_FROM_HERE = [
   'load-curve',
   'http',
   'http-fleet',
+  'go',
 ];
 /** Profiles that take --slices. */
 export const SLICED = ['headline', 'security', 'shards', 'client', 'latency', 'http', 'hot'];
@@ -291,7 +295,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('inflight', defaults.inflight === null, `${profile} sets the number in flight itself`);
   refuse('connections', profile === 'idle', 'idle has no connections');
   const hasLibraries = profile === 'languages' || profile === 'java';
-  refuse('connections', hasLibraries, 'each library opens its own connections');
+  refuse('connections', hasLibraries || profile === 'go', 'each library opens its own connections');
   refuse('endpoints', OWN_NODES.includes(profile), `${profile} needs nodes of its own`);
   refuse('snapshot-entries', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse('against', values.against === '', 'wanted a commit');
@@ -299,11 +303,20 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse(
     'against',
-    !isSliced && (hasLibraries || ['security', 'shards', 'tenants'].includes(profile)),
+    !isSliced &&
+      (hasLibraries || ['security', 'shards', 'tenants', 'http-batch'].includes(profile)),
     `not with the profile ${profile}`,
   );
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
   refuse('against', values['http-engine'] === 'both', 'not with --http-engine both');
+}
+
+/** The items in each request of `http-batch`. Throws UsageError. */
+export function batchSizeOf({ inflight, connections }: BenchOptions): number {
+  const size = (inflight ?? 0) / connections;
+  if (Number.isInteger(size) && size >= 1 && size <= HTTP_BATCH_ITEMS_MAX) return size;
+  const wanted = `1 to ${HTTP_BATCH_ITEMS_MAX} operations for each of ${connections} connections`;
+  throw new UsageError(`--inflight ${inflight}: give ${wanted}`);
 }
 
 /** The flags that reproduce a load, leaving out those that have the profile's default. */

@@ -2,7 +2,6 @@
  * One round of `languages`: the Python and Go clients on Holdfast, and each language's etcd library
  * on etcd. Only one service runs at a time.
  */
-import { formatEndpoint } from '../../src/wire/client/transport.js';
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
 import { LEASE_TTL_MS } from '../loads/load.js';
@@ -18,6 +17,7 @@ import { format } from '../reports/spread.js';
 import { CASES, HELD_LEASES, LANGUAGES, type Language, type Service } from './plan.js';
 import { buildGoWorker, requirePrograms, workerCommand } from './programs.js';
 import { HELD_TTL_S, type Requests, readRequests, requestsPerInterval } from './renewals.js';
+import { urlsFromLeader } from './run-go.js';
 import { WorkerLoad } from './worker-load.js';
 
 type Case = (typeof CASES)[number];
@@ -48,9 +48,7 @@ class LanguagesRound {
   ) {}
 
   async onHoldfast(target: Target): Promise<Run> {
-    const all = target.httpEndpoints.map((endpoint) => `http://${formatEndpoint(endpoint)}`);
-    const leaderAt = (await target.leader()).nodeId - 1;
-    const urls = [...all.slice(leaderAt), ...all.slice(0, leaderAt)];
+    const urls = await urlsFromLeader(target);
     const warming = cycling('holdfast', HEAVIEST, urls);
     const meters = [await runUnrecorded(target, warming, WARM_UP_MS, 'new nodes')];
     const windows = new Map<Case, Window>();

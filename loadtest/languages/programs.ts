@@ -1,4 +1,5 @@
 /** Finds the programs that the `languages` profile needs, and builds its Go workers. */
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { messageOf } from '../../src/collections/error-message.js';
@@ -49,6 +50,27 @@ export async function buildGoWorker(service: Service): Promise<void> {
   await runGo(WORKER_MODULE, 'build', ...flags, '-o', goWorker(service)).catch((error: unknown) => {
     throw new UsageError(messageOf(error), EXIT_UNAVAILABLE);
   });
+}
+
+const GO_WORKERS = new Map<string, Promise<string>>();
+
+async function buildAgainst(root: string): Promise<string> {
+  const directory = mkdtempSync(path.join(tmpdir(), 'go-worker-'));
+  const manifest = readFileSync(projectFile(`${WORKER_MODULE}/go.mod`), 'utf8');
+  const replacement = `=> ${JSON.stringify(path.join(root, 'src/clients/go'))}`;
+  writeFileSync(path.join(directory, 'go.mod'), manifest.replace(/=> .*/, replacement));
+  const program = path.join(directory, 'go-worker');
+  const built = runGo(WORKER_MODULE, 'build', `-modfile=${directory}/go.mod`, '-o', program);
+  await built.catch((error: unknown) => {
+    throw new UsageError(messageOf(error), EXIT_UNAVAILABLE);
+  });
+  return program;
+}
+
+/** Builds the Go worker with the client of the checkout `root`, once. Rejects with UsageError. */
+export function goWorkerOf(root: string): Promise<string> {
+  if (!GO_WORKERS.has(root)) GO_WORKERS.set(root, buildAgainst(root));
+  return GO_WORKERS.get(root) as Promise<string>;
 }
 
 /** A worker's program and first arguments. */

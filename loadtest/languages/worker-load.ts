@@ -25,6 +25,8 @@ export interface Work {
   readonly ttlS: number;
   /** Leases to hold until the end. Without this, each caller cycles on a name of its own. */
   readonly held?: number;
+  /** All callers cycle on one name. Only the Go worker can do that. */
+  readonly isContended?: boolean;
 }
 
 export class WorkerLoad implements Load {
@@ -39,9 +41,10 @@ export class WorkerLoad implements Load {
 
   /** Starts the worker, and resolves when it has had as many grants as it has names. */
   async open(): Promise<void> {
-    const { command, endpoints, callers, ttlS, held } = this.work;
+    const { command, endpoints, callers, ttlS, held, isContended } = this.work;
     const names = held ?? callers;
-    const job = [held === undefined ? 'cycle' : 'hold', endpoints.join(), callers, names, ttlS];
+    const mode = held === undefined ? 'cycle' : 'hold';
+    const job = [isContended ? 'contend' : mode, endpoints.join(), callers, names, ttlS];
     const [program = '', ...words] = [...command, ...job.map(String)];
     const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit'] });
     this.child = child;

@@ -19,7 +19,7 @@ export interface HttpCaller {
 /** Makes the caller of one connection to `host`, which is `host:port`. */
 export type OpenCaller = (host: string, meter: Meter) => HttpCaller | Promise<HttpCaller>;
 
-function post(host: string, path: string, body: string, headers = ''): string {
+export function post(host: string, path: string, body: string, headers = ''): string {
   return (
     `POST ${path} HTTP/1.1\r\nhost: ${host}\r\ncontent-type: application/json\r\n` +
     `content-length: ${body.length}\r\n${headers}\r\n${body}`
@@ -54,12 +54,16 @@ export function plainCaller(host: string): HttpCaller {
   };
 }
 
-/** Holdfast in a session of its own, with a request id on each acquire. */
-export async function sessionCaller(
-  host: string,
-  meter: Meter,
-  ttlMs: number,
-): Promise<HttpCaller> {
+export interface HttpSession {
+  readonly id: string;
+  /** The header line with its secret. */
+  readonly header: string;
+  /** Returns a new request id. */
+  nextKey(): string;
+  close(): Promise<void>;
+}
+
+export async function openSession(host: string, meter: Meter, ttlMs: number): Promise<HttpSession> {
   meter.onSent(CommandKind.SessionOpen);
   const { session_id: id, secret } = await ask(host, '/v1/sessions', {
     method: 'POST',
@@ -67,15 +71,14 @@ export async function sessionCaller(
     body: JSON.stringify({ ttl_ms: ttlMs, request_id: randomUUID() }),
   });
   meter.onAnswer(CommandKind.SessionOpen, OutcomeCode.Ok, 0);
-  const terms = `"ttl_ms":${LEASE_TTL_MS},"session_id":"${id}"`;
   const stem = randomUUID().slice(0, 13);
   let requests = 0;
   return {
-    ...plainCaller(host),
-    acquire(name) {
+    id: String(id),
+    header: `holdfast-session-secret: ${secret}\r\n`,
+    nextKey() {
       requests += 1;
-      const body = `{${terms},"request_id":"${stem}-${requests}"}`;
-      return post(host, acquirePath(name), body, `holdfast-session-secret: ${secret}\r\n`);
+      return `${stem}-${requests}`;
     },
     async close() {
       meter.onSent(CommandKind.SessionClose);
@@ -84,6 +87,19 @@ export async function sessionCaller(
       meter.onAnswer(CommandKind.SessionClose, OutcomeCode.Ok, 0);
     },
   };
+}
+
+/** Holdfast in a session of its own, with a request id on each acquire. */
+export async function sessionCaller(
+  host: string,
+  meter: Meter,
+  ttlMs: number,
+): Promise<HttpCaller> {
+  const { id, header, nextKey, close } = await openSession(host, meter, ttlMs);
+  const terms = `"ttl_ms":${LEASE_TTL_MS},"session_id":"${id}"`;
+  const acquire = (name: string): string =>
+    post(host, acquirePath(name), `{${terms},"request_id":"${nextKey()}"}`, header);
+  return { ...plainCaller(host), acquire, close };
 }
 
 /** The same requests as plainCaller's, for a server that only repeats what it was asked. */

@@ -16,17 +16,35 @@ const OK = 200;
 const CODES = new Map(ERROR_ROWS.map(({ code, number }) => [code, number]));
 
 /** One connection and its request in flight. */
-class HttpVirtualClient {
+export interface Connection {
+  /** The command of the operations in flight, or 0 for none, and their number. */
+  readonly kind: number;
+  readonly count: number;
+  /** The next request as it goes on the wire. */
+  next(): string;
+  answer(status: number, text: string): void;
+  close(): Promise<void>;
+}
+
+/** Makes one connection to `host`, which is `host:port`. */
+export type OpenConnection = (host: string, load: HttpLoad) => Promise<Connection>;
+
+/** Each connection has a caller, and one operation in each request. */
+export function connectionsOf(openCaller: OpenCaller): OpenConnection {
+  return async (host, load) => new CallerConnection(load, await openCaller(host, load.meter));
+}
+
+class CallerConnection implements Connection {
   kind = 0;
+  readonly count = 1;
   private beganMs = 0;
   private isHolding = false;
 
   constructor(
     private readonly load: HttpLoad,
-    readonly caller: HttpCaller,
+    private readonly caller: HttpCaller,
   ) {}
 
-  /** The next request as it goes on the wire. */
   next(): string {
     const { load, caller, isHolding } = this;
     this.beganMs = performance.now();
@@ -46,10 +64,14 @@ class HttpVirtualClient {
     const isGood = this.isHolding ? caller.isGranted(text) : caller.isReleased(text);
     if (!isGood) meter.onWrong(`${Meter.kindName(kind)} was answered ${text}`);
   }
+
+  async close(): Promise<void> {
+    await this.caller.close?.();
+  }
 }
 
 /** The numeric code of an error response. An unknown error counts as a wrong reply. */
-function codeIn(text: string): number {
+export function codeIn(text: string): number {
   const code = /"code":"([A-Z_]+)"/.exec(text)?.[1] ?? '';
   return CODES.get(code) ?? ErrorCode.BadRequest;
 }
@@ -61,7 +83,7 @@ export class HttpLoad implements Load {
   /** Errors that autocannon itself counted; known after close(). */
   faults = 0;
   private names = 0;
-  private readonly virtualClients: HttpVirtualClient[] = [];
+  private readonly virtualClients: Connection[] = [];
   private readonly runs: Run[] = [];
   private readonly clients: Client[] = [];
 
@@ -69,7 +91,7 @@ export class HttpLoad implements Load {
   constructor(
     private readonly hosts: readonly string[],
     private readonly connections: number,
-    private readonly openCaller: OpenCaller,
+    private readonly openConnection: OpenConnection,
   ) {}
 
   nextName(): string {
@@ -78,10 +100,9 @@ export class HttpLoad implements Load {
   }
 
   async open(): Promise<void> {
-    const { hosts, connections, meter } = this;
+    const { hosts, connections } = this;
     for (let at = 0; at < connections; at += 1) {
-      const caller = await this.openCaller(hosts[at % hosts.length] as string, meter);
-      this.virtualClients.push(new HttpVirtualClient(this, caller));
+      this.virtualClients.push(await this.openConnection(hosts[at % hosts.length] as string, this));
     }
   }
 
@@ -110,7 +131,7 @@ export class HttpLoad implements Load {
    * Hands autocannon ready-made request bytes. Its `setupRequest` and `onResponse` hooks merge
    * options and copy headers per request, which costs as much CPU as the leader uses.
    */
-  private virtualClientOn(client: Client, virtualClient: HttpVirtualClient): void {
+  private virtualClientOn(client: Client, virtualClient: Connection): void {
     client.getRequestBuffer = () => virtualClient.next();
     client.requestIterator.recordBody = (_request, status, text) => {
       this.bytes += text.length;
@@ -126,13 +147,13 @@ export class HttpLoad implements Load {
     });
     await Promise.all(closing);
     this.runs.at(-1)?.stop();
-    for (const { kind } of this.virtualClients) {
-      if (kind !== 0) this.meter.doubtful[kind] = (this.meter.doubtful[kind] ?? 0) + 1;
+    for (const { kind, count } of this.virtualClients) {
+      if (kind !== 0) this.meter.doubtful[kind] = (this.meter.doubtful[kind] ?? 0) + count;
     }
   }
 
   async close(): Promise<void> {
-    for (const { caller } of this.virtualClients) await caller.close?.();
+    for (const each of this.virtualClients) await each.close();
     for (const { errors, timeouts, non2xx, resets } of await Promise.all(this.runs.splice(0))) {
       this.faults += errors + timeouts + non2xx + resets;
     }

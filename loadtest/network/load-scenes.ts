@@ -1,8 +1,14 @@
-/** The scenes that put a load on the cluster, from the benchmark's own host. */
+/** The scenes that put a load on the cluster, most of them from the benchmark's own host. */
 import { MS_PER_S } from '../../src/collections/units.js';
 import { OWN_HOST } from '../../test/chaos/namespaces.js';
+import { projectRoot } from '../../test/repo/paths.js';
 import type { Target } from '../cluster/target.js';
+import { MANY_CALLERS } from '../languages/plan.js';
+import { goWorkerOf } from '../languages/programs.js';
+import { urlsFromLeader } from '../languages/run-go.js';
+import { WorkerLoad } from '../languages/worker-load.js';
 import { LibraryLoad } from '../library/library-load.js';
+import { LEASE_TTL_MS } from '../loads/load.js';
 import type { Meter } from '../meters/meter.js';
 import { runLoad, sleep, warmUp, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
@@ -10,7 +16,7 @@ import { PROFILES, type ProfileDefaults } from '../profiles/presets.js';
 import { MIXED_RATE, mixedLoad } from '../profiles/run-mixed.js';
 import type { OtherBuild } from '../rounds/other-build.js';
 import type { Network } from './network.js';
-import { cut, HOSTS, SERVERS } from './plan.js';
+import { CLIENT_HOSTS, cut, HOSTS, REGIONS, SERVERS } from './plan.js';
 import { HoldfastService } from './services.js';
 import type { Figures } from './timeline.js';
 
@@ -70,6 +76,34 @@ export async function runInterview(
   const window = await target.whileLed(runLoad(target, load, durationS, 'interview'));
   await network.heal();
   return { ...figuresOf(load.meter, window.seconds), lost: load.lost };
+}
+
+/** Callers of one Go client, each on its own lock, when all round trips take 70 ms. */
+export async function runDistantCallers(
+  network: Network,
+  target: Target,
+  { durationS }: BenchOptions,
+  build: OtherBuild | null,
+): Promise<Map<string, Figures>> {
+  const worker = await goWorkerOf(build?.directory ?? projectRoot);
+  const command = [...network.namespaces.prefix(CLIENT_HOSTS[0] as number), worker];
+  const endpoints = await urlsFromLeader(target);
+  const found = new Map<string, Figures>();
+  await network.set(REGIONS);
+  for (const callers of [MANY_CALLERS, 2]) {
+    const title = `go_${callers}`;
+    const load = new WorkerLoad({
+      title,
+      command,
+      endpoints,
+      callers,
+      ttlS: LEASE_TTL_MS / MS_PER_S,
+    });
+    const { seconds } = await runLoad(target, load, durationS, title);
+    found.set(title, figuresOf(load.meter, seconds));
+  }
+  await network.heal();
+  return found;
 }
 
 function figuresOf(meter: Meter, seconds: number): Figures {

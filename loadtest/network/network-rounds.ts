@@ -19,7 +19,7 @@ import { tableLines } from '../reports/text-report.js';
 import { buildCommit, type OtherBuild } from '../rounds/other-build.js';
 import { commandOf, type Output } from '../rounds/rounds.js';
 import { WarmUps } from '../rounds/warm-ups.js';
-import { INTERVIEW, runInterview, runStalls } from './load-scenes.js';
+import { INTERVIEW, runDistantCallers, runInterview, runStalls } from './load-scenes.js';
 import { Network } from './network.js';
 import { isEtcd, isForEtcd, LOADS, type NetworkPlan, SERVERS, SLOW_FLUSH_SCENE } from './plan.js';
 import { describeSample, networkMeasures, networkTables, type Sample } from './results.js';
@@ -84,6 +84,12 @@ class Side {
       const snapshotEntries = options.snapshotEntries ?? INTERVIEW.snapshotEntries ?? null;
       await this.onNodes({ snapshotEntries }, async (target) => {
         this.add('interview', 'raw', await runInterview(network, target, options));
+      });
+    }
+    if (scenes.includes('distant-callers')) {
+      await this.onNodes({}, async (target) => {
+        const found = await runDistantCallers(network, target, options, build);
+        for (const [client, figures] of found) this.add('distant-callers', client, figures);
       });
     }
   }

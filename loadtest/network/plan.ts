@@ -71,10 +71,12 @@ export const OUTAGES: Readonly<Record<string, Scene>> = {
   }),
 };
 
+export const REGIONS: Links = { from: HOSTS, to: HOSTS, roundTripMs: 70 };
+
 /** Every node can be reached in these, and they last for the whole duration. */
 export const CONDITIONS: Readonly<Record<string, Scene>> = {
   healthy: () => ({}),
-  regions: () => ({ links: { from: HOSTS, to: HOSTS, roundTripMs: 70 } }),
+  regions: () => ({ links: REGIONS }),
   'all-lose-packets': () => ({ links: { from: HOSTS, to: HOSTS, loss: 0.01 } }),
   [SLOW_FLUSH_SCENE]: () => ({ flushDelayMs: 50 }),
   'leader-is-slow': (nodes) => ({ links: { from: leader(nodes), to: HOSTS, roundTripMs: 200 } }),
@@ -86,7 +88,7 @@ export const CONDITIONS: Readonly<Record<string, Scene>> = {
 };
 
 /** Each of these has a Holdfast cluster and a load of its own. */
-export const LOADS: readonly string[] = ['leader-stalls', 'interview'];
+export const LOADS: readonly string[] = ['leader-stalls', 'interview', 'distant-callers'];
 
 export const SCENE_GROUPS = {
   outages: Object.keys(OUTAGES),

@@ -14,11 +14,20 @@ export interface Sample {
 }
 
 /** The counts, which tables add up because a median would hide a rare one. */
-const COUNTS = /^(lost.*|errors|closed|dials|elections|stalls)$/;
-const FAILURES = ['lost_3s', 'lost_5s', 'lost_10s', 'errors', 'elections'];
+const COUNTS = /^(lost.*|errors|closed|dials|elections|stalls|batches)$/;
+const TOTALS = ['lost_3s', 'lost_5s', 'lost_10s', 'errors', 'elections', 'batches'];
 const COLUMNS: Readonly<Record<keyof typeof SCENE_GROUPS, readonly string[]>> = {
-  outages: ['gap_ms', 'over_killed_ms', 'wait_ms', 'watch_ms', 'call_ms', 'return_ms', ...FAILURES],
-  conditions: ['gap_ms', 'p50_ms', 'closed', 'dials', 'leader_percent', 'return_ms', ...FAILURES],
+  outages: [
+    'gap_ms',
+    'burst_gap_ms',
+    'over_killed_ms',
+    'wait_ms',
+    'watch_ms',
+    'call_ms',
+    'return_ms',
+    ...TOTALS,
+  ],
+  conditions: ['gap_ms', 'p50_ms', 'closed', 'dials', 'leader_percent', 'return_ms', ...TOTALS],
   loads: ['ops_per_second', 'p50_ms', 'p99_ms', 'stalls', 'dials', 'lost', 'errors', 'elections'],
 };
 

@@ -57,15 +57,22 @@ class SceneRun {
   /** False if an election or a failure came before the fault, and would be blamed on it. */
   async run(): Promise<boolean> {
     const { service } = this.setup;
+    const { signal } = this.fault;
+    const endsLeader = signal === 'SIGKILL' || signal === 'SIGTERM';
+    const lasting = SERVERS.filter((nodeId) => !endsLeader || nodeId !== this.leader.nodeId);
+    const countBatches = async (): Promise<number> => (await service.batches?.(lasting)) ?? 0;
     try {
       if (!(await this.startsWell())) return false;
+      const batchesBefore = await countBatches();
       await this.measureFault();
       await this.endFault();
       await this.measureReturn();
+      const batches = (await countBatches()) - batchesBefore;
       const elections = (await service.leader()).term - this.leader.term;
       for (const worker of this.workers) {
         if (worker.failure !== null) throw new UsageError(worker.failure, EXIT_UNAVAILABLE);
         this.add(worker, { ...worker.timeline.failures(), elections });
+        if (worker.client === 'go') this.add(worker, { batches });
       }
     } finally {
       for (const { client, timeline } of this.workers) {
@@ -73,8 +80,7 @@ class SceneRun {
       }
       await Promise.all(this.workers.map((worker) => worker.stop()));
     }
-    const { signal } = this.fault;
-    if (signal === 'SIGKILL' || signal === 'SIGTERM') await service.restart(this.leader.nodeId);
+    if (endsLeader) await service.restart(this.leader.nodeId);
     return true;
   }
 

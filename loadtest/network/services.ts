@@ -4,6 +4,7 @@ import path from 'node:path';
 import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../../src/limits.js';
 import { brokenLinks } from '../../src/views/tolerance.js';
 import type { Namespaces } from '../../test/chaos/namespaces.js';
+import { readBatches } from '../../test/cluster/harness/batch-counts.js';
 import type { Cluster } from '../../test/cluster/harness/cluster.js';
 import { waitFor } from '../../test/cluster/harness/wait-for.js';
 import type { Shim } from '../../test/shim/fsync-shim.js';
@@ -29,6 +30,8 @@ export interface Service {
   leader(): Promise<Leadership>;
   /** Waits until all nodes are linked and have the same state. */
   settle(): Promise<void>;
+  /** The HTTP batches that these nodes have run. Only Holdfast has them. */
+  batches?(nodeIds: readonly number[]): Promise<number>;
 }
 
 export class HoldfastService implements Service {
@@ -60,6 +63,10 @@ export class HoldfastService implements Service {
 
   async leader(): Promise<Leadership> {
     return this.cluster.status(await this.cluster.leader());
+  }
+
+  async batches(nodeIds: readonly number[]): Promise<number> {
+    return (await readBatches(this.cluster, nodeIds)).batches;
   }
 
   async settle(): Promise<void> {

@@ -4,6 +4,7 @@
  *
  *     ready              all its clients are connected
  *     ok MS, error TEXT  the busy client took and released a lock, or failed to
+ *     burst              only Go: another client has ended all of its overlapping calls
  *     held TTL_S MS      ten times a second: how long that lease is still safe
  *     lost TTL_S         that lease is lost
  *     wait, watch, call  that idle client got its answer
@@ -23,10 +24,16 @@ const STEADY_MS = 1_000;
 /** By the names of the report. A time is Infinity if the scene ended first. */
 export type Figures = Readonly<Record<string, number>>;
 
+function longestGap(all: readonly number[], fromMs: number, toMs: number): number {
+  const times = [...all.filter((atMs) => atMs > fromMs && atMs <= toMs), toMs];
+  return times.reduce((most, atMs, at) => Math.max(most, atMs - (times[at - 1] ?? fromMs)), 0);
+}
+
 export class Timeline {
   isReady = false;
   readonly errors: string[] = [];
   private readonly locks: { readonly atMs: number; readonly tookMs: number }[] = [];
+  private readonly bursts: number[] = [];
   private readonly remainingMs = new Map<number, number>();
   private readonly renewedAtMs = new Map<number, number>();
   private readonly lost = new Set<number>();
@@ -42,6 +49,7 @@ export class Timeline {
     const [first = 0, second = 0] = rest.map(Number);
     if (word === 'ready') this.isReady = true;
     else if (word === 'ok') this.locks.push({ atMs, tookMs: first });
+    else if (word === 'burst') this.bursts.push(atMs);
     else if (word === 'lost') this.lost.add(first);
     else if (word === 'held') {
       if (second > (this.remainingMs.get(first) ?? Infinity)) this.renewedAtMs.set(first, atMs);
@@ -52,8 +60,11 @@ export class Timeline {
 
   /** The longest time without a finished lock, counting the times before the first and last. */
   gapMs(fromMs: number, toMs: number): number {
-    const times = [...this.locksIn(fromMs, toMs).map(({ atMs }) => atMs), toMs];
-    return times.reduce((most, atMs, at) => Math.max(most, atMs - (times[at - 1] ?? fromMs)), 0);
+    return longestGap(
+      this.locks.map(({ atMs }) => atMs),
+      fromMs,
+      toMs,
+    );
   }
 
   /** True if locks go on, the idle clients are answered, and each lease is renewed or lost. */
@@ -73,7 +84,10 @@ export class Timeline {
       .sort((a, b) => a - b);
     const at = (share: number): number => sorted[Math.floor(sorted.length * share)] ?? Infinity;
     const gapMs = this.gapMs(fromMs, toMs);
-    return { locks: sorted.length, gap_ms: gapMs, p50_ms: at(0.5), p99_ms: at(0.99) };
+    const bursts = this.bursts.length > 0 && {
+      burst_gap_ms: longestGap(this.bursts, fromMs, toMs),
+    };
+    return { locks: sorted.length, gap_ms: gapMs, p50_ms: at(0.5), p99_ms: at(0.99), ...bursts };
   }
 
   idleFigures(fromMs: number, toMs: number): Figures {

@@ -1,6 +1,6 @@
 /** Builds the workers of the `network` profile against the clients of a build, and runs them. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -10,7 +10,13 @@ import { runGo } from '../../test/repo/go-module.js';
 import { findJdk, javaHome } from '../../test/repo/java.js';
 import { compiledFile, projectFile } from '../../test/repo/paths.js';
 import { clientSources, compileJava } from '../java/programs.js';
-import { ETCD_FLAGS, PYTHON, requirePrograms, WORKER_MODULE } from '../languages/programs.js';
+import {
+  ETCD_FLAGS,
+  goWorkerOf,
+  PYTHON,
+  requirePrograms,
+  WORKER_MODULE,
+} from '../languages/programs.js';
 import { say } from '../meters/window.js';
 import { ETCD_ADVICE, Etcd } from '../peers/etcd.js';
 import { firstLine } from '../peers/peer.js';
@@ -65,12 +71,9 @@ async function build(client: ClientName, root: string, directory: string): Promi
     const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-XX:-UsePerfData'];
     return [path.join(javaHome(), 'bin/java'), ...flags, '-cp', directory, 'bench.NetworkWorker'];
   }
-  const manifest = readFileSync(projectFile(`${WORKER_MODULE}/go.mod`), 'utf8');
-  const replacement = `=> ${JSON.stringify(path.join(root, 'src/clients/go'))}`;
-  writeFileSync(path.join(directory, 'go.mod'), manifest.replace(/=> .*/, replacement));
-  const flags = isEtcd(client) ? ETCD_FLAGS : [`-modfile=${directory}/go.mod`];
-  const program = path.join(directory, isEtcd(client) ? 'etcd-worker' : 'go-worker');
-  await runGo(WORKER_MODULE, 'build', ...flags, '-o', program);
+  if (!isEtcd(client)) return [await goWorkerOf(root), 'network'];
+  const program = path.join(directory, 'etcd-worker');
+  await runGo(WORKER_MODULE, 'build', ...ETCD_FLAGS, '-o', program);
   return [program, 'network'];
 }
 

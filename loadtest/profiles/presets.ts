@@ -111,6 +111,14 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     500,
     HTTP_DURATION_S,
   ),
+  'http-batch': {
+    ...steady('autocannon: 64 connections with batches of 32; beside the same without', 64, 90),
+    inflight: 2_048,
+  },
+  go: {
+    ...steady('the Go client: 64 callers, one, and 64 on one lock; for --against', 0, 3),
+    warmUpS: 15,
+  },
   languages: {
     ...steady('the Python and Go clients, 1 and 64 callers; beside their etcd libraries', 0, 2),
     warmUpS: 15,

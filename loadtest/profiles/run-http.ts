@@ -1,16 +1,20 @@
 /**
  * The profiles that autocannon drives. `http` asks the leader, in sessions. `http-fleet` spreads
- * callers without sessions over all nodes, as a load balancer would.
+ * callers without sessions over all nodes, as a load balancer would. `http-batch` is `http` with
+ * and without batches.
  */
 import { defaultSettings } from '../../src/schema/settings.js';
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
+import { batchConnections } from '../loads/http-batch-load.js';
 import { type OpenCaller, plainCaller, sessionCaller } from '../loads/http-callers.js';
-import { HttpLoad } from '../loads/http-load.js';
+import { connectionsOf, HttpLoad } from '../loads/http-load.js';
 import { sessionTtlMs } from '../loads/load.js';
+import { sampleOf } from '../meters/sample.js';
 import { runLoad } from '../meters/window.js';
-import type { BenchOptions } from '../options.js';
-import type { Run } from './run.js';
+import { type BenchOptions, batchSizeOf } from '../options.js';
+import { checksOf } from '../rounds/slices.js';
+import { inTurn, type Judged, type OnNodes, type Round, type Run } from './run.js';
 
 const MS_PER_S = 1_000;
 
@@ -24,7 +28,8 @@ export function retentionCheck({ settings, warmUpS, durationS }: BenchOptions): 
   return { name: 'retention', isKept: null, detail: `SKIPPED: ${detail}; ${advice}` };
 }
 
-export async function runHttp(target: Target, options: BenchOptions): Promise<Run> {
+/** `batchSize` is 0 for requests that come alone. */
+async function runWith(target: Target, options: BenchOptions, batchSize: number): Promise<Run> {
   const { cluster } = target;
   if (cluster === null) throw new Error('only nodes that were started here have known HTTP ports');
   const { profile, connections, durationS } = options;
@@ -33,15 +38,44 @@ export async function runHttp(target: Target, options: BenchOptions): Promise<Ru
   const hosts = nodeIds.map((id) => new URL(cluster.httpUrl(id)).host);
   const inSession: OpenCaller = (host, meter) =>
     sessionCaller(host, meter, sessionTtlMs(durationS));
-  const load = new HttpLoad(hosts, connections, isSpread ? plainCaller : inSession);
-  const window = await runLoad(target, load, durationS, profile);
+  const open =
+    batchSize > 0
+      ? batchConnections(batchSize, sessionTtlMs(durationS))
+      : connectionsOf(isSpread ? plainCaller : inSession);
+  const load = new HttpLoad(hosts, connections, open);
+  const title = batchSize > 0 ? `batches of ${batchSize}` : profile;
+  const window = await runLoad(target, load, durationS, title);
   const detail = `autocannon counted ${load.faults} errors, time-outs, resets, other statuses`;
   return {
     window,
     meters: [load.meter],
-    extra: { http: { node: isSpread ? 'all' : 'leader', connections, pipelining: 1 } },
+    extra: {
+      http: { node: isSpread ? 'all' : 'leader', connections, pipelining: 1, batch: batchSize },
+    },
     checks: [{ name: 'statuses', isKept: load.faults === 0, detail }, retentionCheck(options)],
     isRepeating: true,
-    shape: { inflight: connections },
+    shape: { inflight: connections * Math.max(1, batchSize) },
   };
+}
+
+export function runHttp(target: Target, options: BenchOptions): Promise<Run> {
+  return runWith(target, options, 0);
+}
+
+/** Each side has new nodes. The report itself is that of the batches, and counts operations. */
+export async function httpBatchRound(
+  options: BenchOptions,
+  round: Round,
+  measure: OnNodes,
+): Promise<Judged> {
+  const size = batchSizeOf(options);
+  const sides = new Map<number, Judged>();
+  for (const each of inTurn([size, 0], round.index)) {
+    sides.set(each, await measure((target) => runWith(target, options, each)));
+  }
+  const [own, alone] = [sides.get(size), sides.get(0)] as [Judged, Judged];
+  const extra = { ...own.run.extra, unbatched: sampleOf(alone.run.window) };
+  const checks = [...own.run.checks, ...checksOf('without batches', alone)];
+  for (const check of alone.run.checks) checks.push({ ...check, name: `without: ${check.name}` });
+  return { ...own, run: { ...own.run, extra, checks } };
 }

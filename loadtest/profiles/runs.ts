@@ -1,4 +1,5 @@
 /** The profiles that run on one cluster, of which each has exclusive use. */
+import { runGo } from '../languages/run-go.js';
 import type { Runner } from './run.js';
 import { runClient, runFleet } from './run-client.js';
 import { runClosed, warmed } from './run-closed.js';
@@ -33,5 +34,6 @@ export const RUNNERS: Readonly<Record<string, Runner>> = {
   snapshot: runSnapshot,
   http: runHttp,
   'http-fleet': runHttp,
+  go: runGo,
   'watch-fanout': runFanOut,
 };

@@ -5,7 +5,7 @@ import type { Target } from '../cluster/target.js';
 import { LibraryLoad } from '../library/library-load.js';
 import { Hot } from '../loads/hot.js';
 import { sessionCaller } from '../loads/http-callers.js';
-import { HttpLoad } from '../loads/http-load.js';
+import { connectionsOf, HttpLoad } from '../loads/http-load.js';
 import { type Load, sessionTtlMs } from '../loads/load.js';
 import type { BenchOptions } from '../options.js';
 import type { OtherBuild } from '../rounds/other-build.js';
@@ -55,7 +55,8 @@ export async function slicedLoad(
     return new Hot({ leader, connections, waiters: inflight, sessionTtlMs: ttlMs });
   if (profile === 'http') {
     const { host } = new URL((target.cluster as Cluster).httpUrl(leader.nodeId));
-    return new HttpLoad([host], connections, (_, meter) => sessionCaller(host, meter, ttlMs));
+    const inSession = connectionsOf((_, meter) => sessionCaller(host, meter, ttlMs));
+    return new HttpLoad([host], connections, inSession);
   }
   // A move gives the lowest slots first, so main keeps the upper half.
   const firstSlot = profile === 'shards' ? HASH_SLOTS / 2 : 0;

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { compiledFile } from '../../test/repo/paths.js';
 import type { Check } from '../cluster/verdict.js';
 import { bareCaller, etcdCaller } from '../loads/http-callers.js';
-import { HttpLoad } from '../loads/http-load.js';
+import { connectionsOf, HttpLoad } from '../loads/http-load.js';
 import type { Load } from '../loads/load.js';
 import { type Sample, sampleOutside } from '../meters/sample.js';
 import { say } from '../meters/window.js';
@@ -58,7 +58,7 @@ export class References {
       const load =
         kind === 'echo'
           ? new EchoLoad(port, connections)
-          : new HttpLoad([`${LOOPBACK}:${port}`], connections, bareCaller);
+          : new HttpLoad([`${LOOPBACK}:${port}`], connections, connectionsOf(bareCaller));
       return await this.sample(`bare ${kind}`, load, connections, [child.pid as number]);
     } finally {
       child.kill('SIGKILL');
@@ -78,7 +78,7 @@ export class References {
       await etcd.start();
       const { connections } = this.options;
       const hosts = isSpread ? etcd.endpoints : [`${LOOPBACK}:${await etcd.leader()}`];
-      const load = new HttpLoad(hosts, connections, etcdCaller);
+      const load = new HttpLoad(hosts, connections, connectionsOf(etcdCaller));
       return { version, ...(await this.sample('etcd', load, connections, [])) };
     } finally {
       await etcd.stop();

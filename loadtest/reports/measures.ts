@@ -1,6 +1,6 @@
 /** What each profile measures over its rounds, as paths into the report of one round. */
 import { JAVA_CASES, JAVA_SERVICES } from '../java/plan.js';
-import { CASES, LANGUAGES } from '../languages/plan.js';
+import { CASES, GO_CASES, LANGUAGES } from '../languages/plan.js';
 import type { ConnectionStep } from '../profiles/run-connections.js';
 import { type CurvePoint, nodesTitle } from '../profiles/run-curve.js';
 import type { Report } from './report.js';
@@ -64,6 +64,11 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
   fleet: threadDefinitions('', 'bare.'),
   http: HTTP,
   'http-fleet': HTTP,
+  'http-batch': {
+    unbatched_ops_per_second: ['without batches, ops/s', `unbatched.${OPS}`],
+    unbatched_p99_ms: ['without batches, p99, ms', 'unbatched.p99_ms'],
+    batched_over_unbatched: ['with batches ÷ without', OPS, `unbatched.${OPS}`],
+  },
   client: {
     raw_ops_per_second: ['raw, ops/s', `raw.${OPS}`],
     with_lock_ops_per_second: ['withLock, ops/s', `with_lock.${OPS}`],
@@ -218,6 +223,22 @@ function languageDefinitions(): Definitions {
   return found;
 }
 
+function goDefinitions(): Definitions {
+  const fields = {
+    [OPS]: 'ops/s',
+    p50_ms: 'p50, ms',
+    p99_ms: 'p99, ms',
+    items_per_batch: 'operations in a batch',
+  };
+  const entries = GO_CASES.flatMap(({ key, title }) =>
+    Object.entries(fields).map(([field, label]): [string, Definition] => [
+      `${key}_${field}`,
+      [`${title}: ${label}`, `go.${key}.${field}`],
+    ]),
+  );
+  return Object.fromEntries(entries);
+}
+
 function javaDefinitions(): Definitions {
   const found: Record<string, Definition> = {};
   for (const { key, title } of JAVA_CASES) {
@@ -242,6 +263,7 @@ function definitionsOf(report: Report): Definitions {
   if (profile === 'connections') return connectionDefinitions(report);
   if (profile === 'load-curve') return curveDefinitions(report['curve'] as CurvePoint[]);
   if (profile === 'languages') return languageDefinitions();
+  if (profile === 'go') return goDefinitions();
   if (profile === 'java') return javaDefinitions();
   if (profile === 'overload') return OVERLOAD;
   if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };

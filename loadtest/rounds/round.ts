@@ -13,6 +13,7 @@ import type { BenchOptions } from '../options.js';
 import { peersRound } from '../peers/peers-round.js';
 import type { Judged, OnNodes, Round, Runner } from '../profiles/run.js';
 import { curveRound } from '../profiles/run-curve.js';
+import { httpBatchRound } from '../profiles/run-http.js';
 import { overloadRound } from '../profiles/run-overload.js';
 import { securityRound } from '../profiles/run-security.js';
 import { shardsRound } from '../profiles/run-shards.js';
@@ -72,6 +73,7 @@ export async function runRound(
         tenants: tenantsRound,
         overload: overloadRound,
         'load-curve': curveRound,
+        'http-batch': httpBatchRound,
       }[profile];
   const references = new References(options, round.warmUps);
   // They run once a round, before or after this build's nodes in turn.

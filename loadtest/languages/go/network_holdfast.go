@@ -5,9 +5,15 @@ package main
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"holdfast"
+)
+
+const (
+	burstCalls = 12
+	burstPause = 100 * time.Millisecond
 )
 
 func open(endpoints []string) *holdfast.Client {
@@ -41,6 +47,25 @@ func hold(endpoints []string, name string, ttlS int) <-chan struct{} {
 	return lease.Done()
 }
 
+// burst makes overlapping calls again and again through a client of its own, which batches them.
+func burst(endpoints []string, prefix string) {
+	client := open(endpoints)
+	for index := 0; ; index++ {
+		var calls sync.WaitGroup
+		for call := 0; call < burstCalls; call++ {
+			name := fmt.Sprint(prefix, "/burst/", index, "/", call)
+			calls.Add(1)
+			go func() {
+				defer calls.Done()
+				succeeded(takeAndRelease(client, name))
+			}()
+		}
+		calls.Wait()
+		fmt.Println("burst")
+		time.Sleep(burstPause)
+	}
+}
+
 // openClients opens the busy client, which cycle uses, and the idle ones, which wait for wake.
 func openClients(endpoints []string, prefix string) (cycle func(name string) error, wake func()) {
 	ctx := context.Background()
@@ -59,6 +84,7 @@ func openClients(endpoints []string, prefix string) (cycle func(name string) err
 		}
 	}()
 	check(takeAndRelease(caller, prefix+"/call"))
+	go burst(endpoints, prefix)
 	return func(name string) error { return takeAndRelease(busy, name) }, func() {
 		go func() { succeeded(awaited.Release(ctx)) }()
 		go func() { succeeded(watched.Release(ctx)) }()

@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { Hot } from '../../../loadtest/loads/hot.js';
 import { plainCaller } from '../../../loadtest/loads/http-callers.js';
-import { HttpLoad } from '../../../loadtest/loads/http-load.js';
+import { connectionsOf, HttpLoad } from '../../../loadtest/loads/http-load.js';
 import type { Load } from '../../../loadtest/loads/load.js';
 import { OpenLoop } from '../../../loadtest/loads/open-loop.js';
 import { CommandKind } from '../../../src/schema/commands.js';
@@ -77,7 +77,7 @@ t.test('the hot lock and HTTP stop with every request answered, and start again'
   const overHttp = new HttpLoad(
     [`127.0.0.1:${(server.address() as AddressInfo).port}`],
     4,
-    plainCaller,
+    connectionsOf(plainCaller),
   );
   for (const load of [new Hot({ ...common, waiters: 3 }), overHttp]) {
     await load.open();
