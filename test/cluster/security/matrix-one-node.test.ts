@@ -14,5 +14,5 @@ t.test('each role can run exactly the commands that its verbs allow', async (t) 
   const matrix = new Matrix(cluster, operator.http);
   await matrix.run(await matrixCallers(cluster, operator));
   t.strictSame(matrix.holes, []);
-  t.equal(matrix.cells.size, 6, 'over six transports');
+  t.equal(matrix.cells.size, 7, 'over seven transports');
 });

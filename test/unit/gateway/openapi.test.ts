@@ -6,7 +6,9 @@ import { openApiOf } from '../../../src/gateway/http/api/openapi.js';
 import { withExactSchemas } from '../../cluster/harness/exact-schemas.js';
 
 const document = openApiOf('0');
-const responses = (document['components'] as Schema)['schemas'];
+const schemas = (document['components'] as Schema)['schemas'] as Schema;
+/** These three describe a request. */
+const { BatchItem: _item, BatchAcquire: _acquire, BatchRelease: _release, ...responses } = schemas;
 
 /** The paths of the objects below `part` for which `isWanted` holds. */
 function find(part: unknown, isWanted: (schema: Schema) => boolean, path = ''): string[] {
@@ -19,7 +21,7 @@ function find(part: unknown, isWanted: (schema: Schema) => boolean, path = ''): 
 
 t.test('every component is a valid JSON Schema', async (t) => {
   const ajv = new Ajv2020();
-  const invalid = Object.values(responses as object).filter((each) => !ajv.validateSchema(each));
+  const invalid = Object.values(schemas).filter((each) => !ajv.validateSchema(each));
   t.strictSame(invalid, []);
 });
 

@@ -22,7 +22,7 @@ t.test(
   'scenes and clients are chosen by name or group, and the command repeats them',
   async (t) => {
     const options = parsed('--scenes loads,regions,interview --clients etcd,go');
-    const scenes = ['regions', 'leader-stalls', 'interview'];
+    const scenes = ['regions', 'leader-stalls', 'interview', 'distant-callers'];
     t.strictSame(options.network, { scenes, clients: ['go', 'etcd'] });
     t.strictSame(parsed(loadFlags(options).join(' ')), options);
     t.strictSame(parsed('--transport tls').network?.clients, HOLDFAST_CLIENTS);
