@@ -40,6 +40,12 @@ export const SESSION_UNREAD_RESULTS_MAX = 4_096;
 export const HTTP_CANCELS_MAX = 256;
 /** Items in one `POST /v1/batch`. More: BAD_REQUEST. */
 export const HTTP_BATCH_ITEMS_MAX = 256;
+/** Unanswered items of batches at one node. Full: further batches are queued. */
+export const HTTP_BATCH_RUNNING_MAX = 1_024;
+/** Batches in that queue. Full: OVERLOADED. */
+export const HTTP_BATCHES_QUEUED_MAX = 1_024;
+/** An item that a move has delayed for this long gets UNKNOWN_OUTCOME, and frees its batch. */
+export const HTTP_BATCH_DETOUR_MS = 250;
 /** How long a former leader may still answer forwarded requests. */
 export const FORWARD_LINGER_MS = 2_000;
 /** Once another node leads, requests to a silent former leader are abandoned after this long. */

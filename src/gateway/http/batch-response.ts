@@ -5,18 +5,21 @@
  */
 import { assert } from '../../collections/assert.js';
 import { ErrorCode, errorRow } from '../../schema/errors.js';
-import { answerJsonText, errorBody, type NodeInfo } from './answer.js';
+import { HTTP_BATCH_DETOUR_MS } from '../limits.js';
+import { answerError, answerJsonText, errorBody, type NodeInfo } from './answer.js';
 import { BadParameter } from './api/requests.js';
+import type { BatchQueue } from './batch-queue.js';
 import { type Headers, HttpCall, type ResponsePort } from './http-call.js';
 import { parseJson } from './json-body.js';
 import type { RequestHead } from './request-head.js';
 
+const DELAYED = 'a move of its lock delays this item; send it alone with the same request id';
 const NOT_JSON = JSON.stringify(
   errorBody(ErrorCode.UnknownOutcome, 'the answer of the shard is not JSON', {}),
 );
 
 export class BatchResponse {
-  private readonly calls: HttpCall[] = [];
+  private readonly items: ItemPort[] = [];
   private readonly results: string[];
   /** The status of an item is 0 until it is answered. */
   private readonly statuses: number[];
@@ -24,22 +27,23 @@ export class BatchResponse {
 
   constructor(
     readonly call: HttpCall,
-    count: number,
-    private readonly nodeInfo: () => NodeInfo,
+    readonly count: number,
+    readonly nodeInfo: () => NodeInfo,
+    readonly queue: Pick<BatchQueue, 'count'>,
   ) {
     this.results = new Array(count).fill('');
     this.statuses = new Array(count).fill(0);
     this.unanswered = count;
     call.onGone = () => {
-      for (const each of this.calls) each.disconnected();
+      for (const item of this.items) item.disconnected();
     };
   }
 
   /** Returns the call of the next item. `body` is for a call that reads its own. */
   add(head: RequestHead, body = ''): HttpCall {
-    const call = new HttpCall(head, new ItemPort(this, this.calls.length, body));
-    this.calls.push(call);
-    return call;
+    const item = new ItemPort(this, this.items.length, head, body);
+    this.items.push(item);
+    return item.call;
   }
 
   put(at: number, status: number, text: string): void {
@@ -51,7 +55,7 @@ export class BatchResponse {
     if (this.unanswered > 0) return;
     const whole = `{"results":[${results.join()}],"statuses":[${statuses.join()}]}`;
     // An engine's request may be in the old generation, from where it would keep all this alive.
-    this.calls.length = 0;
+    this.items.length = 0;
     results.length = 0;
     call.guard(() => answerJsonText(call, this.nodeInfo(), 200, whole));
   }
@@ -59,17 +63,49 @@ export class BatchResponse {
 
 /** An item neither streams nor blocks, so those methods have nothing to do. */
 class ItemPort implements ResponsePort {
+  readonly call: HttpCall;
+  /** True while the queue of batches counts the item as running. */
+  private isCounted = true;
+
   constructor(
     private readonly batch: BatchResponse,
     private readonly at: number,
+    head: RequestHead,
     private readonly body: string,
-  ) {}
+  ) {
+    this.call = new HttpCall(head, this);
+    batch.queue.count(1);
+  }
+
+  disconnected(): void {
+    this.uncount();
+    this.call.disconnected();
+  }
+
+  /** A shard that is down must not keep the batches of this one from starting. */
+  onProxied(): void {
+    this.uncount();
+  }
+
+  /**
+   * Gives up an item that a move of its lock delays. The former owner may be down, and must not
+   * stall a batch for the new one. The item may still take effect.
+   */
+  onDetour(key: string): void {
+    const { call, batch } = this;
+    if (batch.count === 1) return;
+    const detail = { field: 'requests', ...(key !== '' && { request_id: key }) };
+    const giveUp = (): number =>
+      answerError(call, batch.nodeInfo(), ErrorCode.UnknownOutcome, DELAYED, detail);
+    setTimeout(() => call.isOver || call.guard(giveUp), HTTP_BATCH_DETOUR_MS).unref();
+  }
 
   read(onChunk: (chunk: Buffer, isLast: boolean) => void): void {
     onChunk(Buffer.from(this.body), true);
   }
 
   respond(status: number, _headers: Headers, body: string | Uint8Array): void {
+    this.uncount();
     const text = String(body);
     // An item with a body may have gone to another shard, where a proxy may have answered.
     const isJson = this.body === '' || !(parseJson(Buffer.from(text)) instanceof BadParameter);
@@ -95,5 +131,10 @@ class ItemPort implements ResponsePort {
 
   endStream(): void {
     // See the comment of the class.
+  }
+
+  private uncount(): void {
+    if (this.isCounted) this.batch.queue.count(-1);
+    this.isCounted = false;
   }
 }

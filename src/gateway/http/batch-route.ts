@@ -8,21 +8,23 @@
  * `b/1`, `a/1` and `a/2`. The results are those of three requests: FORBIDDEN, and then whatever the
  * rate still allows. None of them undoes or prevents another.
  */
-import { InputBudget } from '../../net/input-budget.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { HTTP_BATCH_ITEMS_MAX, HTTP_BODY_BYTES_MAX } from '../limits.js';
 import type { ShardRouter } from '../shards/shard-router.js';
-import { answerBad, answerError, type NodeInfo } from './answer.js';
-import { type BatchItem, itemKindOf, readItem } from './api/batch-items.js';
+import { tenantKeyOf } from '../upstream/caller-pools.js';
+import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
+import { type BatchItem, itemKindOf, localValuesOf, readItem } from './api/batch-items.js';
 import { BadParameter, readBody, withQuery } from './api/requests.js';
 import { HttpHeader, type Route } from './api/route.js';
 import { shardParametersOf } from './api/shard-parameters.js';
 import type { Authentication, HttpCaller } from './authentication.js';
+import { BatchQueue } from './batch-queue.js';
 import { BatchResponse } from './batch-response.js';
 import type { HttpCall } from './http-call.js';
 import { isJson, parseJson } from './json-body.js';
 import type { OperationRoutes } from './operation-routes.js';
-import { RequestHead } from './request-head.js';
+import { deadlineOf, RequestHead } from './request-head.js';
 
 export interface BatchMeter {
   /** Called for each batch whose items are started. */
@@ -80,34 +82,40 @@ function headOf(batch: RequestHead, secret: string, deadline: string, last?: Req
 }
 
 export class BatchRoute {
-  /** A batch costs as much as hundreds of requests, so a flood of them must not delay timers. */
-  private readonly budget: InputBudget;
+  private readonly queue: BatchQueue;
 
   constructor(private readonly host: BatchHost) {
-    this.budget = new InputBudget(host.onSocketWork);
+    this.queue = new BatchQueue(host.onSocketWork);
   }
 
   start(call: HttpCall, caller: HttpCaller, route: Route): void {
-    const { budget } = this;
+    const { queue } = this;
     call.readBody((body) => {
       if (body === null) this.refuse(call, null);
-      else if (!budget.mustWait(body.length, -1)) this.run(call, caller, route, body);
-      else {
-        const kept = Buffer.from(body);
-        budget.wait(() => call.isOver || call.guard(() => this.run(call, caller, route, kept)));
-      }
+      else if (queue.isFree) queue.run(() => this.run(call, caller, route, body));
+      else this.runLater(call, caller, route, Buffer.from(body));
     });
   }
 
+  private runLater(call: HttpCall, caller: HttpCaller, route: Route, body: Buffer): void {
+    const untilMs = performance.now() + (deadlineOf(call.head) || REQUEST_DEADLINE_DEFAULT_MS);
+    const refuse = (): number => answerOverloaded(call, this.host.nodeInfo());
+    const start = (): void => {
+      if (call.isOver) return;
+      call.guard(() =>
+        performance.now() < untilMs ? this.run(call, caller, route, body) : refuse(),
+      );
+    };
+    if (!this.queue.add(tenantKeyOf(caller.identity), start)) refuse();
+  }
+
   private run(call: HttpCall, given: HttpCaller, route: Route, body: Buffer): void {
-    const startMs = performance.now();
-    // The credential may have been revoked while the body arrived.
+    // The credential may have been revoked since the request began.
     const caller = this.host.authentication.recheck(call, given);
     if (caller === null) return;
     const items = itemsOf(call, route, body);
     if (items instanceof BadParameter) this.refuse(call, items);
     else this.startItems(call, caller, items);
-    this.budget.charge(performance.now() - startMs);
   }
 
   /** A batch that is refused counts as one request of its address. Null means too large. */
@@ -120,7 +128,7 @@ export class BatchRoute {
 
   private startItems(batch: HttpCall, caller: HttpCaller, items: readonly unknown[]): void {
     const { host } = this;
-    const response = new BatchResponse(batch, items.length, host.nodeInfo);
+    const response = new BatchResponse(batch, items.length, host.nodeInfo, this.queue);
     host.meter.onBatch(items.length);
     let head = headOf(batch.head, '', '');
     for (const given of items) {
@@ -143,18 +151,24 @@ export class BatchRoute {
     response: BatchResponse,
     head: RequestHead,
     caller: HttpCaller,
-    { kind: { route, subjectName }, subject, members, values }: BatchItem,
+    item: BatchItem,
   ): void {
     const { host } = this;
+    const { kind, subject, members } = item;
+    const { route, subjectName } = kind;
     const isRouted = host.router.takes({ routing: null, head }, route, subject);
     const body = isRouted ? JSON.stringify({ ...members, [subjectName]: undefined }) : '';
     const call = response.add(head, body);
     call.credential = response.call.credential;
     call.onError = (error) => host.fail(call, error);
     try {
-      if (isRouted) host.router.start({ call, caller, route, subject });
-      else if (host.isAdmitted(call, caller, route)) {
-        host.operations.start(call, caller, route, subject, values);
+      if (isRouted) {
+        host.router.start({ call, caller, route, subject });
+      } else if (host.isAdmitted(call, caller, route)) {
+        const values = localValuesOf(item);
+        if (values instanceof BadParameter)
+          answerBad(call, host.nodeInfo(), values.field, values.message);
+        else host.operations.start(call, caller, route, subject, values);
       }
     } catch (error) {
       call.onError(error);

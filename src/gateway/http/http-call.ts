@@ -38,6 +38,10 @@ export interface ResponsePort {
   endStream(): void;
   /** Closes the connection without completing the response. */
   abort(): void;
+  /** The request is passed to another shard. */
+  onProxied?(): void;
+  /** A move makes the request with this id ask a second shard, or pause. */
+  onDetour?(key: string): void;
 }
 
 function ignore(): void {
@@ -73,7 +77,7 @@ export class HttpCall {
 
   constructor(
     readonly head: RequestHead,
-    private readonly port: ResponsePort,
+    readonly port: ResponsePort,
   ) {}
 
   /** Runs `work` and passes its exception to `onError`. */

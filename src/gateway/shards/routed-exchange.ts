@@ -61,6 +61,7 @@ export class RoutedExchange {
     const mayBeginHere = isBound || !destination.isFixed || this.isPreviousOwner();
     if (mayBeginHere && this.mayBeOnDetour()) this.shard = this.parts.map().self;
     for (let hops = 1; !call.isOver; hops += 1) {
+      if (hops === 2) call.port.onDetour?.(request.key);
       const reply = await (isBound && this.shard !== destination.shard
         ? this.lookUp()
         : this.ask(hop));
@@ -132,6 +133,7 @@ export class RoutedExchange {
     if (obstacle !== '') return this.misdirected(obstacle);
     const bearer = token && { authorization: `Bearer ${Buffer.from(token).toString('latin1')}` };
     const headers = { ...hop.headers, ...bearer };
+    call.port.onProxied?.();
     const reply = await parts.remote.send(call, record, { ...hop, headers }, this.untilMs);
     return reply instanceof HopFailure ? this.lost(reply) : reply;
   }

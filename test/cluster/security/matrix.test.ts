@@ -23,8 +23,8 @@ t.test('a caller can do exactly what its verbs allow', async (t) => {
   t.strictSame(matrix.holes, []);
   t.equal(
     matrix.cells.size,
-    6 * 3 + 2,
-    'six transports on each node, and a relay at each follower',
+    7 * 3 + 2,
+    'seven transports on each node, and a relay at each follower',
   );
   t.comment(`${[...matrix.cells.values()].reduce((sum, count) => sum + count)} requests`);
 });

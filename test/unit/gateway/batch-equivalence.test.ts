@@ -140,15 +140,19 @@ async function eventsOf({ base }: Side, query: string): Promise<object[]> {
 
 async function compare(t: Test, alone: Side, batched: Side): Promise<void> {
   const sessions = [];
-  for (const request_id of ['first', 'second']) {
-    const open = ({ base }: Side) => ask(`${base}/v1/sessions`, 'POST', { request_id });
+  const isSharded = alone.audits.length > 1;
+  for (const [request_id, query] of Object.entries({
+    first: '',
+    second: '',
+    far: isSharded ? '?shard=a' : '',
+  })) {
+    const open = ({ base }: Side) => ask(`${base}/v1/sessions${query}`, 'POST', { request_id });
     sessions.push((await open(alone)).body);
     t.strictSame((await open(batched)).body, sessions.at(-1), 'both sides draw the same ids');
   }
   const script = new Script(sessions);
   const twins = new Twins();
   const outcomes = new Set<string>();
-  const isSharded = alone.audits.length > 1;
   let far: Item = { release: { lease_id: `${UNKNOWN_ID}01` } };
   for (const [round, steps] of fc.sample(ROUND, ROUNDS).entries()) {
     // Items for another shard reach it in no fixed order, so a round has only one.
@@ -162,11 +166,17 @@ async function compare(t: Test, alone: Side, batched: Side): Promise<void> {
     const found = requests.map((_, at) => ({ status: statuses[at], body: results[at] }));
     const translated = twins.translate(wanted).map(comparable);
     if (!t.strictSame(found.map(comparable), translated, `round ${round}`)) return;
-    far = { acquire: { name: 'a/far', request_id: `far${round}` } };
+    const { session_id, secret: session_secret } = sessions[2];
+    const wait = round % 4 < 2 && { session_id, wait_ms: LONG_MS, answer_queued: true };
+    far = {
+      acquire: { name: `a/${round % 5}`, request_id: `far${round}`, ...wait },
+      session_secret,
+    };
     for (const { status, body } of wanted) {
       outcomes.add(body.error?.code ?? `${status}${body.replay ? ' replay' : ''}`);
-      if (body.held && body.shard === 'a') far = { release: { lease_id: body.lease_id } };
-      else if (body.held) script.leases.push(body.lease_id);
+      if (body.held && body.shard === 'a' && round % 3 === 0)
+        far = { release: { lease_id: body.lease_id } };
+      else if (body.held && body.shard !== 'a') script.leases.push(body.lease_id);
     }
   }
   for (const query of alone.audits) {

@@ -1,14 +1,31 @@
 /** What a batch refuses as a whole, and what only its item. */
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { HTTP_BATCH_ITEMS_MAX } from '../../../src/gateway/limits.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { shardNumbered } from '../../../src/schema/shards/layout.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import type { LoneShard } from '../client/shards/lone-shards.js';
 import { loneGateways } from './lone-gateways.js';
 
 const take = (name: string, more = {}) => ({ acquire: { name, ...more } });
+
+/** Lists a server as the HTTP port of the shard `a`. */
+async function standIn(t: Test, shards: readonly LoneShard[], serve: http.RequestListener) {
+  const server = http.createServer(serve);
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.teardown(() => server.close().closeAllConnections());
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const record = {
+    ...shardNumbered(shards[0]!.node.replica.shards, 1),
+    version: 1,
+    http: [address],
+  };
+  for (const { node } of shards) {
+    node.change(Commands.ShardLayout, { shardRecord: JSON.stringify(record) });
+  }
+}
 
 t.test('a batch that is malformed or too large has no effect', async (t) => {
   const { main, ask } = await loneGateways(t);
@@ -78,16 +95,9 @@ t.test('each item goes to its own shard, or to the one that the batch names', as
 
 t.test('the page of a proxy before another shard spoils only its own item', async (t) => {
   const { main, a, ask } = await loneGateways(t, ['a']);
-  const proxy = http.createServer((_, response) => {
+  await standIn(t, [main, a], (_, response) => {
     response.writeHead(200, { 'holdfast-node': 1, connection: 'close' }).end('<h1>Sign in</h1>');
   });
-  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-  t.teardown(() => proxy.close());
-  const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const record = { ...shardNumbered(main.node.replica.shards, 1), version: 1, http: [address] };
-  for (const { node } of [main, a]) {
-    node.change(Commands.ShardLayout, { shardRecord: JSON.stringify(record) });
-  }
   main.move('a/', a);
   const { results } = await ask(main, 'POST /v1/batch', { requests: [take('a/1'), take('1')] });
   matchExactly(t, results, [{ error: { outcome: 'unknown' } }, { held: true }]);
@@ -108,3 +118,26 @@ t.test('each item counts against the rate of its address, and the batch does not
   t.strictSame(new Set(alone), new Set(['granted', 'LIMIT']));
   t.strictSame(await served(true), alone);
 });
+
+t.test(
+  'an item does not hold up its batch while it asks the former owner of its lock',
+  async (t) => {
+    const { main, a, b, ask } = await loneGateways(t, ['a']);
+    await standIn(t, [main, a, b], () => undefined);
+    main.move('a/', a);
+    const { lease_id } = await ask(a, 'POST /v1/locks/a%2F1/acquire', { request_id: 'old' });
+    await ask(a, `DELETE /v1/leases/${lease_id}`);
+    a.move('a/', main);
+    const { session_id, secret } = await ask(main, 'POST /v1/sessions?shard=main', {});
+    for (const terms of [{ session_id }, {}]) {
+      const id = (name: string) => `${name} ${'session_id' in terms}`;
+      const requests = ['a/1', id('own')].map((name) =>
+        take(name, { ...terms, request_id: id(name) }),
+      );
+      const headers = { 'holdfast-session-secret': secret, 'holdfast-deadline-ms': '60000' };
+      const { results } = await ask(main, 'POST /v1/batch', { requests }, headers);
+      const error = { code: 'UNKNOWN_OUTCOME', field: 'requests', request_id: id('a/1') };
+      matchExactly(t, results, [{ error }, { held: true }]);
+    }
+  },
+);

@@ -21,7 +21,7 @@ function find(part: unknown, isWanted: (schema: Schema) => boolean, path = ''): 
 
 t.test('every component is a valid JSON Schema', async (t) => {
   const ajv = new Ajv2020();
-  const invalid = Object.values(schemas).filter((each) => !ajv.validateSchema(each));
+  const invalid = Object.values(schemas as object).filter((each) => !ajv.validateSchema(each));
   t.strictSame(invalid, []);
 });
 

@@ -1,7 +1,7 @@
 /** Reads the items of a batch, each of which is an acquire or a release. */
 import { REQUEST_DEADLINE_MAX_MS } from '../../../limits.js';
 import type { Json } from '../../../views/event-json.js';
-import { BadParameter, readBody, type Values } from './requests.js';
+import { BadParameter, readBody, readId, type Values } from './requests.js';
 import { optionalParameter, type Parameter, pathParameter, type Route } from './route.js';
 import { ROUTES } from './routes.js';
 
@@ -12,13 +12,19 @@ export interface ItemKind {
   readonly subjectName: string;
   /** The route's parameters, with that of its path. */
   readonly parameters: readonly Parameter[];
+  /** The same with ids as text, because the router accepts an id that ends in a shard's number. */
+  readonly withTextIds: readonly Parameter[];
 }
 
 function kindOf(id: string, type: Parameter['type'], meaning: string): ItemKind {
   const route = ROUTES.find((each) => each.id === id) as Route;
   const subjectName = pathParameter(route.path);
   const subject = { name: subjectName, type, isNeeded: true, meaning };
-  return { route, subjectName, parameters: [subject, ...route.body, ...route.query] };
+  const parameters = [subject, ...route.body, ...route.query];
+  const withTextIds = parameters.map((each) =>
+    each.type === 'id' ? { ...each, type: 'text' as const } : each,
+  );
+  return { route, subjectName, parameters, withTextIds };
 }
 
 const ACQUIRE = kindOf('acquire', 'text', 'the name of the lock');
@@ -41,7 +47,7 @@ export class BatchItem {
     readonly kind: ItemKind,
     /** The lock name or the lease id. */
     readonly subject: string,
-    /** All parameters, as they were given and as they were read. */
+    /** All parameters, as they were given and as they were read. A session id is still text. */
     readonly members: Json,
     readonly values: Values,
     /** The values of the two headers; '' for those of the batch. */
@@ -67,8 +73,9 @@ function faultOf(item: Json): BadParameter | null {
     if (MEMBERS.includes(name)) continue;
     return new BadParameter(name, `is not known here; known: ${MEMBERS.join(', ')}`);
   }
-  if (typeof (item['session_secret'] ?? '') !== 'string') {
-    return new BadParameter('session_secret', 'give a string');
+  const secret = item['session_secret'] ?? null;
+  if (secret !== null && (typeof secret !== 'string' || secret === '')) {
+    return new BadParameter('session_secret', 'give the secret as a string, or leave it out');
   }
   const deadlineMs = (item['deadline_ms'] ?? 1) as number;
   if (Number.isInteger(deadlineMs) && deadlineMs >= 1 && deadlineMs <= REQUEST_DEADLINE_MAX_MS) {
@@ -83,10 +90,10 @@ export function readItem(given: unknown, kind: ItemKind | null): BatchItem | Bad
     return new BadParameter('requests', 'an item is an object with either acquire or release');
   }
   const item = given as Json;
-  const { route, subjectName, parameters } = kind;
+  const { route, subjectName, withTextIds } = kind;
   const members: unknown = item[route.id];
   if (!isObject(members)) return new BadParameter(route.id, `give an object with ${subjectName}`);
-  const values = faultOf(item) ?? readBody(members, parameters);
+  const values = faultOf(item) ?? readBody(members, withTextIds);
   if (values instanceof BadParameter) return values;
   const subject = values.get(subjectName) as string;
   if (subject === '') return new BadParameter(subjectName, 'is empty');
@@ -98,4 +105,12 @@ export function readItem(given: unknown, kind: ItemKind | null): BatchItem | Bad
   const deadline = `${item['deadline_ms'] ?? ''}`;
   const secret = String(item['session_secret'] ?? '');
   return new BatchItem(kind, subject, members, values, secret, deadline);
+}
+
+/** The parameters of an item that does not go through the router. */
+export function localValuesOf({ values }: BatchItem): Values | BadParameter {
+  const text = values.get('session_id');
+  if (typeof text !== 'string') return values;
+  const id = readId('session_id', text);
+  return id instanceof BadParameter ? id : values.set('session_id', id);
 }

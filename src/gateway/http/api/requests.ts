@@ -161,7 +161,6 @@ function readJson(parameter: Parameter, value: unknown): PackValue | BadParamete
       return typeof value === 'boolean' ? value : new BadParameter(name, 'give true or false');
     default:
       if (typeof value !== 'string') return new BadParameter(name, 'give a string');
-      if (type === 'id' && value === lastId.text) return lastId.bytes;
       if (LONE_SURROGATE.test(value)) return new BadParameter(name, 'has half a surrogate pair');
       return type === 'text' ? value : readText(parameter, value);
   }
@@ -173,7 +172,8 @@ let lastId: { text: string; bytes: Uint8Array } = {
   bytes: new Uint8Array(16),
 };
 
-function readId(name: string, text: string): Uint8Array | BadParameter {
+export function readId(name: string, text: string): Uint8Array | BadParameter {
+  if (text === lastId.text) return lastId.bytes;
   const bytes = bytesOfHex(text);
   if (bytes === null) return new BadParameter(name, 'give 32 hexadecimal digits');
   lastId = { text, bytes };

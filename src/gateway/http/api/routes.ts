@@ -116,7 +116,7 @@ const BATCH = route(
         name: 'requests',
         type: 'items',
         isNeeded: true,
-        meaning: `1 to ${HTTP_BATCH_ITEMS_MAX} objects, each with either acquire or release`,
+        meaning: `1 to ${HTTP_BATCH_ITEMS_MAX} acquires and releases; each goes to its own shard`,
       },
     ],
     answer: 'BatchResults',

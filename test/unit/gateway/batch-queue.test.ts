@@ -1,0 +1,68 @@
+/** When queued batches start. */
+import { setImmediate as turn } from 'node:timers/promises';
+import t from 'tap';
+import { BatchQueue } from '../../../src/gateway/http/batch-queue.js';
+import {
+  HTTP_BATCH_ITEMS_MAX,
+  HTTP_BATCH_RUNNING_MAX,
+  HTTP_BATCHES_QUEUED_MAX,
+} from '../../../src/gateway/limits.js';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import { loneShards } from '../client/shards/lone-shards.js';
+import { serve } from './lone-gateways.js';
+
+function fullQueue(): BatchQueue {
+  const queue = new BatchQueue(() => undefined);
+  for (let count = 0; count < HTTP_BATCH_RUNNING_MAX; count += 1) queue.count(1);
+  return queue;
+}
+
+t.test('batches wait until items are answered, and tenants take turns', async (t) => {
+  const queue = fullQueue();
+  const started: string[] = [];
+  for (const name of ['a1', 'a2', 'a3', 'b1', 'b2']) queue.add(name[0]!, () => started.push(name));
+  await turn();
+  t.strictSame([started, queue.isFree], [[], false]);
+  queue.count(-1);
+  t.strictSame(started, [], 'none starts inside the turn of the replica');
+  await waitFor('the batches', () => started.length === 5);
+  t.strictSame(started, ['a1', 'b1', 'a2', 'b2', 'a3']);
+});
+
+t.test('one tenant cannot fill the queue', async (t) => {
+  const queue = fullQueue();
+  const add = (tenant: string) => queue.add(tenant, () => undefined);
+  const taken = Array.from({ length: HTTP_BATCHES_QUEUED_MAX }, () => add('a')).filter(Boolean);
+  t.ok(taken.length < HTTP_BATCHES_QUEUED_MAX);
+  t.ok(add('b'));
+});
+
+t.test('a flood of batches puts a bounded number of items ahead of a renewal', async (t) => {
+  const { main } = loneShards();
+  let [answered, arrived, isStalled] = [0, 0, true];
+  const settle = main.node.settle.bind(main.node);
+  main.node.settle = (...given) => (isStalled ? undefined : settle(...given));
+  const { replica } = main.node;
+  const receive = replica.receive.bind(replica);
+  let most = 0;
+  replica.receive = (...given) => {
+    arrived += 1;
+    most = Math.max(most, arrived - answered);
+    return receive(...given);
+  };
+  const url = `http://${await serve(t, main, () => (answered += 1))}/v1/batch`;
+  const release = { release: { lease_id: 'ab'.repeat(16) } };
+  const body = JSON.stringify({ requests: Array(HTTP_BATCH_ITEMS_MAX).fill(release) });
+  const headers = { 'content-type': 'application/json', 'holdfast-deadline-ms': '60000' };
+  const send = () => fetch(url, { method: 'POST', headers, body });
+  const batches = Array.from({ length: 24 }, send);
+  await waitFor('the first batches', () => arrived >= HTTP_BATCH_RUNNING_MAX);
+  // The gateway has read the other batches once it has answered this later request.
+  await fetch(url.replace('/v1/batch', '/livez'));
+  isStalled = false;
+  for (const response of await Promise.all(batches)) {
+    const { statuses } = (await response.json()) as { statuses: number[] };
+    t.strictSame(statuses, Array(HTTP_BATCH_ITEMS_MAX).fill(410));
+  }
+  t.equal(most, HTTP_BATCH_RUNNING_MAX);
+});
