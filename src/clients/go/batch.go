@@ -30,8 +30,7 @@ type batch struct {
 	// The first call holds mu while it reads the requests of the others.
 	mu      sync.Mutex
 	takenAt instant
-	callers int  // This many have not left.
-	isLate  bool // One has left because its attempt has timed out.
+	callers int // This many have not left.
 	cancel  func()
 }
 
@@ -45,11 +44,16 @@ type batchResults struct {
 // TokenFunc may give each caller its own token, so each asks for it before it joins others. No lane
 // bounds those calls, so a caller that finds many of them under way goes alone.
 func (t *transport) offer(ctx context.Context, own *turn, route *route) {
-	if !isItem(own.request) || isBackground(ctx) || !route.takesBatches() {
+	if !isItem(own.request) || ctx.Value(closingKey{}) != nil || !route.takesBatches() {
 		return
 	}
 	defer t.asking.Add(-1)
 	if t.asking.Add(1) <= lanesLeast || !t.config.canChange() {
+		if t.config.TokenFunc != nil {
+			var end func()
+			ctx, _, end = t.interruptible(ctx, own.request)
+			defer end()
+		}
 		given := t.credentials.current(ctx)
 		own.credential, own.isBatchable = &given, given.fault == nil
 	}
@@ -109,11 +113,10 @@ func (t *transport) sendBatch(ctx context.Context, b *batch, members []*turn, it
 	}
 	key := laneKey{b.shard, true}
 	b.mu.Lock()
-	isAbandoned := (b.callers == 0 && !b.isLate) || t.closed.Err() != nil
 	if b.fault == nil {
 		t.measure(b.takenAt)
 		b.route.onBatchServed(b.at)
-	} else if !isAbandoned && !b.isOrdinaryFault() {
+	} else if t.closed.Err() == nil && !b.isOrdinaryFault() {
 		t.log.debug("a batch failed, so calls go alone for a while", "error", b.fault)
 		b.route.pauseBatches(b.at)
 	}
@@ -127,8 +130,10 @@ func (t *transport) sendBatch(ctx context.Context, b *batch, members []*turn, it
 }
 
 // isOrdinaryFault is true if a node has refused the batch as it would have each of its calls.
+// OVERLOADED may be that of the queue of batches, which a release should not wait for.
 func (b *batch) isOrdinaryFault() bool {
-	return b.fault.refusal.Code != "" && (b.fault.isTemporary() || b.fault.Is(ErrUnauthenticated))
+	code := b.fault.refusal.Code
+	return code != "" && code != "OVERLOADED" && (b.fault.isTemporary() || b.fault.Is(ErrUnauthenticated))
 }
 
 // outcome waits for the batch, and leaves the call's request as an attempt of its own would have.
@@ -139,7 +144,7 @@ func (t *transport) outcome(ctx context.Context, m *turn) (fault *Error, began i
 	began = b.takenAt
 	b.mu.Unlock()
 	r.endpoint, r.sentAt, r.attempt = b.route.endpoints[b.at], began, &attempt{route: b.route}
-	if !await(ctx, ctx, b.done, began+m.timeoutAt(began)) && b.leave(ctx.Err() != nil) {
+	if !await(ctx, ctx, b.done, began+m.timeoutAt(began)) && b.leave() {
 		r.isInDoubt = true
 		return unansweredError(), began, false
 	}
@@ -156,11 +161,16 @@ func (t *transport) outcome(ctx context.Context, m *turn) (fault *Error, began i
 	if err != nil {
 		return explain(err), began, true
 	}
+	if fault != nil && fault.refusal.Field == "requests" {
+		// The item has held up the others, and later ones for its lock would too.
+		b.route.pauseBatches(b.at)
+		return fault, began, true
+	}
 	return fault, began, false
 }
 
 // leave returns false if the batch has just ended. Otherwise it ends with its last caller.
-func (b *batch) leave(isCancelled bool) bool {
+func (b *batch) leave() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
@@ -168,7 +178,7 @@ func (b *batch) leave(isCancelled bool) bool {
 		return false
 	default:
 	}
-	b.callers, b.isLate = b.callers-1, b.isLate || !isCancelled
+	b.callers--
 	if b.callers == 0 {
 		b.cancel()
 	}

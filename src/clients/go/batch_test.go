@@ -22,6 +22,12 @@ func holdBatches(client *Client) (open func()) {
 	return func() { client.lanes.resume(key, -1) }
 }
 
+func queuedOf(client *Client) int {
+	client.lanes.mu.Lock()
+	defer client.lanes.mu.Unlock()
+	return client.lanes.queues[laneKey{mainShard, true}].queued()
+}
+
 type acquired struct {
 	lease *Lease
 	err   error
@@ -40,11 +46,7 @@ func together(t *testing.T, client *Client, contexts ...context.Context) (result
 			lease, err := client.Acquire(ctx, name)
 			result <- acquired{lease, err}
 		}(ctx, fmt.Sprint(at))
-		waitFor(t, "the call to queue", func() bool {
-			client.lanes.mu.Lock()
-			defer client.lanes.mu.Unlock()
-			return client.lanes.queues[laneKey{mainShard, true}].queued() == len(results)
-		})
+		waitFor(t, "the call to queue", func() bool { return queuedOf(client) == len(results) })
 	}
 	return results
 }
@@ -68,6 +70,14 @@ func wantGrants(t *testing.T, results []chan acquired, from int) {
 func drop(_ http.ResponseWriter, r *http.Request) {
 	_, _ = io.ReadAll(r.Body)
 	panic(http.ErrAbortHandler)
+}
+
+// isPaused stays true until a batch is served.
+func isPaused(client *Client) bool {
+	route := client.route(mainShard)
+	route.mu.Lock()
+	defer route.mu.Unlock()
+	return route.batchPauses[0].length > 0
 }
 
 func onBatch(node *fakeNode, handler http.HandlerFunc) { node.onBatch.Store(&handler) }
@@ -121,6 +131,7 @@ func TestAnUnansweredBatchLeavesEveryCallInDoubt(t *testing.T) {
 		}
 		return refuse("FORBIDDEN", "")(r)
 	})
+	node.scripts.Store("/v1/requests/cancel", refuse("NOT_FOUND", ""))
 	node.scripts.Store("DELETE /v1/requests/", func(r *http.Request) object {
 		return object{"cancelled": true, "request_id": strings.Split(r.URL.Path, "/")[3]}
 	})
@@ -142,6 +153,7 @@ func TestCallsGoAloneWhereBatchesAreRefused(t *testing.T) {
 	}
 	for name, handler := range map[string]http.HandlerFunc{
 		"an older node":        page(404, `{"error":{"code":"NOT_FOUND","outcome":"none"}}`),
+		"a full queue":         page(429, `{"error":{"code":"OVERLOADED","outcome":"none"}}`),
 		"a proxy's rule":       page(403, "<h1>Forbidden</h1>"),
 		"a proxy's size":       page(413, ""),
 		"no backend":           page(503, "<h1>Unavailable</h1>"),
@@ -154,17 +166,85 @@ func TestCallsGoAloneWhereBatchesAreRefused(t *testing.T) {
 			node, client := start(t)
 			onBatch(node, handler)
 			wantGrants(t, together(t, client, many(background)...), 0)
-			route := client.route(mainShard)
-			route.mu.Lock()
-			defer route.mu.Unlock()
-			if node.batches.Load() != 1 || route.batchPauses[0].length != batchPauseLeast {
-				t.Fatal("after", node.batches.Load(), "batches, the pauses are", route.batchPauses)
+			if node.batches.Load() != 1 || !isPaused(client) {
+				t.Fatal("batches were not paused, after", node.batches.Load())
 			}
 			if sent := node.saw("/acquire"); sent != overlapping+1 {
 				t.Fatal("the calls had", sent, "request ids")
 			}
 		})
 	}
+}
+
+func TestABatchThatAllItsCallsHaveLeftCountsAsFailed(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/locks/0/", silence)
+	ctx, cancel := context.WithCancel(background)
+	together(t, client, ctx, ctx)
+	waitFor(t, "the batch", func() bool { return node.saw("/locks/0/") > 0 })
+	cancel()
+	waitFor(t, "the pause", func() bool { return isPaused(client) })
+}
+
+func TestAnItemThatANodeGivesUpGoesAloneAndPausesBatches(t *testing.T) {
+	node, client := start(t)
+	var isRefused atomic.Bool
+	node.scripts.Store("/locks/0/", func(*http.Request) object {
+		if isRefused.Swap(true) {
+			return nil
+		}
+		failure := object{"code": "UNKNOWN_OUTCOME", "field": "requests", "outcome": "unknown"}
+		return object{"error": failure}
+	})
+	wantGrants(t, together(t, client, background, background), 0)
+	if !isPaused(client) {
+		t.Fatal("the next batch would be held up too")
+	}
+}
+
+func TestCloseEndsTheContextOfTokenFunc(t *testing.T) {
+	type blockKey struct{}
+	asked, ended := make(chan struct{}), make(chan error, 1)
+	_, client := startWith(t, Config{TokenFunc: func(ctx context.Context) (string, error) {
+		if ctx.Value(blockKey{}) != nil && len(ended) == 0 {
+			close(asked)
+			<-ctx.Done()
+			ended <- ctx.Err()
+		}
+		return "token", nil
+	}})
+	_, err := client.Acquire(background, "first")
+	wantError(t, err, nil)
+	client.credentials.token.mu.Lock()
+	client.credentials.token.value = "" // Without a former token, the call has the whole timeout.
+	client.credentials.token.mu.Unlock()
+	go func() { _, _ = client.Acquire(context.WithValue(background, blockKey{}, true), "a") }()
+	<-asked
+	wantError(t, client.Close(), nil)
+	waitFor(t, "the end of its context", func() bool { return len(ended) > 0 })
+}
+
+func TestTheGrantsOfCancelledCallsAreReleasedTogether(t *testing.T) {
+	node, client := start(t)
+	lease, err := client.Acquire(background, "first")
+	wantError(t, err, nil)
+	node.scripts.Store("/v1/requests/cancel", func(r *http.Request) object {
+		var results []object
+		for _, id := range bodyOf(r)["request_ids"].([]any) {
+			results = append(results, object{"lease_id": id})
+		}
+		return object{"results": results}
+	})
+	s, open := lease.session, holdBatches(client)
+	s.chores.mu.Lock()
+	for len(s.chores.unwanted) < overlapping {
+		s.chores.unwanted = append(s.chores.unwanted, terms{RequestID: newKey()})
+	}
+	s.addWorkerLocked()
+	s.chores.mu.Unlock()
+	waitFor(t, "the releases to queue", func() bool { return queuedOf(client) == overlapping })
+	open()
+	waitFor(t, "the releases", func() bool { return node.saw("DELETE /v1/leases/") == overlapping })
 }
 
 func TestTheResultsOfAnotherBatchAreNotTaken(t *testing.T) {

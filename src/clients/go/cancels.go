@@ -62,13 +62,29 @@ func (s *session) nextChore() (chore func() error) {
 	case count > 0:
 		acquires := c.unwanted[:count]
 		c.unwanted, chore = c.unwanted[count:], func() error {
-			s.withdrawAll(s.ctx, acquires, s.later)
+			s.withdrawTogether(acquires)
 			return nil
 		}
 	default:
 		chore, c.queue = c.queue[0], c.queue[1:]
 	}
 	return chore
+}
+
+// withdrawTogether lets the releases of the acquires that were granted overlap, and so form batches.
+func (s *session) withdrawTogether(acquires []terms) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	s.withdrawAll(s.ctx, acquires, func(chore func() error) {
+		all.Add(1)
+		go func() {
+			defer all.Done()
+			if !isFinal(chore()) {
+				sleep(s.ctx, backoffMax)
+				s.later(chore)
+			}
+		}()
+	})
 }
 
 // withdrawAll cancels acquires with one request, and passes what is left to do for each to then.

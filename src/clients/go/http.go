@@ -115,27 +115,37 @@ func (c *connections) isRefused(ctx context.Context) bool {
 	return c.closed.Err() != nil && ctx.Value(closingKey{}) == nil
 }
 
-// send makes one attempt. If it opens a stream, the caller must call r.endStream.
-func (c *connections) send(
-	ctx context.Context, endpoint string, r *request, timeout time.Duration,
-) *Error {
-	ctx, cancel := context.WithCancel(ctx)
+// interruptible returns a context that ends with the client. The caller must call end.
+func (c *connections) interruptible(
+	ctx context.Context, r *request,
+) (_ context.Context, cancel, end func()) {
+	ctx, cancel = context.WithCancel(ctx)
 	c.mu.Lock()
 	c.attempts[r] = cancel
 	c.mu.Unlock()
 	if c.isRefused(ctx) {
 		cancel()
 	}
+	return ctx, cancel, func() {
+		cancel()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.attempts, r)
+	}
+}
+
+// send makes one attempt. If it opens a stream, the caller must call r.endStream.
+func (c *connections) send(
+	ctx context.Context, endpoint string, r *request, timeout time.Duration,
+) *Error {
+	ctx, cancel, end := c.interruptible(ctx, r)
 	attempt := r.attempt
 	if attempt != nil {
 		attempt.interrupt = cancel
 	}
 	r.endpoint, r.endStream = endpoint, func() {
-		cancel()
+		end()
 		c.monitor.forget(attempt)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.attempts, r)
 	}
 	given := r.credential
 	if given == nil {

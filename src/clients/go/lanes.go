@@ -17,7 +17,7 @@ const (
 	// A further batch begins when one call is queued for this many in flight. A small batch costs
 	// the cluster a whole commit, so a few calls do better to go with the next large one.
 	inFlightPerQueued = 4
-	// With a longer round trip than this, no call waits for that of another.
+	// No call waits for that batch for longer than this, nor at all if round trips take longer.
 	nearTime = 20 * time.Millisecond
 )
 
@@ -38,11 +38,12 @@ type lanes struct {
 	waiting   atomic.Int64 // This many acquires are in a lock's queue, or will be.
 	roundTrip atomic.Int64 // This is the recent time of a request in ns.
 
-	mu sync.Mutex
-	// Batches take at most half of the lanes. An urgent request that goes alone, such as a renewal,
-	// counts only others that go alone, so it never waits behind a batch.
-	busy, busyAlone int
-	queues          map[laneKey]*laneQueues
+	mu   sync.Mutex
+	busy int
+	// This many lanes have a request that cannot be batched. While they are few, an urgent one such
+	// as a renewal gets a lane beyond the limit, so it never waits behind batches.
+	busyAlone int
+	queues    map[laneKey]*laneQueues
 }
 
 type laneKey struct {
@@ -60,7 +61,8 @@ type laneQueues struct {
 	isGathering bool
 	// This many calls have been woken by the end of their batch, and have yet to run. A lane stays
 	// closed until they have, or the first of their next calls would go alone.
-	resuming int
+	resuming  int
+	isOverdue bool // A queued call has waited for nearTime, so a batch may be stuck.
 }
 
 // next returns the kind whose turn it is, or laneless if nothing is queued.
@@ -121,17 +123,37 @@ func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
 // batchable request must first call take.
 func (l *lanes) enter(ctx, closed context.Context, own *turn, deadline instant) bool {
 	own.wake = make(chan struct{}, 1)
+	mayBeOverdue := own.isBatchable
 	l.mu.Lock()
 	l.queueLocked(own)
 	l.openLocked()
 	isOpen := own.isOpen
 	l.mu.Unlock()
-	if isOpen || await(ctx, closed, own.wake, deadline) {
+	if isOpen {
+		return true
+	} else if overdueAt := own.request.calledAt + nearTime; mayBeOverdue && overdueAt < deadline {
+		if await(ctx, closed, own.wake, overdueAt) || l.onOverdue(own) {
+			return true
+		}
+	}
+	if await(ctx, closed, own.wake, deadline) {
 		return true
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	own.isLeft = true
+	return own.isOpen
+}
+
+// onOverdue lets the queued calls begin a batch, however few they are. It returns whether this one
+// has a lane or is in a batch now.
+func (l *lanes) onOverdue(own *turn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !own.isOpen {
+		l.queues[own.key()].isOverdue = true
+		l.openLocked()
+	}
 	return own.isOpen
 }
 
@@ -177,7 +199,7 @@ func (l *lanes) leave(key laneKey, calls int, isServed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.queues[key]
-	isWanted := s.next() != laneless && (!key.isBatchable || l.isFullOfBatchesLocked())
+	isWanted := s.next() != laneless && (!key.isBatchable || l.busy >= l.limit())
 	l.countLocked(s, -1, -calls)
 	if l.waiting.Load() >= manyWaiters {
 		l.more.Store(0)
@@ -208,18 +230,14 @@ func (l *lanes) countLocked(s *laneQueues, change, calls int) {
 // hasRoomLocked lets every shard have one lane, so that one that is down does not stop the others.
 func (l *lanes) hasRoomLocked(s *laneQueues) bool {
 	if !s.isBatchable {
-		return s.busy == 0 || l.busy < l.limit() || (s.next() == urgent && l.busyAlone < l.limit())
+		return s.busy == 0 || l.busy < l.limit() || (s.next() == urgent && l.busyAlone < l.limit()/2)
 	}
 	if s.isGathering || s.resuming > 0 {
 		return false
 	}
-	isFar := time.Duration(l.roundTrip.Load()) > nearTime
+	isFar := s.isOverdue || time.Duration(l.roundTrip.Load()) > nearTime
 	isWorthALane := isFar || s.queued()*inFlightPerQueued >= s.inFlight
-	return s.busy == 0 || (isWorthALane && !l.isFullOfBatchesLocked())
-}
-
-func (l *lanes) isFullOfBatchesLocked() bool {
-	return l.busy >= l.limit() || l.busy-l.busyAlone >= l.limit()/2
+	return s.busy == 0 || (isWorthALane && l.busy < l.limit())
 }
 
 func (l *lanes) openLocked() {
@@ -235,6 +253,7 @@ func (l *lanes) openLocked() {
 		} else if first := next.pop(next.next()); !first.isLeft {
 			first.overlaps = next.busy > 0 || next.next() != laneless
 			first.isOpen, next.isGathering = true, next.isBatchable
+			next.isOverdue = false
 			l.countLocked(next, 1, 1)
 			notify(first.wake)
 		}

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 var sameCredential = &credential{}
@@ -67,13 +68,13 @@ func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
 func TestBatchesHoldUpNeitherARenewalNorAnotherShard(t *testing.T) {
 	l := &lanes{queues: map[laneKey]*laneQueues{}}
 	l.roundTrip.Store(int64(2 * nearTime))
-	for count := 0; count < lanesLeast/2; count++ {
+	for count := 0; count < lanesLeast; count++ {
 		send(l, "dead", 10)
 	}
-	if l.busy != lanesLeast/2 || queue(l, "dead", ordinary, true).isOpen {
-		t.Fatal("batches do not have half of the lanes, but", l.busy)
+	if l.busy != lanesLeast || queue(l, "dead", ordinary, true).isOpen {
+		t.Fatal("batches do not have all the lanes, but", l.busy)
 	}
-	for count := 0; count < lanesLeast; count++ {
+	for count := 0; count < lanesLeast/2; count++ {
 		if !queue(l, "dead", urgent, false).isOpen {
 			t.Fatal("a renewal waits behind a batch")
 		}
@@ -98,6 +99,16 @@ func TestAFewCallsWaitForALargeBatchOnlyNearby(t *testing.T) {
 	l.roundTrip.Store(int64(2 * nearTime))
 	if !queue(l, "main", ordinary, true).isOpen {
 		t.Fatal("a call waits for a long round trip")
+	}
+}
+
+func TestACallDoesNotWaitLongForABatchThatIsStuck(t *testing.T) {
+	l := &lanes{queues: map[laneKey]*laneQueues{}}
+	send(l, "main", 100)
+	own := turnOf("main", urgent, true)
+	own.request.calledAt = now()
+	if !l.enter(background, background, own, now()+time.Minute) {
+		t.Fatal("the call got no lane")
 	}
 }
 
