@@ -141,7 +141,7 @@ func (c *connections) send(
 	ctx, cancel, end := c.interruptible(ctx, r)
 	attempt := r.attempt
 	if attempt != nil {
-		attempt.interrupt = cancel
+		attempt.interrupt, attempt.isClosing = cancel, ctx.Value(closingKey{}) != nil
 	}
 	r.endpoint, r.endStream = endpoint, func() {
 		end()

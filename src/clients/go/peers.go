@@ -57,6 +57,7 @@ type attempt struct {
 	peer      *peer
 	term      int64 // This was the peer's term when the wait began.
 	since     instant
+	isClosing bool   // A closed client may still make this attempt.
 	isIdle    bool   // No answer is due, as on a stream.
 	movesTo   string // Once it is cut short, this is the endpoint to try next.
 }
@@ -126,7 +127,8 @@ func (m *monitor) expect(r *request, p *peer) {
 		p = m.targetLocked(r.endpoint, "").peer(nodeID{})
 	}
 	a.peer, a.term, a.since = p, p.term, now()
-	if !p.target.isOlder {
+	// A batch can outlast Close, and must not start the goroutine again.
+	if !p.target.isOlder && (a.isClosing || m.connections.closed.Err() == nil) {
 		m.attempts[a] = struct{}{}
 		m.startLocked()
 	}
