@@ -58,9 +58,9 @@ at which an operation was due. The search has a resolution of ${format(RATE_STEP
     ...searchOrigin(sustained_on),
     `That rate takes callers that keep many requests in flight on a few connections. Here they were
 the load generator’s eight connections. The clients for TypeScript and Java send requests in the
-same way when their callers share them. HTTP, Python and Go send one request at a time on each
-connection, and the leader then pays for a read and a write for every operation. So
-do many separate clients:`,
+same way when their callers share them. Python, and HTTP and Go without
+[batches](reference/http.md#batches), send one operation at a time on each connection. The leader
+then pays for a read and a write for every operation, as it does with many separate clients:`,
     table(['connections, one request in flight on each', 'operations/s', 'p99, ms'], callers),
     `A node with four cores or more starts [I/O threads](operations/network.md#io-threads) to take
 that work from its main thread. None ran here. **That default has not been measured on four
