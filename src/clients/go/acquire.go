@@ -40,7 +40,8 @@ func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, err
 		})
 		return nil, err
 	}
-	c.config.report(Activity{Kind: Acquired, Name: name, Lease: lease, Duration: lease.since - began})
+	took := lease.since - began
+	c.config.report(Activity{Kind: Acquired, Name: name, Lease: lease, Duration: took})
 	return lease, nil
 }
 
@@ -57,7 +58,9 @@ func (c *Client) waitEnd(
 	return began + wait, false
 }
 
-func (c *Client) acquireAs(ctx context.Context, own *claim, t terms, began instant) (*Lease, error) {
+func (c *Client) acquireAs(
+	ctx context.Context, own *claim, t terms, began instant,
+) (*Lease, error) {
 	waitUntil, isOfContext := c.waitEnd(ctx, began, fromMs(t.WaitMs))
 	isChosen := !isOfContext && t.WaitMs < toMs(forever)
 	standby := standby{until: waitUntil, outlastsOutages: t.outlastsOutages}

@@ -138,12 +138,15 @@ func (b *batch) isOrdinaryFault() bool {
 
 // outcome waits for the batch, and leaves the call's request as an attempt of its own would have.
 // With isRefused, something has answered that does not take batches, so the call must go alone.
-func (t *transport) outcome(ctx context.Context, m *turn) (fault *Error, began instant, isRefused bool) {
+func (t *transport) outcome(
+	ctx context.Context, m *turn,
+) (fault *Error, began instant, isRefused bool) {
 	b, r := m.batch, m.request
 	b.mu.Lock()
 	began = b.takenAt
 	b.mu.Unlock()
-	r.endpoint, r.sentAt, r.attempt = b.route.endpoints[b.at], began, &attempt{route: b.route}
+	r.endpoint, r.sentAt = b.route.endpoints[b.at], began
+	r.attempt = &attempt{route: b.route}
 	if !await(ctx, ctx, b.done, began+m.timeoutAt(began)) && b.leave() {
 		r.isInDoubt = true
 		return unansweredError(), began, false

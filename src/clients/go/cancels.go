@@ -71,7 +71,7 @@ func (s *session) nextChore() (chore func() error) {
 	return chore
 }
 
-// withdrawTogether lets the releases of the acquires that were granted overlap, and so form batches.
+// withdrawTogether releases the granted acquires at the same time, so that they form batches.
 func (s *session) withdrawTogether(acquires []terms) {
 	var all sync.WaitGroup
 	defer all.Wait()

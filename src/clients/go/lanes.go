@@ -230,7 +230,8 @@ func (l *lanes) countLocked(s *laneQueues, change, calls int) {
 // hasRoomLocked lets every shard have one lane, so that one that is down does not stop the others.
 func (l *lanes) hasRoomLocked(s *laneQueues) bool {
 	if !s.isBatchable {
-		return s.busy == 0 || l.busy < l.limit() || (s.next() == urgent && l.busyAlone < l.limit()/2)
+		isExempt := s.next() == urgent && l.busyAlone < l.limit()/2
+		return s.busy == 0 || l.busy < l.limit() || isExempt
 	}
 	if s.isGathering || s.resuming > 0 {
 		return false
