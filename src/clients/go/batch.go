@@ -133,7 +133,8 @@ func (t *transport) sendBatch(ctx context.Context, b *batch, members []*turn, it
 // OVERLOADED may be that of the queue of batches, which a release should not wait for.
 func (b *batch) isOrdinaryFault() bool {
 	code := b.fault.refusal.Code
-	return code != "" && code != "OVERLOADED" && (b.fault.isTemporary() || b.fault.Is(ErrUnauthenticated))
+	isRetried := b.fault.isTemporary() || b.fault.Is(ErrUnauthenticated)
+	return code != "" && code != "OVERLOADED" && isRetried
 }
 
 // outcome waits for the batch, and leaves the call's request as an attempt of its own would have.
