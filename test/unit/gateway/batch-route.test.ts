@@ -83,13 +83,13 @@ t.test('a bad item fails alone, and has no effect', async (t) => {
 });
 
 t.test('each item goes to its own shard, or to the one that the batch names', async (t) => {
-  const { main, a, b, ask } = await loneGateways(t);
+  const { main, a, ask } = await loneGateways(t);
   main.move('a/', a);
   const requests = [take('a/1'), take('1')];
-  const { results } = await ask(b, 'POST /v1/batch', { requests });
+  const { results } = await ask(main, 'POST /v1/batch', { requests });
   matchExactly(t, results, [{ shard: 'a' }, { shard: 'main' }]);
   t.not(results[0].request_id, results[1].request_id, 'each acquire is given its own id');
-  const named = await ask(b, 'POST /v1/batch?shard=a', { requests: [take('a/2'), take('2')] });
+  const named = await ask(main, 'POST /v1/batch?shard=a', { requests: [take('a/2'), take('2')] });
   t.strictSame(named.statuses, [200, 421]);
 });
 
