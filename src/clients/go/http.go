@@ -20,7 +20,10 @@ import (
 	"time"
 )
 
-const eventStream = "text/event-stream"
+const (
+	eventStream      = "text/event-stream"
+	answerBytesUsual = 128 << 10 // A longer answer gets its memory only as it arrives.
+)
 
 type request struct {
 	method, path  string
@@ -261,21 +264,19 @@ func roundTrip(
 		return nil, nil
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
+	size := lesser(greater(0, response.ContentLength), answerBytesUsual) + bytes.MinRead
+	text := bytes.NewBuffer(make([]byte, 0, size))
+	if _, err := text.ReadFrom(response.Body); err != nil {
 		return nil, err
 	}
 	r.hasResponse = true
-	return r.readAnswer(response.StatusCode, text)
+	return r.readAnswer(response.StatusCode, text.Bytes())
 }
 
 // readAnswer returns a node's refusal, or else an error if this is no answer of a node.
 func (r *request) readAnswer(status int, text []byte) (*Error, error) {
 	// The response may be a proxy's page, or a copy of the answer to another request.
-	has := func(word string) bool {
-		return word == "" || bytes.Contains(text, []byte(`"`+word+`"`))
-	}
-	var failed struct{ Error refusal }
+	has := func(word string) bool { return hasString(text, word) }
 	switch {
 	case status == http.StatusAccepted && has("queued") && has(r.key):
 		r.isQueued = true
@@ -284,9 +285,11 @@ func (r *request) readAnswer(status int, text []byte) (*Error, error) {
 		if r.answer == nil {
 			return nil, nil
 		}
-		return nil, json.Unmarshal(text, r.answer)
-	case json.Unmarshal(text, &failed) == nil && failed.Error.Outcome != "" &&
-		(failed.Error.RequestID == "" || has(r.key)):
+		return nil, unmarshal(text, r.answer)
+	}
+	var failed struct{ Error refusal }
+	if json.Unmarshal(text, &failed) == nil && failed.Error.Outcome != "" &&
+		(failed.Error.RequestID == "" || has(r.key)) {
 		return failed.Error.toError(), nil
 	}
 	return nil, fmt.Errorf("the response with status %d is not a node's answer", status)
