@@ -220,3 +220,15 @@ func TestACallFollowsAnElectionBehindALoadBalancer(t *testing.T) {
 	hasten(client)
 	take(t, client, "late")
 }
+
+func TestABatchThatOutlastsCloseStartsNoMonitor(t *testing.T) {
+	node, client := start(t)
+	_ = client.Close()
+	late := &attempt{route: client.route(mainShard)}
+	client.monitor.expect(&request{endpoint: node.URL + "/new", attempt: late}, nil)
+	client.monitor.mu.Lock()
+	defer client.monitor.mu.Unlock()
+	if client.monitor.running != nil {
+		t.Fatal("the monitor runs again")
+	}
+}
