@@ -217,3 +217,25 @@ func TestCloseEndsEveryCallAndGoroutine(t *testing.T) {
 		t.Fatal(count, "sessions were opened")
 	}
 }
+
+func TestANewCallerKeepsASessionFromBeingClosedAsIdle(t *testing.T) {
+	_, client := start(t)
+	s, err := client.sessionOf(background, sessionKey{shard: mainShard})
+	wantError(t, err, nil)
+	longAgo := now() - 2*idleTime
+	waitFor(t, "a caller between two ticks", func() bool {
+		s.use()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.hasNewCaller {
+			s.usedAt = longAgo
+		}
+		return s.hasNewCaller
+	})
+	waitFor(t, "the next tick", func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.usedAt > longAgo || s.ctx.Err() != nil
+	})
+	wantError(t, s.ctx.Err(), nil)
+}

@@ -55,17 +55,24 @@ func await(ctx, other context.Context, ready <-chan struct{}, deadline instant) 
 		if left <= 0 || ctx.Err() != nil || other.Err() != nil {
 			return false
 		}
-		timer := time.NewTimer(lesser(left, time.Second))
-		select {
-		case <-ready:
-			timer.Stop()
+		if awaitFor(ctx, other, ready, lesser(left, time.Second)) {
 			return true
-		case <-ctx.Done():
-		case <-other.Done():
-		case <-timer.C:
 		}
-		timer.Stop()
 	}
+}
+
+// awaitFor is await for a short time, which does not count a suspend.
+func awaitFor(ctx, other context.Context, ready <-chan struct{}, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ready:
+		return true
+	case <-ctx.Done():
+	case <-other.Done():
+	case <-timer.C:
+	}
+	return false
 }
 
 // notify leaves a wake-up in a channel that has room for one.

@@ -131,8 +131,8 @@ func (l *lanes) enter(ctx, closed context.Context, own *turn, deadline instant) 
 	l.mu.Unlock()
 	if isOpen {
 		return true
-	} else if overdueAt := own.request.calledAt + nearTime; mayBeOverdue && overdueAt < deadline {
-		if await(ctx, closed, own.wake, overdueAt) || l.onOverdue(own) {
+	} else if mayBeOverdue && own.request.calledAt+nearTime < deadline {
+		if awaitFor(ctx, closed, own.wake, nearTime) || l.onOverdue(own) {
 			return true
 		}
 	}

@@ -66,7 +66,8 @@ type session struct {
 	// retryAt is when an unanswered or failed renewal is repeated, if one is still due.
 	retryAt instant
 	// usedAt is when the session last had a lease, an acquire or a new caller.
-	usedAt instant
+	usedAt       instant
+	hasNewCaller bool // The next tick sets usedAt, which spares each caller a system call.
 	// wakeAt is when the supervising goroutine next looks at the session, unless it is woken
 	// earlier.
 	wakeAt instant
@@ -123,7 +124,7 @@ func (s *session) request(method, path, expects string, body, answer any) *reque
 func (s *session) use() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.usedAt = now()
+	s.hasNewCaller = true
 	return s.ctx.Err() == nil
 }
 
@@ -180,7 +181,10 @@ func (s *session) supervise() {
 		s.mu.Lock()
 		t, isSpent := now(), s.isLetGo.Load()
 		if len(s.leases) > 0 || len(s.pending) > 0 {
-			s.usedAt, isSpent = t, false
+			isSpent = false
+		}
+		if len(s.leases) > 0 || len(s.pending) > 0 || s.hasNewCaller {
+			s.usedAt, s.hasNewCaller = t, false
 		}
 		if isSpent || t-s.usedAt > lesser(idleTime, 3*fromMs(s.ttlMs)) {
 			s.cancel()

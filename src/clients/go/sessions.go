@@ -115,6 +115,15 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 
 // sessionOf returns a usable session. Callers share one opening, and none of them can stop it.
 func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error) {
+	c.mu.Lock()
+	var open *session
+	if o := c.sessions[key]; o != nil && o.err == nil {
+		open = o.session
+	}
+	c.mu.Unlock()
+	if open != nil && c.closed.Err() == nil && ctx.Err() == nil && open.use() {
+		return open, nil
+	}
 	deadline := now() + c.config.Timeout
 	for spent := (*opening)(nil); ; {
 		c.mu.Lock()

@@ -102,7 +102,7 @@ func (p *pending) attachBody(ctx context.Context, r *request) *terms {
 func (s *session) nextStep(p *pending) (result *waitResult, blocks bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return p.result, p.WaitMs > 0 && now() < s.blocksUntil
+	return p.result, p.WaitMs > 0 && s.blocksUntil > 0 && now() < s.blocksUntil
 }
 
 // sendAcquire sends or repeats the request, and notes when it was found still waiting.
