@@ -67,9 +67,20 @@ type laneQueues struct {
 
 // next returns the kind whose turn it is, or laneless if nothing is queued.
 func (s *laneQueues) next() priority {
+	if s.nextRelease() == urgent {
+		return urgent
+	}
+	return s.nextAcquire()
+}
+
+func (s *laneQueues) nextRelease() priority {
 	if len(s.queues[urgent]) > 0 {
 		return urgent
 	}
+	return laneless
+}
+
+func (s *laneQueues) nextAcquire() priority {
 	for step := priority(1); step <= urgent; step++ {
 		if p := (s.last + step) % urgent; len(s.queues[p]) > 0 {
 			return p
@@ -174,7 +185,14 @@ func (l *lanes) take(first *turn, b *batch, mayTake bool) []*turn {
 	defer l.mu.Unlock()
 	s, members := l.queues[first.key()], []*turn{first}
 	bytes := itemBytes(first.request)
-	for p := s.next(); mayTake && p != laneless && len(members) < batchItemsMax; p = s.next() {
+	// Slow answers may mean that the node queues batches. It then prefers those without acquires.
+	kind := s.next
+	if l.isSlow(s) && first.request.priority == urgent {
+		kind = s.nextRelease
+	} else if l.isSlow(s) {
+		kind = s.nextAcquire
+	}
+	for p := kind(); mayTake && p != laneless && len(members) < batchItemsMax; p = kind() {
 		if next := s.queues[p][0]; *next.credential != *first.credential {
 			next.isBatchable = false
 			l.queueLocked(next)
@@ -189,6 +207,7 @@ func (l *lanes) take(first *turn, b *batch, mayTake bool) []*turn {
 		s.pop(p)
 	}
 	s.isGathering, s.inFlight = false, s.inFlight+len(members)-1
+	s.isOverdue = s.isOverdue && s.next() != laneless
 	l.openLocked()
 	return members
 }
@@ -227,6 +246,10 @@ func (l *lanes) countLocked(s *laneQueues, change, calls int) {
 	}
 }
 
+func (l *lanes) isSlow(s *laneQueues) bool {
+	return s.isOverdue || time.Duration(l.roundTrip.Load()) > nearTime
+}
+
 // hasRoomLocked lets every shard have one lane, so that one that is down does not stop the others.
 func (l *lanes) hasRoomLocked(s *laneQueues) bool {
 	if !s.isBatchable {
@@ -236,8 +259,7 @@ func (l *lanes) hasRoomLocked(s *laneQueues) bool {
 	if s.isGathering || s.resuming > 0 {
 		return false
 	}
-	isFar := s.isOverdue || time.Duration(l.roundTrip.Load()) > nearTime
-	isWorthALane := isFar || s.queued()*inFlightPerQueued >= s.inFlight
+	isWorthALane := l.isSlow(s) || s.queued()*inFlightPerQueued >= s.inFlight
 	return s.busy == 0 || (isWorthALane && l.busy < l.limit())
 }
 
@@ -254,7 +276,6 @@ func (l *lanes) openLocked() {
 		} else if first := next.pop(next.next()); !first.isLeft {
 			first.overlaps = next.busy > 0 || next.next() != laneless
 			first.isOpen, next.isGathering = true, next.isBatchable
-			next.isOverdue = false
 			l.countLocked(next, 1, 1)
 			notify(first.wake)
 		}

@@ -127,3 +127,40 @@ func TestABatchTakesReleasesFirstAndStaysWithinTheLimitsOfANode(t *testing.T) {
 		t.Fatal("the batch has", len(members), "calls and", bytes, "bytes")
 	}
 }
+
+func TestOverdueCallsThatDoNotFitIntoOneBatchAllGo(t *testing.T) {
+	l := &lanes{queues: map[laneKey]*laneQueues{}}
+	send(l, "main", 100)
+	var calls []*turn
+	for count := 0; count < 7; count++ {
+		calls = append(calls, queue(l, "main", ordinary, true))
+		calls[count].request.subject = strings.Repeat("n", batchBytesMax/4/escapeBytesMax)
+	}
+	l.onOverdue(calls[0])
+	for at, own := range calls {
+		if !own.isOpen {
+			t.Fatal("call", at, "waits for the batch that is stuck")
+		} else if own.batch == nil {
+			l.take(own, &batch{}, true)
+		}
+	}
+	if queue(l, "main", ordinary, true).isOpen {
+		t.Fatal("a later call counts as overdue")
+	}
+}
+
+func TestReleasesHaveTheirOwnBatchWhileAnswersAreSlow(t *testing.T) {
+	l := &lanes{queues: map[laneKey]*laneQueues{}}
+	l.roundTrip.Store(int64(2 * nearTime))
+	acquire := queue(l, "main", ordinary, true)
+	others := []*turn{queue(l, "main", ordinary, true), queue(l, "main", ordinary, true)}
+	release := queue(l, "main", urgent, true)
+	queue(l, "main", urgent, true)
+	if len(l.take(acquire, &batch{}, true)) != 3 || others[1].batch != acquire.batch {
+		t.Fatal("the acquires have no batch of their own")
+	}
+	queue(l, "main", ordinary, true)
+	if !release.isOpen || len(l.take(release, &batch{}, true)) != 2 {
+		t.Fatal("the releases have no batch of their own")
+	}
+}
