@@ -3,19 +3,27 @@
  * in a second, and a renewal would wait behind all of it. So batches wait here, unparsed.
  *
  * Invariant: a batch starts only while `running` < HTTP_BATCH_RUNNING_MAX, and while this round of
- * the event loop has time left. Tenants take turns, and the batches of one start in order.
+ * the event loop has time left. Tenants take turns. The urgent batches of one start first, and
+ * otherwise they start in order.
  */
 import { assert } from '../../collections/assert.js';
 import { InputBudget } from '../../net/input-budget.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import { HTTP_BATCH_RUNNING_MAX, HTTP_BATCHES_QUEUED_MAX } from '../limits.js';
 
+interface TenantQueue {
+  readonly urgent: (() => void)[];
+  readonly others: (() => void)[];
+}
+
+const lengthOf = ({ urgent, others }: TenantQueue): number => urgent.length + others.length;
+
 export class BatchQueue {
   /** The items that this node's shard has yet to answer. */
   private running = 0;
   private queued = 0;
   /** The tenant whose turn is next comes first. No queue is empty. */
-  private readonly byTenant = new Map<string, (() => void)[]>();
+  private readonly byTenant = new Map<string, TenantQueue>();
   private readonly budget: InputBudget;
   private isScheduled = false;
 
@@ -35,11 +43,11 @@ export class BatchQueue {
   }
 
   /** Returns false if the queue, or the tenant's share of it, is full. */
-  add(tenant: string, start: () => void): boolean {
-    const own = this.byTenant.get(tenant) ?? [];
+  add(tenant: string, isUrgent: boolean, start: () => void): boolean {
+    const own = this.byTenant.get(tenant) ?? { urgent: [], others: [] };
     const most = HTTP_BATCHES_QUEUED_MAX;
-    if (this.queued >= most || isBeyondShare(own.length, this.queued, most)) return false;
-    own.push(start);
+    if (this.queued >= most || isBeyondShare(lengthOf(own), this.queued, most)) return false;
+    (isUrgent ? own.urgent : own.others).push(start);
     this.byTenant.set(tenant, own);
     this.queued += 1;
     this.schedule();
@@ -68,10 +76,10 @@ export class BatchQueue {
     // A tenant that is set again goes to the end, where this loop meets it again.
     for (const [tenant, own] of this.byTenant) {
       if (!this.hasRoom) break;
-      const start = own.shift() as () => void;
+      const start = (own.urgent.shift() ?? own.others.shift()) as () => void;
       this.queued -= 1;
       this.byTenant.delete(tenant);
-      if (own.length > 0) this.byTenant.set(tenant, own);
+      if (lengthOf(own) > 0) this.byTenant.set(tenant, own);
       this.run(start);
     }
     this.isScheduled = false;

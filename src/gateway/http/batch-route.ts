@@ -98,15 +98,18 @@ export class BatchRoute {
   }
 
   private runLater(call: HttpCall, caller: HttpCaller, route: Route, body: Buffer): void {
-    const untilMs = performance.now() + (deadlineOf(call.head) || REQUEST_DEADLINE_DEFAULT_MS);
-    const refuse = (): number => answerOverloaded(call, this.host.nodeInfo());
-    const start = (): void => {
-      if (call.isOver) return;
-      call.guard(() =>
-        performance.now() < untilMs ? this.run(call, caller, route, body) : refuse(),
-      );
+    const refuse = (): void => {
+      clearTimeout(timer);
+      if (!call.isOver) call.guard(() => answerOverloaded(call, this.host.nodeInfo()));
     };
-    if (!this.queue.add(tenantKeyOf(caller.identity), start)) refuse();
+    const timer = setTimeout(refuse, deadlineOf(call.head) || REQUEST_DEADLINE_DEFAULT_MS).unref();
+    const start = (): void => {
+      clearTimeout(timer);
+      if (!call.isOver) call.guard(() => this.run(call, caller, route, body));
+    };
+    // This guess needs no parsing. A wrong one only changes the order within the caller's tenant.
+    const isUrgent = !body.includes('"acquire"');
+    if (!this.queue.add(tenantKeyOf(caller.identity), isUrgent, start)) refuse();
   }
 
   private run(call: HttpCall, given: HttpCaller, route: Route, body: Buffer): void {

@@ -1,6 +1,6 @@
 /** When queued batches start. */
 import { setImmediate as turn } from 'node:timers/promises';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { BatchQueue } from '../../../src/gateway/http/batch-queue.js';
 import {
   HTTP_BATCH_ITEMS_MAX,
@@ -9,7 +9,7 @@ import {
 } from '../../../src/gateway/limits.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { loneShards } from '../client/shards/lone-shards.js';
-import { serve } from './lone-gateways.js';
+import { loneGateways, serve } from './lone-gateways.js';
 
 function fullQueue(): BatchQueue {
   const queue = new BatchQueue(() => undefined);
@@ -20,7 +20,8 @@ function fullQueue(): BatchQueue {
 t.test('batches wait until items are answered, and tenants take turns', async (t) => {
   const queue = fullQueue();
   const started: string[] = [];
-  for (const name of ['a1', 'a2', 'a3', 'b1', 'b2']) queue.add(name[0]!, () => started.push(name));
+  for (const name of ['a1', 'a2', 'a3', 'b1', 'b2'])
+    queue.add(name[0]!, false, () => started.push(name));
   await turn();
   t.strictSame([started, queue.isFree], [[], false]);
   queue.count(-1);
@@ -31,7 +32,7 @@ t.test('batches wait until items are answered, and tenants take turns', async (t
 
 t.test('one tenant cannot fill the queue', async (t) => {
   const queue = fullQueue();
-  const add = (tenant: string) => queue.add(tenant, () => undefined);
+  const add = (tenant: string) => queue.add(tenant, false, () => undefined);
   const taken = Array.from({ length: HTTP_BATCHES_QUEUED_MAX }, () => add('a')).filter(Boolean);
   t.ok(taken.length < HTTP_BATCHES_QUEUED_MAX);
   t.ok(add('b'));
@@ -65,4 +66,47 @@ t.test('a flood of batches puts a bounded number of items ahead of a renewal', a
     t.strictSame(statuses, Array(HTTP_BATCH_ITEMS_MAX).fill(410));
   }
   t.equal(most, HTTP_BATCH_RUNNING_MAX);
+});
+
+/** Fills a node with batches that it does not answer until `resume` is called. */
+async function stalled(t: Test) {
+  const { main, ask } = await loneGateways(t);
+  let [arrived, isStalled] = [0, true];
+  const settle = main.node.settle.bind(main.node);
+  main.node.settle = (...given) => (isStalled ? undefined : settle(...given));
+  const receive = main.node.replica.receive.bind(main.node.replica);
+  main.node.replica.receive = (...given) => {
+    arrived += 1;
+    return receive(...given);
+  };
+  const send = (requests: unknown[], deadlineMs = 60_000) =>
+    ask(main, 'POST /v1/batch', { requests }, { 'holdfast-deadline-ms': `${deadlineMs}` });
+  const full = Array(HTTP_BATCH_ITEMS_MAX).fill({ release: { lease_id: 'ab'.repeat(16) } });
+  const running = Array.from({ length: HTTP_BATCH_RUNNING_MAX / full.length }, () => send(full));
+  await waitFor('the first batches', () => arrived >= HTTP_BATCH_RUNNING_MAX);
+  const resume = () => {
+    isStalled = false;
+    return Promise.all(running);
+  };
+  return { main, ask, send, resume };
+}
+
+t.test('a queued batch is refused at its deadline, and never runs', async (t) => {
+  const { main, ask, send, resume } = await stalled(t);
+  const refusal = await send([{ acquire: { name: 'late' } }], 20);
+  t.match(refusal, { error: { code: 'OVERLOADED', outcome: 'none' } });
+  await resume();
+  await send([{ acquire: { name: 'later' } }]);
+  t.equal((await ask(main, 'GET /v1/locks/late')).last_revision, null);
+});
+
+t.test('a batch of releases goes before the queued acquires of its tenant', async (t) => {
+  const queue = fullQueue();
+  const started: string[] = [];
+  for (const name of ['a1', 'a2', 'a3 releases', 'b1', 'a4 releases']) {
+    queue.add(name[0]!, name.endsWith('releases'), () => started.push(name));
+  }
+  queue.count(-1);
+  await waitFor('the batches', () => started.length === 5);
+  t.strictSame(started, ['a3 releases', 'b1', 'a4 releases', 'a1', 'a2']);
 });
