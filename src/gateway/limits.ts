@@ -44,6 +44,10 @@ export const HTTP_BATCH_ITEMS_MAX = 256;
 export const HTTP_BATCH_RUNNING_MAX = 1_024;
 /** Batches in that queue. Full: OVERLOADED. */
 export const HTTP_BATCHES_QUEUED_MAX = 1_024;
+/** Acquires of batches that a node is passing to one other shard, and likewise releases. */
+export const HTTP_BATCH_PROXIED_MAX = 64;
+/** Further such items, which are queued. Full: OVERLOADED. */
+export const HTTP_BATCH_PROXIED_QUEUED_MAX = 2_048;
 /** An item that a move has delayed for this long gets UNKNOWN_OUTCOME, and frees its batch. */
 export const HTTP_BATCH_DETOUR_MS = 250;
 /** How long a former leader may still answer forwarded requests. */

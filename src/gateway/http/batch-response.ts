@@ -63,6 +63,7 @@ export class BatchResponse {
 
 /** An item neither streams nor blocks, so those methods have nothing to do. */
 class ItemPort implements ResponsePort {
+  readonly isItem = true;
   readonly call: HttpCall;
   /** True while the queue of batches counts the item as running. */
   private isCounted = true;

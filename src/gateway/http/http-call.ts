@@ -38,6 +38,8 @@ export interface ResponsePort {
   endStream(): void;
   /** Closes the connection without completing the response. */
   abort(): void;
+  /** True for an item of a batch. */
+  readonly isItem?: boolean;
   /** The request is passed to another shard. */
   onProxied?(): void;
   /** A move makes the request with this id ask a second shard, or pause. */

@@ -39,8 +39,16 @@ import { tenantKeyOf } from '../upstream/caller-pools.js';
 import { canGather, GatheredExchange } from './gathered-exchange.js';
 import type { HopReply } from './hop.js';
 import { SHARD_ID_DIGITS, withShardIds, withShardName } from './ids.js';
+import { ItemLanes } from './item-lanes.js';
 import { openMerged } from './merged-stream.js';
-import { badParameter, concerns, place, RoutingError, recheckHop } from './placement.js';
+import {
+  badParameter,
+  concerns,
+  type Destination,
+  place,
+  RoutingError,
+  recheckHop,
+} from './placement.js';
 import { HopFailure, RemoteHops } from './remote-hops.js';
 import { type ExchangeParts, RoutedExchange } from './routed-exchange.js';
 import { type RoutedRequest, readRequest } from './routed-request.js';
@@ -74,6 +82,7 @@ export class ShardRouter {
    */
   private proxied = 0;
   private readonly proxiedByTenant = new Map<string, number>();
+  private readonly itemLanes = new ItemLanes();
   private hasCaughtUp = false;
 
   constructor(
@@ -88,6 +97,7 @@ export class ShardRouter {
 
   /** Answers pending writes with UNKNOWN_OUTCOME. */
   close(): void {
+    this.itemLanes.close();
     for (const giveUp of this.pending) giveUp();
     this.parts.remote.close();
   }
@@ -182,10 +192,25 @@ export class ShardRouter {
     const isHere = !isRefused && destination.shard === map.self;
     const release = isHere ? () => undefined : this.reserve(arrival);
     if (release === null) return;
+    if (!isRefused && !isHere && call.port.isItem) {
+      this.passItem(arrival, request, destination).finally(release).catch(call.onError);
+      return;
+    }
     const exchange = isRefused
       ? new GatheredExchange(this.parts, call, caller, request, destination)
       : new RoutedExchange(this.parts, call, caller, request, destination, deadlineOf(call.head));
     this.finish(arrival, exchange, request).finally(release).catch(call.onError);
+  }
+
+  /** Sends an item of a batch to another shard when it has a lane. Releases have their own. */
+  private async passItem(arrival: Arrival, request: RoutedRequest, to: Destination): Promise<void> {
+    const { call, caller, route } = arrival;
+    const [group, tenant] = [`${to.shard} ${route.id}`, tenantKeyOf(caller.identity)];
+    const wasSent = await this.itemLanes.run(group, tenant, call, (leftMs) => {
+      const exchange = new RoutedExchange(this.parts, call, caller, request, to, leftMs);
+      return this.finish(arrival, exchange, request);
+    });
+    if (!wasSent && !call.isOver) answerOverloaded(call, this.nodeInfo());
   }
 
   /** Counts the call as proxied. Returns a function that undoes this, or null after a refusal. */
