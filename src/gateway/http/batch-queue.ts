@@ -11,6 +11,12 @@ import { InputBudget } from '../../net/input-budget.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import { HTTP_BATCH_RUNNING_MAX, HTTP_BATCHES_QUEUED_MAX } from '../limits.js';
 
+/**
+ * Node.js accepts one connection in each round of the event loop, and a round that starts batches
+ * is long. These short ones come first, so that a renewal on a new connection gets in.
+ */
+const ROUNDS_BEFORE_START = 16;
+
 interface TenantQueue {
   readonly urgent: (() => void)[];
   readonly others: (() => void)[];
@@ -69,10 +75,14 @@ export class BatchQueue {
   private schedule(): void {
     if (this.isScheduled || this.queued === 0 || this.running >= HTTP_BATCH_RUNNING_MAX) return;
     this.isScheduled = true;
-    setImmediate(this.drain);
+    setImmediate(this.drain, ROUNDS_BEFORE_START);
   }
 
-  private readonly drain = (): void => {
+  private readonly drain = (roundsLeft: number): void => {
+    if (roundsLeft > 0) {
+      setImmediate(this.drain, roundsLeft - 1);
+      return;
+    }
     // A tenant that is set again goes to the end, where this loop meets it again.
     for (const [tenant, own] of this.byTenant) {
       if (!this.hasRoom) break;

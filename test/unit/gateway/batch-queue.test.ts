@@ -1,4 +1,6 @@
 /** When queued batches start. */
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { BatchQueue } from '../../../src/gateway/http/batch-queue.js';
@@ -109,4 +111,32 @@ t.test('a batch of releases goes before the queued acquires of its tenant', asyn
   queue.count(-1);
   await waitFor('the batches', () => started.length === 5);
   t.strictSame(started, ['a3 releases', 'b1', 'a4 releases', 'a1', 'a2']);
+});
+
+t.test('new connections are accepted between queued batches', async (t) => {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.teardown(() => server.close());
+  let [accepted, started] = [0, 0];
+  server.on('connection', (socket) => {
+    accepted += 1;
+    socket.destroy();
+  });
+  const queue = fullQueue();
+  const { port } = server.address() as AddressInfo;
+  for (let count = 0; count < 64; count += 1) {
+    const socket = connect(port, '127.0.0.1').on('error', () => undefined);
+    t.teardown(() => socket.destroy());
+  }
+  const acceptedBefore: number[] = [];
+  const start = () => {
+    acceptedBefore[started++] = accepted;
+    // Each batch fills the node, and is answered in the next round.
+    queue.count(1);
+    setImmediate(() => queue.count(-1));
+  };
+  for (let count = 0; count < 8; count += 1) queue.add('a', false, start);
+  queue.count(-1);
+  await waitFor('the batches', () => started === 8);
+  t.equal(acceptedBefore.at(-1), 64);
 });
