@@ -9,6 +9,7 @@ import {
 } from '../../../src/gateway/limits.js';
 import { ItemLanes } from '../../../src/gateway/shards/item-lanes.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { loneGateways } from './lone-gateways.js';
 
 const LONG = { 'holdfast-deadline-ms': '60000' };
@@ -58,7 +59,7 @@ t.test('a release and a request that comes alone do not wait for them', async (t
 t.test('an item that is still queued at its deadline is refused, and never sent', async (t) => {
   const { main, ask, send, resume } = await stalledShard(t);
   const { results } = await send([{ ...take('a/late'), deadline_ms: 20 }]);
-  t.match(results, [{ error: { code: 'OVERLOADED', outcome: 'none' } }]);
+  matchExactly(t, results, [{ error: { code: 'OVERLOADED', outcome: 'none' } }]);
   await resume();
   t.equal((await ask(main, 'GET /v1/locks/a%2Flate')).last_revision, null);
 });

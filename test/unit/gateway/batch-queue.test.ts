@@ -10,6 +10,7 @@ import {
   HTTP_BATCHES_QUEUED_MAX,
 } from '../../../src/gateway/limits.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { loneShards } from '../client/shards/lone-shards.js';
 import { loneGateways, serve } from './lone-gateways.js';
 
@@ -96,7 +97,7 @@ async function stalled(t: Test) {
 t.test('a queued batch is refused at its deadline, and never runs', async (t) => {
   const { main, ask, send, resume } = await stalled(t);
   const refusal = await send([{ acquire: { name: 'late' } }], 20);
-  t.match(refusal, { error: { code: 'OVERLOADED', outcome: 'none' } });
+  matchExactly(t, refusal, { error: { code: 'OVERLOADED', outcome: 'none' } });
   await resume();
   await send([{ acquire: { name: 'later' } }]);
   t.equal((await ask(main, 'GET /v1/locks/late')).last_revision, null);
