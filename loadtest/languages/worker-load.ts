@@ -87,6 +87,9 @@ export class WorkerLoad implements Load {
     sent.set(answered);
     // A client may confirm a grant with one renewal, for example if the grant arrived late.
     sent[CommandKind.Renew] = answered[CommandKind.Acquire] as number;
+    // The waits that were queued before the session's stream opened are sent once more.
+    const resent = this.work.isContended ? this.work.callers : 0;
+    sent[CommandKind.Acquire] = (answered[CommandKind.Acquire] as number) + resent;
   }
 
   private onLine(line: string): void {
