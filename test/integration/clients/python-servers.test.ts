@@ -138,9 +138,21 @@ t.test("the guide's Celery task resumes a lock, and skips a second delivery", as
   const text = example
     .replace('http://127.0.0.1:7501', shards.main.httpUrl(1))
     .replace('"redis://localhost"', `"filesystem://", broker_transport_options=${folders}`);
+  const supplied = `
+def is_exported(order_id):
+    import os
+    is_done = os.path.exists("exported")
+    if is_done:
+        print(f"skipping order {order_id}")
+    return is_done
+
+def write_export(order_id, lease):
+    print(f"exporting order {order_id}")
+    open("exported", "x").close()
+`;
   const worker = `${PYTHON} -m celery --app exports worker --concurrency 2 --loglevel INFO
     --without-gossip --without-mingle --without-heartbeat`;
-  const { cwd, environment, until, output } = start(t, worker, { 'exports.py': text });
+  const { cwd, environment, until, output } = start(t, worker, { 'exports.py': text + supplied });
   const caller = `import exports
 send = exports.export.apply_async
 exports.export.apply_async = lambda *given, **named: [send(*given, **named) for _ in "12"]
