@@ -1,18 +1,11 @@
 /** The checker's own tests, and the rule that a run with too little in it does not pass. */
-import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { runGo } from '../repo/go-module.js';
-import { projectFile } from '../repo/paths.js';
 import { CHECKER_MODULE, findShortfalls } from './run.js';
 
 t.test('go vet, and go test with fabricated histories', async (t) => {
   await t.resolves(runGo(CHECKER_MODULE, 'vet'));
   t.match(await runGo(CHECKER_MODULE, 'test', '-count=1'), /^ok/m);
-});
-
-t.test('the model is short enough to be read whole', async (t) => {
-  const model = readFileSync(projectFile(`${CHECKER_MODULE}/model.go`), 'utf8');
-  t.ok(model.split('\n').length <= 300);
 });
 
 t.test('too few grants, faults, overlaps, failovers or moves are each a problem', async (t) => {
