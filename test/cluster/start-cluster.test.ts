@@ -32,8 +32,8 @@ t.test('clusters are real and separate, and stop leaves nothing behind', async (
   t.notOk(clusters.some(({ directory }) => existsSync(directory)));
 });
 
-t.test('the example of docs/guide/install.md runs', async (t) => {
-  const example = codeBlocks(readPage('docs/guide/install.md')).find(
+t.test('the example of docs/guide/testing.md runs', async (t) => {
+  const example = codeBlocks(readPage('docs/guide/testing.md')).find(
     ({ language }) => language === 'js',
   );
   const words = ['--input-type=module', '-e', example?.text ?? ''];

@@ -105,3 +105,10 @@ t.test('a broken link, path, heading or table would be seen', async (t) => {
   t.throws(() => tableUnder(page, 'Next'), /no table/);
   t.throws(() => tableUnder(page, 'Nowhere'), /no heading/);
 });
+
+t.test('the index by symptom links to every runbook', async (t) => {
+  const page = readPage('docs/operations/runbooks.md');
+  const listed = tableUnder(page, 'Find a runbook by symptom').flat().flatMap(linkTargets);
+  const sections = [...anchors(page)].filter((name) => !/^(runbooks|find-a-runbook)/.test(name));
+  t.strictSame(listed.sort(), sections.map((name) => `#${name}`).sort());
+});

@@ -4,6 +4,7 @@ import { publishedFiles } from '../../../loadtest/publish/published-files.js';
 import { readResults } from '../../../loadtest/publish/results.js';
 import { faultTable } from '../../../src/storage/scrub/fault.js';
 import { readPage } from '../markdown.js';
+import { alertIndex } from './alert-index.js';
 import { cliPage } from './cli-reference.js';
 import { VIEWS_FILE, viewsSource } from './client-views.js';
 import { constantsPage } from './constants-reference.js';
@@ -37,6 +38,7 @@ export async function generatedPages(): Promise<Map<string, string>> {
   const blocks = [
     ['docs/reference/dependencies.md', 'degradation', degradationTable()],
     ['docs/operations/runbooks.md', 'faults', faultTable()],
+    ['docs/operations/runbooks.md', 'alerts', alertIndex()],
   ] as const;
   for (const [file, name, text] of blocks) {
     pages.set(file, withBlock(pages.get(file) ?? readPage(file), name, text));
