@@ -49,8 +49,22 @@ export function readArguments(more = []) {
   }
 }
 
-/** @type {(output: string, goModule: GoModule) => string} */
-function packGo(output, goModule) {
+/**
+ * Turns the pages of the manual that a package's README names into links to this version of them.
+ *
+ * @type {(directory: string, sourceUrl: string | undefined) => void}
+ */
+export function linkManual(directory, sourceUrl) {
+  if (sourceUrl === undefined) return;
+  const file = path.join(directory, 'README.md');
+  const tree = `${sourceUrl}/blob/v${readJson('package.json').version}`;
+  /** @type {(span: string, page: string) => string} */
+  const link = (span, page) => `[${span}](${tree}/${page})`;
+  fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace(/`(docs\/[\w/-]+\.md)`/g, link));
+}
+
+/** @type {(output: string, goModule: GoModule, sourceUrl: string | undefined) => string} */
+function packGo(output, goModule, sourceUrl) {
   const directory = path.join(
     temporaryDirectory(),
     `holdfast-go-${readJson('package.json').version}`,
@@ -62,29 +76,33 @@ function packGo(output, goModule) {
     if (goModule) fs.writeFileSync(copy, rewritten(goModule, name, fs.readFileSync(copy, 'utf8')));
   }
   fs.cpSync(path.join(root, 'LICENSE'), path.join(directory, 'LICENSE'));
+  linkManual(directory, sourceUrl);
   console.error(`holdfast: ${adviceOn(goModule)}`);
   return writeArchive(directory, output);
 }
 
-/** @param {string} name Returns a copy of the Python project that has this name. */
-function renamedPython(name) {
+/** @type {(name?: string, sourceUrl?: string) => string} returns a copy of the Python project */
+function releasedPython(name = 'holdfast', sourceUrl = undefined) {
   const directory = temporaryDirectory();
   fs.cpSync(path.join(root, PYTHON), directory, { recursive: true });
   fs.cpSync(path.join(root, 'LICENSE'), path.join(directory, 'LICENSE'));
   const file = path.join(directory, 'pyproject.toml');
-  fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace(/^name = .*/m, `name = "${name}"`));
+  const renamed = fs.readFileSync(file, 'utf8').replace(/^name = .*/m, `name = "${name}"`);
+  const urls = sourceUrl ? `\n[project.urls]\nSource = ${JSON.stringify(sourceUrl)}\n` : '';
+  fs.writeFileSync(file, renamed + urls);
+  linkManual(directory, sourceUrl);
   return directory;
 }
 
-/** @type {(output: string, name: string | undefined) => string[]} */
-function packPython(output, name) {
+/** @type {(output: string, name?: string, sourceUrl?: string) => string[]} */
+function packPython(output, name, sourceUrl) {
   // Operators build a release to get the server, for which they need no Python.
   if (spawnSync('python3', ['-c', 'import tomllib']).status !== 0) {
     console.error('holdfast: the Python packages are left out; they need python3 3.11 or later');
     return [];
   }
   const backend = path.join(
-    name ? renamedPython(name) : path.join(root, PYTHON),
+    name || sourceUrl ? releasedPython(name, sourceUrl) : path.join(root, PYTHON),
     'build_backend.py',
   );
   return execFileSync('python3', [backend, output], { encoding: 'utf8' }).trim().split('\n');
@@ -98,8 +116,8 @@ function packPython(output, name) {
  */
 export function packLanguages(output, goModule, flags) {
   return [
-    ...packPython(output, flags['python-name']),
-    packGo(output, goModule),
+    ...packPython(output, flags['python-name'], flags['source-url']),
+    packGo(output, goModule, flags['source-url']),
     ...packJava(output, flags['java-group'], flags['source-url']),
   ];
 }

@@ -10,7 +10,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { buildAndCheck } from './build.mjs';
-import { packLanguages, readArguments } from './pack-languages.mjs';
+import { linkManual, packLanguages, readArguments } from './pack-languages.mjs';
 import * as packages from './packages.mjs';
 import { installMissing, readJson, root } from './project.mjs';
 
@@ -80,6 +80,7 @@ for (const [flag, stage] of Object.entries(stages)) {
   const directory = packages.temporaryDirectory();
   await stage(directory);
   setNames(directory, flags[flag]);
+  if (stage === packages.stageClient) linkManual(directory, flags['source-url']);
   files.push(run('npm', 'pack', directory, '--loglevel=error').trim());
 }
 files.push(...packLanguages(output, goModule, flags), packChart());

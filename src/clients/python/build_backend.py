@@ -48,6 +48,7 @@ def _metadata() -> bytes:
         ("License-File", "LICENSE"),
         ("Requires-Python", PROJECT["requires-python"]),
         *(("Classifier", classifier) for classifier in PROJECT["classifiers"]),
+        *(("Project-URL", f"{label}, {url}") for label, url in PROJECT.get("urls", {}).items()),
         ("Description-Content-Type", "text/markdown"),
     ]
     head = "".join(f"{name}: {value}\n" for name, value in fields)
