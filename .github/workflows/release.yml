@@ -17,6 +17,9 @@ env:
   NPM_CLIENT_PACKAGE: ${{ vars.NPM_CLIENT_PACKAGE }}
   PYPI_PROJECT: ${{ vars.PYPI_PROJECT }}
   MAVEN_GROUP: ${{ vars.MAVEN_GROUP }}
+  NPM_REGISTRY: https://registry.npmjs.org/
+  PYPI_INDEX: https://pypi.org/
+  MAVEN_PORTAL: https://central.sonatype.com/
 
 jobs:
   check:
@@ -32,7 +35,6 @@ jobs:
       - run: node src/tools/publish.mjs check
         env:
           # The check only needs to know whether each secret is there.
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN != '' && 'set' || '' }}
           MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN != '' && 'set' || '' }}
           MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY != '' && 'set' || '' }}
 
@@ -61,14 +63,39 @@ jobs:
           if-no-files-found: error
           overwrite: true
 
+  # Nothing is published unless every registry accepts its name and credential.
+  credentials:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    environment: pypi
+    permissions:
+      contents: read
+      id-token: write # For trusted publishing.
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 24.16.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+          path: dist-release
+      - run: node src/tools/publish.mjs try-credentials
+        env:
+          MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
+          MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY }}
+
   # The other jobs wait for this one, which refuses a version that another commit has published.
   npm:
-    needs: build
+    needs: credentials
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
       contents: read
-      id-token: write # For the statement of provenance.
+      id-token: write # For trusted publishing.
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -81,11 +108,6 @@ jobs:
           name: release
           path: dist-release
       - run: node src/tools/publish.mjs npm
-        env:
-          NPM_REGISTRY: https://registry.npmjs.org/
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-          # npm accepts provenance only from a public repository.
-          NPM_CONFIG_PROVENANCE: ${{ !github.event.repository.private }}
 
   pypi:
     needs: npm
@@ -142,7 +164,6 @@ jobs:
           path: dist-release
       - run: node src/tools/publish.mjs maven
         env:
-          MAVEN_PORTAL: https://central.sonatype.com/
           MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
           MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY }}
 

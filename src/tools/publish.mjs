@@ -4,12 +4,23 @@
  */
 
 import path from 'node:path';
+import { tryCredentials } from './publish/credentials.mjs';
 import { maven } from './publish/maven.mjs';
 import { checkRelease, ReleaseError } from './publish/settings.mjs';
 import { build, github, go, image, npm, tryImage } from './publish/steps.mjs';
 
 /** @type {Record<string, (directory: string) => void | Promise<void>>} */
-const STEPS = { check: checkRelease, build, 'try-image': tryImage, npm, go, maven, image, github };
+const STEPS = {
+  check: checkRelease,
+  build,
+  'try-image': tryImage,
+  'try-credentials': tryCredentials,
+  npm,
+  go,
+  maven,
+  image,
+  github,
+};
 
 const [step = '', directory = 'dist-release', ...rest] = process.argv.slice(2);
 if (!Object.hasOwn(STEPS, step) || rest.length > 0) {

@@ -38,7 +38,17 @@ function bundleOf(directory, folder, key) {
 }
 
 /** @param {string} directory */
-export async function maven(directory) {
+export const maven = (directory) => upload(directory, false);
+
+/**
+ * Has Maven Central validate the namespace, the signatures and the files, and publishes nothing.
+ *
+ * @param {string} directory
+ */
+export const tryMaven = (directory) => upload(directory, true);
+
+/** @type {(directory: string, isTrial: boolean) => Promise<void>} */
+async function upload(directory, isTrial) {
   const given = need('MAVEN_GROUP', 'MAVEN_PORTAL', 'MAVEN_TOKEN', 'MAVEN_SIGNING_KEY');
   const group = given.MAVEN_GROUP;
   const pom = checkedFiles(directory).find((file) => file.endsWith('.pom')) ?? 'a POM';
@@ -65,14 +75,17 @@ export async function maven(directory) {
   const bundle = new Uint8Array(bundleOf(directory, folder, given.MAVEN_SIGNING_KEY));
   const body = new FormData();
   body.set('bundle', new Blob([bundle]), `holdfast-client-${version}.zip`);
-  const id = await ask('upload?publishingType=AUTOMATIC', { method: 'POST', body });
+  const type = isTrial ? 'USER_MANAGED' : 'AUTOMATIC';
+  const id = await ask(`upload?publishingType=${type}`, { method: 'POST', body });
+  const accepted = isTrial ? ['VALIDATED'] : ['PUBLISHING', 'PUBLISHED'];
   for (;;) {
     const status = JSON.parse(await ask(`status?id=${id}`, { method: 'POST' }));
-    if (['PUBLISHING', 'PUBLISHED'].includes(status.deploymentState)) break;
+    if (accepted.includes(status.deploymentState)) break;
     if (status.deploymentState === 'FAILED') {
       throw new ReleaseError(`Maven Central refused ${wanted}: ${JSON.stringify(status.errors)}`);
     }
     await delay(POLL_MS);
   }
-  console.log(`published ${wanted}`);
+  if (isTrial) await ask(`deployment/${id}`, { method: 'DELETE' });
+  else console.log(`published ${wanted}`);
 }

@@ -18,6 +18,7 @@ export const GO_DIRECTORY = 'go/holdfast';
 
 const NPM_NAME = /^(@[a-z\d][a-z\d._-]*\/)?[a-z\d][a-z\d._-]*$/;
 const ANY = /./;
+const WITH_IDENTITY = 'set by GitHub in a job that has the permission id-token: write';
 
 /** The form of each variable, and what to say about it if it is wrong. */
 const VARIABLES = {
@@ -31,7 +32,9 @@ const VARIABLES = {
   MAVEN_TOKEN: { form: /^[!-~]+$/, is: 'the repository secret with Maven Central’s USER:PASSWORD' },
   MAVEN_SIGNING_KEY: { form: ANY, is: 'the repository secret with the PGP key that signs the jar' },
   MAVEN_PORTAL: { form: /^https?:\/\/\S+\/$/, is: 'the URL of the portal, with a final slash' },
-  NPM_TOKEN: { form: ANY, is: 'the repository secret that may publish both npm packages' },
+  PYPI_INDEX: { form: /^https?:\/\/\S+\/$/, is: 'the URL of PyPI, with a final slash' },
+  ACTIONS_ID_TOKEN_REQUEST_URL: { form: /^https?:\/\/\S+$/, is: WITH_IDENTITY },
+  ACTIONS_ID_TOKEN_REQUEST_TOKEN: { form: ANY, is: WITH_IDENTITY },
   NPM_REGISTRY: { form: /^https?:\/\/\S+\/$/, is: 'the URL of the registry, with a final slash' },
   GITHUB_REF_NAME: { form: ANY, is: 'the tag that is released' },
   GITHUB_SHA: { form: /^[\da-f]{40,64}$/, is: 'the commit that is released' },
@@ -88,7 +91,6 @@ export function checkRelease() {
     'NPM_PACKAGE',
     'NPM_CLIENT_PACKAGE',
     'PYPI_PROJECT',
-    'NPM_TOKEN',
     'MAVEN_GROUP',
     'MAVEN_TOKEN',
     'MAVEN_SIGNING_KEY',

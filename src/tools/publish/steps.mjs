@@ -84,12 +84,14 @@ export function build(directory) {
  * @param {string} directory
  */
 export function npm(directory) {
-  const given = need('NPM_REGISTRY', 'NPM_TOKEN', 'NPM_PACKAGE', 'NPM_CLIENT_PACKAGE');
+  const given = need('NPM_REGISTRY', 'NPM_PACKAGE', 'NPM_CLIENT_PACKAGE');
+  // With these, npm logs in as the package's trusted publisher.
+  need('ACTIONS_ID_TOKEN_REQUEST_URL', 'ACTIONS_ID_TOKEN_REQUEST_TOKEN');
   const registry = given.NPM_REGISTRY;
-  // This file replaces the user's own, so no other token or registry of a scope applies.
+  // This file replaces the user's own, so no token or registry of a scope applies.
   const cwd = temporaryDirectory();
   const config = path.join(cwd, 'npmrc');
-  fs.writeFileSync(config, `${registry.replace(/^https?:/, '')}:_authToken=\${NPM_TOKEN}\n`);
+  fs.writeFileSync(config, '');
   const flags = [`--userconfig=${config}`, `--registry=${registry}`, `--cache=${cwd}/cache`];
   const tarballs = checkedFiles(directory).filter((name) => name.endsWith('.tgz'));
   for (const file of tarballs.filter((name) => name !== `holdfast-chart-${version}.tgz`)) {

@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Test } from 'tap';
 
 export async function startPortal(t: Test, token: string) {
-  const portal = { url: '', bundles: [] as Buffer[], verdict: 'FAILED' };
+  const portal = { url: '', bundles: [] as Buffer[], verdict: 'FAILED', dropped: 0 };
   let isPublished = false;
   const server = createServer(async (request, response) => {
     const body = new Uint8Array(await buffer(request));
@@ -20,6 +20,14 @@ export async function startPortal(t: Test, token: string) {
       const form = await new Response(body, { headers }).formData();
       portal.bundles.push(Buffer.from(await (form.get('bundle') as Blob).arrayBuffer()));
       response.writeHead(201).end('deployment-1');
+    } else if (route === 'POST upload?publishingType=USER_MANAGED') {
+      response.writeHead(201).end('trial');
+    } else if (route === 'POST status?id=trial') {
+      const deploymentState = portal.verdict === 'FAILED' ? 'FAILED' : 'VALIDATED';
+      response.end(JSON.stringify({ deploymentState, errors: { key: 'unknown' } }));
+    } else if (route === 'DELETE deployment/trial') {
+      portal.dropped += 1;
+      response.writeHead(204).end();
     } else if (route === 'POST status?id=deployment-1') {
       isPublished = portal.verdict === 'PUBLISHING';
       response.end(JSON.stringify({ deploymentState: portal.verdict, errors: { key: 'unknown' } }));

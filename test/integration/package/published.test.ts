@@ -15,6 +15,7 @@ import { runFirstExample } from './java-project.js';
 import { startPortal } from './maven-portal.js';
 import { run, scratchDirectory, TAKE_LOCK, useInstalled } from './project.js';
 import { startRegistry } from './registry.js';
+import { startTrustedPublishing } from './trusted-publishing.js';
 
 const { version } = JSON.parse(readPage('package.json'));
 /** Two of the packages have other names than in the checkout, as when those names are taken. */
@@ -40,6 +41,7 @@ func main() {
   if err != nil { panic(err) }
   fmt.Print(lease.Token())
 }`;
+const SOURCE = 'https://example.test/owner/locks.git';
 const TOKEN = /^[1-9]\d*$/;
 
 const [release, site] = [scratchDirectory(t), scratchDirectory(t)];
@@ -47,7 +49,8 @@ const upstream = (await run(site, ['npm', 'config', 'get', 'registry']))
   .trim()
   .replace(/\/?$/, '/');
 const names = [NAMES.NPM_PACKAGE, NAMES.NPM_CLIENT_PACKAGE];
-const registry = await startRegistry(t, { names, token: 'npm-secret', upstream });
+const registry = await startRegistry(t, { names, upstream });
+const { pypi, environment: identity } = await startTrustedPublishing(t);
 // Git may use no protocol but files.
 fs.writeFileSync(
   path.join(site, 'gitconfig'),
@@ -69,8 +72,7 @@ const SETTINGS = {
   ...NAMES,
   ...GIT,
   NPM_REGISTRY: registry.url,
-  NPM_TOKEN: 'npm-secret',
-  NPM_CONFIG_PROVENANCE: 'false',
+  ...identity,
   GITHUB_REF_NAME: `v${version}`,
   GITHUB_SERVER_URL: 'https://example.test',
   GITHUB_REPOSITORY: 'owner/locks.git',
@@ -88,11 +90,51 @@ await step('build');
 const cluster = await Cluster.start({ test: t, nodes: 1 });
 
 t.test('the check names every setting that is missing, and a wrong tag', async (t) => {
-  const missing = { NPM_PACKAGE: '', PYPI_PROJECT: 'a "b"', NPM_TOKEN: '' };
-  const message = /NPM_PACKAGE is not set.*PYPI_PROJECT is not valid.*NPM_TOKEN is not set/s;
+  const missing = { NPM_PACKAGE: '', PYPI_PROJECT: 'a "b"', MAVEN_TOKEN: '' };
+  const message = /NPM_PACKAGE is not set.*PYPI_PROJECT is not valid.*MAVEN_TOKEN is not set/s;
   await t.rejects(step('check', missing), message);
   await t.rejects(step('check', { GITHUB_REF_NAME: 'v0.0.1' }), /the tag is "v0.0.1", but/);
   await t.resolves(step('check'));
+});
+
+t.test('every name and credential is tried, and nothing is published by that', async (t) => {
+  const refusal = (changes = {}) => step('try-credentials', changes).then(String, String);
+  const first = await refusal();
+  for (const name of names) t.match(first, `npm has no package ${name}, so create it by hand`);
+  t.match(first, /PyPI does not trust this workflow \(422 .*invalid-publisher/);
+  t.match(first, /Maven Central refused .*unknown/);
+
+  for (const name of names) registry.created.add(name);
+  registry.allowed.add(NAMES.NPM_PACKAGE);
+  pypi.trusted = 'misspelt';
+  const second = await refusal({ MAVEN_TOKEN: 'user:wrong' });
+  t.notMatch(second, /npm package holdfast does not/);
+  t.match(second, `the npm package ${NAMES.NPM_CLIENT_PACKAGE} does not trust this workflow`);
+  t.match(second, `PyPI trusts this workflow, but not for ${NAMES.PYPI_PROJECT}`);
+  t.match(second, /with 401: invalid token/);
+
+  registry.allowed.add(NAMES.NPM_CLIENT_PACKAGE);
+  [pypi.trusted, portal.verdict] = [NAMES.PYPI_PROJECT, 'PUBLISHING'];
+  t.match(await refusal({ PYPI_PROJECT: 'holdfast' }), /holdfast on PyPI belongs to another/);
+  t.match(await refusal({ ACTIONS_ID_TOKEN_REQUEST_URL: '' }), /permission id-token: write/);
+  t.equal(await step('try-credentials'), 'npm, PyPI and Maven Central accept this workflow\n');
+  pypi.projects.set(NAMES.PYPI_PROJECT, SOURCE);
+  await t.resolves(step('try-credentials'), 'a later release finds its own project');
+  t.strictSame([registry.packages.size, portal.bundles.length, portal.dropped], [0, 0, 4]);
+  portal.verdict = 'FAILED';
+});
+
+t.test('the READMEs of the clients link to the manual of this version', async (t) => {
+  const readmes = {
+    client: [`owner-holdfast-client-${version}.tgz`, 'package/README.md'],
+    go: [`holdfast-go-${version}.tar.gz`, `holdfast-go-${version}/README.md`],
+    python: [`holdfast_locks-${version}.tar.gz`, `holdfast_locks-${version}/PKG-INFO`],
+  };
+  for (const [guide, place] of Object.entries(readmes)) {
+    const text = await run(release, ['tar', '-xzOf', ...place]);
+    t.match(text, `](${SOURCE}/blob/v${version}/docs/guide/${guide}.md)`);
+    if (guide === 'python') t.match(text, `\nProject-URL: Source, ${SOURCE}\n`);
+  }
 });
 
 t.test('npm is completed by a second run, which publishes nothing twice', async (t) => {
