@@ -185,7 +185,7 @@ t.test('metrics have a row for every counter', async (t) => {
   const measured = new Set(measuredCounters());
   const counters = Object.keys(status.counters);
   t.ok(counters.length > 20);
-  const elsewhere = /^((match_index|feature_level)_\d+|grace_ms_left)$/;
+  const elsewhere = /^((match_index|feature_level|link)_\d+|grace_ms_left|stalled)$/;
   const configured = ['http_port', 'heartbeat_ms', 'election_timeout_ms'];
   const missing = counters.filter(
     (name) => !measured.has(name) && !elsewhere.test(name) && !configured.includes(name),
@@ -193,5 +193,7 @@ t.test('metrics have a row for every counter', async (t) => {
   t.same(missing, []);
   const { text } = await client.get(`${cluster.httpUrl(status.nodeId)}/metrics`);
   t.match(text, /^holdfast_restore_grace_seconds 0$/m);
+  t.match(text, /^holdfast_peer_link_up\{peer="\d"\} 1$/m);
+  t.match(text, /^holdfast_ready 1$/m, 'a stalled node shows as not ready');
   t.match(text, /^holdfast_match_index\{peer="\d"\} \d+$/m);
 });
