@@ -5,7 +5,18 @@ import { codeBlocks, codeSpans, pages, readPage } from './markdown.js';
 
 const README = readPage('README.md');
 /** Commands that are built into npm. */
-const NPM_OWN = new Set(['install', 'ci', 'audit', 'exec', 'run', 'pack', 'version', 'update']);
+const NPM_OWN = new Set([
+  'login',
+  'publish',
+  'install',
+  'ci',
+  'audit',
+  'exec',
+  'run',
+  'pack',
+  'version',
+  'update',
+]);
 
 const packageFile = JSON.parse(readPage('package.json')) as {
   readonly name: string;
