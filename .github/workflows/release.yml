@@ -85,6 +85,7 @@ jobs:
           path: dist-release
       - run: node src/tools/publish.mjs try-credentials
         env:
+          PYPI_FORMER_SOURCE: ${{ vars.PYPI_FORMER_SOURCE }}
           MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
           MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY }}
 

@@ -4,7 +4,8 @@
  */
 
 import { tryMaven } from './maven.mjs';
-import { need, ReleaseError, repository } from './settings.mjs';
+import { need, ReleaseError, repository, version } from './settings.mjs';
+import { checkedFiles, npmPackages } from './steps.mjs';
 
 const FIRST_RELEASE = 'see "Before the first release" in docs/internals/releasing.md';
 
@@ -54,12 +55,19 @@ async function tryNpm(name) {
   await demandTrust(`the npm package ${name}`, await ask(exchange, init));
 }
 
-async function tryPypi() {
+/** @param {string} directory */
+async function tryPypi(directory) {
   const { PYPI_INDEX: index, PYPI_PROJECT: name } = need('PYPI_INDEX', 'PYPI_PROJECT');
+  const wheel = `${name.replace(/[-_.]+/g, '_')}-${version}-py3-none-any.whl`;
+  if (!checkedFiles(directory).some((file) => file === wheel)) {
+    throw new ReleaseError(`the wheel was not built as ${name}; to rename it, run all jobs again`);
+  }
   const released = await lookUp(`${index}pypi/${name}/json`);
-  const urls = released && JSON.parse(await released.text()).info.project_urls;
-  if (released && urls?.Source !== repository().url) {
-    throw new ReleaseError(`${name} on PyPI belongs to another project; choose another name`);
+  const source =
+    released && (JSON.parse(await released.text()).info.project_urls?.Source ?? 'none');
+  if (released && ![repository().url, process.env['PYPI_FORMER_SOURCE']].includes(source)) {
+    const found = `${name} on PyPI has the source ${JSON.stringify(source)}`;
+    throw new ReleaseError(`${found}; choose another name, or set PYPI_FORMER_SOURCE to that`);
   }
   const body = JSON.stringify({ token: await identityFor('pypi') });
   const init = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body };
@@ -72,8 +80,8 @@ async function tryPypi() {
 
 /** @param {string} directory Throws one error that names every registry that would refuse. */
 export async function tryCredentials(directory) {
-  const names = need('NPM_PACKAGE', 'NPM_CLIENT_PACKAGE');
-  const trials = [...Object.values(names).map(tryNpm), tryPypi(), tryMaven(directory)];
+  const names = npmPackages(directory).map(({ own }) => own.name);
+  const trials = [...names.map(tryNpm), tryPypi(directory), tryMaven(directory)];
   const errors = (await Promise.allSettled(trials)).flatMap((each) =>
     each.status === 'rejected' ? [each.reason] : [],
   );

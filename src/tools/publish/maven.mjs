@@ -60,7 +60,9 @@ async function upload(directory, isTrial) {
   const ask = async (route, init) => {
     const headers = { Authorization: `Bearer ${btoa(given.MAVEN_TOKEN)}` };
     const url = `${given.MAVEN_PORTAL}api/v1/publisher/${route}`;
-    const response = await fetch(url, { ...init, headers });
+    const response = await fetch(url, { ...init, headers }).catch((error) => {
+      throw new ReleaseError(`Maven Central did not answer: ${error.cause ?? error}`);
+    });
     const text = await response.text();
     if (response.ok) return text;
     throw new ReleaseError(`Maven Central answered ${route} with ${response.status}: ${text}`);

@@ -77,6 +77,20 @@ export function build(directory) {
   }
 }
 
+/** @param {string} directory Returns each tarball and its manifest. Throws if a name is stale. */
+export function npmPackages(directory) {
+  const names = Object.values(need('NPM_PACKAGE', 'NPM_CLIENT_PACKAGE'));
+  const files = checkedFiles(directory).filter((name) => name.endsWith('.tgz'));
+  return files
+    .filter((name) => name !== `holdfast-chart-${version}.tgz`)
+    .map((file) => {
+      const tarball = path.join(directory, file);
+      const own = JSON.parse(run(['tar', '-xzOf', tarball, 'package/package.json']));
+      if (names.includes(own.name)) return { tarball, own };
+      throw new ReleaseError(`${file} was built as ${own.name}; to rename it, run all jobs again`);
+    });
+}
+
 /**
  * This step publishes first, and fails if the tag has moved since. So all parts of a version come
  * from one commit.
@@ -84,22 +98,15 @@ export function build(directory) {
  * @param {string} directory
  */
 export function npm(directory) {
-  const given = need('NPM_REGISTRY', 'NPM_PACKAGE', 'NPM_CLIENT_PACKAGE');
+  const { NPM_REGISTRY: registry } = need('NPM_REGISTRY');
   // With these, npm logs in as the package's trusted publisher.
   need('ACTIONS_ID_TOKEN_REQUEST_URL', 'ACTIONS_ID_TOKEN_REQUEST_TOKEN');
-  const registry = given.NPM_REGISTRY;
   // This file replaces the user's own, so no token or registry of a scope applies.
   const cwd = temporaryDirectory();
   const config = path.join(cwd, 'npmrc');
   fs.writeFileSync(config, '');
   const flags = [`--userconfig=${config}`, `--registry=${registry}`, `--cache=${cwd}/cache`];
-  const tarballs = checkedFiles(directory).filter((name) => name.endsWith('.tgz'));
-  for (const file of tarballs.filter((name) => name !== `holdfast-chart-${version}.tgz`)) {
-    const tarball = path.join(directory, file);
-    const own = JSON.parse(run(['tar', '-xzOf', tarball, 'package/package.json']));
-    if (![given.NPM_PACKAGE, given.NPM_CLIENT_PACKAGE].includes(own.name)) {
-      throw new ReleaseError(`${file} was built as ${own.name}; to rename it, run all jobs again`);
-    }
+  for (const { tarball, own } of npmPackages(directory)) {
     const wanted = `${own.name}@${version}`;
     const view = ['npm', 'view', wanted, '--json', '--loglevel=silent', ...flags];
     const found = JSON.parse(attempt(view, { cwd }).output || 'null');

@@ -115,12 +115,19 @@ t.test('every name and credential is tried, and nothing is published by that', a
 
   registry.allowed.add(NAMES.NPM_CLIENT_PACKAGE);
   [pypi.trusted, portal.verdict] = [NAMES.PYPI_PROJECT, 'PUBLISHING'];
-  t.match(await refusal({ PYPI_PROJECT: 'holdfast' }), /holdfast on PyPI belongs to another/);
+  t.match(await refusal({ PYPI_PROJECT: 'other' }), /wheel was not built as other.*run all jobs/);
+  t.match(await refusal({ NPM_CLIENT_PACKAGE: 'other' }), /was built as @owner.*run all jobs/);
   t.match(await refusal({ ACTIONS_ID_TOKEN_REQUEST_URL: '' }), /permission id-token: write/);
   t.equal(await step('try-credentials'), 'npm, PyPI and Maven Central accept this workflow\n');
   pypi.projects.set(NAMES.PYPI_PROJECT, SOURCE);
   await t.resolves(step('try-credentials'), 'a later release finds its own project');
-  t.strictSame([registry.packages.size, portal.bundles.length, portal.dropped], [0, 0, 4]);
+  const another = 'https://example.test/another';
+  pypi.projects.set(NAMES.PYPI_PROJECT, another);
+  const third = await refusal({ MAVEN_PORTAL: portal.url.replace('http:', 'https:') });
+  t.match(third, `on PyPI has the source "${another}"; choose another name`);
+  t.match(third, 'Maven Central did not answer');
+  await t.resolves(step('try-credentials', { PYPI_FORMER_SOURCE: another }));
+  t.strictSame([registry.packages.size, portal.bundles.length, portal.dropped], [0, 0, 5]);
   portal.verdict = 'FAILED';
 });
 

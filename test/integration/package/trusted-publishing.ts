@@ -14,7 +14,7 @@ export async function startTrustedPublishing(t: Test) {
     /** The project of the pending or present publisher. */
     trusted: null as string | null,
     /** The source URL of each project, or null for one without a release. */
-    projects: new Map<string, string | null>([['holdfast', 'https://example.test/another']]),
+    projects: new Map<string, string | null>(),
   };
   const server = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url!, 'http://localhost');
