@@ -33,7 +33,8 @@ func hasString(text []byte, word string) bool {
 	// A search that began with the quote would stop at every string.
 	for from := 1; word != "" && from < len(text); from++ {
 		found := bytes.Index(text[from:], []byte(word))
-		if from += found; found < 0 || from+len(word) == len(text) {
+		from += found
+		if found < 0 || from+len(word) == len(text) {
 			break
 		} else if text[from-1] == '"' && text[from+len(word)] == '"' {
 			return true
@@ -168,7 +169,8 @@ func (p *plainText) number(value *int64) bool {
 
 func (p *plainText) boolean(value *bool) bool {
 	word := "false"
-	if *value = p.next() == 't'; *value {
+	*value = p.next() == 't'
+	if *value {
 		word = "true"
 	}
 	if !bytes.HasPrefix(p.text[p.at:], []byte(word)) {
