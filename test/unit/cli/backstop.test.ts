@@ -38,12 +38,12 @@ async function stoppedBefore(t: Test, line: string, command = '/bin/sh') {
 }
 
 t.test('the backstop ends a job whose watchdog was stopped as it started the job', async (t) => {
-  const { clock, watchdog, pidFile } = await stoppedBefore(t, "this.phase = 'running';");
+  const { clock, watchdog, pid, pidFile } = await stoppedBefore(t, "this.phase = 'running';");
   const job = await waitFor('the job', () => Number(readFileSync(pidFile, 'utf8')) || null);
   t.ok(isAlive(job));
   await clock.pass(TTL_MS);
   await waitFor('the job to end', () => !isAlive(job));
-  watchdog['child'].kill('SIGCONT');
+  await waitFor('the watchdog to end', () => !isAlive(pid));
   t.strictSame(await watchdog.ended, LOST);
 });
 
