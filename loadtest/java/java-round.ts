@@ -15,7 +15,14 @@ import { Etcd } from '../peers/etcd.js';
 import { LOOPBACK, type Peer } from '../peers/peer.js';
 import { Redlock } from '../peers/redlock.js';
 import { ZooKeeper } from '../peers/zookeeper.js';
-import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from '../profiles/run.js';
+import {
+  inTurn,
+  type Judged,
+  type Measured,
+  type OnNodes,
+  plain,
+  type Round,
+} from '../profiles/run.js';
 import { format } from '../reports/spread.js';
 import { JavaWorker } from './java-worker.js';
 import { JAVA_CASES, JAVA_SERVICES, type JavaCase, type JavaService } from './plan.js';
@@ -62,7 +69,7 @@ class JavaRound {
     private readonly round: Round,
   ) {}
 
-  async onHoldfast(target: Target): Promise<Run> {
+  async onHoldfast(target: Target): Promise<Measured> {
     const endpoints = target.endpoints.map(formatEndpoint);
     const worker = new JavaWorker(javaWorkerCommand('Holdfast', endpoints));
     try {

@@ -12,7 +12,14 @@ import { runLoad, runUnrecorded, say, sleep, WARM_UP_MS, type Window } from '../
 import type { BenchOptions } from '../options.js';
 import { Etcd } from '../peers/etcd.js';
 import { LOOPBACK } from '../peers/peer.js';
-import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from '../profiles/run.js';
+import {
+  inTurn,
+  type Judged,
+  type Measured,
+  type OnNodes,
+  plain,
+  type Round,
+} from '../profiles/run.js';
 import { format } from '../reports/spread.js';
 import { CASES, HELD_LEASES, LANGUAGES, type Language, type Service } from './plan.js';
 import { buildGoWorker, requirePrograms, workerCommand } from './programs.js';
@@ -47,7 +54,7 @@ class LanguagesRound {
     private readonly round: Round,
   ) {}
 
-  async onHoldfast(target: Target): Promise<Run> {
+  async onHoldfast(target: Target): Promise<Measured> {
     const urls = await urlsFromLeader(target);
     const warming = cycling('holdfast', HEAVIEST, urls);
     const meters = [await runUnrecorded(target, warming, WARM_UP_MS, 'new nodes')];

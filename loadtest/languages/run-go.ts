@@ -8,7 +8,7 @@ import { LEASE_TTL_MS } from '../loads/load.js';
 import { sampleOf } from '../meters/sample.js';
 import { runLoad, runUnrecorded, WARM_UP_MS, type Window } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import { inTurn, plain, type Round, type Run } from '../profiles/run.js';
+import { inTurn, type Measured, plain, type Round } from '../profiles/run.js';
 import { GO_CASES } from './plan.js';
 import { goWorkerOf } from './programs.js';
 import { WorkerLoad } from './worker-load.js';
@@ -24,7 +24,11 @@ export async function urlsFromLeader(target: Target): Promise<string[]> {
   return [...all.slice(leaderAt), ...all.slice(0, leaderAt)];
 }
 
-export async function runGo(target: Target, options: BenchOptions, round: Round): Promise<Run> {
+export async function runGo(
+  target: Target,
+  options: BenchOptions,
+  round: Round,
+): Promise<Measured> {
   const command = [await goWorkerOf(round.build?.directory ?? projectRoot)];
   const endpoints = await urlsFromLeader(target);
   const counted = () => readBatches(target.cluster as Cluster);

@@ -45,10 +45,10 @@ declare module 'autocannon' {
     readonly throughput: { readonly total: number };
   }
 
-  export interface Run extends Promise<Result> {
+  export interface Instance extends Promise<Result> {
     stop(): void;
     on(event: 'response', handler: (client: Client, status: number, bytes: number) => void): void;
   }
 
-  export default function autocannon(options: Options): Run;
+  export default function autocannon(options: Options): Instance;
 }

@@ -2,7 +2,7 @@
  * Acquires and releases over HTTP/JSON with autocannon, and checks every response. A keep-alive
  * connection has one request in flight, because autocannon pipelines only identical requests.
  */
-import autocannon, { type Client, type Run } from 'autocannon';
+import autocannon, { type Client, type Instance } from 'autocannon';
 import { CommandKind } from '../../src/schema/commands.js';
 import { ERROR_ROWS, ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { Meter } from '../meters/meter.js';
@@ -84,7 +84,7 @@ export class HttpLoad implements Load {
   faults = 0;
   private names = 0;
   private readonly virtualClients: Connection[] = [];
-  private readonly runs: Run[] = [];
+  private readonly runs: Instance[] = [];
   private readonly clients: Client[] = [];
 
   /** @param hosts `host:port` of each server; the connections go to them in turn */

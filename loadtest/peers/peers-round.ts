@@ -13,7 +13,7 @@ import { Meter } from '../meters/meter.js';
 import { SAMPLE_WARM_UP_MS, type Sample, sampleOf, sampleOutside } from '../meters/sample.js';
 import { runLoad, say, type Window, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import { inTurn, plain, type Round, type Run, type Runner } from '../profiles/run.js';
+import { inTurn, type Measured, plain, type Round, type Runner } from '../profiles/run.js';
 import { closedLoop, warmNodes } from '../profiles/run-closed.js';
 import { format } from '../reports/spread.js';
 import type { PeerSample } from './compare.js';
@@ -88,7 +88,7 @@ class PeersRound {
   ) {}
 
   /** The report's own fields cover the slice with the common number in flight, or the last. */
-  async onHoldfast(target: Target, slices: readonly Slice[]): Promise<Run> {
+  async onHoldfast(target: Target, slices: readonly Slice[]): Promise<Measured> {
     const { options } = this;
     const { durationS } = options;
     const meters = [await warmNodes(target, warmUpMsFor(durationS))];
@@ -157,7 +157,7 @@ class PeersRound {
 }
 
 /** @param measure runs a profile on new Holdfast nodes, checks it and stops them */
-export async function peersRound<Judged extends { readonly run: Run }>(
+export async function peersRound<Judged extends { readonly run: Measured }>(
   options: BenchOptions,
   round: Round,
   measure: (runner: Runner) => Promise<Judged>,

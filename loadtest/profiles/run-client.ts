@@ -9,7 +9,7 @@ import type { Load } from '../loads/load.js';
 import { SAMPLE_WARM_UP_MS, sampleOf } from '../meters/sample.js';
 import { runLoad, type Window, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import { inTurn, plain, type Round, type Run } from './run.js';
+import { inTurn, type Measured, plain, type Round } from './run.js';
 import { closedLoop, warmNodes } from './run-closed.js';
 
 /** The report's field for each load, and its title. */
@@ -17,14 +17,22 @@ const TITLES = { raw: 'raw', client: 'client', with_lock: 'withLock' } as const;
 type Side = keyof typeof TITLES;
 
 /** Many clients, each with a connection, a session and one request in flight. */
-export async function runFleet(target: Target, options: BenchOptions, round: Round): Promise<Run> {
+export async function runFleet(
+  target: Target,
+  options: BenchOptions,
+  round: Round,
+): Promise<Measured> {
   const { connections, durationS, profile } = options;
   const load = LibraryLoad.holdfast(target, connections, false, round.build, connections);
   const window = await runLoad(target, load, durationS, profile);
   return { ...plain(window), shape: { inflight: connections } };
 }
 
-export async function runClient(target: Target, options: BenchOptions, round: Round): Promise<Run> {
+export async function runClient(
+  target: Target,
+  options: BenchOptions,
+  round: Round,
+): Promise<Measured> {
   const loadOf = async (side: Side): Promise<Load> => {
     if (side === 'raw') return closedLoop(target, options);
     const inflight = options.inflight ?? 1;

@@ -6,7 +6,7 @@ import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
 import type { Meter } from '../meters/meter.js';
 import { runLoad, runUnrecorded } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import { plain, type Run, type Runner } from './run.js';
+import { type Measured, plain, type Runner } from './run.js';
 
 type Shape = Pick<BenchOptions, 'connections' | 'inflight' | 'durationS'>;
 
@@ -30,7 +30,7 @@ export async function closedLoop(
   });
 }
 
-export async function runClosed(target: Target, options: BenchOptions): Promise<Run> {
+export async function runClosed(target: Target, options: BenchOptions): Promise<Measured> {
   const load = await closedLoop(target, options);
   return plain(await runLoad(target, load, options.durationS, options.profile));
 }

@@ -11,7 +11,7 @@ import { record, type Window, warmUp, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { format } from '../reports/spread.js';
 import { UsageError } from '../usage-error.js';
-import { plain, type Run } from './run.js';
+import { type Measured, plain } from './run.js';
 import { closedLoop, warmNodes } from './run-closed.js';
 
 /** A node's limit, less a few connections for the benchmark's status requests. */
@@ -32,7 +32,7 @@ export function connectionCounts({ connections }: BenchOptions): readonly number
   return connections === 0 ? CONNECTION_COUNTS : [connections];
 }
 
-export async function runConnections(target: Target, options: BenchOptions): Promise<Run> {
+export async function runConnections(target: Target, options: BenchOptions): Promise<Measured> {
   const { cluster } = target;
   const { durationS } = options;
   if (cluster === null) throw new Error('connections reads the memory of nodes that it started');

@@ -5,12 +5,12 @@ import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
 import { ZipfLoad } from '../loads/zipf.js';
 import { runLoad, type Window } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import { plain, type Run } from './run.js';
+import { type Measured, plain } from './run.js';
 import { closedLoop } from './run-closed.js';
 
 const ZIPF_PARKED = 16_384;
 
-export async function runZipf(target: Target, options: BenchOptions): Promise<Run> {
+export async function runZipf(target: Target, options: BenchOptions): Promise<Measured> {
   const sliceS = options.durationS / 2;
   const slices: Window[] = [];
   const headline = async (stem: string): Promise<void> => {
@@ -41,7 +41,7 @@ export async function runZipf(target: Target, options: BenchOptions): Promise<Ru
   };
 }
 
-export async function runHot(target: Target, options: BenchOptions): Promise<Run> {
+export async function runHot(target: Target, options: BenchOptions): Promise<Measured> {
   const waiters = options.inflight ?? 1;
   const load = new Hot({
     leader: await target.leader(),

@@ -8,7 +8,7 @@ import { runLoad, runUnrecorded, WARM_UP_MS, type Window } from '../meters/windo
 import type { BenchOptions } from '../options.js';
 import { rounded } from '../reports/report.js';
 import { format } from '../reports/spread.js';
-import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
+import { inTurn, type Judged, type Measured, type OnNodes, plain, type Round } from './run.js';
 
 const STEP_WARM_UP_MS = 2_000;
 const VIRTUAL_CLIENTS_MAX = 32_768;
@@ -38,7 +38,7 @@ class CurveRound {
     private readonly round: Round,
   ) {}
 
-  async run(target: Target): Promise<Run> {
+  async run(target: Target): Promise<Measured> {
     const { rates, durationS } = this.options;
     const { nodes } = target;
     const titleOf = (rate: number): string => `${nodesTitle(nodes)}, ${format(rate)}/s`;

@@ -4,7 +4,7 @@ import { Expiry } from '../loads/expiry.js';
 import { sessionTtlMs } from '../loads/load.js';
 import { record, say, sleep, WARM_UP_MS, warmUp } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import type { Run } from './run.js';
+import type { Measured } from './run.js';
 import { closedLoop } from './run-closed.js';
 
 const MS_PER_S = 1_000;
@@ -33,7 +33,7 @@ async function takeExpiring(
   return expiry;
 }
 
-export async function runExpiry(target: Target, options: BenchOptions): Promise<Run> {
+export async function runExpiry(target: Target, options: BenchOptions): Promise<Measured> {
   const beside = await closedLoop(target, options, 'beside');
   await beside.open();
   beside.start();

@@ -4,14 +4,14 @@ import { Failover } from '../loads/failover.js';
 import { Latency } from '../meters/latency.js';
 import { record, say, sleep, WARM_UP_MS, warmUp } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import type { Run } from './run.js';
+import type { Measured } from './run.js';
 
 const MS_PER_S = 1_000;
 const FAILOVER_STEADY_MS = 1_500;
 const FAILOVER_MS_MAX = 30_000;
 const FAILOVER_SETTLE_MS = 1_000;
 
-export async function runFailover(target: Target, options: BenchOptions): Promise<Run> {
+export async function runFailover(target: Target, options: BenchOptions): Promise<Measured> {
   const { cluster } = target;
   if (cluster === null) throw new Error('failover kills nodes: it wants a cluster of its own');
   const load = new Failover(target.endpoints, options.inflight ?? 1);

@@ -5,11 +5,11 @@ import { FanOut } from '../loads/fan-out.js';
 import { sessionTtlMs } from '../loads/load.js';
 import { runLoad } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import type { Run } from './run.js';
+import type { Measured } from './run.js';
 
 const WATCHERS = 5_000;
 
-export async function runFanOut(target: Target, options: BenchOptions): Promise<Run> {
+export async function runFanOut(target: Target, options: BenchOptions): Promise<Measured> {
   const rate = options.rate ?? 1;
   const transport = options.httpEngine === null ? 'tcp' : 'websocket';
   const load = new FanOut({

@@ -14,7 +14,7 @@ import { sampleOf } from '../meters/sample.js';
 import { runLoad } from '../meters/window.js';
 import { type BenchOptions, batchSizeOf } from '../options.js';
 import { checksOf } from '../rounds/slices.js';
-import { inTurn, type Judged, type OnNodes, type Round, type Run } from './run.js';
+import { inTurn, type Judged, type Measured, type OnNodes, type Round } from './run.js';
 
 const MS_PER_S = 1_000;
 
@@ -29,7 +29,11 @@ export function retentionCheck({ settings, warmUpS, durationS }: BenchOptions): 
 }
 
 /** `batchSize` is 0 for requests that come alone. */
-async function runWith(target: Target, options: BenchOptions, batchSize: number): Promise<Run> {
+async function runWith(
+  target: Target,
+  options: BenchOptions,
+  batchSize: number,
+): Promise<Measured> {
   const { cluster } = target;
   if (cluster === null) throw new Error('only nodes that were started here have known HTTP ports');
   const { profile, connections, durationS } = options;
@@ -58,7 +62,7 @@ async function runWith(target: Target, options: BenchOptions, batchSize: number)
   };
 }
 
-export function runHttp(target: Target, options: BenchOptions): Promise<Run> {
+export function runHttp(target: Target, options: BenchOptions): Promise<Measured> {
   return runWith(target, options, 0);
 }
 

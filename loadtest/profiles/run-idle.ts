@@ -7,7 +7,7 @@ import { Meter } from '../meters/meter.js';
 import { record, sleep, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { rounded } from '../reports/report.js';
-import { plain, type Run } from './run.js';
+import { type Measured, plain } from './run.js';
 
 const MS_PER_S = 1_000;
 const US_PER_MS = 1_000;
@@ -17,7 +17,7 @@ function noLoad(): Load {
   return { meter: new Meter(), bytes: 0, open: done, start: done, stop: done, close: done };
 }
 
-export async function runIdle(target: Target, options: BenchOptions): Promise<Run> {
+export async function runIdle(target: Target, options: BenchOptions): Promise<Measured> {
   const { cluster } = target;
   if (cluster === null) throw new Error('idle reads the CPU time of nodes that it started');
   const usedUs = (): number => totalUs(cpuSum(cluster.nodeIds.map((id) => cpuOf(cluster.pid(id)))));

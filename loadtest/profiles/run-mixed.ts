@@ -7,7 +7,7 @@ import { OpenLoop } from '../loads/open-loop.js';
 import { record, runLoad, say, sleep, WARM_UP_MS, warmUp } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { acquireP99 } from '../reports/report.js';
-import { plain, type Run } from './run.js';
+import { type Measured, plain } from './run.js';
 import { scheduleCheck } from './run-open.js';
 
 const MS_PER_S = 1_000;
@@ -71,7 +71,7 @@ function renewals(load: OpenLoop, seconds: number) {
   };
 }
 
-export async function runMixed(target: Target, options: BenchOptions): Promise<Run> {
+export async function runMixed(target: Target, options: BenchOptions): Promise<Measured> {
   const rate = options.rate ?? MIXED_RATE;
   const down = await endReplica(target);
   const load = await mixedLoad(target, options, rate, options.durationS);
@@ -100,7 +100,7 @@ function medianP99(rows: readonly { readonly p99Ms: number }[]): number {
   return sorted[Math.floor(sorted.length / 2)] ?? 0;
 }
 
-export async function runBurst(target: Target, options: BenchOptions): Promise<Run> {
+export async function runBurst(target: Target, options: BenchOptions): Promise<Measured> {
   const rate = options.rate ?? 1;
   const down = await endReplica(target);
   const wholeS = options.durationS + 2 * CALM_S;

@@ -16,7 +16,7 @@ import {
 } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import { PROFILES, type ProfileDefaults } from './presets.js';
-import { plain, type Run } from './run.js';
+import { type Measured, plain } from './run.js';
 import { closedLoop } from './run-closed.js';
 
 const VIRTUAL_CLIENTS = 32_768;
@@ -27,7 +27,7 @@ async function runHeadline(target: Target, options: BenchOptions): Promise<Windo
   return runLoad(target, await closedLoop(target, headline), seconds, 'headline');
 }
 
-export async function runOpen(target: Target, options: BenchOptions): Promise<Run> {
+export async function runOpen(target: Target, options: BenchOptions): Promise<Measured> {
   const headline = options.isHalfRate ? await runHeadline(target, options) : null;
   const headlineRate = headline === null ? 0 : Math.round(headline.ops / headline.seconds);
   const rate = options.rate ?? Math.ceil(headlineRate / 2);

@@ -14,7 +14,7 @@ import { Meter, OVERLOAD_CODES } from '../meters/meter.js';
 import { record, say, sleep, type Window, warmUpMsFor } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import type { QuietCounts, QuietOptions } from './quiet-thread.js';
-import { type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
+import { type Judged, type Measured, type OnNodes, plain, type Round } from './run.js';
 import { warmNodes } from './run-closed.js';
 import { connectionCounts } from './run-connections.js';
 
@@ -82,7 +82,11 @@ async function highestTerm(target: Target): Promise<number> {
   return Math.max(...(await target.statuses()).map(({ term }) => term));
 }
 
-async function runOverload(target: Target, options: BenchOptions, { build }: Round): Promise<Run> {
+async function runOverload(
+  target: Target,
+  options: BenchOptions,
+  { build }: Round,
+): Promise<Measured> {
   const meters = [await warmNodes(target, warmUpMsFor(options.durationS), 'load-warm')];
   const workerData: QuietOptions = {
     endpoints: (target.cluster as Cluster).endpoints,

@@ -20,7 +20,7 @@ import { PreloadedLeases } from '../loads/preloaded-leases.js';
 import { peakMibOf } from '../meters/gauges.js';
 import { record, say, sleep, WARM_UP_MS } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
-import type { Run } from './run.js';
+import type { Measured } from './run.js';
 
 const MS_PER_S = 1_000;
 const PATIENCE_MS = 240_000;
@@ -40,7 +40,7 @@ interface Round {
   readonly stall_ms_by_node: readonly number[];
 }
 
-export async function runSnapshot(target: Target, options: BenchOptions): Promise<Run> {
+export async function runSnapshot(target: Target, options: BenchOptions): Promise<Measured> {
   const { cluster } = target;
   if (cluster === null) throw new Error('snapshot kills nodes: it wants a cluster of its own');
   const preloaded = new PreloadedLeases(await target.leader(), options.connections, options.leases);

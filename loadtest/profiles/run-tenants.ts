@@ -22,7 +22,7 @@ import { sampleOf } from '../meters/sample.js';
 import { runLoad, type Window } from '../meters/window.js';
 import type { BenchOptions } from '../options.js';
 import type { NoisyCounts, NoisyOptions } from './noisy-thread.js';
-import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
+import { inTurn, type Judged, type Measured, type OnNodes, plain, type Round } from './run.js';
 
 const WHY = { actor: 'bench', reason: 'a benchmark' };
 const SECURITY = { hasTlsAndAuth: true, hasEncryption: false };
@@ -74,7 +74,7 @@ function meterOf({ answered, limited }: NoisyCounts): Meter {
   return meter;
 }
 
-async function runTenants(target: Target, options: BenchOptions, round: Round): Promise<Run> {
+async function runTenants(target: Target, options: BenchOptions, round: Round): Promise<Measured> {
   const worker = await prepareNoisy(target);
   const stopped = once(worker, 'message');
   const windows: Window[] = [];

@@ -18,7 +18,7 @@ export interface Round {
   readonly warmUps: WarmUps;
 }
 
-export interface Run {
+export interface Measured {
   /** The window that the report covers. */
   readonly window: Window;
   /** Of every load that ran on the cluster. */
@@ -35,18 +35,18 @@ export interface Run {
 }
 
 export interface Judged {
-  readonly run: Run;
+  readonly run: Measured;
   readonly verdict: Verdict;
   readonly nodes: number;
 }
 
-export type Runner = (target: Target, options: BenchOptions, round: Round) => Promise<Run>;
+export type Runner = (target: Target, options: BenchOptions, round: Round) => Promise<Measured>;
 
 /** Runs a profile on new nodes, checks it and stops them. */
 export type OnNodes = (runner: Runner, choices?: Partial<NodeChoices>) => Promise<Judged>;
 
 /** The result of a round with one load and no checks of its own. */
-export function plain(window: Window, extra: Readonly<Record<string, unknown>> = {}): Run {
+export function plain(window: Window, extra: Readonly<Record<string, unknown>> = {}): Measured {
   return { window, meters: [window.meter], extra, checks: [], isRepeating: false };
 }
 

@@ -6,7 +6,7 @@ import { buildAdapter, type ClientName } from './adapters/build.js';
 import { SCENARIOS, Suite, subjectOf } from './suite.js';
 import { Teardown } from './teardown.js';
 
-export interface Run {
+export interface ConformanceChoice {
   readonly client: ClientName;
   /** The ids of the scenarios. By default, all run. */
   readonly only?: readonly string[];
@@ -17,7 +17,7 @@ export interface Run {
 /** The runs share their clusters. Time is skipped, unless a client or the nodes are older. */
 export async function testConformance(
   t: Test,
-  runs: readonly Run[],
+  runs: readonly ConformanceChoice[],
   releasedNodes?: ClusterOptions,
 ): Promise<void> {
   t.setTimeout(0);

@@ -24,7 +24,7 @@ const PRINTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Runs one with these variables beside the others. Gives what it printed, without the end. */
-type Run = (name: string, more?: Readonly<Record<string, string>>) => Promise<string>;
+type RunExample = (name: string, more?: Readonly<Record<string, string>>) => Promise<string>;
 
 /** Runs until it is ended: test/integration/browser/lock-page.test.ts. */
 const IN_A_BROWSER = 'lock-page.mjs';
@@ -47,7 +47,7 @@ export async function exampleCases(
     AWS_SECRET_ACCESS_KEY: S3_SECRET,
     HOLDFAST_S3_UNQUOTED_ETAGS: '1',
   };
-  const run: Run = async (name, more = {}) => {
+  const run: RunExample = async (name, more = {}) => {
     const words = [projectFile(`docs/examples/${name}`)];
     const options = { cwd: projectRoot, env: { ...env, ...more }, timeout: 60_000 };
     return (await promisify(execFile)(process.execPath, words, options)).stdout.trim();
@@ -75,7 +75,7 @@ export async function exampleCases(
 }
 
 /** Another process holds what they want: this one. */
-async function whileHeld(t: Test, client: Client, run: Run): Promise<void> {
+async function whileHeld(t: Test, client: Client, run: RunExample): Promise<void> {
   await client.withLock('cron/daily-report', {}, async () => {
     t.equal(await run('cron-job.mjs'), 'another machine runs it');
   });
@@ -85,7 +85,12 @@ async function whileHeld(t: Test, client: Client, run: Run): Promise<void> {
 }
 
 /** Two wait in line for a third, and so begin at once: one migrates, the other finds it done. */
-async function migratedAtOnce(t: Test, client: Client, run: Run, port: number): Promise<void> {
+async function migratedAtOnce(
+  t: Test,
+  client: Client,
+  run: RunExample,
+  port: number,
+): Promise<void> {
   const [lock, database] = ['migrations/app', 'migrated_at_once'];
   const admin = new pg.Client(addressOf(port));
   await admin.connect();

@@ -41,10 +41,10 @@ const say = (line: string): void => {
   process.stdout.write(`${line}\n`);
 };
 
-type Run = (resource: Resource) => Promise<GuardRow>;
+type TryGuard = (resource: Resource) => Promise<GuardRow>;
 
 /** The run of each guard, after a line about what is done. */
-function runOf(endpoints: readonly string[], signal: AbortSignal): Run {
+function runOf(endpoints: readonly string[], signal: AbortSignal): TryGuard {
   if (values.defaults) {
     say(`the case of record: TTL ${TTL_MS / 1_000} s, A is stopped for ${PAUSE_MS / 1_000} s`);
     const plan = { endpoints, ttlMs: TTL_MS, pauseMs: PAUSE_MS, signal };
@@ -54,7 +54,7 @@ function runOf(endpoints: readonly string[], signal: AbortSignal): Run {
   return (resource) => runPausedClients(resource, { endpoints, minutes, seed, signal });
 }
 
-async function play(resources: readonly Resource[], run: Run): Promise<GuardRow[]> {
+async function play(resources: readonly Resource[], run: TryGuard): Promise<GuardRow[]> {
   const startedMs = performance.now();
   const sign = setInterval(() => {
     say(`after ${Math.round((performance.now() - startedMs) / MS_PER_MINUTE)} min`);

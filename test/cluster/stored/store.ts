@@ -65,10 +65,14 @@ async function createTokens({ auth }: Client): Promise<Contents['authTokens'] & 
 }
 
 /** Runs the older build's command, and returns its output. */
-type Run = (...words: string[]) => string;
+type RunCommand = (...words: string[]) => string;
 
 /** Adds the shard s1, stores it, and then revokes a token in main. Resolves with that token. */
-async function leaveShardBehind(options: ClusterOptions, run: Run, to: string): Promise<string> {
+async function leaveShardBehind(
+  options: ClusterOptions,
+  run: RunCommand,
+  to: string,
+): Promise<string> {
   const json = (...words: string[]) => JSON.parse(run(...words, '--json'));
   const { token, token_id } = json('auth', 'token', 'create', 'worker');
   const s1 = await Cluster.start(options);
@@ -120,7 +124,7 @@ async function store(archive: Archive, directory: string): Promise<void> {
     leases.push(await client.acquire('held/late', { ...LONG, session: null }));
 
     const env = { ...process.env, HOLDFAST_AUTH_TOKEN: authTokens?.admin };
-    const run: Run = (...words) => {
+    const run: RunCommand = (...words) => {
       const line = [program, ...words, '--endpoints', cluster.endpointList];
       return execFileSync(process.execPath, line, { env, encoding: 'utf8' });
     };

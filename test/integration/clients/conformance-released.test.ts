@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { LANGUAGES } from '../../clients/adapters/build.js';
-import { type Run, testConformance } from '../../clients/as-test.js';
+import { type ConformanceChoice, testConformance } from '../../clients/as-test.js';
 import {
   buildOldCommit,
   LAST_RELEASE_COMMIT,
@@ -30,14 +30,14 @@ async function runOlderClients(t: Test, commit: string): Promise<void> {
   const only = execFileSync('git', words, { cwd: projectRoot, encoding: 'utf8' })
     .trim()
     .split('\n');
-  const runs: Run[] = CLIENTS.map((client) => ({ client, only, commit }));
+  const runs: ConformanceChoice[] = CLIENTS.map((client) => ({ client, only, commit }));
   if (!RELEASES_WITHOUT_JAVA.includes(commit)) runs.push({ client: 'java', only, commit });
   await testConformance(t, runs);
 }
 
 async function waitAtOlderNodes(t: Test, commit: string): Promise<void> {
   const program = path.join(buildOldCommit('whole', commit), 'src/cli/main.js');
-  const runs: Run[] = CLIENTS.map((client) => ({ client, only: WAITING }));
+  const runs: ConformanceChoice[] = CLIENTS.map((client) => ({ client, only: WAITING }));
   if (commit !== LEVEL_9_COMMIT) {
     runs.push(...LANGUAGES.map((client) => ({ client, only: [...PASSING, 'ticket-shards'] })));
     runs.push({ client: 'java', only: WAITING });

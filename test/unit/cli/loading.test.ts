@@ -6,13 +6,13 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { compiledFile } from '../../repo/paths.js';
 
-interface Run {
+interface Outcome {
   readonly status: number | null;
   readonly stderr: string;
   readonly files: readonly string[];
 }
 
-function run(t: Test, line: string, stdout: number | 'pipe' = 'pipe'): Run {
+function run(t: Test, line: string, stdout: number | 'pipe' = 'pipe'): Outcome {
   const cwd = t.testdir({ empty: '' });
   const record = path.join(cwd, 'loads');
   const program = [
@@ -29,7 +29,7 @@ function run(t: Test, line: string, stdout: number | 'pipe' = 'pipe'): Run {
   return { status, stderr, files: readFileSync(record, 'utf8').trimEnd().split('\n') };
 }
 
-function matching({ files }: Run, pattern: RegExp): string[] {
+function matching({ files }: Outcome, pattern: RegExp): string[] {
   return files.filter((file) => pattern.test(file)).sort();
 }
 

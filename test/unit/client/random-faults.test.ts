@@ -14,7 +14,7 @@ import { advanced, connectedTo, watchRejections } from './fixture.js';
  */
 const unhandled = watchRejections();
 
-class Run {
+class Trial {
   readonly clock = new FakeClock();
   readonly cluster = new FakeCluster(this.clock, 3);
   readonly clients: Client[] = [];
@@ -166,7 +166,7 @@ const MOMENTS = 400;
 
 for (let seed = 1; seed <= SEEDS; seed += 1) {
   t.test(`seed ${seed}: no client wrongly holds a lock, and nothing is left behind`, async (t) => {
-    const run = new Run(seed);
+    const run = new Trial(seed);
     await run.play(MOMENTS);
     await run.rest();
     t.ok(run.believed > 50, `${run.believed} beliefs were checked`);

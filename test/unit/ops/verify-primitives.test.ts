@@ -21,7 +21,7 @@ const WHY = { actor: 'ops', reason: 'a test' };
 const LONG_MS = 3_600_000;
 
 /** One simulated node, and random commands whose choices come from `numbers`. */
-class Run {
+class Trial {
   private readonly world = new World(7);
   readonly cluster = new SimCluster(this.world, { nodes: 1, settings: { leaseTtlMsLeast: 10 } });
   private readonly client = new SimClient(this.cluster, 1);
@@ -133,7 +133,7 @@ function replay(events: readonly Json[], first = 1, isWhole = true) {
 }
 
 function record(numbers: number[]) {
-  const run = new Run(numbers);
+  const run = new Trial(numbers);
   const states = [];
   while (!run.isOver) {
     run.step();

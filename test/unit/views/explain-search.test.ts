@@ -26,13 +26,13 @@ function pageOf(revision: number, name: string): Reply {
   return replyOf([[row], revision + 1, 1, 90, new Uint8Array(16)]);
 }
 
-interface Run {
+interface Search {
   readonly asked: (readonly unknown[])[];
   readonly explanation: Json;
 }
 
 /** Runs the steps against `answers`, in order. */
-function run(target: Partial<ExplainTarget>, answers: readonly (Reply | null)[]): Run {
+function run(target: Partial<ExplainTarget>, answers: readonly (Reply | null)[]): Search {
   const steps = explainSteps({ name: null, session: null, request: null, lease: null, ...target });
   const asked: (readonly unknown[])[] = [];
   let at = steps.next();
