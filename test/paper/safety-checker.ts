@@ -60,6 +60,8 @@ export class SafetyChecker implements Observer {
     for (const entry of effects.entries) this.checkLogMatching(node, raft, entry);
     if (raft.role === Role.Leader) this.checkLeader(node, raft);
     this.checkCommit(node, raft, effects.commitIndex);
+    // These disks keep what they have acknowledged, and a node that doubts it stops campaigning.
+    demand(!raft.hasLostEntries, 'No False Loss', () => `node ${node.id} reports lost entries`);
     for (const { context, index } of effects.readStates) this.checkRead(node, context, index);
   }
 
