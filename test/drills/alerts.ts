@@ -38,6 +38,7 @@ const OF_THE_MACHINE = new Set([
   'HoldfastSlowDecisionsSlow',
   'HoldfastUnknownOutcomes',
   'HoldfastDiskSlow',
+  'HoldfastPeerLinkDown',
   'HoldfastLeaderLinksSlow',
   'HoldfastEventLoopStalls',
 ]);

@@ -12,6 +12,8 @@ const STEP_MS = 100;
 const STEP_SEEN_S = 15;
 const SAMPLE = /^(holdfast_\w+)(\{[^}]*\})? (\S+)$/;
 const ABSENT = '_';
+/** Prometheus ends a series that a scrape lacks. A gap would keep its value for five minutes. */
+const STALE = 'stale';
 /** More than the two minutes for which HoldfastNodeDown waits. */
 const OUTAGE_STEPS = 12;
 
@@ -45,7 +47,7 @@ function valuesOf(series: string, scrapes: readonly Scrape[], steps: number): st
   const values = Array<string>(steps).fill(ABSENT);
   for (const [at, { step, samples }] of scrapes.entries()) {
     const until = scrapes[at + 1]?.step ?? steps;
-    values.fill(samples.get(series) ?? ABSENT, step, until);
+    values.fill(samples.get(series) ?? STALE, step, until);
   }
   return values.join(' ');
 }
