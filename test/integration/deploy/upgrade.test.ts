@@ -141,6 +141,16 @@ async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
   await upgrade.check(t, 'old');
 }
 
+async function undo(t: Test, upgrade: Upgrade, hasLevelRisen: boolean): Promise<void> {
+  const undone = upgrade.follow('At the same level');
+  if (hasLevelRisen) {
+    await t.rejects(undone, /on holdfast-1 did not start.*Not touched: holdfast-2 holdfast-3\n/s);
+    await upgrade.site.shell('bash upgrade.sh rescue holdfast-1');
+    await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
+  } else await undone;
+  await upgrade.check(t, hasLevelRisen ? 'new' : 'old');
+}
+
 async function upgradeWithBackups(t: Test, commit: string): Promise<void> {
   const site = await Site.open(t, [...systemd.NODES, 'holdfast-ops']);
   const upgrade = new Upgrade(site, new Release(commit));
@@ -149,7 +159,9 @@ async function upgradeWithBackups(t: Test, commit: string): Promise<void> {
   await upgrade.release.follow(site, 'backup.md', 'Schedule backups');
   await upgradeAndGoBack(t, upgrade, true);
   await failSteps(t, upgrade);
+  const level = (await upgrade.nodes())[0]?.feature_level;
   await upgradeForGood(t, upgrade);
+  await undo(t, upgrade, level !== FEATURE_LEVEL_MAX);
 }
 
 t.test('a cluster of version 0.2.0, with scheduled backups', (t) =>
