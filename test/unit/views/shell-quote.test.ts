@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import t from 'tap';
 import { releasedLines } from '../../../src/cli/commands/admin.js';
 import { COMMANDS } from '../../../src/cli/commands/table.js';
@@ -48,9 +48,12 @@ t.test('a shell reads every quoted word back unchanged', async (t) => {
   const words = ['', ...NAMES, ...random, ...ascii].map((word) => word.replaceAll('\0', ''));
   const command = (some: readonly string[]): string => `holdfast ${some.map(shellWord).join(' ')}`;
   t.equal(printable(command(words)), command(words), 'it is one line of printable text');
-  t.strictSame(argumentsOf(command([...words, 'end\n\n']), 'bash'), [...words, 'end\n\n']);
   const portable = words.filter((word) => !word.endsWith('\n'));
   t.strictSame(argumentsOf(command(portable)), portable);
+  const skip = spawnSync('bash', ['--version']).error !== undefined && 'bash is not installed';
+  await t.test('bash also reads a final newline', { skip }, async (t) => {
+    t.strictSame(argumentsOf(command([...words, 'end\n\n']), 'bash'), [...words, 'end\n\n']);
+  });
 });
 
 t.test('commands shown for pasting name the same lock after shell and parser', async (t) => {
