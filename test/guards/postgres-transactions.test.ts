@@ -50,30 +50,110 @@ function sending(statements: string, failure?: Error) {
   };
 }
 
-t.test('work that ends its transaction is an error, whether it returns or throws', async (t) => {
-  const own = new PostgresGuard<pg.PoolClient>(pool, PATIENT);
-  const failure = new Error('of the work');
-  for (const statements of [
-    'BEGIN; COMMIT',
-    'BEGIN; SELECT 1 / 0; ROLLBACK',
-    "COMMIT; BEGIN; INSERT INTO notes VALUES ('late')",
-    "ROLLBACK AND CHAIN; INSERT INTO notes VALUES ('late')",
-    'COMMIT; BEGIN; SELECT 1 / 0',
-  ]) {
-    for (const kind of ['exclusive', 'shared'] as const) {
-      const fence = { lock: 'ended', token: 1, kind };
-      await t.rejects(own.transaction(fence, sending(statements)), ENDED, statements);
-      const error = await own.transaction(fence, sending(statements, failure)).catch((e) => e);
-      t.match(error, ENDED);
-      t.equal(error.cause, failure);
-    }
+/** A pool whose connections run each query with `query`, as a wrapper around the driver does. */
+function wrapped(
+  query: (client: pg.PoolClient, text: string, values?: unknown[]) => Promise<unknown>,
+) {
+  const connect = async () => {
+    const client = await pool.connect();
+    return {
+      query: (text: string, values?: unknown[]) => query(client, text, values),
+      on: client.on.bind(client),
+      off: client.off.bind(client),
+      release: client.release,
+    } as pg.PoolClient;
+  };
+  return { connect };
+}
+
+const PREPARED = { queryMode: 'extended' };
+/** Neither wrapper can run two statements in one query. */
+const DRIVERS = {
+  pg: pool,
+  'prepared statements': wrapped((client, text, values) =>
+    client.query({ text, values, ...PREPARED }),
+  ),
+  'copied rows': wrapped(async (client, text, values) => {
+    const { command, rows } = await client.query(text, values);
+    return { command, rows: [...rows] };
+  }),
+};
+
+function testWithEachDriver(
+  name: string,
+  body: (t: Test, own: PostgresGuard<pg.PoolClient>, isWrapped: boolean) => Promise<void>,
+) {
+  for (const [driver, source] of Object.entries(DRIVERS)) {
+    t.test(`${name}, with ${driver}`, (t) =>
+      body(t, new PostgresGuard(source, PATIENT), source !== pool),
+    );
   }
-  t.strictSame((await pool.query('TABLE notes')).rows, [], 'a later transaction is rolled back');
-  matchExactly(t, own.tally, { accepted: 0, unknown: 20 });
+}
+
+testWithEachDriver('work is committed, or rolled back with its own error', async (t, own) => {
+  await pool.query(
+    'DROP TABLE IF EXISTS once; CREATE TABLE once (n int UNIQUE INITIALLY DEFERRED)',
+  );
+  const [fence, failure] = [{ lock: 'once', token: 1 }, new Error('of the work')];
+  await own.transaction(fence, sending('INSERT INTO once VALUES (1)'));
+  await t.rejects(own.transaction(fence, sending('INSERT INTO once VALUES (2)', failure)), failure);
+  await t.rejects(own.transaction(fence, sending('INSERT INTO once VALUES (1)')), {
+    code: '23505',
+  });
+  t.strictSame((await pool.query('TABLE once')).rows, [{ n: 1 }]);
+  matchExactly(t, own.tally, { accepted: 1, unknown: 0 });
 });
 
-t.test('savepoints and failed statements do not count as an end', async (t) => {
-  const own = new PostgresGuard<pg.PoolClient>(pool, PATIENT);
+t.test('the role of a guard needs no privilege on the language plpgsql', async (t) => {
+  await pool.query('CREATE ROLE plain LOGIN; REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC');
+  await guard.migrate({ grantTo: ['plain'] });
+  const restricted = new pg.Pool({ ...addressOf(server.port), user: 'plain' });
+  t.teardown(() => restricted.end());
+  const own = new PostgresGuard<pg.PoolClient>(restricted, PATIENT);
+  const fence = { lock: 'plain', token: 1 };
+  await t.resolves(own.transaction(fence, sending('SELECT 1')));
+  await t.rejects(own.transaction(fence, sending('COMMIT')), ENDED);
+});
+
+t.test('a wrapper that cannot confirm an acknowledged COMMIT gives UNKNOWN_OUTCOME', async (t) => {
+  let previous = '';
+  const source = wrapped((client, text, values) => {
+    const query = previous === 'COMMIT' ? { text: 'SELECT 1 / 0' } : { text, values };
+    previous = text;
+    return client.query({ ...query, ...PREPARED });
+  });
+  const call = new PostgresGuard(source, PATIENT).transaction(
+    { lock: 'unconfirmed', token: 1 },
+    async () => 1,
+  );
+  await t.rejects(call, { code: 'UNKNOWN_OUTCOME' });
+});
+
+testWithEachDriver(
+  'work that ends its transaction is an error, whether it returns or throws',
+  async (t, own) => {
+    const failure = new Error('of the work');
+    for (const statements of [
+      'BEGIN; COMMIT',
+      'BEGIN; SELECT 1 / 0; ROLLBACK',
+      "COMMIT; BEGIN; INSERT INTO notes VALUES ('late')",
+      "ROLLBACK AND CHAIN; INSERT INTO notes VALUES ('late')",
+      'COMMIT; BEGIN; SELECT 1 / 0',
+    ]) {
+      for (const kind of ['exclusive', 'shared'] as const) {
+        const fence = { lock: 'ended', token: 1, kind };
+        await t.rejects(own.transaction(fence, sending(statements)), ENDED, statements);
+        const error = await own.transaction(fence, sending(statements, failure)).catch((e) => e);
+        t.match(error, ENDED);
+        t.equal(error.cause, failure);
+      }
+    }
+    t.strictSame((await pool.query('TABLE notes')).rows, [], 'a later transaction is rolled back');
+    matchExactly(t, own.tally, { accepted: 0, unknown: 20 });
+  },
+);
+
+testWithEachDriver('savepoints and failed statements do not count as an end', async (t, own) => {
   const [fence, failure] = [{ lock: 'kept', token: 1 }, new Error('of the work')];
   await t.resolves(own.transaction(fence, sending('SAVEPOINT s; SELECT 1 / 0; ROLLBACK TO s')));
   await t.rejects(own.transaction(fence, sending('SELECT 1 / 0')), { code: 'BAD_REQUEST' });
@@ -82,32 +162,40 @@ t.test('savepoints and failed statements do not count as an end', async (t) => {
   }
 });
 
-t.test('no statement of unawaited work comes between the last check and the end', async (t) => {
-  const own = new PostgresGuard<pg.PoolClient>(pool, PATIENT);
-  await pool.query('CREATE TABLE raced (late text)');
-  for (const late of ['ROLLBACK', 'COMMIT']) {
-    let unawaited: Promise<unknown> | undefined;
-    const call = own.transaction({ lock: 'raced', token: 1 }, async (client) => {
-      await client.query('INSERT INTO raced VALUES ($1)', [late]);
-      unawaited = client.query('BEGIN').then(() => client.query(late));
-      if (late === 'COMMIT') throw new Error('of the work');
-    });
-    const [{ status }] = await Promise.allSettled([call]);
-    await unawaited;
-    const { rowCount } = await pool.query('SELECT FROM raced WHERE late = $1', [late]);
-    t.equal(rowCount, status === 'fulfilled' ? 1 : 0, `${status} before a late ${late}`);
-  }
-});
+testWithEachDriver(
+  'unawaited work that ends the transaction causes no false result',
+  async (t, own, isWrapped) => {
+    await pool.query('DROP TABLE IF EXISTS raced; CREATE TABLE raced (late text)');
+    for (const late of ['ROLLBACK', 'COMMIT']) {
+      let unawaited: Promise<unknown> | undefined;
+      const call = own.transaction({ lock: 'raced', token: 1 }, async (client) => {
+        await client.query('INSERT INTO raced VALUES ($1)', [late]);
+        unawaited = client.query('BEGIN').then(() => client.query(late));
+        if (late === 'COMMIT') throw new Error('of the work');
+      });
+      const told = await call.then(
+        () => 'committed',
+        (error) => error.code ?? 'rolled back',
+      );
+      await unawaited;
+      const { rowCount } = await pool.query('SELECT FROM raced WHERE late = $1', [late]);
+      const fate = rowCount === 1 ? 'committed' : 'rolled back';
+      t.equal(told, isWrapped ? 'UNKNOWN_OUTCOME' : fate, `a late ${late}`);
+    }
+  },
+);
 
-t.test('an error warns of writes if the guard cannot tell who ended the transaction', async (t) => {
-  const own = new PostgresGuard<pg.PoolClient>(pool, PATIENT);
-  const run = (statements: string, failure?: Error) =>
-    own.transaction({ lock: 'hidden', token: 1 }, sending(statements, failure));
-  const breaks = 'COMMIT; SELECT pg_terminate_backend(pg_backend_pid()); SELECT 1';
-  await t.rejects(run(breaks), { message: ENDED.message });
-  await t.rejects(run(breaks, new Error('of the work')), { message: ENDED.message });
-  await t.rejects(run('ROLLBACK; BEGIN; SELECT 1 / 0'), { message: ENDED.message });
-});
+testWithEachDriver(
+  'an error warns of writes if the guard cannot tell who ended the transaction',
+  async (t, own) => {
+    const run = (statements: string, failure?: Error) =>
+      own.transaction({ lock: 'hidden', token: 1 }, sending(statements, failure));
+    const breaks = 'COMMIT; SELECT pg_terminate_backend(pg_backend_pid()); SELECT 1';
+    await t.rejects(run(breaks), { message: ENDED.message });
+    await t.rejects(run(breaks, new Error('of the work')), { message: ENDED.message });
+    await t.rejects(run('ROLLBACK; BEGIN; SELECT 1 / 0'), { message: ENDED.message });
+  },
+);
 
 t.test('admit names guardTransaction for the connection of an ORM', async (t) => {
   const { client } = await begin(t);

@@ -5,7 +5,9 @@
  * of the reply does not show that. For example, an ORM sends BEGIN and COMMIT inside the work.
  * PostgreSQL ignores that BEGIN, so the COMMIT frees the mark, and it still answers the guard's own
  * COMMIT with the tag COMMIT. The transaction's id is therefore compared first. That is part of the
- * same message, because a query that the work did not await could otherwise come in between.
+ * same query, because a statement that the work did not await could otherwise come in between. If
+ * the driver allows only one statement in a query, the guard asks afterwards whether the
+ * transaction with that id was committed.
  */
 import { badRequest } from '../../client/errors.js';
 import type { Fence } from '../fence.js';
@@ -21,9 +23,36 @@ const ABORTED_STATE = '25P02';
  * operator, system and internal errors, and statement_completion_unknown.
  */
 const UNDECIDED_STATES = /^(08|53|57|58|XX|40003)/;
-/** Raised if the transaction is not the one that was admitted. */
-const ENDED_STATE = 'HF004';
+const NOT_A_NUMBER_STATE = '22P02';
+const ENDED = 'holdfast: the guarded transaction has ended';
 const WAS_COMMITTED = "SELECT txid_status($1) = 'committed' AS was_committed";
+
+/**
+ * A statement that fails unless the current transaction has this id. Plain SQL cannot raise an
+ * error, so it casts a sentence to a number. A DO block would need a privilege on plpgsql.
+ */
+function requireTransaction(id: string): string {
+  return `SELECT (CASE WHEN txid_current_if_assigned() = ${id} THEN '0' ELSE '${ENDED}' END)::int`;
+}
+
+/**
+ * False for a driver, or a wrapper around one, that prepares every query or expects a single
+ * result. Call it outside a transaction, which the refusal would abort.
+ */
+export async function acceptsTwoStatements(client: PostgresClient): Promise<boolean> {
+  try {
+    const results: unknown = await client.query('SELECT 1; SELECT 2');
+    return Array.isArray(results) && results.length === 2;
+  } catch {
+    return false;
+  }
+}
+
+class UnconfirmedEnd extends Error {
+  constructor(command: string) {
+    super(`postgres did not confirm that the guard's ${command} ended the guarded transaction`);
+  }
+}
 
 export class AdmittedTransaction {
   /** @param id the result of txid_current() at the check */
@@ -32,6 +61,7 @@ export class AdmittedTransaction {
     private readonly id: string,
     private readonly fence: Required<Fence>,
     private readonly tally: Tally,
+    private readonly acceptsTwoStatements: boolean,
   ) {}
 
   /** Commits after work that has returned. */
@@ -68,24 +98,34 @@ export class AdmittedTransaction {
     }
   }
 
-  /** A message with two statements takes no parameters. The id is a number from the server. */
-  private endWith(command: 'COMMIT' | 'ROLLBACK'): Promise<unknown> {
-    return this.loan.client.query(`DO $$ BEGIN
-      IF txid_current_if_assigned() IS DISTINCT FROM ${this.id} THEN
-        RAISE 'holdfast: the guarded transaction has ended' USING ERRCODE = '${ENDED_STATE}';
-      END IF; END $$; ${command}`);
+  private async endWith(command: 'COMMIT' | 'ROLLBACK'): Promise<void> {
+    const { client } = this.loan;
+    if (this.acceptsTwoStatements) {
+      // Such a query takes no parameters. The id is a number from the server.
+      await client.query(`${requireTransaction(this.id)}; ${command}`);
+      return;
+    }
+    await client.query(requireTransaction('$1'), [this.id]);
+    await client.query(command);
+    if ((await this.wasCommitted()) !== (command === 'COMMIT')) throw new UnconfirmedEnd(command);
   }
 
   /** Judges an error of `endWith`, after the rollback. */
   private async wasEndedByWork(error: unknown): Promise<boolean> {
-    if (stateOf(error) !== ABORTED_STATE) return stateOf(error) === ENDED_STATE;
+    if (error instanceof UnconfirmedEnd) return true;
+    if (stateOf(error) === NOT_A_NUMBER_STATE) return String(error).includes(ENDED);
+    // An aborted transaction does not tell its id, but now the fate of ours is known.
+    return stateOf(error) === ABORTED_STATE && (await this.wasCommitted()) === true;
+  }
+
+  /** Undefined if the server does not say. */
+  private async wasCommitted(): Promise<boolean | undefined> {
     try {
-      // An aborted transaction does not tell its id, but now the fate of ours is known.
       const { rows } = await this.loan.client.query(WAS_COMMITTED, [this.id]);
       return (rows[0] as { was_committed: boolean }).was_committed;
     } catch {
       this.loan.isBroken = true;
-      return false;
+      return undefined;
     }
   }
 

@@ -5,7 +5,7 @@ import { PostgresGuard } from '../../../src/guards/postgres/postgres-guard.js';
 function commitFailing(fields: object): Promise<void> {
   const nothing = (): void => undefined;
   const query = async (command: string) => {
-    if (command.endsWith('COMMIT')) throw Object.assign(new Error('at the commit'), fields);
+    if (command === 'COMMIT') throw Object.assign(new Error('at the commit'), fields);
     return { command, rows: [{ is_accepted: true, seen: '0' }] };
   };
   const client = { query, on: nothing, off: nothing, release: nothing };
