@@ -52,12 +52,12 @@ function sending(statements: string, failure?: Error) {
 
 /** A pool whose connections run each query with `query`, as a wrapper around the driver does. */
 function wrapped(
-  query: (client: pg.PoolClient, text: string, values?: unknown[]) => Promise<unknown>,
+  query: (client: pg.PoolClient, text: string, values: unknown[]) => Promise<unknown>,
 ) {
   const connect = async () => {
     const client = await pool.connect();
     return {
-      query: (text: string, values?: unknown[]) => query(client, text, values),
+      query: (text: string, values: unknown[]) => query(client, text, values),
       on: client.on.bind(client),
       off: client.off.bind(client),
       release: client.release,
@@ -103,6 +103,60 @@ testWithEachDriver('work is committed, or rolled back with its own error', async
   t.strictSame((await pool.query('TABLE once')).rows, [{ n: 1 }]);
   matchExactly(t, own.tally, { accepted: 1, unknown: 0 });
 });
+
+t.test('a wrapper of any shape is sent one statement at a time', async (t) => {
+  const sent: string[] = [];
+  const { query: plain } = pg.Client.prototype;
+  function query(this: pg.Client, ...args: [string]) {
+    sent.push(args[0]);
+    return Reflect.apply(plain, this, args);
+  }
+  class Subclass extends pg.Client {}
+  Object.assign(Subclass.prototype, { query });
+  const pools = [
+    new pg.Pool({ ...addressOf(server.port), Client: Subclass }),
+    new pg.Pool(addressOf(server.port)),
+  ];
+  pools[1]?.on('connect', (client) => Object.assign(client, { query }));
+  for (const each of pools) {
+    await new PostgresGuard(each, PATIENT).transaction({ lock: 'shapes', token: 1 }, async () => 1);
+    await each.end();
+  }
+  t.equal(sent.filter((text) => text === 'COMMIT').length, 2);
+  t.strictSame(
+    sent.filter((text) => text.includes(';')),
+    [],
+  );
+});
+
+t.test('a wrapper may change the text of errors and the type of booleans', async (t) => {
+  const types = {
+    getTypeParser: (oid: number) => (oid === 16 ? (text: string) => Number(text === 't') : String),
+  };
+  const source = wrapped((client, text, values) =>
+    client.query({ text, values, types }).catch((error) => {
+      throw Object.assign(error, { message: 'redacted' });
+    }),
+  );
+  const [own, fence] = [new PostgresGuard(source, PATIENT), { lock: 'changed', token: 1 }];
+  await t.resolves(own.transaction(fence, sending('SELECT 1')));
+  await t.rejects(own.transaction(fence, sending('COMMIT')), ENDED);
+});
+
+t.test(
+  'a check that the driver gives up on does not hide the end of the transaction',
+  async (t) => {
+    for (const end of ['COMMIT', 'ROLLBACK']) {
+      const source = wrapped(async (client, text, values) => {
+        if (text.includes('txid_current_if_assigned')) throw new Error('Query read timeout');
+        return client.query(text, values);
+      });
+      const work = sending(end, new Error('of the work'));
+      const call = new PostgresGuard(source, PATIENT).transaction({ lock: 'slow', token: 1 }, work);
+      await t.rejects(call, { message: ENDED.message }, end);
+    }
+  },
+);
 
 t.test('the role of a guard needs no privilege on the language plpgsql', async (t) => {
   await pool.query('CREATE ROLE plain LOGIN; REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC');

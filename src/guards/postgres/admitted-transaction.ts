@@ -5,15 +5,17 @@
  * of the reply does not show that. For example, an ORM sends BEGIN and COMMIT inside the work.
  * PostgreSQL ignores that BEGIN, so the COMMIT frees the mark, and it still answers the guard's own
  * COMMIT with the tag COMMIT. The transaction's id is therefore compared first. That is part of the
- * same query, because a statement that the work did not await could otherwise come in between. If
- * the driver allows only one statement in a query, the guard asks afterwards whether the
- * transaction with that id was committed.
+ * same query, because a statement that the work did not await could otherwise come in between. A
+ * wrapper around the driver may not accept two statements in a query. There the guard asks
+ * afterwards whether the transaction with that id was committed.
  */
 import { badRequest } from '../../client/errors.js';
 import type { Fence } from '../fence.js';
 import { endedTransaction, unknownWrite, warnOfEnd } from '../stale-token.js';
 import type { Tally } from '../tally.js';
-import { type Loan, type PostgresClient, stateOf } from './connection.js';
+import { isPlainPg, type Loan, type PostgresClient, stateOf } from './connection.js';
+
+type End = 'COMMIT' | 'ROLLBACK';
 
 const RESOURCE = 'postgres';
 /** A statement has failed, and the transaction accepts only its end. */
@@ -25,34 +27,10 @@ const ABORTED_STATE = '25P02';
 const UNDECIDED_STATES = /^(08|53|57|58|XX|40003)/;
 const NOT_A_NUMBER_STATE = '22P02';
 const ENDED = 'holdfast: the guarded transaction has ended';
-const WAS_COMMITTED = "SELECT txid_status($1) = 'committed' AS was_committed";
+const CURRENT_ID = 'SELECT txid_current_if_assigned()::text AS id';
+const STATUS = 'SELECT txid_status($1) AS status';
 
-/**
- * A statement that fails unless the current transaction has this id. Plain SQL cannot raise an
- * error, so it casts a sentence to a number. A DO block would need a privilege on plpgsql.
- */
-function requireTransaction(id: string): string {
-  return `SELECT (CASE WHEN txid_current_if_assigned() = ${id} THEN '0' ELSE '${ENDED}' END)::int`;
-}
-
-/**
- * False for a driver, or a wrapper around one, that prepares every query or expects a single
- * result. Call it outside a transaction, which the refusal would abort.
- */
-export async function acceptsTwoStatements(client: PostgresClient): Promise<boolean> {
-  try {
-    const results: unknown = await client.query('SELECT 1; SELECT 2');
-    return Array.isArray(results) && results.length === 2;
-  } catch {
-    return false;
-  }
-}
-
-class UnconfirmedEnd extends Error {
-  constructor(command: string) {
-    super(`postgres did not confirm that the guard's ${command} ended the guarded transaction`);
-  }
-}
+class EndedByWork extends Error {}
 
 export class AdmittedTransaction {
   /** @param id the result of txid_current() at the check */
@@ -61,7 +39,6 @@ export class AdmittedTransaction {
     private readonly id: string,
     private readonly fence: Required<Fence>,
     private readonly tally: Tally,
-    private readonly acceptsTwoStatements: boolean,
   ) {}
 
   /** Commits after work that has returned. */
@@ -72,7 +49,7 @@ export class AdmittedTransaction {
     try {
       await this.endWith('COMMIT');
     } catch (error) {
-      if (!isRefusedByServer(error)) {
+      if (!(error instanceof EndedByWork || isRefusedByServer(error))) {
         loan.isBroken = true;
         this.tally.onUnknown(this.fence);
         throw unknownWrite(RESOURCE, this.fence, error);
@@ -94,35 +71,45 @@ export class AdmittedTransaction {
     } catch (error) {
       await this.loan.rollBack(reason);
       if (await this.wasEndedByWork(error)) return this.ended(reason);
-      return this.loan.isBroken ? warnOfEnd(reason) : reason;
+      return this.loan.isBroken || stateOf(error) !== ABORTED_STATE ? warnOfEnd(reason) : reason;
     }
   }
 
-  private async endWith(command: 'COMMIT' | 'ROLLBACK'): Promise<void> {
-    const { client } = this.loan;
-    if (this.acceptsTwoStatements) {
-      // Such a query takes no parameters. The id is a number from the server.
-      await client.query(`${requireTransaction(this.id)}; ${command}`);
-      return;
-    }
-    await client.query(requireTransaction('$1'), [this.id]);
-    await client.query(command);
-    if ((await this.wasCommitted()) !== (command === 'COMMIT')) throw new UnconfirmedEnd(command);
+  private endWith(command: End): Promise<unknown> {
+    return isPlainPg(this.loan.client) ? this.endInOneQuery(command) : this.endInSteps(command);
+  }
+
+  /**
+   * Plain SQL cannot raise an error, so this casts a sentence to a number. A DO block would need a
+   * privilege on plpgsql. Two statements take no parameters; the id is a number from the server.
+   */
+  private endInOneQuery(command: End): Promise<unknown> {
+    return this.loan.client.query(`SELECT (CASE WHEN txid_current_if_assigned() = ${this.id}
+      THEN '0' ELSE '${ENDED}' END)::int; ${command}`);
+  }
+
+  private async endInSteps(command: End): Promise<void> {
+    const { rows } = await this.loan.client.query(CURRENT_ID);
+    if ((rows[0] as { id: string | null }).id !== this.id) throw new EndedByWork();
+    await this.loan.client.query(command);
+    const wasCommitted = await this.wasCommitted();
+    if (wasCommitted === undefined) throw new Error(`${command} was sent but not confirmed`);
+    if (wasCommitted !== (command === 'COMMIT')) throw new EndedByWork();
   }
 
   /** Judges an error of `endWith`, after the rollback. */
   private async wasEndedByWork(error: unknown): Promise<boolean> {
-    if (error instanceof UnconfirmedEnd) return true;
-    if (stateOf(error) === NOT_A_NUMBER_STATE) return String(error).includes(ENDED);
+    if (error instanceof EndedByWork) return true;
+    if (stateOf(error) === NOT_A_NUMBER_STATE && String(error).includes(ENDED)) return true;
     // An aborted transaction does not tell its id, but now the fate of ours is known.
-    return stateOf(error) === ABORTED_STATE && (await this.wasCommitted()) === true;
+    return (await this.wasCommitted()) === true;
   }
 
   /** Undefined if the server does not say. */
   private async wasCommitted(): Promise<boolean | undefined> {
     try {
-      const { rows } = await this.loan.client.query(WAS_COMMITTED, [this.id]);
-      return (rows[0] as { was_committed: boolean }).was_committed;
+      const { rows } = await this.loan.client.query(STATUS, [this.id]);
+      return (rows[0] as { status: string }).status === 'committed';
     } catch {
       this.loan.isBroken = true;
       return undefined;

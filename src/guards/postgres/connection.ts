@@ -86,6 +86,16 @@ function ignore(): void {
   // See ignoreIdleErrors.
 }
 
+/**
+ * True for a `pg.Client` whose `query` nobody has replaced, in the object, a subclass or the class
+ * itself. `pg` is not imported, because the program brings its own copy.
+ */
+export function isPlainPg(client: PostgresClient): boolean {
+  const methods = Object(Object.getPrototypeOf(client));
+  const isOfClass = client.query === methods.query && client.query.name === 'query';
+  return isOfClass && Object.hasOwn(methods, 'escapeLiteral');
+}
+
 /** The SQLSTATE of a driver's error. */
 export function stateOf(error: unknown): unknown {
   return Reflect.get(Object(error), 'code');

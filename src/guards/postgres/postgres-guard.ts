@@ -19,7 +19,7 @@ import { checkFence, checkToken, type Fence, type Mark, markOf, mayWrite } from 
 import type { Guard } from '../guard.js';
 import { StaleTokenError } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
-import { AdmittedTransaction, acceptsTwoStatements } from './admitted-transaction.js';
+import { AdmittedTransaction } from './admitted-transaction.js';
 import {
   ignoreIdleErrors,
   type Loan,
@@ -97,7 +97,6 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
   readonly #pool: PostgresPool<C>;
   readonly #timeouts: Timeouts;
   readonly #refusesSharedWrites: boolean;
-  #acceptsTwoStatements: boolean | undefined;
 
   /** @param pool connects to a database that has the schema of marks.sql. */
   constructor(pool: PostgresPool<C>, options: PostgresGuardOptions = {}) {
@@ -150,12 +149,9 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     const begin = beginOf(options);
     return withLoan(this.#pool, async (loan) => {
       if (checked.kind === 'shared') await this.#recordReader(loan, checked);
-      const acceptsTwo = this.#acceptsTwoStatements ?? (await acceptsTwoStatements(loan.client));
       await loan.client.query(begin);
-      // Kept only now, because a broken connection says nothing about the driver.
-      this.#acceptsTwoStatements = acceptsTwo;
       const { seen, id } = await this.#admit(loan, checked);
-      const admitted = new AdmittedTransaction(loan, id, checked, this.tally, acceptsTwo);
+      const admitted = new AdmittedTransaction(loan, id, checked, this.tally);
       let result: T;
       try {
         const isReadOnly = this.#refusesSharedWrites && !mayWrite(checked.kind);
