@@ -3,6 +3,7 @@
  * Machine load is reported, not corrected for.
  */
 import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
 import os from 'node:os';
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/ops/local-cluster/layout.js';
 import { projectRoot } from '../../test/repo/paths.js';
@@ -17,9 +18,18 @@ export interface Machine {
 
 const BYTES_PER_GIB = 2 ** 30;
 
+const CPU_FILE = '/proc/cpuinfo';
+
+/** Virtual machines give very different processors one name, so this adds their numbers on x64. */
+export function processorOf(name: string, cpuInfo: string): string {
+  const [, family, model] = /^cpu family\s*: (\d+)\nmodel\s*: (\d+)$/m.exec(cpuInfo) ?? [];
+  return family === undefined ? name : `${name} (family ${family}, model ${model})`;
+}
+
 export function readMachine(): Machine {
+  const cpuInfo = existsSync(CPU_FILE) ? readFileSync(CPU_FILE, 'utf8') : '';
   return {
-    cpu: os.cpus()[0]?.model.trim() ?? 'unknown',
+    cpu: processorOf(os.cpus()[0]?.model.trim() ?? 'unknown', cpuInfo),
     cores: os.availableParallelism(),
     memory_gib: Math.round(os.totalmem() / BYTES_PER_GIB),
     kernel: os.release(),

@@ -1,9 +1,11 @@
 /** The sections of the Benchmarks page that compare each client with other services. */
+import { MS_PER_S } from '../../src/collections/units.js';
+import { defaultSettings } from '../../src/schema/settings.js';
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { MANY_CALLERS } from '../languages/plan.js';
 import { curveMeasure } from '../reports/measures.js';
 import { format } from '../reports/spread.js';
-import { cell, withRange } from './cells.js';
+import { cell, median, withRange } from './cells.js';
 import {
   DURABLE_REDLOCK,
   type Group,
@@ -11,7 +13,7 @@ import {
   systemFigures,
   VOLATILE_REDLOCK,
 } from './comparison.js';
-import { CURVE_RATES, PIPELINED } from './plan.js';
+import { BATCH_RESULTS_MAX, CURVE_RATES, PIPELINED } from './plan.js';
 import type { Results } from './results.js';
 
 /** The table of some groups, and the cases in which another service did better. */
@@ -86,7 +88,8 @@ export function throughputSection(results: Results): string[] {
   return [
     '## Throughput',
     `${MANY_CALLERS} callers share one client, and each acquires and releases a lock of its own.
-Over HTTP, each has its own connection.
+The Go client sends their calls in [batches](#http-batches). Over plain HTTP, each has its own
+connection and sends no batch.
 Judge etcd by the Go client, which its own makers wrote. Its libraries for Node and Python also
 create a lease for each lock, so they do more work than etcd needs.`,
     `![Operations a second of each client with ${MANY_CALLERS} callers](images/clients.svg)`,
@@ -98,5 +101,33 @@ for a few seconds.`,
     `Callers that all want the same lock cannot share a flush, because each hand-over is one commit.
 One lock with 1,000 waiters changed hands ${cell(results.runs.hot, 'hand_overs_per_second')} times a
 second.`,
+  ];
+}
+
+/** The acquires a second whose results the nodes can store with the default settings. */
+export function httpAcquiresMax(): string {
+  const { freeResultsMax, resultRetentionMs } = defaultSettings();
+  return format((freeResultsMax * MS_PER_S) / resultRetentionMs);
+}
+
+export function batchesSection({ runs: { httpBatch: run } }: Results): string[] {
+  const row = (title: string, prefix: string): string[] => [
+    title,
+    cell(run, `${prefix}ops_per_second`),
+    median(run, `${prefix}p99_ms`),
+  ];
+  return [
+    '## HTTP batches',
+    `One HTTP request can carry a [batch](reference/http.md#batches) of acquires and releases. Here
+${MANY_CALLERS} connections sent one request at a time. The rates count operations, not requests,
+and batches raised the rate ${cell(run, 'batched_over_unbatched')} times.`,
+    table(
+      ['each request has', 'operations/s', 'p99, ms'],
+      [row('one operation', 'unbatched_'), row('a batch of 32', '')],
+    ),
+    `**The default settings bound HTTP, Python and Go at ${httpAcquiresMax()} acquires a second,**
+with or without batches, because the nodes [store each result](operations/capacity.md#stored-results).
+These runs raised \`freeResultsMax\` to ${format(BATCH_RESULTS_MAX)}. A run of a few seconds does
+not reach that bound.`,
   ];
 }

@@ -3,7 +3,7 @@ import { table } from '../../test/docs/generate/markdown-table.js';
 import { CONNECTION_COUNTS } from '../profiles/run-connections.js';
 import { curveMeasure } from '../reports/measures.js';
 import { format, spreadOf } from '../reports/spread.js';
-import { cell, median, seconds, withRange } from './cells.js';
+import { cell, median, withRange } from './cells.js';
 import { FLUSH_DELAYS_MS, SLOW_DISK_RATES } from './plan.js';
 import type { Results } from './results.js';
 import {
@@ -18,6 +18,11 @@ import {
 /** The part of a thread's time to plan with. The rest drains the queue after a pause. */
 const PLANNED_PERCENT = 70;
 const US_PER_S = 1_000_000;
+
+/** A search that no command here repeats, because it needs another machine. */
+const OTHER_PROCESSOR = `**The rate depends on the processor.** On two cores of a faster Xeon, the
+same search with Holdfast 0.4.0 (commit \`0d0c59fc\`) found 240,000. To find the rate of your
+machine, run \`npm run bench:publish -- --search 100000\`.`;
 
 function searchOrigin(on: Results['sustained_on']): string[] {
   if (on === undefined) return [];
@@ -56,6 +61,7 @@ ${SUSTAINED_S} s all keep up, stay under that p99 and refuse nothing. Latency ru
 at which an operation was due. The search has a resolution of ${format(RATE_STEP)}.`,
     table(['offered a second', 'p99 of each round, ms', 'refused', 'snapshots', 'sustained'], rows),
     ...searchOrigin(sustained_on),
+    OTHER_PROCESSOR,
     `That rate takes callers that keep many requests in flight on a few connections. Here they were
 the load generator’s eight connections. The clients for TypeScript and Java send requests in the
 same way when their callers share them. Python, and HTTP and Go without
@@ -150,21 +156,6 @@ export function shardsSection({ runs: { shards: run } }: Results): string[] {
 machine can show no more than their overhead. Two shards of one node each, with a core and a
 TypeScript client for each, did ${cell(run, 'sharded_ops_per_second')} operations a second together.
 That is ${cell(run, 'sharded_over_unrelated')} times the rate of two unrelated clusters.`,
-  ];
-}
-
-export function failoverSection({ runs: { failover, snapshot } }: Results): string[] {
-  return [
-    '## Failover',
-    `The leader was killed with SIGKILL ${median(failover, 'kills')} times under a light load. The
-outage is the longest time without an acknowledged operation around a kill. Its median was
-${median(failover, 'outage_p50_ms')} ms, and the longest was ${median(failover, 'outage_max_ms')}
-ms. The [election timers](operations/network.md#timers) had their defaults. A killed process closes
-its connections at once. A frozen leader or a cut network does not, and was not measured.`,
-    `That is the cluster’s own outage, because the load generator retries every few milliseconds.
-The clients back off between attempts, which can add up to half a second.`,
-    `With a million leases, a killed node served again ${seconds(snapshot, 'restart_ms')} after
-its start. When all five were killed, that took ${seconds(snapshot, 'restart_all_ms')}.`,
   ];
 }
 

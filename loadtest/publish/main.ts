@@ -14,6 +14,8 @@ import { requireJavaPrograms } from '../java/programs.js';
 import { requirePrograms } from '../languages/programs.js';
 import { readCommit } from '../meters/machine.js';
 import { say } from '../meters/window.js';
+import { ETCD_CLIENTS, HOLDFAST_CLIENTS } from '../network/plan.js';
+import { requireNetworkPrograms } from '../network/workers.js';
 import { Redlock, VALKEY_ADVICE } from '../peers/redlock.js';
 import { buildCommit } from '../rounds/other-build.js';
 import type { Summary } from '../rounds/rounds.js';
@@ -28,7 +30,7 @@ const CLEAN_COMMIT = /^[0-9a-f]+$/;
 const USAGE = `usage: npm run bench:publish [-- --search RATE [--build COMMIT] | --import FILE]
 
 Measures every figure of docs/BENCHMARKS.md, and rewrites that page, its plots and the README's
-table. It takes over an hour on a quiet machine, and continues after an interruption.
+table. It needs root and a quiet machine for up to two hours, and continues after an interruption.
 
   --search RATE   only searches for the sustained rate, from RATE in steps of ${RATE_STEP}; prints
                   each round, and saves the result in a file without publishing it
@@ -48,6 +50,7 @@ function checkMachine(commit: string): void {
   if (problems.length > 0) throw new UsageError(problems.join('\n'), EXIT_UNAVAILABLE);
   requirePrograms();
   requireJavaPrograms();
+  requireNetworkPrograms([...HOLDFAST_CLIENTS, ...ETCD_CLIENTS]);
 }
 
 function runBench(directory: string, flags: string, round: number): Summary | null {

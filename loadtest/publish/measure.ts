@@ -17,13 +17,24 @@ import {
 const EXIT_INVALID = 1;
 const DIGITS = 6;
 
+/** The other figures of a scene may be null, which stands for a time that never came. */
+const PUBLISHED_OF_SCENES = /\.(gap_ms|lost_\d+s)$/;
+
+/** A report of the profile `network` has no checks, because a fault ends that run without one. */
+function isValidRun(report: Summary): boolean {
+  return report.profile === 'network' || isSound(report);
+}
+
 function resultOf(report: Summary): RunResult {
-  const measures = Object.entries(report.measures).map(([name, { median, min, max }]) => {
-    return [name, [median, min, max].map((value) => Number(value.toPrecision(DIGITS)))];
-  });
+  const measures = Object.entries(report.measures)
+    .filter(([name]) => report.profile !== 'network' || PUBLISHED_OF_SCENES.test(name))
+    .map(([name, { median, min, max }]) => {
+      return [name, [median, min, max].map((value) => Number(value.toPrecision(DIGITS)))];
+    });
+  const baseline = report['baseline'] as Baseline | undefined;
   return {
     command: report.command,
-    synced_appends_per_second: (report['baseline'] as Baseline).append_fdatasync_per_second,
+    ...(baseline && { synced_appends_per_second: baseline.append_fdatasync_per_second }),
     measures: Object.fromEntries(measures),
     systems: report.comparison ?? [],
     versions: (report['versions'] ?? []) as string[],
@@ -37,7 +48,7 @@ function resultOf(report: Summary): RunResult {
 export function isKept(flags: string, report: Summary | null, commit: string): boolean {
   const isPlanned = Object.values<string>(RUNS).includes(flags);
   if (report === null) return !isPlanned;
-  return report.commit === commit && (isPlanned ? isSound(report) : isValidRound(report));
+  return report.commit === commit && (isPlanned ? isValidRun(report) : isValidRound(report));
 }
 
 function demandCommit(report: Summary | null, commit: string): void {
@@ -75,7 +86,7 @@ export async function measureAll(runBench: RunRound, version: string): Promise<R
   const runs: Record<string, RunResult> = {};
   for (const [name, flags] of Object.entries(RUNS)) {
     const report = await run(flags, 0);
-    if (report === null || !isSound(report)) {
+    if (report === null || !isValidRun(report)) {
       const advice = 'Nothing was published. Run the command again to continue from here.';
       throw new UsageError(`This run was invalid: ${flags}. ${advice}`, EXIT_INVALID);
     }

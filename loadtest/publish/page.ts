@@ -3,16 +3,16 @@ import { table } from '../../test/docs/generate/markdown-table.js';
 import { GENERATED_MARK } from '../../test/docs/generate/marks.js';
 import { format, formatRange, spreadOf } from '../reports/spread.js';
 import { reflow } from './cells.js';
-import { latencySection, throughputSection } from './client-sections.js';
+import { batchesSection, latencySection, throughputSection } from './client-sections.js';
 import {
   designRateSection,
-  failoverSection,
   leaderCpuSection,
   memorySection,
   securitySection,
   shardsSection,
   slowDiskSection,
 } from './cluster-sections.js';
+import { failoverSection } from './failover-section.js';
 import { javaSection } from './java-section.js';
 import type { Results } from './results.js';
 import { sustainedFlags } from './sustained.js';
@@ -25,7 +25,8 @@ function introduction({ version, commit, date, machine, sustained_on }: Results)
 figure was measured on ${date} with Holdfast ${version} (commit \`${commit}\`) and Node
 ${machine.node}${except}.`,
     `**All five nodes and the load shared one machine with ${machine.cores} cores and one disk.** So
-did the five servers of each other service. Nothing was measured across a network. The machine’s
+did the five servers of each other service. Its processor was ${machine.cpu}. All traffic was on
+loopback, except that [failovers](#failover) ran on an emulated network. The machine’s
 speed drifts by up to a factor of two, so trust comparisons for one client more than absolute
 figures: those services took turns in the same run.`,
     `An *operation* is one acquire or one release, so a lock costs two. Holdfast acknowledges each
@@ -74,15 +75,15 @@ measured, and ZooKeeper only from Java. Each client ran beside these libraries:`
 
 function methodSection({ runs, machine }: Results): string[] {
   const all = Object.values(runs);
-  const syncs = spreadOf(all.map((run) => run.synced_appends_per_second));
+  const syncs = spreadOf(all.flatMap((run) => run.synced_appends_per_second ?? []));
   const commands = all.map(({ command }) => command);
   return [
     '## Measure it yourself',
-    `\`npm run bench:publish\` measures everything above and rewrites this page. It takes over an
-hour, and names the programs that it needs. It runs these commands, each of which also works
+    `\`npm run bench:publish\` measures everything above and rewrites this page. It takes up to two
+hours, needs root, and names the programs that it needs. It runs these commands, each of which also works
 alone. [Performance](internals/performance.md#benchmark-method) describes their method.`,
     ['```', ...commands, `npm run bench -- ${sustainedFlags('RATE')}`, '```'].join('\n'),
-    `The machine was ${machine.cpu} with ${machine.memory_gib} GiB and Linux ${machine.kernel}. Its
+    `The machine had ${machine.memory_gib} GiB and Linux ${machine.kernel}. Its
 disk did ${formatRange(syncs) || format(syncs.median)} flushed appends a second.`,
   ];
 }
@@ -92,6 +93,7 @@ export function benchmarksPage(results: Results): string {
     introduction,
     latencySection,
     throughputSection,
+    batchesSection,
     javaSection,
     designRateSection,
     leaderCpuSection,

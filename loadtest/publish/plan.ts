@@ -6,12 +6,24 @@ export const CURVE_RATES = [1_000, 3_000, 10_000, 30_000, 60_000, 100_000];
 export const SLOW_DISK_RATES = [1_000, 30_000];
 export const FLUSH_DELAYS_MS = [1, 10] as const;
 
+/** The scenes of the profile `network`, with their titles. */
+export const PUBLISHED_OUTAGES = {
+  'leader-killed': 'the leader is killed',
+  'leader-vanishes': 'its machine vanishes',
+  'zone-vanishes': 'it and a follower vanish',
+} as const;
+/** Enough for the stored results of 100,000 operations a second in HTTP batches. */
+export const BATCH_RESULTS_MAX = 4_000_000;
+
 const FEW = `1:${MANY_CALLERS}`;
 const SYSTEMS = [
   `raw:${PIPELINED},client:${FEW}:${PIPELINED},etcd:${PIPELINED},etcd3:${FEW}`,
   `redlock:${PIPELINED},node-redlock:${FEW}:${PIPELINED}`,
   `node-redlock-volatile:${FEW}:${PIPELINED}`,
 ].join();
+
+/** An HTTP load lasts until stored results expire, because only then is its rate sustainable. */
+const BEYOND_RETENTION = '--duration 41 --warm-up 20 --rounds 3';
 
 function curve(rates: readonly number[]): string {
   return `--profile load-curve --nodes 5 --rates ${rates.join()} --warm-up 15 --rounds 3`;
@@ -20,11 +32,11 @@ function curve(rates: readonly number[]): string {
 /** The flags of each run, by its name in the results. */
 export const RUNS = {
   libraries: `--profile peers --systems ${SYSTEMS} --duration 2 --warm-up 15 --rounds 5`,
-  languages: '--profile languages --rounds 5',
+  languages: '--profile languages --warm-up 25 --rounds 5',
   java: '--profile java --rounds 3',
   httpOne: '--profile http --connections 1 --duration 3 --rounds 3',
-  // The load lasts until stored results expire, because only then is its rate sustainable.
-  httpMany: '--profile http --duration 41 --warm-up 20 --rounds 3',
+  httpMany: `--profile http ${BEYOND_RETENTION}`,
+  httpBatch: `--profile http-batch --setting freeResultsMax=${BATCH_RESULTS_MAX} ${BEYOND_RETENTION}`,
   hot: '--profile hot --duration 3 --rounds 3',
   curve: curve(CURVE_RATES),
   connections: '--profile connections --duration 3 --warm-up 15 --rounds 3',
@@ -32,6 +44,7 @@ export const RUNS = {
   flushDelay1: `${curve(SLOW_DISK_RATES)} --flush-delay 1`,
   flushDelay10: `${curve(SLOW_DISK_RATES)} --flush-delay 10`,
   shards: '--profile shards --duration 5 --rounds 3',
+  network: `--profile network --scenes ${Object.keys(PUBLISHED_OUTAGES).join()} --rounds 5`,
   failover: '--profile failover --duration 90',
   snapshot: '--profile snapshot',
 } as const;

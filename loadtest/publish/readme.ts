@@ -1,9 +1,14 @@
 /** Renders the README's figures, which repeat those of the Benchmarks page. */
+import { MS_PER_S } from '../../src/collections/units.js';
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { MANY_CALLERS } from '../languages/plan.js';
-import { format } from '../reports/spread.js';
-import { median, reflow } from './cells.js';
-import { type Figures, type Group, groupsOf } from './comparison.js';
+import { ETCD_CLIENTS } from '../network/plan.js';
+import { format, spreadOf } from '../reports/spread.js';
+import { reflow } from './cells.js';
+import { httpAcquiresMax } from './client-sections.js';
+import { type Figures, type Group, groupsOf, systemFigures } from './comparison.js';
+import { holdfastGapsMs } from './failover-section.js';
+import { PIPELINED } from './plan.js';
 import { measureOf, type Results } from './results.js';
 import { DESIGN_RATE, P99_MS_MAX, sustainedRate } from './sustained.js';
 
@@ -17,6 +22,36 @@ function rowsOf(alone: Group, busy: Group): string[][] {
   });
 }
 
+function rateSummary(results: Results): string {
+  const reached = sustainedRate(results.sustained);
+  const design =
+    reached < DESIGN_RATE
+      ? `Holdfast is designed for ${format(DESIGN_RATE)}, and did not sustain that here. `
+      : '';
+  const on = results.sustained_on;
+  const { cores, cpu } = (on ?? results).machine;
+  const apart = on
+    ? `That was measured apart from the other figures, on ${on.date} with commit \`${on.commit}\`. `
+    : '';
+  const typescript = systemFigures(results, 'Holdfast', 'client', PIPELINED).rate.median;
+  return `Five durable nodes sustained **${format(reached)} operations a second** for a minute with
+a p99 under ${P99_MS_MAX} ms. ${design}${apart}The rate depends on the processor, here ${cores}
+cores of ${cpu}. It takes many requests in flight on a few connections, as only the TypeScript and
+Java clients send them; one TypeScript process did ${format(typescript)} for a few seconds. The
+default settings bound HTTP, Python and Go at ${httpAcquiresMax()} acquires a second.`;
+}
+
+function failoverSummary({ runs: { network } }: Results): string {
+  const inSeconds = (ms: number): string => (ms / MS_PER_S).toFixed(2);
+  const { min, max } = spreadOf(holdfastGapsMs(network, 'leader-vanishes'));
+  const own = [...new Set([min, max].map(inSeconds))].join(' to ');
+  const [etcd, tuned] = ETCD_CLIENTS.map((client) =>
+    inSeconds(measureOf(network, `leader-vanishes.${client}.gap_ms`).median),
+  );
+  return `When the leader’s machine vanished from an emulated network, the four clients took locks
+again after a median of **${own} s**. etcd’s took ${etcd} s, or ${tuned} s with Holdfast’s timers.`;
+}
+
 export function readmeFigures(results: Results): string {
   const busy = groupsOf(results, MANY_CALLERS);
   const rows = groupsOf(results, 1).flatMap((alone, at) => rowsOf(alone, busy[at] as Group));
@@ -26,21 +61,6 @@ export function readmeFigures(results: Results): string {
     'median latency of one caller, Holdfast / other',
     `operations a second of ${MANY_CALLERS} callers, Holdfast / other`,
   ];
-  const outageMs = measureOf(results.runs.failover, 'outage_p50_ms').median;
-  const reached = sustainedRate(results.sustained);
-  const verdict = reached < DESIGN_RATE ? 'did not sustain' : 'sustained';
-  const design = `Holdfast is designed for ${format(DESIGN_RATE)}, and ${verdict} that here.`;
-  const on = results.sustained_on;
-  const { cores, cpu } = (on ?? results).machine;
-  const apart = on
-    ? `That was measured apart from the other figures, on ${on.date} with commit \`${on.commit}\`. `
-    : '';
-  const summary = `With many requests in flight on a few connections, five durable nodes sustained
-**${format(reached)} operations a second** for a minute with a p99 under ${P99_MS_MAX} ms. They
-shared ${cores} cores of ${cpu} and one disk with the load. ${design}
-${apart}With one request at a time on each of 1,000 connections, the nodes did
-${median(results.runs.connections, 'ops_per_second_at_1000')}. When the leader was killed,
-the cluster served again after a median of ${format(outageMs)} ms, to which a client adds its
-backoff.`;
-  return `${table(head, rows)}\n\n${reflow(summary)}`;
+  const paragraphs = [rateSummary(results), failoverSummary(results)].map(reflow);
+  return [table(head, rows), ...paragraphs].join('\n\n');
 }

@@ -11,12 +11,13 @@ const RESULTS_FILE = 'loadtest/publish/results.json';
 
 export interface RunResult {
   readonly command: string;
-  readonly synced_appends_per_second: number;
+  /** Absent for `network`. */
+  readonly synced_appends_per_second?: number;
   /** The median, minimum and maximum over the rounds. */
   readonly measures: Readonly<Record<string, readonly number[]>>;
   /** Of `peers`; otherwise empty. */
   readonly systems: readonly PeerResult[];
-  /** Of `languages` and `java`; otherwise empty. */
+  /** Of `languages`, `java` and `network`; otherwise empty. */
   readonly versions: readonly string[];
 }
 

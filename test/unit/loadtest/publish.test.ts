@@ -1,5 +1,8 @@
 /** `npm run bench:publish` with made-up rounds, which the real code summarises. */
 import t from 'tap';
+import { processorOf } from '../../../loadtest/meters/machine.js';
+import type { NetworkPlan } from '../../../loadtest/network/plan.js';
+import { networkMeasures } from '../../../loadtest/network/results.js';
 import { parseBench } from '../../../loadtest/options.js';
 import { slicesOf } from '../../../loadtest/peers/systems.js';
 import { CONNECTION_COUNTS } from '../../../loadtest/profiles/run-connections.js';
@@ -16,17 +19,33 @@ import type { Summary } from '../../../loadtest/rounds/rounds.js';
 import { type Fields, JAVA_FIELDS, LANGUAGE_FIELDS, resultOf } from './made-up-rounds.js';
 
 const SAMPLE = { ops_per_second: 500, p50_ms: 3, p99_ms: 7, client_cpu_us_per_op: 3 };
-const { latency_ms: LATENCY } = resultOf('--profile headline', [{}]).report;
+const { latency_ms: LATENCY, commit: COMMIT } = resultOf('--profile headline', [{}]).report;
 
 function p99(ms: number): Fields {
   return { latency_ms: { ...LATENCY, p99: ms } };
+}
+
+const GAPS_MS = { typescript: 500, java: 600, go: 700, python: 650, etcd: 1_500, 'etcd-fast': 800 };
+
+/** As read from its file, in which a time that never came is null. etcd loses its shortest lease. */
+function networkReport({ scenes, clients }: NetworkPlan): Summary {
+  const samples = scenes.flatMap((scene) =>
+    clients.map((client) => {
+      const lost = { lost_3s: Number(client === 'etcd'), lost_5s: 0, lost_10s: 0 };
+      const gapMs = GAPS_MS[client] + (scene === 'leader-vanishes' ? 0 : 100);
+      return { round: 1, scene, client, figures: { gap_ms: gapMs, return_ms: Infinity, ...lost } };
+    }),
+  );
+  const report = { profile: 'network', commit: COMMIT, command: 'network' };
+  return JSON.parse(JSON.stringify({ ...report, measures: networkMeasures(samples) }));
 }
 
 /** A report with the fields of every profile. Redis without fsync is twice as fast as the rest. */
 function reportOf(flags: string, changes: Fields = {}): Summary {
   const parsed = parseBench(flags.split(' '));
   if (parsed.kind !== 'run') throw new Error(flags);
-  const { systems, rates, rate } = parsed.options;
+  const { systems, rates, rate, network } = parsed.options;
+  if (network) return networkReport(network);
   const samples = slicesOf(systems, 1).map((slice) => {
     const rate = slice.key === 'node-redlock-volatile' ? 1_000 : 500;
     return { ...slice, ...SAMPLE, ops_per_second: rate, version: slice.key };
@@ -38,6 +57,7 @@ function reportOf(flags: string, changes: Fields = {}): Summary {
     ...p99((rate ?? 0) > 60_000 ? 200 : 199),
     ...{ samples, own_loaders: {}, etcd: SAMPLE, plain: SAMPLE, encrypted: SAMPLE },
     ...{ sharded: SAMPLE, unrelated: SAMPLE, hand_overs_per_second: 1, leader_mib_before: 1 },
+    unbatched: SAMPLE,
     curve: rates.map((rate) => ({ ...point, rate })),
     connection_steps: CONNECTION_COUNTS.map((connections) => {
       return { connections, leader_mib: 1, ...SAMPLE };
@@ -63,6 +83,18 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
     t.match(line, 'and did not sustain that here');
   }
   t.match(files.get('README.md'), '| Go | etcd | 2 ms / 3 ms | 3,840 / 2,560 |');
+  t.match(page, '| **Holdfast**, Go | 800 | 700 | 800 | none |');
+  t.match(page, '| etcd, Go | 1,600 | 1,500 | 1,600 | 3 s |');
+  t.match(page, '| one operation | 500 | 7 |');
+  const readme = files.get('README.md')?.replaceAll('\n', ' ');
+  t.match(readme, '**0.50 to 0.70 s**. etcd’s took 1.50 s, or 0.80 s with');
+  t.match(readme, 'at 16,667 acquires a second');
+});
+
+t.test('a processor is named with its family and model, where Linux gives them', async (t) => {
+  const info = 'vendor_id\t: GenuineIntel\ncpu family\t: 6\nmodel\t\t: 85\nmodel name\t: Xeon\n';
+  t.equal(processorOf('Xeon', info), 'Xeon (family 6, model 85)');
+  t.equal(processorOf('Neoverse-N1', 'CPU part\t: 0xd0c\n'), 'Neoverse-N1');
 });
 
 t.test('nothing is published from an invalid run, a skipped peer or two commits', async (t) => {
