@@ -126,7 +126,8 @@ and batches raised the rate ${cell(run, 'batched_over_unbatched')} times.`,
       [row('one operation', 'unbatched_'), row('a batch of 32', '')],
     ),
     `**The default settings bound HTTP, Python and Go at ${httpAcquiresMax()} acquires a second,**
-with or without batches, because the nodes [store each result](operations/capacity.md#stored-results).
+with or without batches, because the nodes
+[store each result](operations/capacity.md#stored-results).
 These runs raised \`freeResultsMax\` to ${format(BATCH_RESULTS_MAX)}. A run of a few seconds does
 not reach that bound.`,
   ];

@@ -2,11 +2,13 @@
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { CONNECTION_COUNTS } from '../profiles/run-connections.js';
 import { curveMeasure } from '../reports/measures.js';
-import { format, spreadOf } from '../reports/spread.js';
+import { format, formatRange, spreadOf } from '../reports/spread.js';
 import { cell, median, withRange } from './cells.js';
 import { FLUSH_DELAYS_MS, SLOW_DISK_RATES } from './plan.js';
 import type { Results } from './results.js';
 import {
+  type Attempt,
+  closestRate,
   DESIGN_RATE,
   P99_MS_MAX,
   RATE_STEP,
@@ -20,9 +22,27 @@ const PLANNED_PERCENT = 70;
 const US_PER_S = 1_000_000;
 
 /** A search that no command here repeats, because it needs another machine. */
-const OTHER_PROCESSOR = `**The rate depends on the processor.** On two cores of a faster Xeon, the
-same search with Holdfast 0.4.0 (commit \`0d0c59fc\`) found 240,000. To find the rate of your
-machine, run \`npm run bench:publish -- --search 100000\`.`;
+export const FASTER_MACHINE = { version: '0.4.0', commit: '0d0c59fc', rate: 240_000 };
+/** Tells the effect of that machine from the effect of its older version. */
+const BOTH_VERSIONS = `The versions do not explain the difference: taking turns on the slower Xeon
+at 50,000 a second, 0.5.0 used 0.99 (0.96 to 1.12) times the CPU time of 0.4.0. That was
+\`npm run bench -- --profile open-loop --rate 50000 --duration 30 --warm-up 15 --rounds 3
+--against 54b58bfb\`.`;
+
+/** The outcome of the search, in sentences that the README repeats. */
+export function searchOutcome(attempts: readonly Attempt[]): string {
+  const rate = closestRate(attempts);
+  const bold = `**${format(rate)} operations a second**`;
+  if (sustainedRate(attempts) > 0) {
+    return `Five durable nodes sustained ${bold} for a minute with a p99 under ${P99_MS_MAX} ms.`;
+  }
+  const none = `No rate stayed under a p99 of ${P99_MS_MAX} ms in all ${SUSTAINED_ROUNDS} rounds
+of a minute.`;
+  if (rate === 0) return none;
+  const p99s = spreadOf(attempts.flatMap((each) => (each.rate === rate && each.p99_ms) || []));
+  return `${none} Five durable nodes came closest at ${bold}, with a p99 of
+${formatRange(p99s) || format(p99s.median)} ms.`;
+}
 
 function searchOrigin(on: Results['sustained_on']): string[] {
   if (on === undefined) return [];
@@ -55,14 +75,18 @@ export function designRateSection({ sustained, sustained_on, runs }: Results): s
   ]);
   return [
     `## ${format(DESIGN_RATE)} operations a second`,
-    `${verdict} The highest rate that five durable nodes sustained with a p99 under ${P99_MS_MAX} ms
-was **${format(reached)} operations a second**. A rate counts if ${SUSTAINED_ROUNDS} rounds of
-${SUSTAINED_S} s all keep up, stay under that p99 and refuse nothing. Latency runs from the moment
-at which an operation was due. The search has a resolution of ${format(RATE_STEP)}.`,
+    `${verdict} ${searchOutcome(sustained)}`,
+    `A rate counts as sustained if ${SUSTAINED_ROUNDS} rounds of ${SUSTAINED_S} s all keep up, stay
+under that p99 and refuse nothing. Latency runs from the moment at which an operation was due, so
+one stall of a second fails a round at any rate, even if the machine caused it. The search has a
+resolution of ${format(RATE_STEP)}, and leaves a rate at its first failed round.`,
     table(['offered a second', 'p99 of each round, ms', 'refused', 'snapshots', 'sustained'], rows),
     ...searchOrigin(sustained_on),
-    OTHER_PROCESSOR,
-    `That rate takes callers that keep many requests in flight on a few connections. Here they were
+    `**The rate depends on the processor.** On two cores of a faster Xeon, the same search with
+Holdfast ${FASTER_MACHINE.version} (commit \`${FASTER_MACHINE.commit}\`) found
+${format(FASTER_MACHINE.rate)}. ${BOTH_VERSIONS} To find the rate of your machine, run
+\`npm run bench:publish -- --search ${DESIGN_RATE}\`.`,
+    `Such rates take callers that keep many requests in flight on a few connections. Here they were
 the load generator’s eight connections. The clients for TypeScript and Java send requests in the
 same way when their callers share them. Python, and HTTP and Go without
 [batches](reference/http.md#batches), send one operation at a time on each connection. The leader
@@ -74,9 +98,9 @@ cores.**`,
   ];
 }
 
-/** Empty unless the rounds at the sustained rate measured the leader's threads. */
+/** Empty unless the rounds at the closest rate measured the leader's threads. */
 export function leaderCpuSection({ sustained }: Results): string[] {
-  const reached = sustainedRate(sustained);
+  const reached = closestRate(sustained);
   const rounds = sustained.filter(
     (each) => each.rate === reached && each.leader_main_cpu_us_per_op,
   );

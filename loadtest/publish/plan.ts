@@ -24,6 +24,7 @@ const SYSTEMS = [
 
 /** An HTTP load lasts until stored results expire, because only then is its rate sustainable. */
 const BEYOND_RETENTION = '--duration 41 --warm-up 20 --rounds 3';
+const MANY_RESULTS = `--setting freeResultsMax=${BATCH_RESULTS_MAX}`;
 
 function curve(rates: readonly number[]): string {
   return `--profile load-curve --nodes 5 --rates ${rates.join()} --warm-up 15 --rounds 3`;
@@ -36,7 +37,7 @@ export const RUNS = {
   java: '--profile java --rounds 3',
   httpOne: '--profile http --connections 1 --duration 3 --rounds 3',
   httpMany: `--profile http ${BEYOND_RETENTION}`,
-  httpBatch: `--profile http-batch --setting freeResultsMax=${BATCH_RESULTS_MAX} ${BEYOND_RETENTION}`,
+  httpBatch: `--profile http-batch ${MANY_RESULTS} ${BEYOND_RETENTION}`,
   hot: '--profile hot --duration 3 --rounds 3',
   curve: curve(CURVE_RATES),
   connections: '--profile connections --duration 3 --warm-up 15 --rounds 3',

@@ -6,11 +6,12 @@ import { ETCD_CLIENTS } from '../network/plan.js';
 import { format, spreadOf } from '../reports/spread.js';
 import { reflow } from './cells.js';
 import { httpAcquiresMax } from './client-sections.js';
+import { FASTER_MACHINE, searchOutcome } from './cluster-sections.js';
 import { type Figures, type Group, groupsOf, systemFigures } from './comparison.js';
 import { holdfastGapsMs } from './failover-section.js';
 import { PIPELINED } from './plan.js';
 import { measureOf, type Results } from './results.js';
-import { DESIGN_RATE, P99_MS_MAX, sustainedRate } from './sustained.js';
+import { DESIGN_RATE, sustainedRate } from './sustained.js';
 
 function rowsOf(alone: Group, busy: Group): string[][] {
   return alone.others.flatMap((other, at) => {
@@ -23,21 +24,19 @@ function rowsOf(alone: Group, busy: Group): string[][] {
 }
 
 function rateSummary(results: Results): string {
-  const reached = sustainedRate(results.sustained);
-  const design =
-    reached < DESIGN_RATE
-      ? `Holdfast is designed for ${format(DESIGN_RATE)}, and did not sustain that here. `
-      : '';
+  const verdict =
+    sustainedRate(results.sustained) < DESIGN_RATE ? ', and did not sustain that here' : '';
   const on = results.sustained_on;
-  const { cores, cpu } = (on ?? results).machine;
+  const { cpu } = (on ?? results).machine;
   const apart = on
     ? `That was measured apart from the other figures, on ${on.date} with commit \`${on.commit}\`. `
     : '';
   const typescript = systemFigures(results, 'Holdfast', 'client', PIPELINED).rate.median;
-  return `Five durable nodes sustained **${format(reached)} operations a second** for a minute with
-a p99 under ${P99_MS_MAX} ms. ${design}${apart}The rate depends on the processor, here ${cores}
-cores of ${cpu}. It takes many requests in flight on a few connections, as only the TypeScript and
-Java clients send them; one TypeScript process did ${format(typescript)} for a few seconds. The
+  return `Holdfast is designed for ${format(DESIGN_RATE)} operations a second${verdict}.
+${searchOutcome(results.sustained)} ${apart}The rate depends on the processor: these figures are
+from ${cpu}, and on a faster one version ${FASTER_MACHINE.version} sustained
+${format(FASTER_MACHINE.rate)}. Only the TypeScript and Java clients keep enough requests in flight
+for such rates; one TypeScript process did ${format(typescript)} for a few seconds. The
 default settings bound HTTP, Python and Go at ${httpAcquiresMax()} acquires a second.`;
 }
 

@@ -105,3 +105,9 @@ export function sustainedRate(attempts: readonly Attempt[]): number {
   const failed = attempts.filter((each) => !each.is_sustained).map(({ rate }) => rate);
   return Math.max(0, ...attempts.map(({ rate }) => rate).filter((rate) => !failed.includes(rate)));
 }
+
+/** The sustained rate or, if there is none, the highest rate that held in one round, or 0. */
+export function closestRate(attempts: readonly Attempt[]): number {
+  const held = attempts.filter((each) => each.is_sustained).map(({ rate }) => rate);
+  return sustainedRate(attempts) || Math.max(0, ...held);
+}

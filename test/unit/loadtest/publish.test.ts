@@ -27,7 +27,7 @@ function p99(ms: number): Fields {
 
 const GAPS_MS = { typescript: 500, java: 600, go: 700, python: 650, etcd: 1_500, 'etcd-fast': 800 };
 
-/** As read from its file, in which a time that never came is null. etcd loses its shortest lease. */
+/** As read from its file, where a time that never came is null. etcd loses its shortest lease. */
 function networkReport({ scenes, clients }: NetworkPlan): Summary {
   const samples = scenes.flatMap((scene) =>
     clients.map((client) => {
@@ -89,6 +89,28 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   const readme = files.get('README.md')?.replaceAll('\n', ' ');
   t.match(readme, '**0.50 to 0.70 s**. etcd’s took 1.50 s, or 0.80 s with');
   t.match(readme, 'at 16,667 acquires a second');
+});
+
+t.test('a search in which no rate held gives the closest one, and never 0', async (t) => {
+  const pagesOf = async (p99Of: (rate: number, round: number) => number): Promise<string[]> => {
+    const run = async (flags: string, round: number): Promise<Summary> => {
+      const rate = Number(/--rate (\d+)/.exec(flags)?.[1]);
+      return reportOf(flags, { ...p99(p99Of(rate, round)), leader_main_cpu_us_per_op: 4 });
+    };
+    const files = publishedFiles({ ...readResults(), sustained: await searchSustained(run) });
+    const names = ['README.md', 'docs/BENCHMARKS.md'];
+    return names.map((name) => String(files.get(name)).replaceAll('\n', ' '));
+  };
+  const close = await pagesOf((rate, round) => (rate === 50_000 ? 100 + 60 * round : 300));
+  for (const text of close) {
+    t.match(text, 'No rate stayed under a p99 of 200 ms in all 3 rounds');
+    t.match(text, '**50,000 operations a second**, with a p99 of 100 to 220 ms');
+  }
+  t.match(close[1], 'from the rounds at 50,000 operations a second');
+  for (const text of await pagesOf(() => 300)) {
+    t.match(text, 'No rate stayed under a p99 of 200 ms');
+    t.notMatch(text, /\*\*0 op|NaN|undefined/);
+  }
 });
 
 t.test('a processor is named with its family and model, where Linux gives them', async (t) => {
