@@ -49,7 +49,8 @@ async function runFiles(job, isShown) {
     timeMsMax: isLong ? LONG_FILE_MS_MAX : undefined,
   });
   const isQuiet = isShown || result.failed === 0;
-  const details = isQuiet ? '' : `${excerptOf(result.text)}\n${result.noise.slice(-4_000)}`;
+  // The failed assertions come last, because a CI service may show only the end of the output.
+  const details = isQuiet ? '' : `${result.noise.slice(-4_000)}\n${excerptOf(result.text)}`;
   return { ...result, details };
 }
 
