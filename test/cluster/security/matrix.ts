@@ -139,12 +139,17 @@ export class Matrix {
     }
   }
 
-  /** An administrator asks for it, whose rights must not pass to the caller. */
-  private async relayed({ tls }: MatrixCaller, nodeId: number): Promise<Wire> {
+  /**
+   * An administrator asks for it, whose rights must not pass to the caller. Like an upgrade, it
+   * resolves with a number if it is refused, as it is for a certificate that is not accepted.
+   */
+  private async relayed({ tls }: MatrixCaller, nodeId: number): Promise<Wire | number> {
     const wire = Wire.tcp(this.cluster.endpoint(nodeId), tls?.ca, tls);
     await wire.hello(this.adminToken);
-    await wire.call(operationOf(Commands.Relay, {}));
-    return wire;
+    const { code } = await wire.relay();
+    if (code === ErrorCode.Ok) return wire;
+    wire.close();
+    return code === ErrorCode.Unauthenticated ? 401 : code;
   }
 
   private async runCommand(

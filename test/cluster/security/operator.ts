@@ -2,7 +2,7 @@
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import type { Cluster } from '../harness/cluster.js';
 import { type HttpAnswer, HttpClient } from '../harness/http-client.js';
-import { waitFor } from '../harness/wait-for.js';
+import { Hopeless, waitFor } from '../harness/wait-for.js';
 
 export function bearer(token: string | null): Record<string, string> {
   return token === null ? {} : { authorization: `Bearer ${token}` };
@@ -40,7 +40,13 @@ export class Operator {
 
   /** Resolves with the response; rejects if the change was refused. */
   async change(path: string, fields = {}) {
-    const { status, json, text } = await this.ask(path, fields);
+    // A follower that has not reached the leader yet has not passed the change on.
+    const { status, json, text } = await waitFor(`the leader, for ${path}`, async () => {
+      const answer = await this.ask(path, fields).catch((cause: Error) => {
+        throw new Hopeless(`${path}: ${cause.message}`, { cause });
+      });
+      return answer.json?.error?.code === 'NOT_LEADER' ? null : answer;
+    });
     if (status !== 200) throw new Error(`${path}: ${text}`);
     return json;
   }

@@ -35,7 +35,7 @@ t.test('the matrix finds a hole in forwarding', async (t) => {
   const { cluster, operator } = await start(t, 'forwarding', [FORWARDED_AS_NODE], 2);
   const callers = await matrixCallers(cluster, operator);
   const matrix = new Matrix(cluster, operator.http);
-  await matrix.run(callers.filter(({ name }) => name === 'only-lock'));
+  await matrix.run(callers.filter(({ name, isAdmin }) => name === 'only-lock' || isAdmin));
   expectFindings(t, [FORWARDED_AS_NODE], matrix.holes);
 });
 

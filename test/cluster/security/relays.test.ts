@@ -41,7 +41,7 @@ async function greeted(t: Test, nodeId: number, credential: string | null, pem =
 /** The leader has not been greeted yet. */
 async function relayed(t: Test, credential: string | null = operator.token, pem = {}) {
   const wire = await greeted(t, follower, credential, pem);
-  t.equal((await wire.call(RELAY)).code, ErrorCode.Ok);
+  t.equal((await wire.relay()).code, ErrorCode.Ok);
   return wire;
 }
 

@@ -84,7 +84,8 @@ let isOver = false;
 /** It comes over a relay that an administrator has opened, which must not lift its quota. */
 async function flood(abuser: Abuser): Promise<void> {
   await abuser.wire.hello(operator.token);
-  await abuser.wire.call(operationOf(Commands.Relay, {}));
+  const { code } = await abuser.wire.relay();
+  if (code !== ErrorCode.Ok) throw new Error(`the relay was refused with ${code}`);
   await abuser.wire.hello(await tenant('flood', { rate: RATE }));
   const startedMs = performance.now();
   for (let sent = 0; !isOver; await delay(TICK_MS)) {

@@ -11,6 +11,7 @@ import { encodeRequest } from '../../../src/wire/client/request.js';
 import { parseEndpoint } from '../../../src/wire/client/transport.js';
 import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
 import type { PackValue } from '../../../src/wire/msgpack/writer.js';
+import { waitFor } from '../harness/wait-for.js';
 
 const DEADLINE_MS = 60_000;
 
@@ -67,6 +68,17 @@ export class Wire {
 
   hello(token: string | null, more = {}): Promise<Reply> {
     return this.call(operationOf(Commands.Hello, { versionMax: 1, credential: token, ...more }));
+  }
+
+  /**
+   * Asks a follower to pass this connection on, and resolves with its verdict. NOT_LEADER is no
+   * verdict: it means that the leader took over two seconds to accept, as on a busy machine.
+   */
+  relay(): Promise<Reply> {
+    return waitFor('a relay', async () => {
+      const reply = await this.call(operationOf(Commands.Relay, {}));
+      return reply.code === ErrorCode.NotLeader ? null : reply;
+    });
   }
 
   /** Resolves with the first reply; with UNAUTHENTICATED if the node closes the connection. */
