@@ -1,7 +1,9 @@
 /** The Python client in servers that fork their workers after the master has used it. */
 import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
+import net from 'node:net';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { TestClock } from '../../cluster/harness/test-clock.js';
@@ -49,11 +51,26 @@ function get(directory: string): Promise<void> {
   });
 }
 
+/** Rejects until the server listens. The socket's file exists a moment earlier. */
+async function accepts(directory: string): Promise<true> {
+  const socket = net.connect(path.join(directory, SOCKET));
+  await once(socket, 'connect');
+  socket.destroy();
+  return true;
+}
+
+/** Celery's file broker also reads a message that is half written, so it gets only whole ones. */
+function deliverMessages(directory: string): void {
+  for (const message of readdirSync(path.join(directory, 'sent'))) {
+    renameSync(path.join(directory, 'sent', message), path.join(directory, 'queue', message));
+  }
+}
+
 /** Starts a server in a process group of its own, which ends with the test. */
 function start(t: Test, command: string, files: Record<string, string> = {}) {
   const cwd = scratchDirectory(t);
   for (const [file, text] of Object.entries(files)) writeFileSync(path.join(cwd, file), text);
-  mkdirSync(path.join(cwd, 'queue'));
+  for (const folder of ['sent', 'queue']) mkdirSync(path.join(cwd, folder));
   writeFileSync(path.join(cwd, 'counter'), '0');
   writeFileSync(path.join(cwd, 'writes'), '');
   const sources = ['src/clients/python', 'test/clients/adapters', PROGRAMS];
@@ -103,8 +120,9 @@ for (const [name, command] of Object.entries(SERVERS)) {
       calls += CALLS;
       if (name === 'Celery') {
         await run(cwd, [PYTHON, '-m', 'tasks', `${CALLS}`], environment);
+        deliverMessages(cwd);
       } else {
-        await until('its socket', () => existsSync(path.join(cwd, SOCKET)));
+        await until('its socket', () => accepts(cwd));
         await Promise.all(Array.from({ length: CALLS }, () => get(cwd)));
       }
       await until(`${calls} writes`, () => writes().length === calls);
@@ -134,7 +152,7 @@ for (const [name, command] of Object.entries(SERVERS)) {
 
 t.test("the guide's Celery task resumes a lock, and skips a second delivery", async (t) => {
   const example = examples('python').find((text) => text.includes('def start_export'))!;
-  const folders = '{"data_folder_in": "queue", "data_folder_out": "queue"}';
+  const folders = '{"data_folder_in": "queue", "data_folder_out": "sent"}';
   const text = example
     .replace('http://127.0.0.1:7501', shards.main.httpUrl(1))
     .replace('"redis://localhost"', `"filesystem://", broker_transport_options=${folders}`);
@@ -159,6 +177,7 @@ exports.export.apply_async = lambda *given, **named: [send(*given, **named) for 
 exports.start_export(7)
 exports.client.close()`;
   await run(cwd, [PYTHON, '-c', caller], environment);
+  deliverMessages(cwd);
   await until('both deliveries', () => output().match(/succeeded in/g)?.length === 2);
   t.strictSame(
     output()

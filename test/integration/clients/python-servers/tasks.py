@@ -5,7 +5,7 @@ import sys
 from celery import Celery
 
 app = Celery(broker="filesystem://")
-folders = dict.fromkeys(["data_folder_in", "data_folder_out"], "queue")
+folders = {"data_folder_in": "queue", "data_folder_out": "sent"}
 app.conf.broker_transport_options = folders | {"polling_interval": 0.05}
 # With this broker, a worker that has used up its prefetch asks again only after two seconds.
 app.conf.worker_prefetch_multiplier = 0
