@@ -1,6 +1,9 @@
 /**
  * Five nodes whose code is not compiled yet get far more work than they can do. They may refuse it,
  * but must keep their leader. Each cluster is flooded when it is new, and again after a restart.
+ *
+ * A real node has cores of its own, while these share theirs with each other and with the load. So
+ * the followers do not count the time in which the leader waited for a core.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import t, { type Test } from 'tap';
@@ -51,7 +54,8 @@ for (const { hasTlsAndAuth, first, returning } of CASES) {
     const cluster = await Cluster.start({
       ...secured.clusterOptions,
       test: t,
-      hasSteadyLeader: false,
+      hasSteadyLeader: true,
+      nodeEnvironment: () => ({ HOLDFAST_TEST_EXCUSES_ONLY_CORE_WAITS: '1' }),
       hasSourceMaps: false,
     });
     await secured.enableAuth(cluster);

@@ -17,6 +17,15 @@ export function isAlive(pid: number): boolean {
   return state !== '' && state !== 'Z' && state !== 'X';
 }
 
+/** For how long a process's main thread has been ready to run without getting a core. */
+export function coreWaitMs(pid: number): number {
+  try {
+    return Number(readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')[1]) / 1e6;
+  } catch {
+    return 0; // the process is gone
+  }
+}
+
 /** Process ids of the running children of a process. */
 export function childrenOf(pid: number): number[] {
   const text = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1');

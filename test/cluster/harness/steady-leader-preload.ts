@@ -11,13 +11,18 @@ import { pathToFileURL } from 'node:url';
 import { isMainThread } from 'node:worker_threads';
 import type { Raft } from '../../../src/core/raft/raft.js';
 import type { RaftState } from '../../../src/core/raft/state.js';
-import { isAlive, stateOf } from './process-state.js';
+import { TICK_MS } from '../../../src/limits.js';
+import { coreWaitMs, isAlive, stateOf } from './process-state.js';
 
 /** After this many ticks of silence the other process is looked at. Below ELECTION_TICKS_MIN. */
 const SILENT_TICKS = 15;
 
 const directory = process.env['HOLDFAST_TEST_ROLES_FOLDER'] ?? '';
+/** True: a leader's silence counts, except for the time in which the leader waited for a core. */
+const excusesOnlyCoreWaits = process.env['HOLDFAST_TEST_EXCUSES_ONLY_CORE_WAITS'] !== undefined;
 let publishedTerm = -1;
+/** The part of the leader's total wait for a core that no longer excuses a tick. */
+let usedWaitMs = 0;
 
 function fileOf(nodeId: number): string {
   return path.join(directory, `role-${nodeId}`);
@@ -32,13 +37,24 @@ function publish(nodeId: number, leaderTerm: number): void {
 }
 
 /** What a node has published, or null when its process is gone or stopped. */
-function leaderTermOf(nodeId: number): number | null {
+function roleOf(nodeId: number): { pid: number; leaderTerm: number } | null {
   try {
-    const [pid = 0, term = 0] = readFileSync(fileOf(nodeId), 'utf8').split(' ').map(Number);
-    return isAlive(pid) && stateOf(pid) !== 'T' ? term : null;
+    const [pid = 0, leaderTerm = 0] = readFileSync(fileOf(nodeId), 'utf8').split(' ').map(Number);
+    return isAlive(pid) && stateOf(pid) !== 'T' ? { pid, leaderTerm } : null;
   } catch {
     return null; // the node has never run
   }
+}
+
+/** True for one tick of each TICK_MS that the leader has waited for a core since it was heard. */
+function leaderLacksCore(state: RaftState): boolean {
+  const leader = roleOf(state.leaderId);
+  if (leader === null) return false;
+  const waitMs = coreWaitMs(leader.pid);
+  if (state.electionElapsed === 0) usedWaitMs = waitMs;
+  if (waitMs - usedWaitMs < TICK_MS) return false;
+  usedWaitMs += TICK_MS;
+  return true;
 }
 
 /** True while the fsync shim holds this node's disk, in a test of the resulting transfer. */
@@ -51,15 +67,16 @@ function leavesHeldDisk(): boolean {
 function beforeTick(state: RaftState): boolean {
   const isLeader = state.leaderId === state.nodeId;
   publish(state.nodeId, isLeader ? state.term : 0);
+  if (excusesOnlyCoreWaits) return isLeader || !leaderLacksCore(state);
   const isSilent = state.electionElapsed >= SILENT_TICKS;
-  if (!isLeader) return !(isSilent && leaderTermOf(state.leaderId) === state.term);
+  if (!isLeader) return !(isSilent && roleOf(state.leaderId)?.leaderTerm === state.term);
   if (isSilent) {
-    for (const peer of state.progress) peer.isActive ||= leaderTermOf(peer.nodeId) !== null;
+    for (const peer of state.progress) peer.isActive ||= roleOf(peer.nodeId) !== null;
   }
   // A busy machine also stalls one node's syncs. Older builds have no such measure.
   if (!leavesHeldDisk()) state.diskLag?.reset();
   const { transferTarget } = state;
-  if (transferTarget !== 0 && leaderTermOf(transferTarget) !== null) state.transferElapsed = 0;
+  if (transferTarget !== 0 && roleOf(transferTarget) !== null) state.transferElapsed = 0;
   return true;
 }
 
