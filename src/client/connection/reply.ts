@@ -3,7 +3,6 @@
  * fails the call with BAD_REQUEST `reply`.
  */
 
-import { hexOf } from '../../collections/bytes.js';
 import type { CamelCase, CommandRow, FieldRow } from '../../schema/define.js';
 import { leaseEndName } from '../../schema/events.js';
 import { HOLDER } from '../../schema/fields.js';
@@ -142,12 +141,6 @@ export function membersAt(fields: readonly unknown[], index: number): Member[] {
 function wordAt(fields: readonly unknown[], index: number): string {
   const value = fields[index];
   return typeof value === 'string' ? value : String(numberAt(fields, index));
-}
-
-/** An id as text: hexadecimal when it came as bytes. */
-export function hexAt(fields: readonly unknown[], index: number): string {
-  const value = fields[index];
-  return typeof value === 'string' ? value : hexOf(bytesAt(fields, index));
 }
 
 /** Reads the holder of a LOCK_BUSY or CONFLICT; `clusterTimeMs` is that of the answer. */
