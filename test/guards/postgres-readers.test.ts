@@ -7,7 +7,7 @@ import t, { type Test } from 'tap';
 import { type Fence, fencesOf } from '../../src/guards/fence.js';
 import { PostgresGuard } from '../../src/guards/postgres/postgres-guard.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
-import { RELEASED_COMMIT } from '../model/older-build.js';
+import { VERSION_0_1_COMMIT } from '../model/older-build.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { LOCK, reader, staleBelow, writer } from './fences.js';
 import { releasedGuards } from './released-guards.js';
@@ -242,7 +242,7 @@ t.test('after the migration, released guards protect readers with their old gran
 
 t.test('a migration that always replaces the functions leaves today’s guard whole', async (t) => {
   const { pool, begin, guard } = await start(t);
-  await new (await releasedGuards(RELEASED_COMMIT)).PostgresGuard(pool).migrate();
+  await new (await releasedGuards(VERSION_0_1_COMMIT)).PostgresGuard(pool).migrate();
   await read(guard, reader(8));
   await t.rejects(add(guard, writer(5)), staleBelow(8));
   await t.rejects(guard.admit(await begin(), writer(5)), staleBelow(8));

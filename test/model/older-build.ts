@@ -23,8 +23,8 @@ const PARTS = {
 /** Knows the first feature level only: no change_members, no members in a hello. */
 export const OLD_COMMIT = '1effd87e83d24b1ca5871f5a6a362b2780c3d957';
 
-/** The first release: feature levels 2 and 3. */
-export const RELEASED_COMMIT = '37d15af9ef5a14175ce05637d5fdb9c2a647f92e';
+/** The first release of version 0.1.0: feature levels 2 and 3. */
+export const VERSION_0_1_COMMIT = '37d15af9ef5a14175ce05637d5fdb9c2a647f92e';
 
 /** The last commit without feature level 4. */
 export const LEVEL_3_COMMIT = '92a3421732463a542c7c08f0be2d86fbd3a0c672';
@@ -35,7 +35,7 @@ export const LEVEL_4_COMMIT = 'e650fc3edf55e3a906b9254cf484ca44867f4ac9';
 /** The last commit without feature level 6. */
 export const LEVEL_5_COMMIT = '3388afb9d8f14089e0efcb92de45286c97a0a7cf';
 
-/** The last commit without feature level 7. */
+/** The second release of version 0.1.0, and the last commit without feature level 7. */
 export const LEVEL_6_COMMIT = 'cf2fba9a48f48ecbd3d642962ef1224f6dbe0d96';
 
 /** The last commit without feature level 8. */

@@ -1,5 +1,5 @@
 /**
- * The codecs that the schema drives agree with the hand-written ones of the released version: on
+ * The codecs that the schema drives agree with the hand-written ones of version 0.1.0: on
  * what is accepted, on the field that is blamed, on request digests and on the bytes of replies.
  */
 import assert from 'node:assert/strict';
@@ -26,7 +26,7 @@ import { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
 import { fc } from '../repo/fast-check.js';
 import { holds, packOurs, trimmed, validOperations } from '../unit/wire/oracle.js';
-import { buildOldCommit, RELEASED_COMMIT, testWithOldBuild } from './older-build.js';
+import { buildOldCommit, testWithOldBuild, VERSION_0_1_COMMIT } from './older-build.js';
 
 const ID = new Uint8Array(16).fill(3);
 const SIZES = [0, 1, 16, 64, 65, 128, 129, 255, 256, 512, 513, 1_024, 1_025];
@@ -81,7 +81,7 @@ const CURRENT = {
 type Codecs = typeof CURRENT;
 
 async function loadReleased(): Promise<Codecs> {
-  const directory = buildOldCommit('whole', RELEASED_COMMIT);
+  const directory = buildOldCommit('whole', VERSION_0_1_COMMIT);
   const files = [
     ...['command', 'machine-state', 'outcome', 'parameters'].map((name) => `core/locks/${name}`),
     ...['operation', 'query', 'fault', 'reply', 'out-buffer', 'commands'].map((n) => `wire/${n}`),
@@ -147,7 +147,7 @@ async function compare(t: Test): Promise<void> {
       for (const changed of [request.slice(0, at), ...VALUES.map((to) => request.with(at, to))]) {
         const [ours, theirs] = [now(changed), before(changed)];
         if (ours === theirs) continue;
-        // A JSON Web Token is longer than the released version allowed.
+        // A JSON Web Token is longer than version 0.1.0 allowed.
         if (theirs === 'credential' && String(changed[at]).length > 1_024) continue;
         const isRejected = [ours, theirs].every((each) => /^[a-z_]+$/.test(each));
         if (isRejected && hasSeveralFaults(changed, request)) continue;
@@ -191,7 +191,7 @@ async function compare(t: Test): Promise<void> {
     const added = row.fields.filter((_, at) => !isReleased(released.COMMAND_ROWS, row, at));
     return added.filter(({ level }) => level <= FEATURE_LEVEL_WHOLE_DIGEST).map(({ name }) => name);
   });
-  t.strictSame(ungated, [], 'whatever the released version cannot apply has a later level');
+  t.strictSame(ungated, [], 'whatever version 0.1.0 cannot apply has a later level');
 }
 
-testWithOldBuild(t, 'the codecs of the released version', compare);
+testWithOldBuild(t, 'the codecs of version 0.1.0', compare);

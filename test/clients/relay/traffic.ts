@@ -47,7 +47,7 @@ export interface Gate {
 export class Traffic {
   readonly calls: Call[] = [];
   readonly faults = new Set<Fault>();
-  /** These nodes refuse what the HTTP API of the last release lacks. */
+  /** These nodes refuse what the HTTP API of version 0.2.0 lacks. */
   readonly releasedNodes = new Set<number>();
   /** The most connections that clients have had open at one time, to all relays together. */
   connectionsMax = 0;

@@ -1,10 +1,10 @@
-/** The client of the released version is safe beside primitives that it does not know. */
+/** The client of version 0.1.0 is safe beside primitives that it does not know. */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t, { type Test } from 'tap';
 import * as Library from '../../../src/client/index.js';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/primitives.js';
-import { buildOldCommit, RELEASED_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import { buildOldCommit, testWithOldBuild, VERSION_0_1_COMMIT } from '../../model/older-build.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 
@@ -59,7 +59,7 @@ async function checkStreams(t: Test, old: Library.Client, endpoints: string[]) {
 }
 
 testWithOldBuild(t, 'the released client against nodes with primitives', async (t) => {
-  const file = path.join(buildOldCommit('whole', RELEASED_COMMIT), 'src/client/index.js');
+  const file = path.join(buildOldCommit('whole', VERSION_0_1_COMMIT), 'src/client/index.js');
   const released: typeof Library = await import(pathToFileURL(file).href);
   const cluster = await Cluster.start({ test: t, nodes: 1, hasHttp: false });
   await waitFor('the feature level', async () => {

@@ -7,8 +7,8 @@ import { type Client, connect } from '../../../src/client/index.js';
 import {
   buildOldCommit,
   OLD_COMMIT,
-  RELEASED_COMMIT,
   testWithOldBuild,
+  VERSION_0_1_COMMIT,
 } from '../../model/older-build.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
@@ -83,7 +83,7 @@ async function repair(cluster: Cluster, nodeId: number, key: readonly string[]) 
 async function fromReleased(t: Test): Promise<void> {
   const { cluster, client, directory, newKey, restartWith, runOld } = await startOld(
     t,
-    RELEASED_COMMIT,
+    VERSION_0_1_COMMIT,
     3,
   );
   t.teardown(() => client.close());
@@ -184,5 +184,5 @@ async function fromFirstLevel(t: Test): Promise<void> {
   t.strictSame(dataFiles(), before, 'the old version refuses the directory and leaves it whole');
 }
 
-testWithOldBuild(t, 'the released version moves to encryption by rolling restart', fromReleased);
+testWithOldBuild(t, 'version 0.1.0 moves to encryption by rolling restart', fromReleased);
 testWithOldBuild(t, 'a directory of the first feature level is encrypted', fromFirstLevel);

@@ -1,5 +1,5 @@
 /**
- * Compatibility with the released version: its data directories and backups open whole, its client
+ * Compatibility with version 0.1.0: its data directories and backups open whole, its client
  * and CLI work with current nodes, and no field of its JSON output is gone.
  */
 import { execFile } from 'node:child_process';
@@ -10,7 +10,7 @@ import t, { type Test } from 'tap';
 import * as Library from '../../../src/client/index.js';
 import { MemberPoll } from '../../../src/gateway/health/member-poll.js';
 import type { NodeReport } from '../../../src/replica/read/node-report.js';
-import { buildOldCommit, RELEASED_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import { buildOldCommit, testWithOldBuild, VERSION_0_1_COMMIT } from '../../model/older-build.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -44,7 +44,7 @@ function jsonLines(text: string): unknown[] {
 }
 
 class ReleasedBuild {
-  readonly directory = buildOldCommit('whole', RELEASED_COMMIT);
+  readonly directory = buildOldCommit('whole', VERSION_0_1_COMMIT);
   readonly program = path.join(this.directory, 'src/cli/main.js');
 
   library(): Promise<typeof Library> {
@@ -108,7 +108,7 @@ async function pollAsMember(t: Test, cluster: Cluster): Promise<void> {
     t,
     found,
     { role: 'leader', counters: { serving: 1 } },
-    'the released version is seen as up',
+    'version 0.1.0 is seen as up',
   );
 }
 
@@ -118,7 +118,7 @@ async function upgrade(t: Test): Promise<void> {
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
-    hasBallast: true, // the released version has no --no-ballast
+    hasBallast: true, // version 0.1.0 has no --no-ballast
     hasHttp: false, // its HTTP server does not run on Node 24
     nodeProgram: () => program,
   });
@@ -183,4 +183,4 @@ async function upgrade(t: Test): Promise<void> {
   await client.close();
 }
 
-testWithOldBuild(t, 'an upgrade from the released version', upgrade);
+testWithOldBuild(t, 'an upgrade from version 0.1.0', upgrade);

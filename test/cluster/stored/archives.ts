@@ -36,8 +36,8 @@ export interface Contents {
 
 export const ARCHIVES: readonly Archive[] = [
   { name: 'level-1', level: 1, commit: commits.OLD_COMMIT },
-  { name: 'level-2', level: 2, commit: commits.RELEASED_COMMIT },
-  { name: 'level-3', level: 3, commit: commits.RELEASED_COMMIT },
+  { name: 'level-2', level: 2, commit: commits.VERSION_0_1_COMMIT },
+  { name: 'level-3', level: 3, commit: commits.VERSION_0_1_COMMIT },
   { name: 'level-4', level: 4, commit: commits.LEVEL_4_COMMIT },
   { name: 'level-5', level: 5, commit: commits.LEVEL_5_COMMIT },
   { name: 'level-6', level: 6, commit: commits.LEVEL_6_COMMIT },

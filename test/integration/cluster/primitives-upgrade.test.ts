@@ -17,8 +17,8 @@ import {
   buildOldCommit,
   LEVEL_5_COMMIT,
   LEVEL_6_COMMIT,
-  RELEASED_COMMIT,
   testWithOldBuild,
+  VERSION_0_1_COMMIT,
 } from '../../model/older-build.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
@@ -98,7 +98,7 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
   const cluster = await Cluster.start({
     test: t,
     nodes: 3,
-    hasBallast: true, // the released version has no --no-ballast
+    hasBallast: true, // version 0.1.0 has no --no-ballast
     hasHttp: false, // its HTTP server does not run on Node 24
     nodeProgram: (nodeId) => (upgraded.has(nodeId) ? compiledFile('src/cli/main.ts') : oldProgram),
   });
@@ -150,6 +150,6 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
   t.equal(await levels(), NEWEST, 'the new build still runs on that directory');
 }
 
-testWithOldBuild(t, 'from the released version', (t) => upgrade(t, RELEASED_COMMIT, 3));
+testWithOldBuild(t, 'from version 0.1.0', (t) => upgrade(t, VERSION_0_1_COMMIT, 3));
 testWithOldBuild(t, 'from feature level 5', (t) => upgrade(t, LEVEL_5_COMMIT, 5));
 testWithOldBuild(t, 'from feature level 6', (t) => upgrade(t, LEVEL_6_COMMIT, 6));

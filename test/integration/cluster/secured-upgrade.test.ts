@@ -78,5 +78,5 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
   await t.resolves(job.acquire('jobs/b', { lockDelayMs: 86_400_000 }), 'the policy is as it was');
 }
 
-testWithOldBuild(t, 'from the released version', (t) => upgrade(t, LEVEL_6_COMMIT, 6));
+testWithOldBuild(t, 'from feature level 6', (t) => upgrade(t, LEVEL_6_COMMIT, 6));
 testWithOldBuild(t, 'from feature level 7', (t) => upgrade(t, LEVEL_7_COMMIT, 7));

@@ -1,4 +1,4 @@
-/** Two shards of the last release, which already differ, are upgraded and then exchange changes. */
+/** Two shards of version 0.2.0, which already differ, are upgraded and then exchange changes. */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
