@@ -1,4 +1,4 @@
-/** Builds the images of this checkout and of the last release, unless they are up to date. */
+/** Builds the images of this checkout and of a release, unless they are up to date. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
@@ -10,6 +10,9 @@ import { filesBelow, projectFile, projectRoot } from '../repo/paths.js';
 
 const installationOf = (program: string): string =>
   path.resolve(fs.realpathSync(toolPath(program)), '../..');
+
+/** The release whose image the labs have. */
+export const RELEASE_COMMIT = process.env['HOLDFAST_TEST_RELEASE_COMMIT'] ?? LAST_RELEASE_COMMIT;
 
 /** What lab/start.sh mounts. */
 export const LAB_DIRECTORIES = {
@@ -23,10 +26,10 @@ export const LAB_DIRECTORIES = {
 const BUILD = `
 lab=test/containers/lab
 [ -e "$IMAGES/base.tar" ] || bash $lab/base-image.sh "$NODE" "$IMAGES/base.tar"
-if [ ! -e "$IMAGES/released.tar" ]; then
+if [ ! -e "$IMAGES/released-$1.tar" ]; then
   mkdir "$RUN/released"
   git archive "$1" | tar xf - -C "$RUN/released"
-  KEEP_NETWORK=1 bash $lab/start.sh build.sh /mnt/run/released released
+  KEEP_NETWORK=1 bash $lab/start.sh build.sh /mnt/run/released "released-$1"
 fi
 if [ "$(cat "$IMAGES/local.digest")" != "$2" ]; then
   KEEP_NETWORK=1 bash $lab/start.sh build.sh /mnt/project local
@@ -50,7 +53,7 @@ export function buildImages(): void {
   const RUN = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-build-'));
   const script = ['bash', '-eo', 'pipefail', '-c', BUILD, 'build'];
   try {
-    execFileSync('flock', [IMAGES, ...script, LAST_RELEASE_COMMIT, digestOfCheckout()], {
+    execFileSync('flock', [IMAGES, ...script, RELEASE_COMMIT, digestOfCheckout()], {
       cwd: projectRoot,
       env: { ...process.env, ...LAB_DIRECTORIES, RUN },
       encoding: 'utf8',

@@ -9,7 +9,7 @@ import path from 'node:path';
 import type { Test } from 'tap';
 import { blocksOf, Job } from '../integration/deploy/site.js';
 import { projectFile } from '../repo/paths.js';
-import { buildImages, LAB_DIRECTORIES } from './images.js';
+import { buildImages, LAB_DIRECTORIES, RELEASE_COMMIT } from './images.js';
 
 /** A kubelet that ran as this machine's root could change its kernel settings. */
 const KUBERNETES_ROOT_UID = '500000';
@@ -41,7 +41,7 @@ export class Lab {
   }
 
   static kubernetes(t: Test, machines: number): Promise<Lab> {
-    return Lab.open(t, ['kubernetes.sh', String(machines)], KUBERNETES_ROOT_UID);
+    return Lab.open(t, ['kubernetes.sh', String(machines), RELEASE_COMMIT], KUBERNETES_ROOT_UID);
   }
 
   private static async open(t: Test, words: string[], OWNER: string): Promise<Lab> {

@@ -1,8 +1,8 @@
 /** Upgrades a cluster that has the image and the manifests of the last release. */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
-import { LAST_RELEASE_COMMIT } from '../model/older-build.js';
 import { projectRoot } from '../repo/paths.js';
+import { RELEASE_COMMIT } from './images.js';
 import {
   imagesOf,
   KUBECTL,
@@ -18,14 +18,14 @@ import { block, Lab } from './lab.js';
 
 const [OLD, NEW] = ['RELEASED', 'NEW-VERSION'].map((tag) => `registry.example.com/holdfast:${tag}`);
 const released = (page: string, heading: string, number: number) =>
-  block(page, heading, number, LAST_RELEASE_COMMIT);
+  block(page, heading, number, RELEASE_COMMIT);
 
 const lab = await Lab.kubernetes(t, 4);
 let observer: Observer;
 const ROLL_OUT = block('upgrading', 'Roll out the new image', 2);
 
 t.test('the cluster is created', { bail: true }, async (t) => {
-  const archive = ['archive', '-o', `${lab.home}/files.tar`, `${LAST_RELEASE_COMMIT}:docs/deploy`];
+  const archive = ['archive', '-o', `${lab.home}/files.tar`, `${RELEASE_COMMIT}:docs/deploy`];
   execFileSync('git', archive, { cwd: projectRoot });
   await lab.shell(`mkdir -m 700 ~/holdfast-cluster; cd ~/holdfast-cluster; tar xof ~/files.tar
   sed -i 's/:VERSION/:RELEASED/' kubernetes*.yaml

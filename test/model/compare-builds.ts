@@ -10,12 +10,14 @@ import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
 import { smallSettings } from './drafts.js';
-import { buildOldCommit, LAST_RELEASE_COMMIT, testWithOldBuild } from './older-build.js';
+import { buildOldCommit, testWithOldBuild } from './older-build.js';
 import { ProductionMachine } from './production-machine.js';
 
 const RUNS_SMOKE = sized(30, 60);
 const ENTRIES_MAX = 80;
 const CHUNK_BYTES = 500;
+/** Builds of lower levels lack some of the commands that logs of the kind `all` contain. */
+const ALL_COMMANDS_LEVEL = 11;
 
 async function compareBuilds(t: Test, commit: string, level: number): Promise<void> {
   const file = path.join(
@@ -26,8 +28,7 @@ async function compareBuilds(t: Test, commit: string, level: number): Promise<vo
   const OldMachine = Reflect.get(older as object, 'ProductionMachine') as typeof ProductionMachine;
   t.not(OldMachine, ProductionMachine, 'two builds');
   let rows = 0;
-  // Earlier builds lack some of the commands that logs of the other kinds contain.
-  const kind = commit === LAST_RELEASE_COMMIT ? 'all' : 'locks';
+  const kind = level >= ALL_COMMANDS_LEVEL ? 'all' : 'locks';
   checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, kind, (log) => {
     const comparison = new Comparison(log);
     for (const entry of log.entries) comparison.applyEntry(entry, new Coverage());
@@ -62,6 +63,6 @@ async function compareBuilds(t: Test, commit: string, level: number): Promise<vo
 
 /** Declares the comparison with the build of a commit, at its feature level. */
 export function testAgainstBuild(t: Test, commit: string, level: number): void {
-  const name = `an older build does the same with each entry of level ${level}`;
+  const name = `${commit.slice(0, 7)} does the same with each entry of level ${level}`;
   testWithOldBuild(t, name, (t) => compareBuilds(t, commit, level));
 }

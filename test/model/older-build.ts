@@ -53,8 +53,11 @@ export const LEVEL_10_COMMIT = '2f325566642897f7281c95feec2879be83d55d1b';
 /** It has the formats of release 0.4.0, with feature level 11. */
 export const LEVEL_11_COMMIT = 'f662a347795342ded7777f034c357d3a8fbf905e';
 
-/** The last release, version 0.4.0. */
-export const LAST_RELEASE_COMMIT = '54b58bfb4969f143518bd21de6c0dd68c6ccdcd2';
+/** Version 0.4.0: feature level 11. */
+export const VERSION_0_4_COMMIT = '54b58bfb4969f143518bd21de6c0dd68c6ccdcd2';
+
+/** The last release, version 0.5.0. */
+export const LAST_RELEASE_COMMIT = '2d579cda8cdc292cb29fe11588bce9f8077026ca';
 
 /** The feature level of the last release. The current code has this level or a higher one. */
 export const LAST_RELEASE_LEVEL = 11;
@@ -81,6 +84,11 @@ function isInHistory(commit: string): boolean {
   } catch {
     return false;
   }
+}
+
+/** The text of a file in an older commit. */
+export function fileAt(commit: string, file: string): string {
+  return execFileSync('git', ['show', `${commit}:${file}`], { cwd: projectRoot, encoding: 'utf8' });
 }
 
 function compileDirectory(top: string, to: string): void {

@@ -21,6 +21,7 @@ import {
   LAST_RELEASE_LEVEL,
   LEVEL_10_COMMIT,
   testWithOldBuild,
+  VERSION_0_4_COMMIT,
 } from './older-build.js';
 
 const SEEDS = sized(4, 24);
@@ -99,9 +100,10 @@ async function compareWithRelease(t: Test, commit: string, level: number): Promi
 
 for (const [commit, level] of [
   [LEVEL_10_COMMIT, 10],
+  [VERSION_0_4_COMMIT, 11],
   [LAST_RELEASE_COMMIT, LAST_RELEASE_LEVEL],
 ] as const) {
-  const name = `at level ${level}, an older node applies the exchange alike`;
+  const name = `at level ${level}, a node of ${commit.slice(0, 7)} applies the exchange alike`;
   testWithOldBuild(t, name, (t) => compareWithRelease(t, commit, level));
 }
 

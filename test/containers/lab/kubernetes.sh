@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# kubernetes.sh COUNT: a lab with a Kubernetes cluster of the machines m1 to mCOUNT, in three zones.
-# It has no route out, and ends when its input does. Logs are in /mnt/run/logs.
+# kubernetes.sh COUNT COMMIT: a lab with a Kubernetes cluster of the machines m1 to mCOUNT, in three
+# zones. The image of COMMIT has the tag RELEASED. The lab has no route out, and ends when its input
+# does. Logs are in /mnt/run/logs.
 set -euo pipefail
 here=$(dirname "$0")
 machines=$(seq "$1")
+released=released-$2
 for name in vm/overcommit_memory kernel/panic kernel/panic_on_oops; do
   [ ! -w /proc/sys/$name ] || { echo "a kubelet could change the machine's $name"; exit 1; }
 done
@@ -46,9 +48,9 @@ unpack_images() {
   containerd --root /mnt/run/unpacked --config /dev/null &> logs/unpack &
   local containerd=$! image=registry.example.com/holdfast
   until ctr version &> /dev/null; do sleep 0.5; done
-  for archive in /mnt/images/{local,released}.tar; do ctr -n k8s.io images import "$archive"; done
+  for archive in /mnt/images/{local,"$released"}.tar; do ctr -n k8s.io images import "$archive"; done
   ctr -n k8s.io images tag localhost/holdfast:local $image:VERSION $image:NEW-VERSION
-  ctr -n k8s.io images tag localhost/holdfast:released $image:RELEASED
+  ctr -n k8s.io images tag "localhost/holdfast:$released" $image:RELEASED
   kill $containerd
   wait $containerd
 }

@@ -17,6 +17,7 @@ import {
   LAST_RELEASE_LEVEL,
   LEVEL_10_COMMIT,
   testWithOldBuild,
+  VERSION_0_4_COMMIT,
 } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 
@@ -171,6 +172,7 @@ async function upgrade(t: Test, commit: string, oldLevel: number): Promise<void>
 }
 
 testWithOldBuild(t, 'from feature level 10', (t) => upgrade(t, LEVEL_10_COMMIT, 10));
+testWithOldBuild(t, 'from version 0.4.0', (t) => upgrade(t, VERSION_0_4_COMMIT, 11));
 testWithOldBuild(t, 'from the last release', (t) =>
   upgrade(t, LAST_RELEASE_COMMIT, LAST_RELEASE_LEVEL),
 );

@@ -13,6 +13,7 @@ import {
   LAST_RELEASE_COMMIT,
   LEVEL_10_COMMIT,
   testWithOldBuild,
+  VERSION_0_4_COMMIT,
 } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 
@@ -83,7 +84,7 @@ async function runMixed(t: Test, commit: string): Promise<void> {
   }
 }
 
-for (const commit of [LEVEL_10_COMMIT, LAST_RELEASE_COMMIT]) {
+for (const commit of [LEVEL_10_COMMIT, VERSION_0_4_COMMIT, LAST_RELEASE_COMMIT]) {
   const name = `two nodes of ${commit.slice(0, 7)} and three new nodes`;
   testWithOldBuild(t, name, (t) => runMixed(t, commit));
 }

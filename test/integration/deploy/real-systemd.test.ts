@@ -1,7 +1,7 @@
 /** Follows the manual under Debian's systemd, on one machine that plays every host. */
 import t from 'tap';
-import { LEVEL_6_COMMIT } from '../../model/older-build.js';
-import { blocksOf, fileAt } from './site.js';
+import { fileAt, LEVEL_6_COMMIT } from '../../model/older-build.js';
+import { blocksOf } from './site.js';
 import { VirtualMachine } from './virtual-machine.js';
 
 const WORK = '~/holdfast-cluster';

@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { buildOldCommit } from '../../model/older-build.js';
+import { buildOldCommit, fileAt } from '../../model/older-build.js';
 import { projectFile, projectRoot } from '../../repo/paths.js';
-import { blocksOf, fileAt, type Site } from './site.js';
+import { blocksOf, type Site } from './site.js';
 import { installSystemd, NODES, runBlock, untilReady } from './systemd.js';
 
 export class Release {

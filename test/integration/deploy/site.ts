@@ -3,7 +3,7 @@
  * reach only each other, and what they write to /etc, /usr/local and /var stays in a scratch
  * directory. Holdfast is installed on each, as `npm install -g` would.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,6 +11,7 @@ import path from 'node:path';
 import { readProcFile } from '../../../src/cli/watchdog/process-table.js';
 import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
+import { fileAt } from '../../model/older-build.js';
 import { projectRoot } from '../../repo/paths.js';
 
 const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -215,10 +216,6 @@ export class Site {
     for (const job of this.jobs.reverse()) await this.kill(job);
     fs.rmSync(this.directory, { recursive: true, force: true });
   }
-}
-
-export function fileAt(commit: string, file: string): string {
-  return execFileSync('git', ['show', `${commit}:${file}`], { cwd: projectRoot, encoding: 'utf8' });
 }
 
 /**

@@ -13,6 +13,7 @@ import {
   LEVEL_6_COMMIT,
   LEVEL_9_COMMIT,
   LEVEL_10_COMMIT,
+  VERSION_0_4_COMMIT,
 } from '../../model/older-build.js';
 import { Release } from './release.js';
 import { type Job, Site } from './site.js';
@@ -169,6 +170,9 @@ t.test('a cluster of version 0.2.0, with scheduled backups', (t) =>
 );
 t.test('a cluster of version 0.3.0, with scheduled backups', (t) =>
   upgradeWithBackups(t, LEVEL_10_COMMIT),
+);
+t.test('a cluster of version 0.4.0, with scheduled backups', (t) =>
+  upgradeWithBackups(t, VERSION_0_4_COMMIT),
 );
 t.test('a cluster of the last release, with scheduled backups', (t) =>
   upgradeWithBackups(t, LAST_RELEASE_COMMIT),
