@@ -3,6 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import type { Test } from 'tap';
 import { projectFile } from '../repo/paths.js';
 
+/** Returns the text of a file of the project, as it is today or as a release had it. */
+export type ReadFile = (file: string) => string;
+
 export function linesOf(text: string): string[] {
   return text.split('\n').filter(Boolean);
 }

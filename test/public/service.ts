@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { COMMANDS } from '../../src/cli/commands/table.js';
 import { openApiOf } from '../../src/gateway/http/api/openapi.js';
+import { HttpHeader, WEBSOCKET_PATH } from '../../src/gateway/http/api/route.js';
 import { DRILL_NAMES } from '../../src/ops/drills/names.js';
 import { CLI_CODES } from '../../src/ops/terminal/exit-codes.js';
 import { COMMAND_ROWS } from '../../src/schema/commands.js';
@@ -70,7 +71,13 @@ function httpNames(): string[] {
     }),
   );
   const bodies = Object.entries(components!['schemas']!);
-  return [...routes, ...bodies.flatMap(([name, schema]) => schemaNames(`json ${name}`, schema))];
+  return [
+    ...routes,
+    ...bodies.flatMap(([name, schema]) => schemaNames(`json ${name}`, schema)),
+    // The document has neither this route nor every header.
+    `route GET ${WEBSOCKET_PATH}`,
+    ...Object.values(HttpHeader).map((name) => `header ${name}`),
+  ];
 }
 
 function cliNames(): string[] {

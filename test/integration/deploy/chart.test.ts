@@ -7,6 +7,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
 import { SHUTDOWN_MS_MAX } from '../../../src/server/main.js';
 import { readPage } from '../../docs/markdown.js';
+import { leavesOf } from '../../public/chart.js';
 import { projectFile } from '../../repo/paths.js';
 import { toolPath } from '../cluster/programs.js';
 
@@ -48,6 +49,28 @@ t.test('a wrong value is refused by its name', async (t) => {
     const name = /([\w-]+)=/.exec(value)?.[1] ?? '';
     t.ok(status === 1 && stderr.includes(name), `${value}: ${stderr}`);
   }
+});
+
+/** For each value, a setting other than its default. */
+const CHANGES = [
+  ...['image=c/d:2', 'imagePullSecrets[0].name=a', 'nodes=3', 'spreadOverZones=false'],
+  ...['resources.requests.cpu=2', 'resources.limits.memory=3Gi', 'tls.secretName=a'],
+  ...['storage.size=1Ti', 'storage.className=a', 'nodeSelector.a=b', 'tolerations[0].key=a'],
+  ...['priorityClassName=a', 'podAnnotations.a=b', 'config.log-level=debug', 'secrets[0]=a'],
+  ...['env[0].name=A', 'disruptionBudget.enabled=false', 'networkPolicy.enabled=false'],
+  ...['backup.schedule=@daily', 'backup.keep=7', 'backup.storage.size=1Ti'],
+  ...['backup.storage.className=a', 'podMonitor.labels.a=b', 'alerts.labels.a=b'],
+  ...SWITCHES.map((value) => value.replace('true', 'false')),
+];
+
+t.test('every value changes what the chart generates', async (t) => {
+  const values = leavesOf(parse(readPage('docs/deploy/chart/values.yaml')));
+  const untried = values.filter((value) => !CHANGES.some((each) => each.startsWith(value)));
+  t.strictSame(untried, ['resizeTo'], 'only a check against a real cluster reads that one');
+  t.match(readPage('docs/deploy/chart/templates/_node-count.tpl'), '.Values.resizeTo');
+  const usual = JSON.stringify(render(...SWITCHES));
+  t.equal(JSON.stringify(render(...SWITCHES)), usual, 'the same values give the same objects');
+  for (const change of CHANGES) t.ok(JSON.stringify(render(...SWITCHES, change)) !== usual, change);
 });
 
 t.test('every flag of a node is either set by the chart or allowed in config', async (t) => {
