@@ -3,6 +3,7 @@ import type { Test } from 'tap';
 import { Prng } from '../../../src/collections/prng.js';
 import { judgeFence } from '../../../src/guards/fence.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import type { Flavor, MysqlServer } from '../servers/mysql-server.js';
 import { Connection, example, install, runScript, startDatabase } from './database.js';
 
@@ -264,6 +265,21 @@ cases.set("the guide's query finds settings that can lose a mark", async (t, { r
   t.equal(await root.run(`${flush} = 1`, 'DROP TABLE m', query), '');
 });
 
+async function upgradeFromRelease(t: Test, server: MysqlServer): Promise<void> {
+  const root = new Connection(server, 'root');
+  t.teardown(() => root.close());
+  t.equal(await root.run('CREATE DATABASE released', 'USE released'), '');
+  install(server, 'released', LAST_RELEASE_COMMIT);
+  t.equal(await commit(root, writer(41)), '');
+  t.equal(await commit(root, reader(43)), '');
+  install(server, 'released');
+  t.equal(await root.run(MARKS), '41 43');
+  t.equal(await commit(root, reader(40)), 'HF001');
+  t.equal(await commit(root, writer(42)), 'HF001');
+  t.equal(await commit(root, writer(44), "CALL holdfast_require_guard('accounts/7')"), '');
+  t.equal(await root.run(barrier(45), MARKS), '45 43');
+}
+
 /** Runs every case as a subtest, on one server. */
 export async function testProcedures(t: Test, flavor: Flavor): Promise<void> {
   const server = await startDatabase(t, flavor);
@@ -278,4 +294,6 @@ export async function testProcedures(t: Test, flavor: Flavor): Promise<void> {
       await run(t, { server, open, root: open('root'), a: open(), b: open(), c: open() });
     });
   }
+  const name = "the script keeps the marks that the last release's procedures have stored";
+  testWithOldBuild(t, name, (t) => upgradeFromRelease(t, server));
 }

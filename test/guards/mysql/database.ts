@@ -3,8 +3,10 @@ import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:c
 import { createInterface } from 'node:readline';
 import type { Test } from 'tap';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
+import { fileAt } from '../../model/older-build.js';
 import { type Flavor, type MysqlServer, startMysql } from '../servers/mysql-server.js';
 
+const SCRIPT = 'src/guards/mysql/marks.sql';
 const END = 'end of output';
 
 /** The guide's first code block that contains this text. */
@@ -19,8 +21,10 @@ export function runScript(server: MysqlServer, input: string): string {
   return execFileSync(server.client, server.clientFlags, { input, encoding: 'utf8' }).trim();
 }
 
-export function install(server: MysqlServer): void {
-  runScript(server, `USE app;\n${readPage('src/guards/mysql/marks.sql')}`);
+/** Runs the guard's script: today's, or that of an older commit. */
+export function install(server: MysqlServer, database = 'app', commit?: string): void {
+  const script = commit === undefined ? readPage(SCRIPT) : fileAt(commit, SCRIPT);
+  runScript(server, `USE ${database};\n${script}`);
 }
 
 /** Starts a server with the database `app`, and an account `app` with the least privileges. */
