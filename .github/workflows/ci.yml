@@ -11,6 +11,10 @@ permissions:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1/2, 2/2]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # .ci/run installs Debian packages, and the tests create mounts and network namespaces.
@@ -26,4 +30,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      - run: bash .ci/run
+      - run: bash .ci/run --part ${{ matrix.part }}

@@ -11,6 +11,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { installMissing, root } from '../../src/tools/project.mjs';
 import { runAsOneTest, runJob } from './job.mjs';
+import { partOf } from './parts.mjs';
 import { killAll } from './process-group.mjs';
 import { adviceFor, missingOf, PROGRAMS } from './programs.mjs';
 import { runQueue } from './queue.mjs';
@@ -24,6 +25,7 @@ const OPTIONS = {
   install: { type: 'boolean', default: false },
   'strict-skips': { type: 'boolean', default: false },
   jobs: { type: 'string' },
+  part: { type: 'string' },
   'io-threads': { type: 'string', default: '0' },
   grep: { type: 'string' },
   coverage: { type: 'boolean', default: false },
@@ -39,6 +41,7 @@ const USAGE = `usage: npm test -- [FLAG...] [quick | gate | long[:GROUP] | CHECK
   --short         shorten the runs of the long tier
   --io-threads N  give that flag to the nodes of the cluster tests
   --jobs N        run this many files at once
+  --part K/N      run only the Kth of N parts, which take about the same time
   --coverage      report which lines of src ran
   --install       install missing programs, with apt-get and micromamba
   --strict-skips  fail on a skip that test/repo/skips.mjs does not list`;
@@ -131,7 +134,8 @@ async function runAll(rows, selected, options) {
 async function main() {
   const { values: options, positionals } = parseArgs({ options: OPTIONS, allowPositionals: true });
   const rows = readTable(options.short);
-  const jobs = select(rows, positionals);
+  const selected = select(rows, positionals);
+  const jobs = options.part === undefined ? selected : partOf(selected, options.part);
   if (options.help) console.log(USAGE);
   else if (options.groups) console.log(groupsOf(rows).join('\n'));
   else if (options.list) for (const job of jobs) console.log(`${job.tier.padEnd(16)} ${job.name}`);
