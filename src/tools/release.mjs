@@ -11,6 +11,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { buildAndCheck } from './build.mjs';
 import { linkManual, packLanguages, readArguments } from './pack-languages.mjs';
+import { packServer } from './pack-server.mjs';
 import * as packages from './packages.mjs';
 import { installMissing, readJson, root } from './project.mjs';
 
@@ -20,32 +21,9 @@ const { output, goModule, flags } = readArguments([
   'source-url',
   'source-commit',
 ]);
-/** The module ABI of Node 20, the oldest supported version. */
-const ABI_MIN = 115;
 
 /** @type {(program: string, ...args: string[]) => string} runs in the output directory */
 const run = (program, ...args) => execFileSync(program, args, { cwd: output, encoding: 'utf8' });
-
-/** @param {string} file Whether a supported Node with glibc on this architecture may load it. */
-function isLoadable(file) {
-  if (/\.(bare|c|cpp|h)$/.test(file)) return false;
-  if (!file.endsWith('.node') || file.includes('/build/Release/')) return true;
-  // uWebSockets.js has a binary for each ABI, and unused copies in its dist/.
-  const abi = Number(/_(\d+)\.node$/.exec(file)?.[1] ?? ABI_MIN);
-  if (abi < ABI_MIN || /musl|uWebSockets\.js\/dist\//.test(file)) return false;
-  return new RegExp(`linux[-_]${process.arch}[-_/]`).test(file);
-}
-
-/** @returns {string} the archive's file name */
-function packServer() {
-  const name = `holdfast-server-${readJson('package.json').version}-linux-${process.arch}`;
-  const directory = path.join(packages.temporaryDirectory(), name);
-  packages.copyProduct(directory);
-  packages.copyDependencies(directory, packages.RUNTIME, isLoadable);
-  fs.mkdirSync(path.join(directory, 'bin'));
-  fs.symlinkSync('../dist/cli/main.js', path.join(directory, 'bin/holdfast'));
-  return packages.writeArchive(directory, output);
-}
 
 /** @returns {string} the file name of the chart, which is its directory as an archive */
 function packChart() {
@@ -74,7 +52,7 @@ if (process.platform !== 'linux') throw new Error('the server archive must be bu
 installMissing();
 if (!buildAndCheck()) process.exit(1);
 fs.mkdirSync(output, { recursive: true });
-const files = [packServer()];
+const files = [packServer(output)];
 const stages = { 'npm-name': packages.stageWhole, 'npm-client-name': packages.stageClient };
 for (const [flag, stage] of Object.entries(stages)) {
   const directory = packages.temporaryDirectory();

@@ -1,5 +1,5 @@
 /** The files of `npm run release` work outside the checkout, with the locked dependencies. */
-import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { projectFile, projectRoot } from '../../repo/paths.js';
@@ -35,41 +35,11 @@ t.test('the packed chart gives the same objects as its directory', async (t) => 
   t.equal(packed, await render(projectFile('docs/deploy/chart')));
 });
 
-t.test('the server archive runs without an installation, also through a link', async (t) => {
+// server-archive.test.ts checks its contents.
+t.test('the server archive runs', async (t) => {
   const parent = scratchDirectory(t);
   await run(parent, ['tar', '-xzf', path.join(release, `${SERVER}.tar.gz`)]);
-  const directory = path.join(parent, SERVER);
-  const holdfast = path.join(parent, 'holdfast');
-  symlinkSync(path.join(directory, 'bin/holdfast'), holdfast);
-  t.equal(await run(parent, [holdfast, '--version']), `${version}\n`);
-  await useInstalled(t, directory, holdfast);
-
-  // `dev` does not load all of the dependencies.
-  const names = Object.keys(readJson(projectFile('package.json')).dependencies);
-  const imports = ['reflect-metadata', 'koffi', ...names]
-    .map((name) => `await import('${name}');`)
-    .join('');
-  await t.resolves(run(directory, [process.execPath, '--input-type=module', '-e', imports]));
-
-  const files = readdirSync(directory, { recursive: true, encoding: 'utf8' });
-  t.strictSame(
-    files.filter((file) => file.endsWith('node_modules/ws')),
-    ['node_modules/ws'],
-    'it lacks the old ws that uWebSockets.js asks for',
-  );
-  const binaries = files.filter((file) => /\.(node|bare)$/.test(file));
-  const isForeign = (file: string): boolean =>
-    /darwin|win32|android|musl|\.bare$/.test(file) || !file.includes(process.arch);
-  t.strictSame(binaries.filter(isForeign), []);
-  const glibcMinors = binaries.flatMap((file) => {
-    const symbols = readFileSync(path.join(directory, file), 'latin1').matchAll(/GLIBC_2\.(\d+)/g);
-    return [...symbols].map(([, minor]) => Number(minor));
-  });
-  t.equal(Math.max(...glibcMinors), 34, 'the binaries need the glibc that the manual names');
-  t.strictSame(
-    binaries.filter((file) => file.includes('uws_')),
-    [`node_modules/uWebSockets.js/binaries/uws_linux_${process.arch}_115.node`],
-  );
+  t.equal(await run(parent, [path.join(SERVER, 'bin/holdfast'), '--version']), `${version}\n`);
 });
 
 t.test('the tarball brings the locked dependencies, and installs globally', async (t) => {
