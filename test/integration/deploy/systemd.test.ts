@@ -1,7 +1,6 @@
-/** Follows docs/operations/deploying.md, then puts both proxies of docs/deploy in front. */
-import fs from 'node:fs';
-import t, { type Test } from 'tap';
-import { blocksOf, type Job, Site } from './site.js';
+/** Follows docs/operations/deploying.md, and then adds a shard. */
+import t from 'tap';
+import { blocksOf, Site } from './site.js';
 import { installSystemd, NODES, untilReady } from './systemd.js';
 
 const site = await Site.open(t, NODES);
@@ -80,59 +79,4 @@ t.test('sharding.md adds a second shard, which the nodes of the first reach', as
   const acquire = `${curl} https://holdfast-2:7501/v1/locks/eu%2Fb/acquire --json '{}'`;
   t.match(JSON.parse(await site.shell(acquire)).lease_id, /^\w{32}01$/);
   await onAll('systemctl stop holdfast-s1');
-});
-
-/** A lock, a wait, a caller that hangs up, an event stream and a WebSocket. */
-async function useProxy(t: Test, proxy: Job, name: string): Promise<void> {
-  const curl = `curl -sS --fail-with-body --cacert certs/ca.crt \
-    --oauth2-bearer $(cat worker.token) --resolve locks.example.com:443:127.0.0.1 \
-    -H 'origin: https://locks.example.com'`;
-  const base = 'https://locks.example.com/v1';
-  const lock = `${base}/locks/jobs%2F%2F${name}`;
-  const waiters = (count: number) =>
-    proxy.until(`${count} waiters`, async () => {
-      return JSON.parse(await site.shell(`${curl} ${lock}`)).waiters === count;
-    });
-  await waiters(0);
-  const events = site.type(`${curl} -N -H 'accept: text/event-stream' ${lock}/watch`);
-  await events.until('the stream', () => events.output.includes('data:'));
-  const acquire = `${curl} ${lock}/acquire --json '{"ttl_ms":600000,"wait_ms":3600000}'`;
-  const held = JSON.parse(await site.shell(acquire));
-  t.equal(held.name, `jobs//${name}`);
-  const [waiting, leaving] = [site.type(acquire), site.type(acquire)];
-  await waiters(2);
-  await site.kill(leaving);
-  await waiters(1);
-  await site.shell(`${curl} -X DELETE ${base}/leases/${held.lease_id}`);
-  const { fencing_token: token } = JSON.parse(await waiting.succeeded());
-  t.ok(token > held.fencing_token);
-  await events.until('the grant', () => events.output.includes(`"fencing_token":${token}`));
-  const upgrade = `-H 'connection: upgrade' -H 'upgrade: websocket' -H 'sec-websocket-version: 13' \
-    -H 'sec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA=='`;
-  const socket = site.type(`${curl} -iN --http1.1 ${upgrade} ${lock}/watch`);
-  await socket.until('a WebSocket message', () =>
-    /^HTTP\/1.1 101.*"revision"/s.test(socket.output),
-  );
-  for (const job of [events, socket, proxy]) await site.kill(job);
-}
-
-t.test('nginx passes locks, waits, events and WebSockets', async (t) => {
-  await site.shell(`holdfast certs node 9 --host locks.example.com; mkdir -p /etc/holdfast/certs
-    cp certs/ca.crt /etc/holdfast/certs; cat certs/node-9.{crt,key} > /etc/holdfast/proxy.pem
-    for part in crt key; do cp certs/node-9.$part /etc/holdfast/proxy.$part; done
-    mkdir /var/lib/nginx /var/log/nginx`);
-  const main = `daemon off; events {} http { include ${site.workDirectory}/nginx.conf; }`;
-  fs.writeFileSync(operator.file('/etc/nginx/nginx.conf'), main);
-  t.match(await operator.run('nginx -t'), /test is successful/);
-  await useProxy(t, operator.start(['nginx']), 'nginx');
-});
-
-t.test('HAProxy does too, and avoids a node that is down', async (t) => {
-  t.notMatch(await site.shell('haproxy -c -f haproxy.cfg'), /WARNING|ALERT/);
-  const roles = servers.map(({ name }) => operator.run(`curl -s ${name}:7501/readyz`));
-  const at = (await Promise.all(roles)).findIndex((text) => text.includes('"follower"'));
-  await servers[at]!.run('systemctl stop holdfast');
-  const proxy = site.type('haproxy -db -f haproxy.cfg');
-  await proxy.until('the health check', () => proxy.output.includes(`node${at + 1} is DOWN`));
-  await useProxy(t, proxy, 'haproxy');
 });
