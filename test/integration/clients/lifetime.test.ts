@@ -1,68 +1,39 @@
-/** The Python and Go clients refuse a cluster that replaced theirs, but not a restored shard. */
-import { randomUUID } from 'node:crypto';
+/**
+ * What the Python, Go and Java clients meet in a long life. They refuse a cluster that replaced
+ * theirs, but not a restored shard, and the Java client logs in again before its token expires.
+ */
 import { once } from 'node:events';
-import http from 'node:http';
+import { renameSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
-import { pipeline } from 'node:stream';
 import t, { type Test } from 'tap';
+import { tokenIdOf } from '../../../src/net/bearer-token.js';
 import type { ShardRecord } from '../../../src/schema/shards/layout.js';
 import { Adapter } from '../../clients/adapter.js';
 import { buildAdapter } from '../../clients/adapters/build.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { Operator } from '../../cluster/security/operator.js';
 import { LONG, Sharded } from '../../cluster/shards/sharded.js';
+import { compiledFile } from '../../repo/paths.js';
 import { scratchDirectory } from '../package/project.js';
+import { Caller, HEADER } from './balanced-caller.js';
+import { connectJava, forward } from './java-caller.js';
 
-const HEADER = 'holdfast-cluster';
+type TokenRow = { token_id: string; last_used_at: number | null };
+
 /** More than a client needs to find that its session is gone, open another and acquire. */
 const ATTEMPTS = 6;
 
-/** One client behind a load balancer of its own, which passes each request to `target`. */
-class Caller {
-  requests = 0;
-  /** The nodes then behave like those of version 0.3.0. */
-  dropsHeader = false;
-  closesConnections = false;
-  readonly pathsWithoutHeader = new Set<string | undefined>();
-  readonly balancer = http.createServer({ keepAliveTimeout: 0 }, (...both) => this.pass(...both));
-
-  constructor(
-    readonly name: string,
-    readonly adapter: Adapter,
-    public target: Cluster,
-  ) {}
-
-  /** The Python adapter runs an abortable acquire with the asyncio client. */
-  acquire(name: string = randomUUID()) {
-    const terms = { ttl_ms: LONG.ttlMs, wait_ms: LONG.waitMs, abortable: this.name === 'asyncio' };
-    return this.adapter.call('acquire', { names: [name], ...terms });
-  }
-
-  private pass(request: http.IncomingMessage, response: http.ServerResponse): void {
-    const { method, headers, url } = request;
-    this.requests += 1;
-    if (!(HEADER in headers)) this.pathsWithoutHeader.add(url);
-    if (this.dropsHeader) delete headers[HEADER];
-    const passed = http.request(this.target.httpUrl(1) + url, { method, headers, agent: false });
-    passed.on('error', () => response.destroy());
-    passed.on('response', (answer) => {
-      const connection = this.closesConnections ? 'close' : 'keep-alive';
-      response.writeHead(answer.statusCode!, { ...answer.headers, connection });
-      pipeline(answer, response, () => undefined);
-    });
-    request.pipe(passed);
-  }
-}
-
 t.setTimeout(0);
-const [shards, other, python, go] = await Promise.all([
+const [shards, other, python, go, java] = await Promise.all([
   Sharded.start({ test: t }, 1),
   Cluster.start({ test: t, nodes: 1 }),
   buildAdapter('python', scratchDirectory(t)),
   buildAdapter('go', scratchDirectory(t)),
+  buildAdapter('java', scratchDirectory(t)),
 ]);
 
-/** Each client holds a lease of main. */
+/** Each HTTP client holds a lease of main. */
 function connectAll(t: Test): Promise<Caller[]> {
   return Promise.all(
     Object.entries({ python, asyncio: python, go }).map(async ([name, command]) => {
@@ -127,26 +98,94 @@ t.test('clients outlast a new shard, and then the restore of each shard in turn'
       await t.resolves(Object.assign(caller, { target }).acquire(), caller.name);
   };
   await acquireAt(await shards.add('s1'));
+  await shards.json('shard', 'move', 's1/', '--to', 's1');
+  const { adapter, acquire } = await connectJava(t, java, shards.main.endpoints);
+  await acquire('s1/first');
   for (const name of ['main', 's1']) {
     const layout: ShardRecord[] = (await shards.json('shard', 'list')).shards;
     const ids = layout.map(({ cluster_id }) => cluster_id);
     t.match(ids.join(), /^\w{32},\w{32}$/);
-    const restored = await shards.restore(name, await shards.backUp(name));
+    const backup = await shards.backUp(name);
+    const old = await acquire(`${name}/lock`);
+    const restored = await shards.restore(name, backup);
     const asked = await fetch(`${restored.httpUrl(1)}/v1/shards`, {
       headers: { [HEADER]: ids.join() },
     });
     t.match(await asked.text(), /another cluster/, 'a copy that has not rejoined refuses');
-    await shards.json(
-      'shard',
-      'rejoin',
-      '--at',
-      restored.endpointList,
-      '--grace',
-      '1s',
-      '--timeout',
-      '60s',
-    );
+    const rejoin = ['--at', restored.endpointList, '--grace', '1s', '--timeout', '60s'];
+    await shards.json('shard', 'rejoin', ...rejoin);
     if (name === 's1') for (const { balancer } of callers) balancer.closeAllConnections();
     await acquireAt(restored);
+
+    const { token } = await acquire(`${name}/lock`);
+    t.ok(token > old.token, `java, in ${name}`);
+    await t.rejects(adapter.call('release', { lease: old.lease }), /restored or removed/);
+    t.strictSame((await adapter.call('get', { name: `${name}/lock` })).tokens, [token]);
   }
+});
+
+t.test('a Java client takes no lock at a cluster that has replaced its own', async (t) => {
+  const own = await Cluster.start({ test: t, nodes: 1 });
+  const forwarder = await forward(t, own);
+  const { acquire } = await connectJava(t, java, forwarder.endpoints);
+  await acquire('first');
+  forwarder.target = other;
+  await own.kill(1);
+  const before = forwarder.connections.length;
+  let isGranted = false;
+  const second = acquire('second').then(() => {
+    isGranted = true;
+  });
+  await Promise.race([
+    second,
+    waitFor('attempts', () => forwarder.connections.length > before + 3),
+  ]);
+  t.notOk(isGranted);
+  t.notMatch(forwarder.connections.map(({ sent }) => sent).join(), /second/);
+  second.catch(() => undefined);
+});
+
+function replace(file: string, text: string): void {
+  writeFileSync(`${file}.new`, text);
+  renameSync(`${file}.new`, file);
+}
+
+t.test('a Java client presents each new token before the last one expires', async (t) => {
+  const directory = scratchDirectory(t);
+  const [clock, tokenFile] = [`${directory}/clock`, `${directory}/token`];
+  let nowMs = Date.now();
+  replace(clock, `=${nowMs}`);
+  const cluster = await Cluster.start({
+    test: t,
+    nodes: 1,
+    nodeFlags: [`--import=${compiledFile('test/cluster/harness/shifted-clock.ts')}`],
+    nodeEnvironment: () => ({ TEST_CLOCK_FILE: clock }),
+  });
+  const operator = await Operator.of(t, cluster);
+  await operator.enable();
+  const issue = async (): Promise<string> => {
+    const terms = { expires_at: nowMs + 800 };
+    const { token } = await operator.change('/v1/auth/principals/root/tokens', terms);
+    replace(tokenFile, token);
+    return token;
+  };
+  await issue();
+  const { adapter, acquire } = await connectJava(t, java, cluster.endpoints, {
+    token_file: tokenFile,
+  });
+  const { lease, token } = await acquire('held');
+  for (let round = 0; round < 3; round += 1) {
+    nowMs += 500;
+    replace(clock, `=${nowMs}`);
+    const next = await issue();
+    // The old token cannot expire meanwhile, because the node's clock stands still.
+    await waitFor('the login', async () => {
+      const [root] = (await operator.get('/v1/auth/principals')).json.principals;
+      return root.tokens.some(
+        (each: TokenRow) => each.token_id === tokenIdOf(next) && each.last_used_at,
+      );
+    });
+  }
+  t.strictSame((await adapter.call('get', { name: 'held' })).tokens, [token]);
+  await t.resolves(adapter.call('release', { lease }));
 });
