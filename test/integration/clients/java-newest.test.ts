@@ -4,5 +4,5 @@ import { testConformance } from '../../clients/as-test.js';
 import { testJava } from './java-site.js';
 
 t.setTimeout(0);
-t.test('its own tests, with virtual threads', (t) => testJava(t, ['test'], true));
+t.test('its own tests, with virtual threads', (t) => testJava(t, [], true));
 t.test('the conformance suite', (t) => testConformance(t, [{ client: 'java-newest' }]));

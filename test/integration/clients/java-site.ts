@@ -48,8 +48,12 @@ async function startSite(test: Teardown) {
   };
 }
 
-/** Makes one assertion for each JUnit test. `words` are for Maven, and must run the tests. */
-export async function testJava(t: Test, words: readonly string[], isNewest = false) {
+/**
+ * Makes one assertion for each JUnit test.
+ *
+ * @param checks further words for the Maven run that compiles the client and its tests
+ */
+export async function testJava(t: Test, checks: readonly string[], isNewest = false) {
   t.setTimeout(0);
   await using test = new Teardown();
   const module = test.directory();
@@ -57,8 +61,11 @@ export async function testJava(t: Test, words: readonly string[], isNewest = fal
   cpSync(projectFile('src/clients/java/.mvn'), path.join(module, '.mvn'), { recursive: true });
   // The formatter also reads the benchmark's workers, whose libraries only the benchmark fetches.
   cpSync(projectFile('loadtest/java'), path.join(module, 'src/bench'), { recursive: true });
+  const build = [...checks, 'test-compile'];
+  // Idle nodes use CPU time, so they start only after the build.
+  if (!(await t.resolves(maven(module, build, { isNewest }), `mvn ${build.join(' ')}`))) return;
   const environment = await startSite(test);
-  await t.resolves(maven(module, words, { isNewest, environment }), `mvn ${words.join(' ')}`);
+  await t.resolves(maven(module, ['surefire:test'], { isNewest, environment }), 'the tests run');
   const reports = path.join(module, 'target/surefire-reports');
   const files = readdirSync(reports).filter((file) => file.endsWith('.xml'));
   const text = files.map((file) => readFileSync(path.join(reports, file), 'utf8')).join('');

@@ -2,4 +2,4 @@
 import t from 'tap';
 import { testJava } from './java-site.js';
 
-await testJava(t, ['-Plint', 'spotless:check', 'test']);
+await testJava(t, ['-Plint', 'spotless:check']);
