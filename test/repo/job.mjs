@@ -7,6 +7,7 @@ import { withOldestGo } from './oldest-go.mjs';
 import { runProgram } from './process-group.mjs';
 import { node20Directory } from './programs.mjs';
 import { programFor } from './shared-process.mjs';
+import { withStartupSnapshot } from './startup-snapshot.mjs';
 
 /** For the full size, for slow rows, and for tests that work at the speed of a registry. */
 const LONG_FILE_MS_MAX = 1_800_000;
@@ -37,7 +38,7 @@ async function runFiles(job, isShown) {
   // These import packages, which a fresh clone has only just installed.
   const { outputOf } = await import('../../src/tools/compile.mjs');
   const { excerptOf, runFile } = await import('./tap.mjs');
-  const env = withPrograms(job, environmentOf(job));
+  const env = withStartupSnapshot(job, withPrograms(job, environmentOf(job)));
   const isLong =
     env.HOLDFAST_TEST_SIZE === 'full' ||
     job.options.includes('registry') ||

@@ -17,6 +17,7 @@ import { adviceFor, missingOf, PROGRAMS } from './programs.mjs';
 import { runQueue } from './queue.mjs';
 import { Report } from './report.mjs';
 import { select } from './selection.mjs';
+import { buildStartupSnapshot } from './startup-snapshot.mjs';
 import { groupsOf, readTable } from './table.mjs';
 
 const OPTIONS = {
@@ -24,6 +25,7 @@ const OPTIONS = {
   short: { type: 'boolean', default: false },
   install: { type: 'boolean', default: false },
   'strict-skips': { type: 'boolean', default: false },
+  'quick-starts': { type: 'boolean', default: false },
   jobs: { type: 'string' },
   part: { type: 'string' },
   'io-threads': { type: 'string', default: '0' },
@@ -43,6 +45,7 @@ const USAGE = `usage: npm test -- [FLAG...] [quick | gate | long[:GROUP] | CHECK
   --jobs N        run this many files at once
   --part K/N      run only the Kth of N parts, which take about the same time
   --coverage      report which lines of src ran
+  --quick-starts  build a startup snapshot for a Node that has none, as .ci/run does
   --install       install missing programs, with apt-get and micromamba
   --strict-skips  fail on a skip that test/repo/skips.mjs does not list`;
 /** Cluster tests mostly wait, so more files run at once than there are cores. */
@@ -106,6 +109,7 @@ async function runAll(rows, selected, options) {
   const jobs = selected.filter(({ name }) => name !== build.name);
   report.expect(jobs, options['strict-skips']);
   setEnvironment(options);
+  if (options['quick-starts']) buildStartupSnapshot();
   const installed = providePrograms(jobs, options.install);
   // The build runs in its own process, while this one compiles the tests.
   installMissing({ HOLDFAST_PREPARE: 'skip' });
