@@ -12,7 +12,7 @@ import { withStartupSnapshot } from './startup-snapshot.mjs';
 /** For the full size, for slow rows, and for tests that work at the speed of a registry. */
 const LONG_FILE_MS_MAX = 1_800_000;
 /** A row of this many seconds could reach the ordinary time limit on a slower machine. */
-const SLOW_ROW_SECONDS = 300;
+const SLOW_ROW_SECONDS = 150;
 const OUTPUT_LINES_MAX = 300;
 
 function withPrograms({ needs }, env) {

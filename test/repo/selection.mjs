@@ -7,7 +7,7 @@ import { groupFiles } from './shared-process.mjs';
 import { covers, groupsOf, isTestFile, rowOf, tableProblems } from './table.mjs';
 
 /** A new file can be run by its name before it has a row. */
-const NO_ROW = { kind: 'files', tier: 'no row', seconds: 0, options: [], needs: [] };
+const NO_ROW = { name: '', kind: 'files', tier: 'no row', seconds: 0, options: [], needs: [] };
 
 /** `long:interfaces` is an alias for these groups. */
 const INTERFACES = ['long:cli', 'long:streams', 'long:shards', 'long:security'];
@@ -57,6 +57,9 @@ function fileJob(rows, row, files) {
   const own = rowOf(rows, files[0]) ?? NO_ROW;
   const both = (field) => [...new Set([...own[field], ...row[field]])];
   const what = files.length === 1 ? files[0] : `${path.dirname(files[0])}/`;
+  // A directory's time is that of the process that its own files share.
+  const secondsIn = ({ name, seconds }) =>
+    !name.endsWith('/') || what === `test/${name}` ? seconds : 0;
   const options = both('options').flatMap((each) =>
     each === 'uws' ? ['node20', 'threads'] : each,
   );
@@ -64,7 +67,7 @@ function fileJob(rows, row, files) {
     ...row,
     name: row.isRepeat ? `${what} (${row.options.join(' ')})` : what,
     files,
-    seconds: row.seconds || own.seconds,
+    seconds: secondsIn(row) || secondsIn(own),
     options,
     needs: [...both('needs'), ...options.filter((option) => option === 'node20')],
   };

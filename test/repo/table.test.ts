@@ -113,6 +113,13 @@ t.test('a repeat keeps the needs of the test that it repeats', async (t) => {
   matchExactly(t, repeat, { options: ['node20', 'threads'], needs: ['proxies', 'node20'] });
 });
 
+t.test("a directory's time is that of its shared process, and not of its other jobs", async (t) => {
+  const jobs: Job[] = select(parseTable('unit/replica/ | gate | 50'), ['unit/replica']);
+  t.ok(jobs.length > 1);
+  const timed = jobs.filter(({ seconds }) => seconds > 0);
+  matchExactly(t, timed, [{ name: 'test/unit/replica/', seconds: 50 }]);
+});
+
 t.test('a file is selected by its path or by its name in the table', async (t) => {
   for (const word of ['test/cluster/admin.test.ts', './test/cluster/admin', 'cluster/admin']) {
     matchExactly(t, jobsOf(word), [{ tier: 'gate', files: ['test/cluster/admin.test.ts'] }], word);
