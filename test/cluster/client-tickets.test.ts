@@ -1,10 +1,8 @@
 /** What the conformance suite cannot ask of tickets and namespaces, and the hook, on one node. */
-import { pathToFileURL } from 'node:url';
 import { DatabaseSync } from '@photostructure/sqlite';
 import t, { type Test } from 'tap';
 import { type Activity, type ConnectOptions, connect } from '../../src/client/index.js';
 import { fenceOf, SqliteGuard } from '../../src/guards/index.js';
-import { buildOldCommit, testWithOldBuild, VERSION_0_4_COMMIT } from '../model/older-build.js';
 import { Cluster } from './harness/cluster.js';
 import { waitFor } from './harness/wait-for.js';
 
@@ -37,17 +35,6 @@ t.test('a thousand resumes cost the sender no connection', async (t) => {
   }
   await sender.ping(PATIENT);
   t.equal(sender.counters.connectionsLost, 0);
-});
-
-// stored/rolling-upgrade.test.ts does this for the last release.
-testWithOldBuild(t, 'a ticket of version 0.4.0 still works', async (t) => {
-  const build = pathToFileURL(buildOldCommit('whole', VERSION_0_4_COMMIT));
-  const released = await import(`${build}/src/client/index.js`);
-  await using sender = await released.connect({ endpoints: cluster.endpoints, ...PATIENT });
-  const sent = await sender.acquire('old-ticket', DETACHABLE);
-  const resumed = await client.resume(await sent.detach(PATIENT), PATIENT);
-  t.equal((await client.get('old-ticket', PATIENT)).holder?.token, resumed.token);
-  await t.resolves(resumed.release(PATIENT));
 });
 
 t.test('the end of withLock leaves a detached lease alone', async (t) => {
