@@ -101,12 +101,14 @@ t.test('clients outlast a new shard, and then the restore of each shard in turn'
   await shards.json('shard', 'move', 's1/', '--to', 's1');
   const { adapter, acquire } = await connectJava(t, java, shards.main.endpoints);
   await acquire('s1/first');
-  for (const name of ['main', 's1']) {
+  // In the last round, a client finds its first shard through one that was itself restored.
+  for (const [round, name] of ['main', 's1', 'main'].entries()) {
+    const lock = `${name}/lock-${round}`;
     const layout: ShardRecord[] = (await shards.json('shard', 'list')).shards;
     const ids = layout.map(({ cluster_id }) => cluster_id);
     t.match(ids.join(), /^\w{32},\w{32}$/);
     const backup = await shards.backUp(name);
-    const old = await acquire(`${name}/lock`);
+    const old = await acquire(lock);
     const restored = await shards.restore(name, backup);
     const asked = await fetch(`${restored.httpUrl(1)}/v1/shards`, {
       headers: { [HEADER]: ids.join() },
@@ -117,10 +119,10 @@ t.test('clients outlast a new shard, and then the restore of each shard in turn'
     if (name === 's1') for (const { balancer } of callers) balancer.closeAllConnections();
     await acquireAt(restored);
 
-    const { token } = await acquire(`${name}/lock`);
+    const { token } = await acquire(lock);
     t.ok(token > old.token, `java, in ${name}`);
     await t.rejects(adapter.call('release', { lease: old.lease }), /restored or removed/);
-    t.strictSame((await adapter.call('get', { name: `${name}/lock` })).tokens, [token]);
+    t.strictSame((await adapter.call('get', { name: lock })).tokens, [token]);
   }
 });
 
