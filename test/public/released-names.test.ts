@@ -9,6 +9,8 @@ import { mysqlNames } from './mysql.js';
 import { except, linesOf, readRecord } from './record.js';
 
 const RECORDS = ['go', 'java', 'javascript', 'python', 'service', 'typescript'];
+/** Version 0.5.0 has these too, although its own record lacks them. */
+const UNRECORDED = ['route GET /v1/ws', 'header holdfast-cluster'];
 
 testWithOldBuild(t, 'no record has lost a name of the last release', async (t) => {
   const read = (file: string): string => fileAt(LAST_RELEASE_COMMIT, file);
@@ -16,6 +18,8 @@ testWithOldBuild(t, 'no record has lost a name of the last release', async (t) =
   const released = [
     ...RECORDS.map((name) => recorded(`${name}-names`)),
     recorded('feature-levels'),
+    recorded('openapi-order'),
+    ['service-names', UNRECORDED] as const,
     ['chart-names', chartNames(read)] as const,
     ['mysql-names', mysqlNames(read)] as const,
   ];
