@@ -50,7 +50,8 @@ export function outputOf(file) {
 }
 
 /**
- * Each module contains its source map, so that one rename replaces both.
+ * A source map is a file of its own, because it would double the bytes that each process loads. It
+ * is written first, since the time of the module says whether both are current.
  *
  * @param {string[]} sources
  * @param {Date} started
@@ -60,9 +61,9 @@ function compileModules(sources, started) {
   for (const source of sources) {
     const name = source.replace(/\.ts$/, '.js');
     const map = relocatedMap(compiled.get(`${name}.map`), outputOf(source), source);
-    const url = `data:application/json;base64,${Buffer.from(map).toString('base64')}`;
     const code = withConstantBindings(compiled.get(name), source);
-    writeWhole(outputOf(source), code.replace(/(sourceMappingURL=)\S+\s*$/, `$1${url}`), started);
+    writeWhole(`${outputOf(source)}.map`, map, started);
+    writeWhole(outputOf(source), code, started);
   }
 }
 
@@ -83,7 +84,7 @@ export function compile() {
   }
   const wanted = new Set(sources.map(outputOf));
   for (const file of listFiles(DIRECTORIES.map((each) => path.join('dist-test', each)))) {
-    if (wanted.has(file) || !/\.(js|html|css)$/.test(file)) continue;
+    if (wanted.has(file.replace(/\.map$/, '')) || !/\.(js|map|html|css)$/.test(file)) continue;
     fs.rmSync(path.join(root, file), { force: true });
   }
 }

@@ -89,8 +89,9 @@ export function buildImage(name: string, patches: readonly Patch[]): string {
   const directory = projectFile(`dist-test/images/${name}`);
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
+  const options = { recursive: true, filter: (file: string) => !file.endsWith('.map') };
   for (const part of COPIED) {
-    cpSync(projectFile(`dist-test/${part}`), path.join(directory, part), { recursive: true });
+    cpSync(projectFile(`dist-test/${part}`), path.join(directory, part), options);
   }
   writeChanged(directory, patches);
   return directory;
