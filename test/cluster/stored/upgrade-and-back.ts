@@ -12,6 +12,8 @@ import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const LONG = { ttlMs: 600_000, waitMs: 600_000, deadlineMs: 60_000 };
+/** Faster turns only cause more snapshots, each of which starts a thread on every node. */
+const TURN_MS = 100;
 
 /** Clients that take one lock in turn until they are stopped, and note what they see. */
 class Turns {
@@ -44,7 +46,7 @@ class Turns {
       await client.withLock('turns', LONG, async ({ token }) => {
         if (++this.holders > 1) this.overlaps += 1;
         this.tokens.push(token);
-        await new Promise((resolve) => setTimeout(resolve, 20));
+        await new Promise((resolve) => setTimeout(resolve, TURN_MS));
         this.holders -= 1;
       });
     }
