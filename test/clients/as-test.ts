@@ -23,15 +23,24 @@ export async function testConformance(
   t.setTimeout(0);
   await using teardown = new Teardown();
   const clock = new TestClock(!releasedNodes && runs.every(({ commit }) => !commit));
-  const suite = new Suite(teardown, clock, releasedNodes);
+  const subjects = [];
   for (const { client, only, commit } of runs) {
     const options = { clock, ...(commit && { commit }) };
     const subject = await subjectOf(await buildAdapter(client, teardown.directory(), options));
     const scenarios = SCENARIOS.filter(({ id }) => only?.includes(id) ?? true);
     if (only) t.equal(scenarios.length, only.length, 'the suite has all these scenarios');
-    await suite.runAll(subject, scenarios, ({ id, rule }, { status, detail }) => {
-      if (status === 'not applicable') t.comment(`${client}: ${id} does not apply: ${detail}`);
-      else t.equal(status, 'passed', `${client}: ${id}: ${rule}`, { detail });
-    });
+    subjects.push({ client, subject, scenarios });
+  }
+  // Idle nodes use CPU time, so the secured clusters end before the others start.
+  for (const isSecured of [true, false]) {
+    await using clusters = new Teardown();
+    const suite = new Suite(clusters, clock, releasedNodes);
+    for (const { client, subject, scenarios } of subjects) {
+      const chosen = scenarios.filter((each) => (each.isSecured ?? false) === isSecured);
+      await suite.runAll(subject, chosen, ({ id, rule }, { status, detail }) => {
+        if (status === 'not applicable') t.comment(`${client}: ${id} does not apply: ${detail}`);
+        else t.equal(status, 'passed', `${client}: ${id}: ${rule}`, { detail });
+      });
+    }
   }
 }
