@@ -138,7 +138,7 @@ async function runAll(rows, selected, options) {
 async function main() {
   const { values: options, positionals } = parseArgs({ options: OPTIONS, allowPositionals: true });
   const rows = readTable(options.short);
-  const selected = select(rows, positionals);
+  const selected = select(rows, positionals, options.full);
   const jobs = options.part === undefined ? selected : partOf(selected, options.part);
   if (options.help) console.log(USAGE);
   else if (options.groups) console.log(groupsOf(rows).join('\n'));

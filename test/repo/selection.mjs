@@ -78,7 +78,7 @@ function fileJob(rows, row, files) {
  * one process runs; a check or command has none. Throws for a word that selects nothing, and
  * for a tier while the table is incomplete.
  */
-export function select(rows, words) {
+export function select(rows, words, isFull = false) {
   const testFiles = listFiles(['test']).filter(isTestFile);
   const chosen = new Map();
   for (const word of words.length > 0 ? words : ['quick']) {
@@ -88,6 +88,7 @@ export function select(rows, words) {
   }
   return [...chosen].flatMap(([row, files]) => {
     if (row.kind !== 'files') return [{ ...row, files: [] }];
-    return groupFiles([...files]).map((group) => fileJob(rows, row, group));
+    const groups = groupFiles([...files], isFull || row.options.includes('full'));
+    return groups.map((group) => fileJob(rows, row, group));
   });
 }

@@ -1,24 +1,28 @@
 /**
- * Runs the unit tests of one directory in one process, one file after another.
+ * Runs the tests of one directory that start no nodes in one process, one file after another.
  *
- * Loading tap and the product takes longer than most unit tests do. A file that changes or measures
- * its process, or configures the root test, still gets a process of its own.
+ * Loading and compiling tap and the product takes longer than most of them do. A file that changes
+ * or measures its process, or configures the root test, still gets a process of its own.
  */
 
 import fs from 'node:fs';
 import path from 'node:path';
 import { root } from '../../src/tools/project.mjs';
 
+const SHARING_SUITES = /^test\/(unit|paper|model|sim)\//;
+/** At full size, the files of `model` or `sim` together could reach a process's time limit. */
+const SHARING_SUITES_FULL = /^test\/(unit|paper)\//;
 const USES_PROCESS = /\bprocess\.|globalThis|prototype|syncBuiltin|opentelemetry|node:(v8|insp)/;
-const USES_ROOT_TEST = /^t\.(?!test\()|^(const|let|await) .*[( ]t[.,) ]/m;
+const USES_ROOT_TEST = /^t\.(?!test\(|setTimeout\(0\))|^(const|let|await) .*[( ]t[.,) ]/m;
 
 /** Splits test files into lists that each run in one process. */
-export function groupFiles(files) {
+export function groupFiles(files, isFull) {
+  const suites = isFull ? SHARING_SUITES_FULL : SHARING_SUITES;
   const groups = new Map();
   for (const file of files) {
     const text = fs.readFileSync(path.join(root, file), 'utf8');
     const isAlone = USES_PROCESS.test(text) || USES_ROOT_TEST.test(text);
-    const key = !isAlone && /^test\/(unit|paper)\//.test(file) ? path.dirname(file) : file;
+    const key = !isAlone && suites.test(file) ? path.dirname(file) : file;
     groups.set(key, [...(groups.get(key) ?? []), file]);
   }
   return [...groups.values()];

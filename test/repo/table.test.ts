@@ -120,6 +120,13 @@ t.test("a directory's time is that of its shared process, and not of its other j
   matchExactly(t, timed, [{ name: 'test/unit/replica/', seconds: 50 }]);
 });
 
+t.test('the tests of the model share a process, except at full size', async (t) => {
+  const isShared = (jobs: Job[]) => jobs.some(({ name }) => /^test\/model\/( |$)/.test(name));
+  t.ok(isShared(jobsOf('model')));
+  t.notOk(isShared(select(rows, ['model'], true)));
+  t.notOk(isShared(jobsOf('long:full-size')));
+});
+
 t.test('a file is selected by its path or by its name in the table', async (t) => {
   for (const word of ['test/cluster/admin.test.ts', './test/cluster/admin', 'cluster/admin']) {
     matchExactly(t, jobsOf(word), [{ tier: 'gate', files: ['test/cluster/admin.test.ts'] }], word);
