@@ -1,7 +1,4 @@
-/**
- * No value disappears from the chart. test/integration/deploy/chart.test.ts checks that the
- * templates use each one.
- */
+/** No value disappears from the chart's schema or from its defaults. */
 import t from 'tap';
 import { readPage } from '../docs/markdown.js';
 import { chartNames } from './chart.js';

@@ -16,7 +16,7 @@ function isOurs(symbol: ts.Symbol | undefined): boolean {
 
 function isPublic(symbol: ts.Symbol): boolean {
   const [declaration] = symbol.declarations ?? [];
-  if (declaration === undefined || !isOurs(symbol) || /^(#|__@)/.test(symbol.name)) return false;
+  if (declaration === undefined || !isOurs(symbol) || symbol.name.startsWith('#')) return false;
   if (symbol.getJsDocTags().some(({ name }) => name === 'internal')) return false;
   return (ts.getCombinedModifierFlags(declaration) & HIDDEN) === 0;
 }
@@ -47,15 +47,29 @@ class TypeWalk {
   private expandObject(path: string, type: ts.Type): void {
     const { checker } = this;
     for (const member of checker.getPropertiesOfType(type).filter(isPublic)) {
-      this.names.add(`${path}.${member.name}`);
-      this.visit(`${path}.${member.name}`, checker.getTypeOfSymbol(member));
+      const name = member.name.replace(/^__@(\w+)@\d+$/, '[$1]');
+      this.names.add(`${path}.${name}`);
+      this.visit(`${path}.${name}`, checker.getTypeOfSymbol(member));
     }
-    for (const signature of isOurs(type.symbol) ? type.getCallSignatures() : []) {
+    const signatures = isOurs(type.symbol) ? type.getCallSignatures() : [];
+    for (const signature of signatures) {
+      if (signatures.length > 1) this.names.add(`${path} overload (${this.required(signature)})`);
       signature.parameters.forEach((parameter, at) => {
         this.visit(`${path}(${at})`, checker.getTypeOfSymbol(parameter));
       });
       this.visit(`${path}()`, signature.getReturnType());
     }
+  }
+
+  /** The required parameters of a signature: the name of each exported type, and `_` for others. */
+  private required({ parameters }: ts.Signature): string {
+    const isRequired = ({ valueDeclaration }: ts.Symbol): boolean =>
+      !this.checker.isOptionalParameter(valueDeclaration as ts.ParameterDeclaration);
+    return parameters
+      .filter(isRequired)
+      .map((parameter) => this.checker.getTypeOfSymbol(parameter))
+      .map((type) => (this.exported.has(type) ? this.checker.typeToString(type) : '_'))
+      .join(', ');
   }
 
   private visit(path: string, type: ts.Type): void {

@@ -5,12 +5,14 @@
 import type { ReadFile } from './record.js';
 
 const PROCEDURE =
-  /CREATE (?:OR REPLACE )?PROCEDURE (?:IF NOT EXISTS )?(\w+)\((.*?)\) SQL SECURITY (\w+)/g;
+  /PROCEDURE (?:IF NOT EXISTS )?(\w+) ?\(((?:[^()]|\([^()]*\))*)\)(?: SQL SECURITY (\w+))?/g;
 const TABLE = /CREATE TABLE IF NOT EXISTS (\w+) \((.*?), PRIMARY KEY/g;
 
 export function mysqlNames(read: ReadFile): string[] {
-  const script = read('src/guards/mysql/marks.sql').replace(/-- .*/g, '').replace(/\s+/g, ' ');
-  const procedures = [...script.matchAll(PROCEDURE)].map(([, name, list, security]) => {
+  const script = read('src/guards/mysql/marks.sql')
+    .replace(/-- .*|\/\*[\s\S]*?\*\//g, '')
+    .replace(/\s+/g, ' ');
+  const procedures = [...script.matchAll(PROCEDURE)].map(([, name, list, security = 'DEFINER']) => {
     // A call gives its arguments by position, so their names are left out.
     const parameters = list!.split(', ').map((each) => each.trim().replace(/\b[po]_\w+ /, ''));
     return `procedure ${name}(${parameters.join(', ')}), SQL SECURITY ${security}`;

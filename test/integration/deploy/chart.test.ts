@@ -3,29 +3,13 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
-import { parse, parseAllDocuments } from 'yaml';
+import { parse } from 'yaml';
 import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
 import { SHUTDOWN_MS_MAX } from '../../../src/server/main.js';
 import { readPage } from '../../docs/markdown.js';
-import { leavesOf } from '../../public/chart.js';
 import { projectFile } from '../../repo/paths.js';
 import { toolPath } from '../cluster/programs.js';
-
-const CHART = projectFile('docs/deploy/chart');
-const SWITCHES = ['backup', 'canary', 'podMonitor', 'alerts'].map((name) => `${name}.enabled=true`);
-
-function helm(command: string, values: readonly string[]) {
-  const flags = ['image=a/b:1', ...values].map((value) => `--set=${value}`);
-  const words = [command, CHART, '--namespace=locks', ...flags];
-  return spawnSync(toolPath('helm'), words, { encoding: 'utf8' });
-}
-
-function render(...values: string[]) {
-  const { status, stdout, stderr } = helm('template', values);
-  if (status !== 0) throw new Error(stderr);
-  const objects = parseAllDocuments(stdout).map((document) => document.toJS());
-  return Object.fromEntries(objects.map((each) => [`${each.kind}/${each.metadata.name}`, each]));
-}
+import { CHART, helm, render, SWITCHES } from './helm.js';
 
 t.test('the plain manifests are those that the chart generates', async (t) => {
   const words = [projectFile('src/tools/manifests.mjs'), '--check'];
@@ -49,28 +33,6 @@ t.test('a wrong value is refused by its name', async (t) => {
     const name = /([\w-]+)=/.exec(value)?.[1] ?? '';
     t.ok(status === 1 && stderr.includes(name), `${value}: ${stderr}`);
   }
-});
-
-/** For each value, a setting other than its default. */
-const CHANGES = [
-  ...['image=c/d:2', 'imagePullSecrets[0].name=a', 'nodes=3', 'spreadOverZones=false'],
-  ...['resources.requests.cpu=2', 'resources.limits.memory=3Gi', 'tls.secretName=a'],
-  ...['storage.size=1Ti', 'storage.className=a', 'nodeSelector.a=b', 'tolerations[0].key=a'],
-  ...['priorityClassName=a', 'podAnnotations.a=b', 'config.log-level=debug', 'secrets[0]=a'],
-  ...['env[0].name=A', 'disruptionBudget.enabled=false', 'networkPolicy.enabled=false'],
-  ...['backup.schedule=@daily', 'backup.keep=7', 'backup.storage.size=1Ti'],
-  ...['backup.storage.className=a', 'podMonitor.labels.a=b', 'alerts.labels.a=b'],
-  ...SWITCHES.map((value) => value.replace('true', 'false')),
-];
-
-t.test('every value changes what the chart generates', async (t) => {
-  const values = leavesOf(parse(readPage('docs/deploy/chart/values.yaml')));
-  const untried = values.filter((value) => !CHANGES.some((each) => each.startsWith(value)));
-  t.strictSame(untried, ['resizeTo'], 'only a check against a real cluster reads that one');
-  t.match(readPage('docs/deploy/chart/templates/_node-count.tpl'), '.Values.resizeTo');
-  const usual = JSON.stringify(render(...SWITCHES));
-  t.equal(JSON.stringify(render(...SWITCHES)), usual, 'the same values give the same objects');
-  for (const change of CHANGES) t.ok(JSON.stringify(render(...SWITCHES, change)) !== usual, change);
 });
 
 t.test('every flag of a node is either set by the chart or allowed in config', async (t) => {
