@@ -56,8 +56,8 @@ t.test('a test or long command in no tier is a problem, and so is a stale row', 
 
 t.test('the runner itself refuses a tier while a test has no row', async (t) => {
   const rest = rows.filter((row: Job) => row.name !== 'repo/');
-  t.throws(() => select(rest, ['gate']), /test\/repo\/table\.test\.ts is in no tier/);
-  t.equal(select(rest, ['test/repo/table.test.ts']).length, 1, 'a file still runs by its name');
+  t.throws(() => select(rest, ['gate']), /test\/repo\/seed\.test\.ts is in no tier/);
+  t.equal(select(rest, ['test/repo/seed.test.ts']).length, 1, 'a file still runs by its name');
 });
 
 t.test('a malformed row is refused, with what is wrong', async (t) => {
