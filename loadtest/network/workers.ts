@@ -40,7 +40,7 @@ export function requireNetworkPrograms(clients: readonly ClientName[]): string[]
     'ip and ss: apt-get install iproute2': firstLine('ip', '-V') && firstLine('ss', '-V'),
     'cc: apt-get install gcc libc6-dev': firstLine('cc', '--version'),
     ...(clients.includes('java') && {
-      'a JDK: apt-get install default-jdk-headless': findJdk(false)
+      'a JDK: apt-get install default-jdk-headless': findJdk()
         ? firstLine(path.join(javaHome(), 'bin/java'), '--version')
         : null,
     }),

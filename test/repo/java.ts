@@ -1,24 +1,26 @@
-/** Runs Maven on one of the two JDKs that the Java client is tested with. */
+/** Runs Maven on one of the JDKs that the Java client is tested with. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { projectFile } from './paths.js';
 
-export const { findJdk } = (await import(projectFile('test/repo/jdks.mjs'))) as {
-  findJdk(isNewest: boolean): string | undefined;
+export const { findJdk, OLDEST_JAVA, PINNING_JAVA, NEWEST_JAVA } = (await import(
+  projectFile('test/repo/jdks.mjs')
+)) as Record<'OLDEST_JAVA' | 'PINNING_JAVA' | 'NEWEST_JAVA', number> & {
+  findJdk(version?: number): string | undefined;
 };
 
 /** Two tests may fetch the same file at once, so neither may go on with the other's download. */
 const FLAGS = ['-B', '-ntp', '-Daether.connector.resumeDownloads=false'];
 
-export function javaHome(isNewest = false): string {
-  const home = findJdk(isNewest);
-  if (home === undefined) throw new Error(`there is no JDK ${isNewest ? 25 : 17} on this machine`);
+export function javaHome(version = OLDEST_JAVA): string {
+  const home = findJdk(version);
+  if (home === undefined) throw new Error(`there is no JDK ${version} on this machine`);
   return home;
 }
 
 export interface MavenOptions {
-  readonly isNewest?: boolean;
+  readonly version?: number;
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -26,9 +28,9 @@ export interface MavenOptions {
 export async function maven(
   cwd: string,
   words: readonly string[],
-  { isNewest, environment }: MavenOptions = {},
+  { version, environment }: MavenOptions = {},
 ): Promise<string> {
-  const env = { ...process.env, ...environment, JAVA_HOME: javaHome(isNewest) };
+  const env = { ...process.env, ...environment, JAVA_HOME: javaHome(version) };
   const run = promisify(execFile)('mvn', [...FLAGS, ...words], { cwd, env, maxBuffer: 1e8 });
   const { stdout } = await run.catch((error: { stdout?: string; message: string }) => {
     throw new Error(`${error.message}\n${error.stdout?.slice(-12_000)}`);

@@ -1,9 +1,11 @@
-/** Finds the oldest JDK that the Java client supports, and the newest that it is tested on. */
+/** Finds the JDKs that the Java client is tested on. */
 
 import fs from 'node:fs';
 import path from 'node:path';
 
 export const OLDEST_JAVA = 17;
+/** The long-term release whose virtual threads pin their carriers inside a monitor. */
+export const PINNING_JAVA = 21;
 export const NEWEST_JAVA = 25;
 
 function versionOf(home) {
@@ -13,17 +15,18 @@ function versionOf(home) {
   return Number(/JAVA_VERSION="(\d+)/.exec(text)?.[1] ?? 0);
 }
 
-/** Returns its home, or undefined. A later one stands in for the oldest if that is missing. */
-export function findJdk(isNewest) {
+/** Returns its home, or undefined. A later one stands in for the oldest or the newest. */
+export function findJdk(version = OLDEST_JAVA) {
   const { JAVA_HOME, HOLDFAST_TEST_TOOLS_BIN: tools } = process.env;
   const system = fs.existsSync('/usr/lib/jvm') ? fs.readdirSync('/usr/lib/jvm') : [];
-  const apart = tools && path.join(tools, 'javac');
+  const links = tools ? ['javac', `javac${PINNING_JAVA}`].map((each) => `${tools}/${each}`) : [];
   const homes = [
     ...(JAVA_HOME ? [JAVA_HOME] : []),
     ...system.map((name) => path.join('/usr/lib/jvm', name)),
-    ...(apart && fs.existsSync(apart) ? [path.resolve(fs.realpathSync(apart), '../..')] : []),
+    ...links.filter(fs.existsSync).map((link) => path.resolve(fs.realpathSync(link), '../..')),
   ];
+  const fits = (found) => found === version || (found > version && version !== PINNING_JAVA);
   return homes
-    .filter((home) => versionOf(home) >= (isNewest ? NEWEST_JAVA : OLDEST_JAVA))
+    .filter((home) => fits(versionOf(home)))
     .sort((a, b) => versionOf(a) - versionOf(b))[0];
 }

@@ -8,7 +8,7 @@
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { findJdk, OLDEST_JAVA } from './jdks.mjs';
+import { findJdk, NEWEST_JAVA, OLDEST_JAVA, PINNING_JAVA } from './jdks.mjs';
 import { goVersionIn, OLDEST_GO, withOldestGo } from './oldest-go.mjs';
 
 const onPath = () => (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
@@ -107,10 +107,14 @@ export const PROGRAMS = {
   gunicorn: debianPython('gunicorn', 'gunicorn'),
   helm: conda('kubernetes-helm=4.2.0', 'helm'),
   hosts: debian('iproute2 util-linux mount passwd', 'ip', 'nsenter', 'mount', 'useradd'),
-  java: { apt: `openjdk-${OLDEST_JAVA}-jdk-headless`, isThere: () => findJdk(false) !== undefined },
+  java: { apt: `openjdk-${OLDEST_JAVA}-jdk-headless`, isThere: () => findJdk() !== undefined },
+  java21: {
+    ...condaApart('openjdk=21.0.10', 'javac21', 'javac'),
+    isThere: () => findJdk(PINNING_JAVA) !== undefined,
+  },
   'java-newest': {
     ...condaApart('openjdk=25.0.2', 'javac'),
-    isThere: () => findJdk(true) !== undefined,
+    isThere: () => findJdk(NEWEST_JAVA) !== undefined,
   },
   kubernetes: conda(
     'kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 ' +

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { javaHome, mavenJar } from '../../repo/java.js';
+import { javaHome, mavenJar, NEWEST_JAVA, OLDEST_JAVA } from '../../repo/java.js';
 import type { Patch } from './build.js';
 
 export const JAVA_MAIN = 'src/main/java/holdfast';
@@ -22,7 +22,10 @@ export async function javaCommand(client: string, isNewest: boolean, hasPostgres
       .filter((file) => !file.startsWith('HoldfastLock'))
       .map((file) => path.join(client, directory, file)),
   );
-  const [bin, classes] = [path.join(javaHome(isNewest), 'bin'), path.join(client, 'classes')];
+  const [bin, classes] = [
+    path.join(javaHome(isNewest ? NEWEST_JAVA : OLDEST_JAVA), 'bin'),
+    path.join(client, 'classes'),
+  ];
   const flags = ['--release', '17', '-encoding', 'UTF-8', '-XDstringConcat=inline', '-d', classes];
   const forJvm = QUICK_START.map((flag) => `-J${flag}`);
   await promisify(execFile)(path.join(bin, 'javac'), [...forJvm, ...flags, ...sources]);

@@ -1,5 +1,5 @@
 /** Runs the Java client's own tests with Maven, against nodes and a database that this starts. */
-import { cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import pg from 'pg';
 import type { Test } from 'tap';
@@ -23,7 +23,7 @@ async function startDatabase(test: Teardown): Promise<string> {
   return `jdbc:postgresql://127.0.0.1:${server.port}/postgres?user=postgres`;
 }
 
-async function startSite(test: Teardown) {
+export async function startSite(test: Teardown) {
   const options = { test, nodes: 1, hasSteadyLeader: true };
   const [plain, shards, secured, three, database] = await Promise.all([
     Sharded.start(options, 1),
@@ -48,12 +48,21 @@ async function startSite(test: Teardown) {
   };
 }
 
+/** One run of JUnit. */
+export interface JavaRun {
+  readonly version: number;
+  /** The only test class to run. */
+  readonly only?: string;
+  /** The number of users' programs. */
+  readonly seeds?: number;
+}
+
 /**
- * Makes one assertion for each JUnit test.
+ * Makes one assertion for each JUnit test of each run. The JDK of the first run compiles them.
  *
  * @param checks further words for the Maven run that compiles the client and its tests
  */
-export async function testJava(t: Test, checks: readonly string[], isNewest = false) {
+export async function testJava(t: Test, checks: readonly string[], runs: [JavaRun, ...JavaRun[]]) {
   t.setTimeout(0);
   await using test = new Teardown();
   const module = test.directory();
@@ -62,13 +71,23 @@ export async function testJava(t: Test, checks: readonly string[], isNewest = fa
   // The formatter also reads the benchmark's workers, whose libraries only the benchmark fetches.
   cpSync(projectFile('loadtest/java'), path.join(module, 'src/bench'), { recursive: true });
   const build = [...checks, 'test-compile'];
+  const built = maven(module, build, { version: runs[0].version });
   // Idle nodes use CPU time, so they start only after the build.
-  if (!(await t.resolves(maven(module, build, { isNewest }), `mvn ${build.join(' ')}`))) return;
-  const environment = await startSite(test);
-  await t.resolves(maven(module, ['surefire:test'], { isNewest, environment }), 'the tests run');
-  const reports = path.join(module, 'target/surefire-reports');
+  if (!(await t.resolves(built, `mvn ${build.join(' ')}`))) return;
+  const site = await startSite(test);
+  for (const { version, only, seeds = 48 } of runs) {
+    const words = ['surefire:test', ...(only === undefined ? [] : [`-Dtest=${only}`])];
+    const environment = { ...site, TEST_SEEDS: String(seeds) };
+    await t.resolves(maven(module, words, { version, environment }), `Java ${version} runs them`);
+    assertReports(t, path.join(module, 'target/surefire-reports'));
+  }
+}
+
+/** Removes the reports, so that the next run has only its own. */
+function assertReports(t: Test, reports: string): void {
   const files = readdirSync(reports).filter((file) => file.endsWith('.xml'));
   const text = files.map((file) => readFileSync(path.join(reports, file), 'utf8')).join('');
+  rmSync(reports, { recursive: true });
   const cases = text.split('<testcase name="').slice(1);
   t.ok(cases.length > 0, 'tests have run');
   for (const each of cases) {
