@@ -94,7 +94,7 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.6.1</version>
         <configuration>
-          <argLine>-Djava.util.concurrent.ForkJoinPool.common.parallelism=2</argLine>
+          <argLine>-Djava.util.concurrent.ForkJoinPool.common.parallelism=2 -Djdk.virtualThreadScheduler.parallelism=2</argLine>
         </configuration>
       </plugin>
       <plugin>

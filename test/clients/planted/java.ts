@@ -8,7 +8,7 @@ function patch(type: string, text: string, replacement: string): Patch {
 }
 
 const NO_CANCEL = patch('Attempt', 'isInDoubt && session.isOpen()', 'false');
-const RELEASE_LOST = 'release(Release.Kind.UNFINISHED, (reply, error) -> {});';
+const RELEASE_LOST = 'send(Release.Kind.UNFINISHED, (reply, error) -> {});';
 const NEW_KEY = 'if (sequences != null && wasSent) operation[1] = sequences.take();';
 
 export const JAVA: Plants = {

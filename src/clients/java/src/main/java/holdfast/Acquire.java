@@ -49,7 +49,7 @@ final class Acquire {
   private final Terms terms;
   private final Listener listener;
   private final Route route;
-  private final Thread thread = Thread.currentThread();
+  private final Thread thread;
   private final long began = Clock.now();
   private final long waitUntil;
 
@@ -100,8 +100,9 @@ final class Acquire {
     this.terms = terms;
     this.listener = listener;
     scheduler = state.scheduler;
+    thread = scheduler.caller();
     route = new Route(scheduler, state.router, names.get(0));
-    freeId = isRenewed ? null : Session.newId();
+    freeId = isRenewed ? null : RequestIds.next();
     waitUntil = began + terms.wait;
     boolean outlastsOutages = terms.hasWait && terms.wait >= Clock.NEVER;
     long patience = isRenewed ? scheduler.timeout : Math.min(scheduler.timeout, RESULT_KEPT);

@@ -1,7 +1,9 @@
 package holdfast;
 
 import holdfast.LockOptions.Terms;
+import java.lang.ref.WeakReference;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -20,12 +22,18 @@ import java.util.function.Predicate;
  * begun ends only its own stage. The work is still running, so it keeps the lock.
  */
 final class AsyncAcquire {
+  /**
+   * {@code cancel} and {@code orTimeout} end a stage with exactly these, and do not stop its work.
+   * A subclass, such as that of a Kotlin coroutine, is the work's own report of its end.
+   */
+  private static final Set<Class<?>> MAY_STILL_RUN =
+      Set.of(CancellationException.class, TimeoutException.class);
+
   private final ClientState state;
   private final Scheduler scheduler;
   private final String prefix;
   private final List<String> names;
   private final Terms terms;
-  private final Delivery delivery = new Delivery();
   private final AtomicBoolean isDecided = new AtomicBoolean();
   private volatile LeaseFuture<?> result;
   private volatile Acquire acquire;
@@ -40,11 +48,12 @@ final class AsyncAcquire {
 
   /** Leaves the release to the program. */
   CompletableFuture<Lease> deliver() {
-    var future = new LeaseFuture<Lease>(this, delivery);
+    var future = new LeaseFuture<Lease>(this);
     start(
         future,
+        false,
         lease -> {
-          delivery.begin(lease);
+          lease.hold.delivered = new WeakReference<>(lease);
           return future.settle(lease, null);
         });
     return future;
@@ -52,10 +61,12 @@ final class AsyncAcquire {
 
   /** Releases the lease when the work's stage has ended. */
   <T> CompletableFuture<T> run(Function<Lease, ? extends CompletionStage<T>> work) {
-    var future = new LeaseFuture<T>(this, null);
+    var future = new LeaseFuture<T>(this);
     start(
         future,
+        true,
         lease -> {
+          lease.hold.worker = Thread.currentThread();
           try {
             lease.check(); // It may have waited behind other stages.
             var unused =
@@ -63,6 +74,8 @@ final class AsyncAcquire {
                     .whenComplete((value, failure) -> release(lease, future, value, failure));
           } catch (Throwable failure) {
             release(lease, future, null, failure);
+          } finally {
+            lease.hold.worker = null;
           }
           return true;
         });
@@ -72,7 +85,6 @@ final class AsyncAcquire {
   /** A stage ends from outside. It does so first, so that it keeps its own result. */
   boolean leave(BooleanSupplier end) {
     boolean isWaiting = isDecided.compareAndSet(false, true);
-    delivery.onLeft();
     if (!isWaiting) {
       return end.getAsBoolean();
     }
@@ -85,10 +97,16 @@ final class AsyncAcquire {
   }
 
   /** {@code take} returns false if nobody wants the lease any more. */
-  private void start(LeaseFuture<?> future, Predicate<Lease> take) {
+  private void start(LeaseFuture<?> future, boolean isForWork, Predicate<Lease> take) {
     result = future;
-    acquire =
-        state.acquire(names, terms, true, (hold, error) -> submit(() -> onEnd(hold, error, take)));
+    Acquire.Listener listener =
+        (hold, error) -> {
+          if (isForWork && hold != null) {
+            hold.beginWork(null);
+          }
+          submit(() -> onEnd(hold, error, take));
+        };
+    acquire = state.acquire(names, terms, true, listener);
   }
 
   private void onEnd(Hold hold, HoldfastException error, Predicate<Lease> take) {
@@ -101,10 +119,11 @@ final class AsyncAcquire {
     }
   }
 
-  /** {@code failure} may be null. A stage that was cancelled or has timed out may still run. */
+  /** {@code failure} may be null. */
   private <T> void release(Lease lease, LeaseFuture<T> future, T value, Throwable failure) {
     Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
-    boolean mayRun = cause instanceof CancellationException || cause instanceof TimeoutException;
+    boolean wasStopped =
+        cause instanceof CancellationException || cause instanceof TimeoutException;
     Hold hold = lease.hold;
     Call.Listener onReleased =
         (reply, error) -> {
@@ -114,7 +133,16 @@ final class AsyncAcquire {
           submit(() -> future.settle(value, lossOr(hold, failure)));
         };
     scheduler.run(
-        () -> hold.release(mayRun ? Release.Kind.UNFINISHED : Release.Kind.FINISHED, onReleased));
+        () -> {
+          if (wasStopped && MAY_STILL_RUN.contains(cause.getClass())) {
+            hold.review(Clock.now());
+            Throwable outcome = lossOr(hold, failure);
+            hold.letExpire("the stage of its work was cancelled or has timed out");
+            submit(() -> future.settle(null, outcome));
+          } else {
+            hold.release(wasStopped ? Release.Kind.UNFINISHED : Release.Kind.FINISHED, onReleased);
+          }
+        });
   }
 
   private static Throwable lossOr(Hold hold, Throwable failure) {
@@ -125,7 +153,7 @@ final class AsyncAcquire {
     return loss != null ? loss : failure;
   }
 
-  /** The caller holds the mutex. After the close, only a thread of the program gets here. */
+  /** The caller holds the mutex. After the close, the task runs in the calling thread. */
   private void submit(Runnable task) {
     if (!scheduler.callbacks.submit(task)) {
       scheduler.afterUnlock(task);

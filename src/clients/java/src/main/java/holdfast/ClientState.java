@@ -9,14 +9,10 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.locks.Condition;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
-/** Everything that one client has under way, and the order in which its close ends that. */
+/** Everything that one client has under way. */
 final class ClientState {
-  private static final long CLOSE_STEP = 2 * Clock.SECOND;
-
   /** The leases and acquires of this client for one name. */
   private static final class Claim {
     int count;
@@ -24,28 +20,30 @@ final class ClientState {
   }
 
   final Scheduler scheduler;
+  final Dialer dialer;
   final Router router;
+  final Closing closing;
   final Owners owners = new Owners();
+  final Set<Acquire> acquires = new LinkedHashSet<>();
+  final Set<Hold> holds = new LinkedHashSet<>();
+
+  /** The leases that all sessions keep for work. */
+  final Set<Hold> kept = new LinkedHashSet<>();
+
   final Set<Feed> feeds = new HashSet<>();
 
   /** True once a policy has imposed a maximum hold. Until then, acquires are shorter to decide. */
   boolean hasMetHoldMax;
 
-  private final Dialer dialer;
   private final Map<String, Claim> claims = new HashMap<>();
-  private final Set<Acquire> acquires = new LinkedHashSet<>();
-  private final Set<Hold> holds = new LinkedHashSet<>();
-  private final Condition changed;
   private int chores;
   private long scanAt;
-  private boolean isClosing;
-  private boolean isClosed;
 
-  ClientState(Scheduler scheduler, Dialer dialer, Router router) {
+  ClientState(Scheduler scheduler, Dialer dialer, Router router, Assembly assembly) {
     this.scheduler = scheduler;
-    this.dialer = dialer;
     this.router = router;
-    changed = scheduler.newCondition();
+    this.dialer = dialer;
+    closing = new Closing(this, new LateReleases(scheduler, assembly));
   }
 
   void start() {
@@ -59,7 +57,7 @@ final class ClientState {
           Acquire acquire = new Acquire(this, names, terms, isRenewed, listener);
           acquires.add(acquire);
           acquire.isBehind = claim(names) && acquire.mayWait();
-          if (isClosing) {
+          if (isClosing()) {
             acquire.fail(HoldfastException.closed());
           } else {
             acquire.start();
@@ -108,7 +106,7 @@ final class ClientState {
   void remove(Hold hold) {
     holds.remove(hold);
     unclaim(hold.names);
-    signal();
+    closing.signal();
   }
 
   void remove(Acquire acquire) {
@@ -141,17 +139,15 @@ final class ClientState {
     if (session != null) {
       session.chores--;
     }
-    signal();
+    closing.signal();
   }
 
   boolean isClosing() {
-    return isClosing;
+    return closing.hasBegun();
   }
 
-  private void signal() {
-    if (isClosing) {
-      changed.signalAll();
-    }
+  boolean hasChores() {
+    return chores > 0;
   }
 
   void tick(long now) {
@@ -160,84 +156,10 @@ final class ClientState {
     List.copyOf(feeds).forEach(feed -> feed.tick(now));
     if (now >= scanAt) {
       scanAt = now + Clock.SECOND / 2;
-      owners.releaseThoseOfDeadThreads();
+      owners.warnOfDeadThreads(scheduler.callbacks);
       holds.stream().filter(hold -> !hold.isRenewed()).toList().forEach(hold -> hold.review(now));
-      holds.stream()
-          .filter(hold -> hold.delivery != null)
-          .toList()
-          .forEach(hold -> hold.delivery.review(hold));
+      holds.forEach(Hold::warnIfDropped);
+      List.copyOf(kept).forEach(hold -> hold.reviewKept(now));
     }
-  }
-
-  /** Blocks, and is called without the mutex. Waits go first, so that no release grants one. */
-  void close(long drainTimeout) {
-    if (!scheduler.get(() -> beginClose(drainTimeout > 0))) {
-      await(() -> isClosed, drainTimeout + 2 * CLOSE_STEP);
-      return;
-    }
-    await(holds::isEmpty, drainTimeout);
-    scheduler.run(
-        () -> {
-          List.copyOf(feeds).forEach(feed -> feed.end(HoldfastException.closed()));
-          List.copyOf(holds).forEach(hold -> hold.lose("SHUTTING_DOWN", "the client was closed"));
-        });
-    await(() -> chores == 0, CLOSE_STEP);
-    int[] open = {0};
-    scheduler.run(
-        () -> {
-          for (Shard shard : router.all) {
-            for (Session session : shard.sessions.all()) {
-              open[0]++;
-              session.close(
-                  () -> {
-                    open[0]--;
-                    signal();
-                  });
-            }
-          }
-        });
-    await(() -> open[0] == 0, CLOSE_STEP);
-    scheduler.run(
-        () -> {
-          router.all.forEach(shard -> shard.end(HoldfastException.closed()));
-          scheduler.stop();
-          isClosed = true;
-          signal();
-        });
-    dialer.close();
-    scheduler.callbacks.close();
-    scheduler.threads.joinAll(Clock.now() + CLOSE_STEP);
-  }
-
-  private void interruptLeaders() {
-    for (Hold hold : holds) {
-      if (hold.interruptible != null && hold.interruptible.stopsAtClose()) {
-        hold.stopWork("the client was closed");
-      }
-    }
-  }
-
-  private boolean beginClose(boolean drains) {
-    if (isClosing) {
-      return false;
-    }
-    isClosing = true;
-    List.copyOf(acquires).forEach(acquire -> acquire.fail(HoldfastException.closed()));
-    if (drains) {
-      interruptLeaders();
-    }
-    return true;
-  }
-
-  /**
-   * Blocks for at most that long, and is called without the mutex. Returns whether it is closed.
-   */
-  boolean awaitClose(long most) {
-    return await(() -> isClosed, most);
-  }
-
-  private boolean await(BooleanSupplier isDone, long most) {
-    long until = Clock.now() + most;
-    return Uninterruptibly.await(() -> scheduler.await(changed, isDone, until));
   }
 }

@@ -67,8 +67,8 @@ public final class Election implements AutoCloseable {
           if (won.loss() == null) {
             throw failure;
           }
-          state.scheduler.callbacks.debug(
-              "standing again for " + names.get(0) + " after " + failure);
+          String message = "standing again for " + names.get(0) + " after " + failure;
+          state.scheduler.run(() -> state.scheduler.callbacks.debug(message));
         }
       }
     } finally {
@@ -130,9 +130,13 @@ public final class Election implements AutoCloseable {
     if (isClosed) {
       throw closed();
     }
+    Thread leader = state.scheduler.caller();
     Acquire.Listener listener =
         (granted, error) -> {
           hold = granted;
+          if (granted != null) {
+            granted.beginWork(leader);
+          }
           result.settle(granted, error);
         };
     acquire = state.acquire(names, terms, true, listener);

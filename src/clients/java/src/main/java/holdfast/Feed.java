@@ -4,7 +4,6 @@ import holdfast.Schema.WatchReply;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Optional;
-import java.util.concurrent.locks.Condition;
 
 /** Follows one lock across connections, and keeps its events or its leaders for a {@link Watch}. */
 final class Feed {
@@ -12,7 +11,7 @@ final class Feed {
   private static final int UNREAD_MAX = 4_096;
 
   final Scheduler scheduler;
-  final Condition changed;
+  final Signal changed;
   final Deque<Object> items = new ArrayDeque<>();
 
   /** Why no more items come. */
@@ -53,7 +52,7 @@ final class Feed {
     this.relativeName = relativeName;
     this.isElection = isElection;
     scheduler = state.scheduler;
-    changed = scheduler.newCondition();
+    changed = new Signal(scheduler);
     next = revision;
     startBy = Clock.now() + scheduler.timeout;
   }
@@ -164,7 +163,7 @@ final class Feed {
   private void add(Object item) {
     scheduler.assertLocked();
     items.add(item);
-    changed.signal();
+    changed.wakeAll();
   }
 
   /** Returns null if there is none. */
@@ -229,7 +228,7 @@ final class Feed {
       error = reason;
       leaveNode();
       state.feeds.remove(this);
-      changed.signalAll();
+      changed.wakeAll();
       if (onStart != null) {
         onStart.onEnd(null, reason);
         onStart = null;

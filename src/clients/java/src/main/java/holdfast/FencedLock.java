@@ -1,7 +1,7 @@
 package holdfast;
 
+import holdfast.Namespace.Use;
 import java.time.Duration;
-import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
@@ -14,13 +14,17 @@ import java.util.concurrent.locks.Lock;
  * LeaseLostException}: it neither returns false nor acquires anew, because the outer work would go
  * on under a lock that somebody else has had in between.
  *
- * <p>A thread that has entered once may skip its unlock after {@link #isHeldByCurrentThread()} has
- * returned false. Its next call then acquires anew. A block that is still running sees a lost
- * lease, and never a newer token. Nested blocks must unlock.
+ * <p>So always unlock, also after a loss. A thread that skips its unlock, for example because
+ * {@link #isHeldByCurrentThread()} has returned false, cannot take this lock again.
  *
- * <p>If the owning thread ends without unlocking, the lock is released as unfinished.
+ * <p>If the owning thread ends without unlocking, the lock stays held until the client is closed,
+ * and the client logs a warning.
  */
 public class FencedLock implements Lock {
+  private static final String STILL_INSIDE =
+      "; this thread locked it at %s, and cannot lock it again before that block calls unlock(),"
+          + " which it must do even if isHeldByCurrentThread() is false";
+
   private final Namespace namespace;
   private final Owners owners;
   private final String name;
@@ -58,9 +62,12 @@ public class FencedLock implements Lock {
     if (entersAgain()) {
       return true;
     }
-    Optional<Lease> lease = namespace.tryAcquire(name, options.withWait(Duration.ZERO));
-    lease.ifPresent(owners::add);
-    return lease.isPresent();
+    try {
+      owners.add(namespace.join(name, options.withWait(Duration.ZERO), Use.WORK));
+      return true;
+    } catch (LockBusyException busy) {
+      return false;
+    }
   }
 
   /** Returns false only if the lock is still taken when the time is up. */
@@ -73,14 +80,15 @@ public class FencedLock implements Lock {
    * Lowers the count, and frees the lock at zero. That also works on an interrupted thread. If the
    * cluster cannot be reached, it goes on in the background.
    *
-   * @throws LockLostException if the lock was lost; the count is lowered all the same
+   * @throws LockLostException if the lock was lost; the count is lowered all the same, except in a
+   *     nested call whose own attempt to lock has just been refused
    * @throws IllegalMonitorStateException if the calling thread is not the owner
    */
   @Override
   public void unlock() {
     Owners.Entry entry = entry();
     try {
-      if (owners.leave(entry)) {
+      if (!entry.isUnlockOfRefusedCall() && owners.leave(entry)) {
         release(entry.lease);
       } else {
         entry.lease.check();
@@ -108,11 +116,7 @@ public class FencedLock implements Lock {
   /** {@return whether the calling thread has entered the lock, and has not lost it} */
   public boolean isHeldByCurrentThread() {
     Owners.Entry entry = owners.get(fullName);
-    if (entry != null && !entry.lease.isHeld()) {
-      owners.tell(entry);
-      return false;
-    }
-    return entry != null;
+    return entry != null && entry.lease.isHeld();
   }
 
   /**
@@ -136,7 +140,7 @@ public class FencedLock implements Lock {
 
   void lockWith(LockOptions chosen) {
     if (!entersAgain()) {
-      owners.add(namespace.join(name, chosen.withWait(LockOptions.FOREVER), true));
+      owners.add(namespace.join(name, chosen.withWait(LockOptions.FOREVER), Use.WORK));
     }
   }
 
@@ -153,16 +157,22 @@ public class FencedLock implements Lock {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     } else if (!entersAgain()) {
-      owners.add(namespace.acquire(name, chosen));
+      owners.add(namespace.acquireForWork(name, chosen));
     }
   }
 
   private boolean entersAgain() {
     Owners.Entry entry = owners.get(fullName);
-    if (entry == null || entry.isAbandoned) {
+    if (entry == null) {
       return false;
     }
-    entry.lease.check();
+    try {
+      entry.lease.check();
+    } catch (LeaseLostException loss) {
+      entry.refused = Caller.ofLock();
+      String advice = STILL_INSIDE.formatted(Caller.placeOf(entry.origin));
+      throw new LeaseLostException(loss.code(), loss.getMessage() + advice);
+    }
     entry.count++;
     return true;
   }

@@ -2,6 +2,7 @@ package holdfast;
 
 import holdfast.Schema.AcquireReply;
 import holdfast.Schema.RenewReply;
+import java.lang.ref.Reference;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
@@ -16,6 +17,8 @@ import java.util.function.Consumer;
  *   <li>It ends once, and no renewal revives it.
  *   <li>It has ended here before anything is sent that frees its lock.
  *   <li>After a loss, the client sends its own release only when it has interrupted the work.
+ *   <li>If the client itself ends it under running work, it stays kept: nothing frees its lock
+ *       before that work has returned, or a TTL has passed.
  * </ul>
  *
  * <p>For the first, a deadline counts from when its request was sent, and is compared with the
@@ -50,8 +53,11 @@ final class Hold {
   /** The thread that works under it, if the client knows one. */
   volatile Thread worker;
 
-  /** Null unless it was handed to the future of {@code acquireAsync}. */
-  volatile Delivery delivery;
+  /** The lease that {@code acquireAsync} has handed over, until it is collected, or else null. */
+  volatile Reference<Lease> delivered;
+
+  /** True from the grant to the release, if the client runs the work or a thread has locked it. */
+  boolean isAtWork;
 
   /** The work that a loss interrupts, or null. */
   LockedWork interruptible;
@@ -71,6 +77,10 @@ final class Hold {
   private long lostAt;
   private boolean isReleaseSent;
   private boolean isLetGo;
+  private boolean isKept;
+
+  /** When a kept lease whose work cannot report its end is released. */
+  private long keptUntil = Clock.NEVER;
 
   /** A renewal that was not answered can still set its TTL at any later time. */
   private long lostTtlMs = Long.MAX_VALUE;
@@ -133,7 +143,7 @@ final class Hold {
   }
 
   void onSessionRenewed(long clusterTime, long sessionDeadline, long sentAt) {
-    if (review(Clock.now())) {
+    if (review(Clock.now()) || isKept) {
       extend(clusterTime, Math.min(sessionDeadline, clusterTime + ttlMs), sentAt);
     }
   }
@@ -192,6 +202,55 @@ final class Hold {
     }
   }
 
+  /** Is called in the step of the grant, so that no close comes between the grant and the work. */
+  void beginWork(Thread thread) {
+    state.scheduler.assertLocked();
+    isAtWork = true;
+    worker = thread;
+  }
+
+  /** The client will not see the end of the work. Returns whether the lease is still held. */
+  boolean endWork() {
+    state.scheduler.assertLocked();
+    isAtWork = false;
+    state.closing.signal();
+    return !isEnded;
+  }
+
+  /** Tells the work that the lease is lost, but keeps the lock in the cluster. */
+  void keep(String code, String reason) {
+    if (review(Clock.now())) {
+      isKept = true;
+      session.kept.add(this);
+      state.kept.add(this);
+      lose(code, reason);
+    }
+  }
+
+  /** Its session would renew it for ever, so the client releases it when it would have expired. */
+  void letExpire(String cause) {
+    keep("LEASE_EXPIRED", cause + "; that work may still run, so the lock stays taken for one TTL");
+    keptUntil = Clock.now() + ttlMs * Clock.MS;
+    endWork();
+  }
+
+  /** Is called for each kept lease from time to time. */
+  void reviewKept(long now) {
+    if (now >= keptUntil) {
+      release(Release.Kind.UNFINISHED, (reply, error) -> {});
+    }
+  }
+
+  /** A collected lease is no reason for a release: {@code thenRun(service::start)} drops it too. */
+  void warnIfDropped() {
+    if (delivered != null && delivered.refersTo(null)) {
+      delivered = null;
+      String message =
+          "the program has dropped its lease on \"%s\", which stays held until the client is closed";
+      state.scheduler.callbacks.warn(message.formatted(names.get(0)), null);
+    }
+  }
+
   /** Interrupts its work once, now or when that starts. The lease stays until the work ends. */
   void stopWork(String reason) {
     if (stopReason == null && !isEnded) {
@@ -224,7 +283,11 @@ final class Hold {
   }
 
   private void releaseLost() {
-    release(Release.Kind.UNFINISHED, (reply, error) -> {});
+    if (!isKept) {
+      // Nothing renews a session that has ended here, so its leases expire if they still live.
+      isReleaseSent |= session != null && !session.isOpen();
+      send(Release.Kind.UNFINISHED, (reply, error) -> {});
+    }
   }
 
   /** Returns false if it has ended already. */
@@ -254,11 +317,35 @@ final class Hold {
       listeners.clear();
       end(Activity.Kind.RELEASED);
     }
-    if (loss != null && interruptible != null && kind == Release.Kind.FINISHED) {
+    isAtWork = false;
+    if (isKept) {
+      releaseKept(kind == Release.Kind.UNUSED ? kind : Release.Kind.UNFINISHED, listener);
+      return;
+    } else if (loss != null && interruptible != null && kind == Release.Kind.FINISHED) {
       // The program has come before the interrupt, but the lock delay still applies.
       releaseLost();
     }
-    if (isReleaseSent) {
+    send(kind, listener);
+  }
+
+  /** Its work hears of the loss in any case, and a lease that is not released here expires. */
+  private void releaseKept(Release.Kind kind, Call.Listener listener) {
+    isKept = false;
+    session.kept.remove(this);
+    state.kept.remove(this);
+    state.closing.signal();
+    if (state.closing.hasLeft()) {
+      isReleaseSent = true;
+      state.closing.late.release(shard, grant.id(), kind, () -> listener.onEnd(null, null));
+    } else {
+      send(kind, (reply, error) -> listener.onEnd(null, null));
+    }
+  }
+
+  private void send(Release.Kind kind, Call.Listener listener) {
+    if (isKept) {
+      throw new IllegalStateException("nothing frees a lock that is kept for its work");
+    } else if (isReleaseSent) {
       listener.onEnd(null, null);
     } else {
       isReleaseSent = true;

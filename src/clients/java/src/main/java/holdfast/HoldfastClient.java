@@ -11,6 +11,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
@@ -81,14 +82,17 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
 
   /**
    * Refuses new acquires, ends all waits, and interrupts the work of {@link #lead}. It keeps
-   * renewing for the drain timeout while holders finish. The leases that are left are then lost,
-   * and are released as unfinished.
+   * renewing for the drain timeout while holders finish. The leases that are left are then lost.
    *
-   * <p>If the cluster cannot be reached, this gives up after 4 s, and the leases expire.
+   * <p>Those from a plain acquire are released as unfinished. For the work of {@link #withLock},
+   * {@link #withLockAsync}, {@link #lead} and a {@link FencedLock}, this waits up to 2 s more. Work
+   * that takes longer keeps its lock until it returns or the lease expires.
+   *
+   * <p>If the cluster cannot be reached, this gives up after another 4 s, and the leases expire.
    */
   @Override
   public void close() {
-    state.close(drainTimeout);
+    state.closing.run(drainTimeout);
   }
 
   /** The settings of a client. A bad one throws a {@link HoldfastException} with BAD_REQUEST. */
@@ -275,14 +279,10 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
       } else if (given == null) {
         given = addressesOf(variable("HOLDFAST_ENDPOINTS"));
       }
-      Threads threads = new Threads();
-      Scheduler scheduler = new Scheduler(threads, new Callbacks(threads, hook), timeout);
       String own = name == null ? Startup.processName() : name;
-      Dialer dialer =
-          new Dialer(threads, credentials(scheduler), new HostNames(threads, resolver), own);
       ClientState state =
-          new ClientState(scheduler, dialer, new Router(scheduler, dialer, given, clusterId));
-      new Startup(state, dialer, given, clusterId).run(isInBackground);
+          new Assembly(own, timeout, credentials(), resolver).make(given, clusterId, hook);
+      new Startup(state, given, clusterId).run(isInBackground);
       return new HoldfastClient(state, drainTimeout);
     }
 
@@ -293,7 +293,7 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
     }
 
     /** A program that gives any credential gets none from the environment. */
-    private Credentials credentials(Scheduler scheduler) {
+    private Function<Scheduler, Credentials> credentials() {
       if (sslContext != null && (ca != null || cert != null)) {
         throw badRequest("give either an SSL context or PEM files");
       }
@@ -307,13 +307,14 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
       if ((files.cert() == null) != (files.key() == null)) {
         throw badRequest("set both HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY, or neither");
       }
-      return new Credentials(
-          scheduler,
-          shared == null ? token : () -> shared,
-          files.ca() == null && files.cert() == null ? null : files,
-          sslContext,
-          allowsPlaintextToken,
-          canTokenChange || files.cert() != null);
+      // The builder may be changed after this call.
+      Callable<String> source = shared == null ? token : () -> shared;
+      var tlsFiles = files.ca() == null && files.cert() == null ? null : files;
+      SSLContext context = sslContext;
+      boolean allowsPlaintext = allowsPlaintextToken;
+      boolean canChange = canTokenChange || files.cert() != null;
+      return scheduler ->
+          new Credentials(scheduler, source, tlsFiles, context, allowsPlaintext, canChange);
     }
 
     private String variable(String variable) {

@@ -41,6 +41,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
   /** Returns empty only if the lock is taken. Any other failure is a {@link LockException}. */
   @Override
   public Optional<SimpleLock> lock(LockConfiguration configuration) {
+    long askedAt = Clock.now();
     Lease lease;
     try {
       LockOptions options =
@@ -48,7 +49,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
               .withWait(Duration.ZERO)
               .withTtl(ttlOf(configuration))
               .withMinHold(configuration.getLockAtLeastFor());
-      lease = namespace.join(configuration.getName(), options, false);
+      lease = namespace.join(configuration.getName(), options, Namespace.Use.JOB);
     } catch (LockBusyException busy) {
       return Optional.empty();
     } catch (HoldfastException error) {
@@ -62,7 +63,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
     Job job = new Job(configuration.getName(), Thread.currentThread());
     leases.keySet().removeIf(each -> !each.thread.isAlive());
     leases.put(job, lease);
-    return Optional.of(new JobLock(configuration, job, lease, Instant.MIN));
+    return Optional.of(new JobLock(configuration, job, lease, askedAt, Instant.MIN));
   }
 
   /**
@@ -98,11 +99,16 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
     private final Job job;
     private final Lease lease;
 
+    /** When {@code lockAtMostFor} ends, on a clock that nobody can set. */
+    private final long endsAt;
+
     /** The cluster knows only the first minimum hold, so the client waits out a later one. */
     private final Instant keepUntil;
 
-    JobLock(LockConfiguration configuration, Job job, Lease lease, Instant keepUntil) {
+    JobLock(
+        LockConfiguration configuration, Job job, Lease lease, long askedAt, Instant keepUntil) {
       super(configuration);
+      endsAt = askedAt + configuration.getLockAtMostFor().toNanos();
       this.job = job;
       this.lease = lease;
       this.keepUntil = keepUntil;
@@ -121,12 +127,14 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
       try {
         lease.close();
       } catch (LeaseLostException overrun) {
-        scheduler.callbacks.warn("the job " + lease.name() + " has outlasted its lock", overrun);
+        String message = "the job " + lease.name() + " has outlasted its lock";
+        scheduler.run(() -> scheduler.callbacks.warn(message, overrun));
       }
     }
 
     @Override
     protected Optional<SimpleLock> doExtend(LockConfiguration next) {
+      long askedAt = Clock.now();
       long ttlMs = Clock.toMs(ttlOf(next).toNanos());
       try {
         if (ClockProvider.now().isBefore(lockConfiguration.getLockAtMostUntil())) {
@@ -135,7 +143,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
               < next.getLockAtMostFor().toMillis()) {
             throw beyondMaxHold(lease);
           }
-          return Optional.of(new JobLock(next, job, lease, next.getLockAtLeastUntil()));
+          return Optional.of(new JobLock(next, job, lease, askedAt, next.getLockAtLeastUntil()));
         }
       } catch (LeaseLostException ended) {
         // The safe deadline comes a little before lockAtMostFor, until which the lock must stay.
@@ -144,7 +152,12 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
       } catch (HoldfastException error) {
         throw new LockException(error.getMessage(), error);
       }
-      doUnlock();
+      if (askedAt >= endsAt) {
+        doUnlock();
+      } else {
+        // The wall clock has jumped, and the job may still count on the rest of its time.
+        leases.remove(job, lease);
+      }
       return Optional.empty();
     }
   }

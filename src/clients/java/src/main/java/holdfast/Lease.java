@@ -1,6 +1,5 @@
 package holdfast;
 
-import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.Consumer;
@@ -23,7 +22,6 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** {@return the fencing token, which is higher than that of every earlier grant of the lock} */
   public long token() {
-    markReceived();
     return hold.grant.token();
   }
 
@@ -34,7 +32,6 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** {@return the full names of all its locks} */
   public List<String> names() {
-    markReceived();
     return hold.names;
   }
 
@@ -50,13 +47,11 @@ public sealed class Lease implements AutoCloseable permits Leadership {
 
   /** {@return how it holds its lock} */
   public Mode mode() {
-    markReceived();
     return hold.mode;
   }
 
   /** {@return whether it is safe to rely on now} This reads the clock, and sends nothing. */
   public boolean isHeld() {
-    markReceived();
     return hold.isHeld();
   }
 
@@ -94,7 +89,6 @@ public sealed class Lease implements AutoCloseable permits Leadership {
    */
   public void onLost(Consumer<LeaseLostException> listener) {
     Checks.given("the listener", listener);
-    markReceived();
     if (!hold.state.scheduler.get(() -> hold.listen(listener)) && hold.loss() != null) {
       listener.accept(hold.loss());
     }
@@ -144,18 +138,6 @@ public sealed class Lease implements AutoCloseable permits Leadership {
     return "Lease[name=" + name() + ", token=" + token() + "]";
   }
 
-  /** The program relies on it, even if it now drops its reference. */
-  void markReceived() {
-    try {
-      Delivery delivery = hold.delivery;
-      if (delivery != null) {
-        delivery.isReceived = true;
-      }
-    } finally {
-      Reference.reachabilityFence(this);
-    }
-  }
-
   /** 0 and null leave the TTL and the metadata unchanged. Returns the reply. */
   Row renew(long ttlMs, String metadata) {
     try {
@@ -169,7 +151,6 @@ public sealed class Lease implements AutoCloseable permits Leadership {
   }
 
   private void release(Release.Kind kind, Duration limit) {
-    markReceived();
     Scheduler scheduler = hold.state.scheduler;
     var result = new Result<Row>(scheduler);
     boolean isFirst =

@@ -1,9 +1,6 @@
 package holdfast;
 
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 
 /**
@@ -16,12 +13,8 @@ import java.util.function.BooleanSupplier;
 final class LeaseFuture<T> extends CompletableFuture<T> {
   private final AsyncAcquire acquire;
 
-  /** Null unless this is the future that {@code acquireAsync} has returned. */
-  private final Delivery delivery;
-
-  LeaseFuture(AsyncAcquire acquire, Delivery delivery) {
+  LeaseFuture(AsyncAcquire acquire) {
     this.acquire = acquire;
-    this.delivery = delivery;
   }
 
   /** Ends it for the client. {@code error} may be null. Returns false if it has ended already. */
@@ -31,20 +24,7 @@ final class LeaseFuture<T> extends CompletableFuture<T> {
 
   @Override
   public <U> CompletableFuture<U> newIncompleteFuture() {
-    var stage = new LeaseFuture<U>(acquire, null);
-    if (delivery != null) {
-      delivery.onStage(stage);
-    }
-    return stage;
-  }
-
-  /** Another future calls this when it composes this one. */
-  @Override
-  public CompletableFuture<T> toCompletableFuture() {
-    if (delivery != null) {
-      delivery.mayBeSkipped = true;
-    }
-    return this;
+    return new LeaseFuture<>(acquire);
   }
 
   @Override
@@ -60,34 +40,6 @@ final class LeaseFuture<T> extends CompletableFuture<T> {
   @Override
   public boolean cancel(boolean mayInterruptIfRunning) {
     return leave(() -> super.cancel(mayInterruptIfRunning));
-  }
-
-  @Override
-  public T get() throws InterruptedException, ExecutionException {
-    return received(super.get());
-  }
-
-  @Override
-  public T get(long timeout, TimeUnit unit)
-      throws InterruptedException, ExecutionException, TimeoutException {
-    return received(super.get(timeout, unit));
-  }
-
-  @Override
-  public T getNow(T otherwise) {
-    return isDone() ? join() : otherwise;
-  }
-
-  @Override
-  public T join() {
-    return received(super.join());
-  }
-
-  private static <T> T received(T value) {
-    if (value instanceof Lease lease) {
-      lease.markReceived();
-    }
-    return value;
   }
 
   private boolean leave(BooleanSupplier end) {

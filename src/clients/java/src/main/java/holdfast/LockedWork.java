@@ -33,7 +33,6 @@ final class LockedWork {
 
   static <L extends Lease, T, E extends Exception> T run(
       L lease, Interrupts interrupts, Work<L, T, E> work) throws E, InterruptedException {
-    lease.hold.worker = Thread.currentThread();
     try (lease) {
       if (interrupts == Interrupts.NEVER) {
         return work.run(lease);

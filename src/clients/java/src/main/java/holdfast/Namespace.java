@@ -22,6 +22,16 @@ import java.util.function.Function;
  * UnavailableException} if the cluster cannot be reached. After an exception you hold no lock.
  */
 public sealed class Namespace permits HoldfastClient {
+  /** What a lease is acquired for. */
+  enum Use {
+    /** The program gets the lease, and the client cannot see its work. */
+    PLAIN,
+    /** The calling thread works under it until the release, so a close keeps it. */
+    WORK,
+    /** It has no session and is not renewed. */
+    JOB
+  }
+
   final ClientState state;
   private final String prefix;
 
@@ -86,7 +96,7 @@ public sealed class Namespace permits HoldfastClient {
    * @throws InterruptedException if the thread is interrupted; the wait is then cancelled
    */
   public Lease acquire(String name, LockOptions options) throws InterruptedException {
-    return new Lease(await(List.of(fullName(name)), termsOf(options)), prefix);
+    return new Lease(await(List.of(fullName(name)), termsOf(options), Use.PLAIN), prefix);
   }
 
   /**
@@ -104,7 +114,7 @@ public sealed class Namespace permits HoldfastClient {
     if (termsOf(options).mode == Mode.SEMAPHORE && full.size() > 1) {
       throw badRequest("a semaphore cannot be part of a set");
     }
-    return new Lease(await(full, options.terms), prefix);
+    return new Lease(await(full, options.terms, Use.PLAIN), prefix);
   }
 
   /**
@@ -127,7 +137,7 @@ public sealed class Namespace permits HoldfastClient {
       throw badRequest("tryAcquire does not wait; use acquire, and catch LockBusyException");
     }
     try {
-      return Optional.of(join(name, options.withWait(Duration.ZERO), true));
+      return Optional.of(join(name, options.withWait(Duration.ZERO), Use.PLAIN));
     } catch (LockBusyException busy) {
       return Optional.empty();
     }
@@ -139,9 +149,8 @@ public sealed class Namespace permits HoldfastClient {
    *
    * <p>Prefer {@link #withLockAsync}, because a stage that never runs cannot release the lease.
    * Ending the result or one of its stages cancels the wait, but ending a stage that only composes
-   * it does not. If such a stage may have been skipped, and none of the lease's methods was called,
-   * it is released as unfinished once the garbage collector has found it. Keep a reference for as
-   * long as you rely on it.
+   * it does not. A lease that the program has dropped stays held until the client is closed, and
+   * causes a warning once the garbage collector has found it.
    *
    * @param name the name of the lock
    * @param options its mode, TTL, wait and so on
@@ -155,8 +164,8 @@ public sealed class Namespace permits HoldfastClient {
    * Holds a lock until the stage of some work has ended, and blocks no thread meanwhile.
    *
    * <p>Ending the result or one of its stages cancels the wait. Once the work has begun, it keeps
-   * the lock until its own stage ends. If that stage is cancelled or times out, the release counts
-   * as unfinished.
+   * the lock until its own stage ends. If that stage is cancelled or times out, the work may still
+   * run. The lease is then lost, and its lock stays taken for one TTL and the lock delay.
    *
    * @param <T> the result of the work
    * @param name the name of the lock
@@ -187,7 +196,7 @@ public sealed class Namespace permits HoldfastClient {
   public <T, E extends Exception> T withLock(
       String name, LockOptions options, Work<Lease, T, E> work) throws E, InterruptedException {
     Checks.given("the work", work);
-    Lease lease = acquire(name, Checks.given("options", options).withoutInterrupt());
+    Lease lease = acquireForWork(name, Checks.given("options", options).withoutInterrupt());
     return LockedWork.run(
         lease, options.terms.interruptsOnLoss ? Interrupts.ON_LOSS : Interrupts.NEVER, work);
   }
@@ -203,7 +212,8 @@ public sealed class Namespace permits HoldfastClient {
    */
   public Leadership elect(String name, String value, LockOptions options)
       throws InterruptedException {
-    return new Leadership(await(List.of(fullName(name)), termsOfCandidate(value, options)), prefix);
+    Hold won = await(List.of(fullName(name)), termsOfCandidate(value, options), Use.PLAIN);
+    return new Leadership(won, prefix);
   }
 
   /**
@@ -315,19 +325,35 @@ public sealed class Namespace permits HoldfastClient {
     return options.withMetadata(value).terms;
   }
 
+  Lease acquireForWork(String name, LockOptions options) throws InterruptedException {
+    return new Lease(await(List.of(fullName(name)), termsOf(options), Use.WORK), prefix);
+  }
+
   /** Acquires, and keeps an interrupt for later. */
-  Lease join(String name, LockOptions options, boolean isRenewed) {
+  Lease join(String name, LockOptions options, Use use) {
     var result = new Result<Hold>(state.scheduler);
-    state.acquire(List.of(fullName(name)), options.terms, isRenewed, result::settle);
+    start(List.of(fullName(name)), options.terms, use, result);
     return new Lease(result.join(), prefix);
   }
 
-  private Hold await(List<String> names, Terms terms) throws InterruptedException {
+  private Acquire start(List<String> names, Terms terms, Use use, Result<Hold> result) {
+    Thread caller = Thread.currentThread();
+    Acquire.Listener listener =
+        (hold, error) -> {
+          if (hold != null && use == Use.WORK) {
+            hold.beginWork(caller);
+          }
+          result.settle(hold, error);
+        };
+    return state.acquire(names, terms, use != Use.JOB, listener);
+  }
+
+  private Hold await(List<String> names, Terms terms, Use use) throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
     var result = new Result<Hold>(state.scheduler);
-    Acquire acquire = state.acquire(names, terms, true, result::settle);
+    Acquire acquire = start(names, terms, use, result);
     try {
       return result.get();
     } catch (InterruptedException interrupted) {

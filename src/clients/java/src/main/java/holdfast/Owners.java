@@ -7,28 +7,41 @@ import java.util.concurrent.ConcurrentHashMap;
  * Which thread has entered which {@link FencedLock}, and how often. Only that thread uses its entry
  * while it lives, so this needs no mutex, and no thread-local either.
  *
- * <p>Invariant: a block never sees a lease that is newer than the one with which it entered. For
- * example, a block loses token 5, is told so, and skips its unlock. The thread's next lock gets
- * token 8. The client cannot know whether that is a new task or a call inside the old block. So the
- * lost entry stays below the new one, and is back when that has ended.
+ * <p>Invariant: a thread gets no new lease for a lock until it has unlocked every entry. For
+ * example, a block reads under token 5 and loses its lease. If a call inside that block got token
+ * 8, it would write the old data, and a guard would accept that. The client cannot know whether a
+ * call is inside the old block or belongs to the next task, so it refuses both.
  */
 final class Owners {
   static final class Entry {
     final Lease lease;
 
-    /** The abandoned entry that this one covers, or null. That one covers none. */
-    final Entry below;
+    /** Its stack is that of the first entry. */
+    final Throwable origin = new Throwable();
 
     long count = 1;
 
-    /** Its only block was told that the lease has ended, and so may never unlock. */
-    boolean isAbandoned;
+    /** The newest caller whose entry was refused because of the loss, or null. */
+    Caller refused;
 
-    Entry(Lease lease, Entry below) {
+    Entry(Lease lease) {
       this.lease = lease;
-      this.below = below;
+    }
+
+    /**
+     * Returns true for the unlock in {@code try { lock(); } finally { unlock(); }} of a nested call
+     * whose lock was refused. Counting it would end the entry of the outer block, which still runs.
+     */
+    boolean isUnlockOfRefusedCall() {
+      Caller last = refused;
+      refused = null;
+      return last != null && !last.isMethodOf(origin) && last.isSameCallAs(Caller.ofLock());
     }
   }
+
+  private static final String DEAD =
+      "the thread that locked \"%s\" at %s has ended without unlocking it;"
+          + " the lock stays held until the client is closed";
 
   private record Key(String name, Thread thread) {}
 
@@ -40,47 +53,31 @@ final class Owners {
   }
 
   void add(Lease lease) {
-    lease.hold.worker = Thread.currentThread();
-    Entry below = get(lease.name());
-    if (below != null && (!below.isAbandoned || below.below != null)) {
+    if (entries.put(new Key(lease.name(), Thread.currentThread()), new Entry(lease)) != null) {
       throw new IllegalStateException("a thread has one lease for each lock");
-    }
-    entries.put(new Key(lease.name(), Thread.currentThread()), new Entry(lease, below));
-  }
-
-  /**
-   * Notes that the calling thread was told that the lease of its entry has ended. With a higher
-   * count, an outer block may not know that, and would write through a nested call with a new
-   * token.
-   */
-  void tell(Entry entry) {
-    entry.isAbandoned |= entry.count == 1;
-    if (entry.isAbandoned && entry.below != null) {
-      // The entry below takes over the unlock that may still come, so that entries do not pile up.
-      entry.below.count++;
-      remove(entry);
     }
   }
 
   /** Lowers the count. Returns whether that has ended the entry. */
   boolean leave(Entry entry) {
     if (--entry.count == 0) {
-      remove(entry);
+      entries.remove(new Key(entry.lease.name(), Thread.currentThread()));
     }
     return entry.count == 0;
   }
 
-  private void remove(Entry entry) {
-    entries.compute(new Key(entry.lease.name(), Thread.currentThread()), (key, top) -> entry.below);
-  }
-
-  /** The caller holds the mutex. */
-  void releaseThoseOfDeadThreads() {
+  /**
+   * The caller holds the mutex. Such a lock stays held, because its thread may have started others
+   * that rely on it, as {@code main} does in a service.
+   */
+  void warnOfDeadThreads(Callbacks callbacks) {
     entries.forEach(
         (key, entry) -> {
           if (!key.thread.isAlive()) {
             entries.remove(key);
-            entry.lease.hold.lose("LEASE_EXPIRED", "its thread has ended without unlocking it");
+            if (entry.lease.hold.endWork()) {
+              callbacks.warn(DEAD.formatted(key.name, Caller.placeOf(entry.origin)), null);
+            }
           }
         });
   }

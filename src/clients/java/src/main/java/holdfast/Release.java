@@ -15,6 +15,10 @@ final class Release {
 
   private Release() {}
 
+  static Object[] operationOf(byte[] lease, Kind kind) {
+    return Wire.release(lease, kind == Kind.UNFINISHED, kind == Kind.UNUSED);
+  }
+
   /** {@code session} may be null. */
   static void send(
       ClientState state,
@@ -23,7 +27,7 @@ final class Release {
       byte[] lease,
       Kind kind,
       Call.Listener listener) {
-    Object[] operation = Wire.release(lease, kind == Kind.UNFINISHED, kind == Kind.UNUSED);
+    Object[] operation = operationOf(lease, kind);
     state.beginChore(session);
     shard.ask(
         operation,

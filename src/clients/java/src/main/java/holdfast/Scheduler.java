@@ -4,10 +4,10 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.PriorityQueue;
-import java.util.concurrent.locks.Condition;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.BooleanSupplier;
 import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 
@@ -17,10 +17,18 @@ import java.util.function.Supplier;
  *
  * <p>Invariant: code under the mutex never blocks and runs no code of the user. Unless a class says
  * otherwise, this mutex protects all its state, and its callers hold it.
+ *
+ * <p>Invariant: while the client runs, no virtual thread holds the mutex or waits in its queue. An
+ * unlock wakes only the first thread in that queue. If that one were virtual and all carriers were
+ * pinned or busy, the renewal thread behind it would never wake. So the renewal thread runs the
+ * steps of virtual threads for them.
  */
 final class Scheduler {
   /** Timers stand still in a suspend, so the thread never sleeps for longer. */
   private static final long TICK = 100 * Clock.MS;
+
+  /** So many steps of virtual threads run before other threads and the timers get their turn. */
+  private static final int HANDED_MAX = 64;
 
   private record Timer(long at, Runnable task) {}
 
@@ -34,7 +42,9 @@ final class Scheduler {
   private final PriorityQueue<Timer> timers =
       new PriorityQueue<>(Comparator.comparingLong(Timer::at));
   private List<Runnable> deferred = new ArrayList<>();
-  private Thread renewer;
+  private final Queue<HandedStep<?>> handed = new ConcurrentLinkedQueue<>();
+  private Thread handedBy;
+  private volatile Thread renewer;
   private long wakeAt;
   private volatile boolean isStopped;
 
@@ -46,16 +56,24 @@ final class Scheduler {
 
   /** Takes the mutex for {@code step}. */
   void run(Runnable step) {
-    mutex.lock();
-    try {
-      step.run();
-    } finally {
-      unlock();
-    }
+    get(
+        () -> {
+          step.run();
+          return null;
+        });
   }
 
   /** Takes the mutex for {@code step}. */
   <T> T get(Supplier<T> step) {
+    if (HandedStep.isCallerVirtual() && renewer != null && !isStopped) {
+      var own = new HandedStep<>(step);
+      handed.add(own);
+      LockSupport.unpark(renewer);
+      // The renewal thread may have ended meanwhile, and then nothing depends on the mutex.
+      if (!isStopped || !handed.remove(own)) {
+        return own.join();
+      }
+    }
     mutex.lock();
     try {
       return step.get();
@@ -64,31 +82,16 @@ final class Scheduler {
     }
   }
 
+  /** The thread that has asked for the running step. */
+  Thread caller() {
+    assertLocked();
+    return handedBy != null ? handedBy : Thread.currentThread();
+  }
+
   /** Is called where the state changes. It stays on in production. */
   void assertLocked() {
     if (!mutex.isHeldByCurrentThread()) {
       throw new IllegalStateException("the client's state changes only under its mutex");
-    }
-  }
-
-  Condition newCondition() {
-    return mutex.newCondition();
-  }
-
-  /** Takes the mutex, and waits until {@code isDone} or the time comes. */
-  boolean await(Condition changed, BooleanSupplier isDone, long until) throws InterruptedException {
-    mutex.lockInterruptibly();
-    try {
-      while (!isDone.getAsBoolean()) {
-        long left = until - Clock.now();
-        if (left <= 0) {
-          return false;
-        }
-        changed.awaitNanos(left);
-      }
-      return true;
-    } finally {
-      unlock();
     }
   }
 
@@ -138,7 +141,7 @@ final class Scheduler {
   }
 
   private void loop(LongConsumer tick) {
-    while (!isStopped) {
+    while (!isStopped || !handed.isEmpty()) {
       long sleep = TICK;
       try {
         sleep = get(() -> runDue(tick));
@@ -146,13 +149,28 @@ final class Scheduler {
         callbacks.warn("a step of the renewal thread failed", error);
       }
       Thread.interrupted(); // A stray interrupt would make it spin.
-      LockSupport.parkNanos(sleep);
+      if (handed.isEmpty() && !isStopped) {
+        LockSupport.parkNanos(sleep);
+      }
+    }
+  }
+
+  private void runHanded() {
+    for (int count = 0; count < HANDED_MAX; count++) {
+      HandedStep<?> step = handed.poll();
+      if (step == null) {
+        return;
+      }
+      handedBy = step.caller;
+      afterUnlock(step.run());
+      handedBy = null;
     }
   }
 
   private long runDue(LongConsumer tick) {
+    runHanded();
     long now = Clock.now();
-    if (now >= wakeAt) {
+    if (now >= wakeAt && !isStopped) {
       wakeAt = now + TICK;
       tick.accept(now);
       callbacks.tick();

@@ -6,8 +6,8 @@ import holdfast.Schema.SessionAttachReply;
 import holdfast.Schema.SessionLeasesReply;
 import holdfast.Schema.SessionOpenReply;
 import holdfast.Schema.SessionRenewReply;
-import java.security.SecureRandom;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -23,10 +23,12 @@ final class Session {
   /** So many acquires may be undecided, which is within the cluster's default window. */
   private static final int WINDOW = 960;
 
-  private static final SecureRandom RANDOM = new SecureRandom();
-
   final Sequences sequences = new Sequences();
   final Set<Hold> holds = new LinkedHashSet<>();
+
+  /** Leases that have ended here, but that work may still rely on. They are renewed too. */
+  final Set<Hold> kept = new LinkedHashSet<>();
+
   final Set<Acquire> acquires = new LinkedHashSet<>();
   byte[] id;
   Connection attachedTo;
@@ -40,6 +42,9 @@ final class Session {
 
   /** Its releases and cancels that the cluster has not answered. */
   int chores;
+
+  /** True once it is left to expire, so that nothing renews or closes it. */
+  boolean isLeft;
 
   /** Why renewals fail, for the message of a loss. */
   String fault = "no renewal was answered";
@@ -72,14 +77,18 @@ final class Session {
     this.askedTtlMs = askedTtlMs;
   }
 
-  static byte[] newId() {
-    byte[] id = new byte[16];
-    RANDOM.nextBytes(id);
-    return id;
-  }
-
   boolean isOpen() {
     return id != null && !isEnded;
+  }
+
+  private boolean isRenewed() {
+    return isOpen() && !isLeft;
+  }
+
+  /** Stops the renewals, so that it expires with the leases that it keeps. */
+  void leave() {
+    isLeft = true;
+    lookAt = Clock.NEVER;
   }
 
   boolean hasWaitsBehind() {
@@ -87,7 +96,7 @@ final class Session {
   }
 
   void open(String label) {
-    Object[] operation = Wire.openSession(newId(), askedTtlMs, label);
+    Object[] operation = Wire.openSession(RequestIds.next(), askedTtlMs, label);
     renewal = new Call(operation, Call.Kind.WRITE, this::onOpened);
     shard.send(renewal);
   }
@@ -179,23 +188,25 @@ final class Session {
 
   /** A new leader may have come after a long outage, so a renewal must not wait for its turn. */
   void renewSoon() {
-    if (isOpen() && renewal == null) {
+    if (isRenewed() && renewal == null) {
       renew();
     }
   }
 
   private void lookBy(long at) {
-    lookAt = Math.min(lookAt, at);
-    scheduler.tickBy(at);
+    if (!isLeft) {
+      lookAt = Math.min(lookAt, at);
+      scheduler.tickBy(at);
+    }
   }
 
   void tick(long now) {
-    boolean isInUse = !holds.isEmpty() || !acquires.isEmpty() || chores > 0;
+    boolean isInUse = !holds.isEmpty() || !kept.isEmpty() || !acquires.isEmpty() || chores > 0;
     parked.removeIf(Acquire::isOver);
     usedAt = isInUse || !parked.isEmpty() ? now : Math.min(usedAt, now);
-    if (now - usedAt > (id == null ? 0 : Math.min(IDLE, 3 * ttlMs * Clock.MS))) {
+    if (!isLeft && now - usedAt > (id == null ? 0 : Math.min(IDLE, 3 * ttlMs * Clock.MS))) {
       close(() -> {});
-    } else if (isOpen() && now >= lookAt) {
+    } else if (isRenewed() && now >= lookAt) {
       lookAt = look(now);
     }
     scheduler.tickBy(lookAt);
@@ -206,18 +217,25 @@ final class Session {
     interval = ttlMs * Clock.MS / 3;
     long due = renewedAt + interval;
     long next = Clock.NEVER;
-    for (Hold hold : List.copyOf(holds)) {
-      if (hold.review(now)) {
+    for (Hold hold : renewedHolds()) {
+      boolean isHeld = hold.review(now);
+      if (isHeld || kept.contains(hold)) {
         long own = hold.ttlMs * Clock.MS / 3;
         interval = Math.min(interval, own);
         due = Math.min(due, hold.renewedAt + own);
-        next = Math.min(next, hold.deadline);
       }
+      next = isHeld ? Math.min(next, hold.deadline) : next;
     }
     if (now >= Math.max(due, pausedUntil)) {
       renew();
     }
     return Math.min(next, Math.max(due, pausedUntil));
+  }
+
+  private List<Hold> renewedHolds() {
+    List<Hold> all = new ArrayList<>(holds);
+    all.addAll(kept);
+    return all;
   }
 
   /** An earlier renewal that is under way goes on, because a late answer still counts. */
@@ -293,7 +311,7 @@ final class Session {
     fault = "no renewal was answered";
     renewedAt = Math.max(renewedAt, sentAt);
     pausedUntil = 0;
-    for (Hold hold : List.copyOf(holds)) {
+    for (Hold hold : renewedHolds()) {
       hold.onSessionRenewed(reply.clusterTime(), reply.number(SessionRenewReply.DEADLINE), sentAt);
     }
     lookBy(0);
@@ -343,8 +361,8 @@ final class Session {
 
   /** Frees whatever the session still has in the cluster, whose leases must have ended here. */
   void close(Runnable onClosed) {
-    if (!holds.isEmpty()) {
-      throw new IllegalStateException("a lease ends here before the cluster frees its lock");
+    if (!holds.isEmpty() || !kept.isEmpty()) {
+      throw new IllegalStateException("a lease and its work end before the cluster frees its lock");
     }
     end("the session was closed");
     if (id == null) {

@@ -30,13 +30,13 @@ final class Startup {
   private final String wantedId;
 
   /** {@code wantedId} may be null. */
-  Startup(ClientState state, Dialer dialer, List<Address> endpoints, String wantedId) {
+  Startup(ClientState state, List<Address> endpoints, String wantedId) {
     this.state = state;
-    this.dialer = dialer;
     this.endpoints = endpoints;
     this.wantedId = wantedId;
     scheduler = state.scheduler;
     router = state.router;
+    dialer = state.dialer;
   }
 
   /** Closes the client if it fails. */
@@ -50,7 +50,7 @@ final class Startup {
         check();
       }
     } catch (RuntimeException | Error failure) {
-      state.close(0);
+      state.closing.run(0);
       throw failure;
     }
   }
@@ -58,7 +58,7 @@ final class Startup {
   private void runUntilReached() {
     long began = Clock.now();
     while (!tryToReach(began)) {
-      if (state.awaitClose(Clock.SECOND / 2)) {
+      if (state.closing.awaitEnd(Clock.SECOND / 2)) {
         return;
       }
     }

@@ -42,8 +42,7 @@ public final class Watch<T> implements AutoCloseable {
    */
   public Optional<T> poll(Duration wait) throws InterruptedException {
     long until = Clock.now() + Checks.nanos("the wait", wait);
-    while (feed.scheduler.await(
-        feed.changed, () -> !feed.items.isEmpty() || feed.error != null, until)) {
+    while (feed.changed.await(() -> !feed.items.isEmpty() || feed.error != null, until)) {
       Object item = feed.scheduler.get(() -> feed.items.isEmpty() ? feed.error : feed.take());
       if (item instanceof HoldfastException error) {
         throw error.copy();

@@ -14,7 +14,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.Test;
 
-/** No way to end a chain of futures leaves a lease that is renewed for nobody. */
+/** How each end of a chain of futures ends its lease, or keeps it. */
 class AsyncTest extends Site {
   private final Warnings warnings = keep(new Warnings());
 
@@ -29,12 +29,11 @@ class AsyncTest extends Site {
   }
 
   @Test
-  void aLeaseThatNoStageGotIsReleasedOnceItIsCollected() throws Exception {
-    Lease busy = rival.acquire(name, LONG);
-    CompletableFuture.completedFuture(name)
-        .thenCompose(each -> client.acquireAsync(each, DELAYED))
-        .thenAccept(Lease::close)
-        .cancel(false);
+  void aCollectedLeaseStaysHeldWithAWarning() throws Exception {
+    client.acquireAsync(prefix + "run", LONG).thenRun(() -> {}).join();
+    CompletableFuture.supplyAsync(() -> prefix + "composed")
+        .thenCompose(lock -> client.acquireAsync(lock, LONG))
+        .join();
     var unused =
         client
             .acquireAsync(prefix + "rejected", LONG)
@@ -44,38 +43,8 @@ class AsyncTest extends Site {
                   throw new RejectedExecutionException();
                 })
             .isDone();
-    endInTheQueueOfAPool(prefix + "late");
-    busy.release();
-    for (String lock : List.of(name, prefix + "rejected", prefix + "late")) {
-      untilCollected(lock, "was lost");
-      until("its release", () -> rival.get(lock).holders().isEmpty());
-    }
-    untilDelayed();
-  }
-
-  private void endInTheQueueOfAPool(String lock) throws Exception {
-    var queued = new CompletableFuture<Runnable>();
-    var stage = client.acquireAsync(lock, LONG).thenAcceptAsync(Lease::close, queued::complete);
-    Runnable task = queued.get();
-    stage.complete(null);
-    task.run();
-  }
-
-  @Test
-  void aLeaseThatTheProgramGotStaysHeldWithoutAReference() throws Exception {
-    client.acquireAsync(prefix + "joined", LONG).join();
-    client.acquireAsync(prefix + "run", LONG).thenRun(() -> {}).join();
-    CompletableFuture.supplyAsync(() -> prefix + "token")
-        .thenCompose(lock -> client.acquireAsync(lock, LONG))
-        .thenApply(Lease::token)
-        .join();
-    CompletableFuture.allOf(client.acquireAsync(prefix + "all", LONG)).join();
-    CompletableFuture.supplyAsync(() -> prefix + "logged")
-        .thenCompose(lock -> client.acquireAsync(lock, LONG))
-        .thenApply(Lease::toString)
-        .join();
-    for (String lock : List.of("joined", "run", "token", "all", "logged")) {
-      untilCollected(prefix + lock, "lease on");
+    for (String lock : List.of("run", "composed", "rejected")) {
+      untilCollected(prefix + lock, "has dropped its lease");
       assertEquals(1, rival.get(prefix + lock).holders().size());
     }
   }
@@ -153,12 +122,34 @@ class AsyncTest extends Site {
   }
 
   @Test
-  void workWhoseOwnStageTimesOutIsUnfinished() throws Exception {
+  void workWhoseOwnStageTimesOutIsToldAndKeepsItsLockForOneTtl() throws Exception {
     var timeout = new TimeoutException();
-    assertSame(
-        timeout,
-        failureOf(
-            client.withLockAsync(name, DELAYED, lease -> CompletableFuture.failedFuture(timeout))));
+    var told = new CompletableFuture<LeaseLostException>();
+    var result =
+        client.withLockAsync(
+            name,
+            DELAYED,
+            lease -> {
+              lease.onLost(told::complete);
+              return CompletableFuture.failedFuture(timeout);
+            });
+    assertSame(timeout, failureOf(result));
+    assertEquals(1, rival.get(name).holders().size());
+    assertEquals("LEASE_EXPIRED", told.get().code());
+    outlast(client, Duration.ofMinutes(9));
+    client.acquire(prefix + "later", LONG).release();
+    assertEquals(1, rival.get(name).holders().size());
+    outlast(client, Duration.ofMinutes(10));
+    untilDelayed();
+  }
+
+  @Test
+  void workThatReportsItsOwnCancellationHasEnded() throws Exception {
+    var own = new java.util.concurrent.CancellationException() {};
+    client
+        .withLockAsync(name, DELAYED, lease -> CompletableFuture.failedFuture(own))
+        .handle((value, failure) -> failure)
+        .join();
     untilDelayed();
   }
 

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -62,6 +63,76 @@ class FencedLockTest extends Site {
     assertThrows(LockLostException.class, lock::unlock);
     assertThrows(LockLostException.class, lock::unlock);
     assertTrue(pass(lock) > token);
+  }
+
+  @Test
+  void aThreadThatSkippedItsUnlockAfterALossIsToldSoUntilItUnlocks() {
+    assertTrue(lock.tryLock());
+    long token = lock.token();
+    lose(lock.lease());
+    assertFalse(lock.isHeldByCurrentThread());
+    String message = assertCode("LEASE_EXPIRED", lock::lock).getMessage();
+    assertTrue(message.contains("unlock()") && message.contains("FencedLockTest.java"), message);
+    assertEquals(token, lock.token());
+    assertThrows(LockLostException.class, lock::unlock);
+    assertTrue(pass(lock) > token);
+  }
+
+  @SuppressWarnings("LockNotBeforeTry")
+  private void lockInsideTry() {
+    try {
+      lock.lock();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  @Test
+  void theUnlockOfARefusedAttemptDoesNotEndTheOuterBlock() {
+    assertTrue(lock.tryLock());
+    long token = lock.token();
+    lose(lock.lease());
+    for (int attempt = 0; attempt < 3; attempt++) {
+      assertThrows(LockLostException.class, this::lockInsideTry);
+      assertEquals(token, lock.token());
+    }
+    assertThrows(LockLostException.class, lock::unlock);
+    assertTrue(pass(lock) > token);
+  }
+
+  private void nestInOneMethod() {
+    lock.lock();
+    try {
+      lose(lock.lease());
+      lock.lock();
+      try {
+        fail("it has entered a lost lock");
+      } finally {
+        lock.unlock();
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void nestInOneHelper(boolean isOuter) {
+    lock.lock();
+    try {
+      lose(lock.lease());
+      if (isOuter) {
+        nestInOneHelper(false);
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  @Test
+  void blocksThatLockBeforeTheirTryLeaveTheThreadAbleToLock() {
+    assertThrows(LockLostException.class, this::nestInOneMethod);
+    assertTrue(pass(lock) > 0);
+    assertThrows(LockLostException.class, () -> nestInOneHelper(true));
+    assertTrue(pass(lock) > 0);
   }
 
   @Test

@@ -57,11 +57,6 @@ class JvmRulesTest extends Site {
               interrupts.incrementAndGet();
             }
           }
-          // A thread that has ended would lose a leaked lock anyway.
-          while (interrupts.get() < Integer.MAX_VALUE / 2) {
-            Thread.interrupted();
-            LockSupport.parkNanos(10 * Clock.MS);
-          }
         };
     List<Thread> threads = List.of(virtual(work), virtual(work), virtual(work));
     while (interrupts.get() < 2_000) {
@@ -69,7 +64,6 @@ class JvmRulesTest extends Site {
       threads.get(ThreadLocalRandom.current().nextInt(3)).interrupt();
     }
     rival.acquire(name, LONG.withWait(PATIENCE)).release();
-    interrupts.set(Integer.MAX_VALUE / 2);
     assertEquals(1, relay.used.get());
   }
 
@@ -94,14 +88,6 @@ class JvmRulesTest extends Site {
           lock.unlock();
         });
     assertFalse(isShared.get(), "two tasks were in the lock");
-  }
-
-  /** It is a platform thread before Java 21. */
-  private static Thread virtual(Runnable work) throws ReflectiveOperationException {
-    if (Runtime.version().feature() < 21) {
-      return inThread(java.util.concurrent.Executors.callable(work)).thread();
-    }
-    return (Thread) Thread.class.getMethod("startVirtualThread", Runnable.class).invoke(null, work);
   }
 
   @Test
@@ -178,9 +164,23 @@ class JvmRulesTest extends Site {
   }
 
   @Test
-  void theLockOfADeadThreadIsReleasedAsUnfinished() throws Exception {
+  void theLockOfADeadThreadStaysHeldWithAWarningUntilTheClose() throws Exception {
+    Warnings warnings = keep(new Warnings());
     assertTrue(inThread(client.lock(name, DELAYED)::tryLock).get());
+    until("the warning", () -> warnings.count(name, "has ended without unlocking") == 1);
+    client.acquire(prefix + "later", LONG).release();
+    assertEquals(1, rival.get(name).holders().size());
+    client.close();
     untilDelayed();
+  }
+
+  @Test
+  void copiesOfAProcessOpenDifferentSessions() {
+    var source = RequestIds.random;
+    keep(() -> RequestIds.random = source);
+    RequestIds.random = () -> new byte[32];
+    assertTrue(client.tryAcquire(name, LONG).isPresent());
+    assertTrue(rival.tryAcquire(name, LONG).isEmpty(), "both copies hold the lock");
   }
 
   @Test

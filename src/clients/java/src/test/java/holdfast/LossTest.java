@@ -129,35 +129,13 @@ class LossTest extends Site {
   }
 
   @Test
-  void anOuterBlockThatWasNotToldGetsNoNewLeaseThroughANestedCall() {
-    FencedLock lock = client.lock(name, LONG);
-    assertTrue(lock.tryLock());
-    assertTrue(lock.tryLock());
-    lose(lock.lease());
-    assertFalse(lock.isHeldByCurrentThread());
-    assertFalse(lock.isHeldByCurrentThread());
-    assertThrows(LeaseLostException.class, lock::tryLock);
-    assertThrows(LockLostException.class, lock::unlock);
-    assertThrows(LeaseLostException.class, lock::tryLock);
-  }
-
-  @Test
-  void aThreadThatSkippedItsUnlockAfterALossCanLockAgain() {
-    FencedLock lock = client.lock(name, LONG);
-    assertTrue(lock.tryLock());
-    long first = lock.token();
-    for (int task = 0; task < 3; task++) {
-      lose(lock.lease());
-      assertFalse(lock.isHeldByCurrentThread());
-      assertEquals(first, lock.token(), "an outer block has got a newer token");
-      lock.lockWith(LONG);
-      assertTrue(lock.isHeldByCurrentThread() && lock.token() > first);
-    }
-    lock.unlock();
-    assertTrue(rival.tryAcquire(name).isPresent());
-    assertFalse(lock.isHeldByCurrentThread());
-    assertEquals(first, lock.token());
-    assertThrows(LockLostException.class, lock::unlock);
+  void aSessionThatTheClientCannotUseIsLeftToExpire() throws Exception {
+    Lease lease = client.acquire(name, LONG);
+    Sessions sessions = client.state.router.home().sessions;
+    client.state.scheduler.run(() -> sessions.all().get(0).end("its attach was refused"));
+    assertCode("SESSION_EXPIRED", lease::release);
+    client.acquire(prefix + "later", LONG).release();
+    assertEquals(1, rival.get(name).holders().size());
   }
 
   @Test

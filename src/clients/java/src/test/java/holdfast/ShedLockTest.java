@@ -70,6 +70,14 @@ class ShedLockTest extends Site {
   }
 
   @Test
+  void aJumpOfTheWallClockDoesNotFreeTheLockOfARunningJob() {
+    Instant beforeTheJump = Instant.now().minus(MOST);
+    SimpleLock lock = provider.lock(new LockConfiguration(beforeTheJump, name, MOST, ZERO)).get();
+    assertTrue(lock.extend(MOST, ZERO).isEmpty());
+    assertTrue(rival.tryAcquire(name).isEmpty());
+  }
+
+  @Test
   void aLockOfTwoMillisecondsIsGrantedButNotExtended() throws Exception {
     SimpleLock lock = lock(ofMillis(2), ZERO).orElseThrow();
     Thread.sleep(5);

@@ -76,6 +76,14 @@ abstract class Site {
     return new Task<>(thread, result);
   }
 
+  /** It is a platform thread before Java 21. */
+  static Thread virtual(Runnable work) throws ReflectiveOperationException {
+    if (Runtime.version().feature() < 21) {
+      return inThread(java.util.concurrent.Executors.callable(work)).thread();
+    }
+    return (Thread) Thread.class.getMethod("startVirtualThread", Runnable.class).invoke(null, work);
+  }
+
   static void until(String what, Callable<Boolean> isSo) throws Exception {
     long deadline = System.nanoTime() + PATIENCE.toNanos();
     while (!isSo.call()) {

@@ -187,6 +187,7 @@ class SpringTest extends Site {
     assertTrue(lock.tryLock());
     long began = System.nanoTime();
     client.close();
+    assertThrows(ConcurrentModificationException.class, lock::unlock);
     rival.acquire(name, LONG).release();
     assertTrue(System.nanoTime() - began >= 990 * Clock.MS, "no lock delay follows");
   }
