@@ -1,9 +1,11 @@
-"""Records the `with` blocks of leases, with the frame and the task of each."""
+"""Records the `with` blocks of leases, with the frame, the thread and the task of each."""
 
 from __future__ import annotations
 
 import inspect
 import sys
+import threading
+from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from types import FrameType
@@ -18,7 +20,8 @@ _GENERATOR = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 class Entered(Protocol):
     """The lease of a block."""
 
-    def _is_in_use(self) -> bool: ...
+    @property
+    def state(self) -> str: ...
 
 
 @dataclass(eq=False)
@@ -27,10 +30,17 @@ class Block:
     """This and the frame are None once the block has ended."""
     frame: FrameType | None
     task: Any
+    thread: int
+    manager: Callable[[], object] | None = None
+    """A weak reference to the manager of its `with` statement, once that has become garbage."""
+
+    def was_skipped(self) -> bool:
+        """Return True if an exception from a signal handler has left it without its exit."""
+        return self.manager is not None and self.manager() is None
 
     def is_open(self) -> bool:
-        """An exception from a signal handler can skip the end of a block."""
-        return self.lease is not None and self.lease._is_in_use()
+        lease = self.lease
+        return lease is not None and lease.state != "released" and not self.was_skipped()
 
     def is_stranded(self) -> bool:
         """Return True if its task can never go on. One that has ended has passed the block on."""
@@ -56,7 +66,7 @@ def begin(lease: Entered) -> Block:
     frame: FrameType | None = sys._getframe(1)
     while frame and _only_enters(frame):
         frame = frame.f_back
-    block = Block(lease, frame, current_task())
+    block = Block(lease, frame, current_task(), threading.get_ident())
     _blocks.set((*(each for each in _blocks.get() if each.is_open()), block))
     return block
 

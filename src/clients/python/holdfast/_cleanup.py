@@ -1,15 +1,17 @@
 """Releases the leases and cancels the acquires of a session.
 
 A session also keeps alive a lease that no caller knows of. So every lease that is lost, and every
-acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
+acquire whose outcome is unknown, must be cleaned up for as long as the session lives. The
+exception is a lease that a close has ended under its work. See _closing.py.
 """
 
 import logging
 import threading
 from collections import deque
-from collections.abc import Callable, Container
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from weakref import WeakSet
 
 from . import _clock
 from ._activity import Activity
@@ -57,6 +59,9 @@ class Cleanup:
         """True from the start of `close`."""
         self.is_finished = False
         """True from its end. A close that was interrupted can be repeated."""
+        self._is_swept = False
+        """True once a close has freed all but the kept leases."""
+        self._stranded: WeakSet[Hold] = WeakSet()
         self._session = session
         self._chores: deque[Callback] = deque()
         self._unwanted: deque[Json] = deque()
@@ -99,6 +104,7 @@ class Cleanup:
     def give_up(self, hold: Hold) -> None:
         if hold.state() != "lost":
             hold.stop()
+        self._session.kept.discard(hold)
         self.release_later(hold.id, hold.asked, hold.kind)
         hold.caller = None
 
@@ -111,13 +117,31 @@ class Cleanup:
         except RuntimeError:
             self.later(partial(start_thread, notice))
 
+    def warn_later(self, text: str, *values: object) -> None:
+        """Warn from a finalizer, which must not start a thread."""
+        self.later(partial(self._session.transport.log.write, logging.WARNING, text, *values))
+
     def on_lost(self, hold: Hold) -> None:
         transport, error = self._session.transport, hold.error()
         transport.log.write(logging.WARNING, "%s", error)
         if transport.config.on_activity:
             loss = Activity("lost", hold.name, _clock.now() - hold.since, error)
             self.notify(partial(transport.config.report, loss))
-        self.release_later(hold.id, hold.asked, "unfinished")
+        if not self._session.is_told and hold not in self._session.kept:
+            self.release_later(hold.id, hold.asked, "unfinished")
+
+    async def release_kept(self, ended: Scope, hold: Hold) -> None:
+        """Free a lease that a close has kept, if its last block has now ended."""
+        session = self._session
+        if session.scope.process.is_inherited() or hold not in session.kept or hold.work():
+            return
+        is_last, scope = session.stop_keeping(hold), ended.outlasting(_clock.now() + CLOSE_S)
+        try:
+            await self.release(scope, hold.id, hold.asked, hold.kind)
+        except HoldfastError as error:
+            log.info("the lease on %r was not released: %s", hold.name, error)
+        if is_last:
+            await scope.run(self.close)
 
     def _cancel(self, scope: Scope, acquires: list[Json]) -> None:
         """Make sure that acquires are never granted, or release them if they were."""
@@ -225,10 +249,9 @@ class Cleanup:
         session.resend()
 
     def cancel_waits(self, scope: Scope, is_chosen: Callable[[Json], bool] = bool) -> None:
-        """Begin the close of a session that has ended in this process."""
+        """Begin the close of a session, whose acquires can no longer be adopted."""
         self.is_closed = True
-        pending = list(self._session.pending.values())
-        acquires = [each.asked for each in pending if is_chosen(each.asked)]
+        acquires = [each for each in self._session.acquires() if is_chosen(each)]
         for at in range(0, len(acquires), CANCELS_MAX):
             with suppress(HoldfastError):
                 self._cancel(scope, acquires[at : at + CANCELS_MAX])
@@ -238,19 +261,21 @@ class Cleanup:
             with suppress(HoldfastError):
                 block(self.release(scope, hold.id, hold.asked, hold.kind))
 
-    def close(self, kept: Container[Hold] = ()) -> None:
-        """Free the leases and waits of a session that has ended in this process.
+    def free_all_but(self, kept: set[Hold]) -> None:
+        """Release the other leases of a session that must stay open."""
+        if not self._is_swept:
+            others = [each for each in list(self._session.holds.values()) if each not in kept]
+            self._release_all(closing_scope(self._session.scope), others)
+            self._is_swept = True
 
-        If it has a lease that must be kept, it stays open, and only its other leases are freed.
-        """
+    def close(self) -> None:
+        """Free the leases and waits of a session that has ended in this process."""
         session = self._session
+        assert not session.kept, "a session is closed under its work"
         if session.is_detached:
             return
         holds, self.is_closed = list(session.holds.values()), True
         scope = closing_scope(session.scope)
-        if any(each in kept for each in holds):
-            self._release_all(scope, [each for each in holds if each not in kept])
-            return
         # Closing the session would treat each grant as unfinished work, and apply its delays.
         self.cancel_waits(scope, _has_delay)
         finished = [each for each in holds if each.kind != "unfinished" and _has_delay(each.asked)]
@@ -275,16 +300,18 @@ class Cleanup:
         """Find what no caller will clean up.
 
         A signal handler can raise at any point of a call, even inside its `finally`. A task whose
-        event loop was closed never reaches the end of its block.
+        event loop was closed never ends its block, but its work may go on in another thread.
         """
         for pending in list(self._session.pending.values()):
             if (caller := pending.caller) and not caller():
                 self.cancel_later(pending.asked)
         for hold in list(self._session.holds.values()):
-            if (caller := hold.caller) and not caller() and hold.caller is caller:
+            if hold.is_abandoned():
                 self.give_up(hold)
-            if (blocks := hold.blocks.copy()) and all(each.is_stranded() for each in blocks):
-                hold.lose("the event loop of its task was closed")
+            elif any(each.is_stranded() for each in hold.work()) and hold not in self._stranded:
+                self._stranded.add(hold)
+                text = "an event loop was closed inside the block of %s, so the lock stays held"
+                self._session.transport.log.write(logging.WARNING, text, repr(hold.name))
             hold.announce_loss()
 
     def resume(self) -> None:

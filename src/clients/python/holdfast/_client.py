@@ -1,8 +1,8 @@
 """The blocking client."""
 
 import inspect
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from functools import cached_property
 from types import TracebackType
 from typing import Any, Self, TypeVar, Unpack, cast
@@ -10,6 +10,7 @@ from typing import Any, Self, TypeVar, Unpack, cast
 from . import _arguments as check
 from . import _clock, _tickets
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
+from ._closing import Closer
 from ._config import ClientOptions, Config, Endpoints
 from ._core import Core, CoreOwner
 from ._decorate import F, Naming, Wrapping, is_async, name_maker
@@ -17,6 +18,7 @@ from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, LockBusy
 from ._lease import Leadership, Lease
 from ._scope import Scope, block
+from ._statement import Manager, exit_method
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
 from ._watch import Plan, Watch, election_watch, lock_watch, prefix_watch
@@ -25,25 +27,40 @@ T = TypeVar("T")
 L = TypeVar("L", bound=Lease)
 
 
-class Lock(AbstractContextManager[Lease]):
+class Lock(Manager, AbstractContextManager[Lease]):
     """What `Client.lock` returns: a context manager, which can also decorate a function."""
 
     def __init__(self, client: "Namespace", name: Names, terms: dict[str, Any]) -> None:
         self._client, self._name, self._terms = client, name, terms
 
     def __enter__(self) -> Lease:
-        if "_block" in self.__dict__:
-            raise RuntimeError("the result of lock() serves one block; call lock() again")
-        self._block = self._client._block(self._name, **self._terms)
-        return self._block.__enter__()
+        self._use()
+        client, terms = self._client, self._terms
+        core, name, options = client._core, client._in_view(self._name), terms["options"]
+        is_reentrant = check.flag("reentrant", terms["reentrant"])
+        outer = core.reentered(name, options) if is_reentrant else None
+        scope = Scope(core.acquiring)  # Until it has a block, the lease ends with this.
+        acquired = outer if outer else block(core.acquire(scope, name, terms["wait"], options))
+        lease = Lease(acquired, client._view_prefix)
+        try:
+            self._begin(lease)
+            return lease.__enter__()
+        except BaseException:
+            self._end()
+            raise
 
+    @exit_method
     def __exit__(
         self,
         kind: type[BaseException] | None,
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._block.__exit__(kind, error, traceback)
+        try:
+            if isinstance(self._lease, Lease):
+                self._lease.__exit__(kind, error, traceback)
+        finally:
+            self._end()
 
     def __call__(self, function: F) -> F:
         wrapping = Wrapping(function, lambda *_, **__: self._name)
@@ -106,25 +123,11 @@ class Namespace(CoreOwner):
 
     def _wrap(self, wrapping: Wrapping, terms: dict[str, Any]) -> object:
         if not is_async(wrapping.function):
-            return wrapping.blocking(lambda name: self._block(name, **terms))
+            return wrapping.blocking(lambda name: Lock(self, name, terms)._enclosed())
         from . import aio  # Only such a function needs asyncio.
 
         client = aio.Namespace._over(self)
-        return wrapping.in_task(lambda name: client._block(name, **terms))
-
-    @contextmanager
-    def _block(
-        self, name: Names, wait: Duration | None, reentrant: bool, options: LockOptions
-    ) -> Iterator[Lease]:
-        core, name = self._core, self._in_view(name)
-        if check.flag("reentrant", reentrant) and (outer := core.reentered(name, options)):
-            lease = Lease(outer, self._view_prefix)
-            with lease._sharing(), lease:
-                yield lease
-            return
-        scope = Scope(core.scope)
-        with Lease(block(core.acquire(scope, name, wait, options)), self._view_prefix) as lease:
-            yield lease
+        return wrapping.in_task(lambda name: aio.Lock(client, name, terms)._enclosed())
 
     def acquire(
         self, name: Names, *, wait: Duration | None = DEFAULT_WAIT, **options: Unpack[LockOptions]
@@ -147,7 +150,7 @@ class Namespace(CoreOwner):
 
         A ticket works once. This raises `StaleTicket` if it was used or its lease has ended.
         """
-        scope = Scope((core := self._core).scope)
+        scope = Scope((core := self._core).acquiring)
         lease = Lease(block(_tickets.resume(core, scope, ticket)), self._view_prefix)
         lease._hold.caller = None
         return lease
@@ -181,24 +184,21 @@ class Namespace(CoreOwner):
         if not callable(work) or is_async(work) or inspect.isgeneratorfunction(work):
             raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")
         core = self._core
-        scope = Scope(core.scope)  # An inherited green thread must not stand from a child.
+        scope = Scope(core.acquiring)  # An inherited green thread must not stand from a child.
         while True:
             leadership = None
             try:
                 won = self.elect(name, value, wait=wait, **options)
-                try:
-                    with core.terms.running(won._hold), won as leadership:
-                        return work(leadership)
-                finally:
-                    if core.terms.is_closing():
-                        core.close()
+                core.closing.mark_leader(won._hold)
+                with won as leadership:
+                    return work(leadership)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
             block(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
 
     def _lease(self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions) -> L:
-        scope = Scope((core := self._core).scope)
+        scope = Scope((core := self._core).acquiring)
         lease = kind(
             block(core.acquire(scope, self._in_view(name), wait, options)), self._view_prefix
         )
@@ -247,8 +247,12 @@ class Client(Namespace):
         super().__init__(Core(Config(endpoints, options)))
 
     def close(self) -> None:
-        """End all calls and watches, and give up all locks. Leases still held become lost."""
-        self._core.close()
+        """End all calls and watches, and give up all locks but those of running blocks.
+
+        Holders get `drain_timeout` to finish. The remaining leases then become lost, and their
+        blocks get 2 seconds to end. A block that takes longer frees its lock at its own end.
+        """
+        self._core.closing.close(Closer())
 
     def __enter__(self) -> Self:
         return self

@@ -31,6 +31,8 @@ class ClientOptions(TypedDict, total=False):
 
     timeout: Duration
     """How long a call tries to reach the cluster, besides its wait. The default is 10 seconds."""
+    drain_timeout: Duration
+    """How long `close` lets holders finish before it tells them. The default is 0."""
     token: str | Callable[[], str] | None
     """A function is called for each request, from any thread, so it should cache its token."""
     token_file: FileName | None
@@ -169,6 +171,7 @@ class Config:
     def __init__(self, endpoints: Endpoints, options: ClientOptions) -> None:
         check_keywords(options, ClientOptions.__annotations__)
         self.timeout = seconds("timeout", options.get("timeout", 10), 0.001, DAY_S)
+        self.drain_timeout = seconds("drain_timeout", options.get("drain_timeout", 0), 0, DAY_S)
         self._ignores_variables = flag("ignore_environment", options.get("ignore_environment"))
         self._allows_plain = flag("allow_plaintext_token", options.get("allow_plaintext_token"))
         self.on_activity = options.get("on_activity")

@@ -1,6 +1,5 @@
 """Acquires locks. Each process has its own core."""
 
-import threading
 import weakref
 from functools import partial
 from typing import NoReturn, TypeVar
@@ -18,19 +17,16 @@ from ._arguments import (
     wait_of,
 )
 from ._claims import Claim, Claims
-from ._cleanup import closing_scope
+from ._closing import Closer, Closing
 from ._cluster import Cluster
 from ._config import Config
-from ._elections import Terms
 from ._errors import BadRequest, HoldfastError, Json, Unavailable
 from ._http import Request
 from ._ids import new_id
 from ._lease import BaseLease
-from ._mutex import exclusive
 from ._pending import Pending
 from ._scope import Scope, block
 from ._session import Session, SessionHold
-from ._sessions import Sessions
 from ._standby import Standby
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._views import LockState, lock_of
@@ -47,11 +43,9 @@ class Core:
         self.transport = Transport(config)
         self.scope = Scope(self.transport.process)
         self.cluster = Cluster(self.transport, self.scope)
-        self.sessions = Sessions(self.transport, self.scope)
+        self.closing = Closing(self.transport, self.scope)
+        self.sessions, self.acquiring = self.closing.sessions, self.closing.acquiring
         self.claims = Claims()
-        self.terms = Terms(self.scope)
-        self.lock = threading.RLock()
-        self._is_closed = False
         self._successors: list[Core] = []
         """In a child, the first of these takes this core's place. Threads may race to add one."""
 
@@ -63,27 +57,11 @@ class Core:
                 # A context from before gevent's patch would block all green threads.
                 core.config.tls.forget()
                 successor = Core(core.config)
-                if core._is_closed:
-                    successor.close()
+                if core.closing.has_begun:
+                    successor.closing.close(Closer())
                 core._successors.append(successor)
             core = core._successors[0]
         return core
-
-    @exclusive
-    def close(self) -> None:
-        was_closed, self._is_closed = self._is_closed, True
-        self.scope.cancel()
-        sessions = [each for each in self.sessions.all() if not each.cleanup.is_finished]
-        for session in sessions:
-            session.end("the client was closed", {"code": "SHUTTING_DOWN"})
-        if not was_closed and self.terms.holds():
-            scope = closing_scope(self.scope)
-            for session in sessions:
-                session.cleanup.cancel_waits(scope)
-            self.terms.wait()
-        for session in sessions:
-            session.cleanup.close(self.terms.holds())
-        self.transport.close()
 
     async def get(self, scope: Scope, prefix: str, name: str) -> LockState:
         request = Request("GET", f"/v1/locks/{segment(prefix + label('name', name))}", "holders")
@@ -115,6 +93,7 @@ class Core:
         claim.own_session = new_id() if options.get("detachable") else ""
         try:
             try:
+                scope.check()
                 if seconds:
                     _nesting.refuse_own_wait(self.claims, names, body)
                 hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
@@ -225,7 +204,7 @@ class Core:
                 latest, sent_at = renewal.body, renewal.sent_at
             hold = SessionHold(session, pending.claim, asked, grant, latest, sent_at)
             hold.caller = weakref.ref(scope)
-            session.adopt(hold)
+            session.adopt(hold, scope)
             return hold
         except BaseException:
             if request.is_in_doubt and not pending.is_refused:

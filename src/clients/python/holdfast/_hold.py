@@ -38,7 +38,7 @@ class Keeper(Protocol):
 class Hold:
     """The state of a lease, which its session maintains. The session's lock protects it.
 
-    Invariant: a release gives the lock up only when `blocks` is empty. For example, a helper enters
+    Invariant: a release gives the lock up only when `work()` is empty. For example, a helper enters
     a reentrant block and releases its lease. That removes only the helper's block, so the caller's
     block keeps the lock, and gives it up at its own end.
     """
@@ -61,6 +61,8 @@ class Hold:
         """The `with` blocks that share the lease. The last to end releases it."""
         self.is_unfinished = False
         """True once any share was released as unfinished. The lock delay then follows the last."""
+        self.is_of_lead = False
+        """True if its work never ends by itself, so that a drain does not wait for it."""
         self._on_lost: dict[Callback, None] = {}
         self.kind: ReleaseKind = "unfinished"
         self.was_taken = False
@@ -146,10 +148,22 @@ class Hold:
     @exclusive
     def join(self, block: Block) -> None:
         """Give a block a share. Another thread may have released the last one just now."""
+        self.blocks.append(block)  # This comes first, since a signal handler may close the client.
         if self.state() != "held":
+            self.blocks.remove(block)
             block.end()
             raise self.error()
-        self.blocks.append(block)
+
+    def work(self) -> list[Block]:
+        """Return the blocks that may rely on the lease."""
+        return [each for each in self.blocks.copy() if not each.was_skipped()]
+
+    def is_abandoned(self) -> bool:
+        """Return True if no work relies on the lease, and the call that must release it is gone."""
+        caller = self.caller
+        was_skipped = self._state == "held" and any(e.was_skipped() for e in self.blocks.copy())
+        is_gone = not caller() if caller else was_skipped
+        return is_gone and not self.work() and self.caller is caller
 
     def leave(self, lease: object) -> None:
         """End the blocks of one view of the lease."""
@@ -163,7 +177,7 @@ class Hold:
         """Return True if the caller must now send the release."""
         if self.state() == "lost":
             raise self.error()
-        if self._state == "released" or self.blocks:
+        if self._state == "released" or self.work():
             return False
         self.caller = weakref.ref(scope)
         self.stop()

@@ -6,8 +6,8 @@ import math
 import sys
 import threading
 import warnings
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from typing import Literal, Self
 
 from . import _blocks, _clock
@@ -92,23 +92,9 @@ class BaseLease:
         if self.state != "held":
             raise self._hold.error()
 
-    def _is_in_use(self) -> bool:
-        caller = self._hold.caller
-        return self.state != "released" and (caller is None or caller() is not None)
-
     def _on_lost(self, callback: Callback) -> None:
         if self.state != "released":
             self._withdrawals.append(self._hold.when_lost(callback))
-
-    @contextmanager
-    def _sharing(self) -> Iterator[None]:
-        """Enclose the `with` statement of a reentrant block, or of a task's block."""
-        # The block may outlast the outer one. Without this reference, it would look abandoned.
-        _outer_scope = self._hold.caller and self._hold.caller()
-        try:
-            yield
-        finally:
-            self._hold.leave(self)  # A signal handler may have raised inside `__exit__`.
 
     def _enter(self) -> Self:
         self.check()
@@ -121,6 +107,7 @@ class BaseLease:
             if self._is_held():
                 await self._release_if_last(scope)
         except LeaseLost as lost:
+            await self._hold.session.cleanup.release_kept(scope, self._hold)
             if error is None:
                 raise
             if not isinstance(error, LeaseLost):
@@ -150,7 +137,7 @@ class BaseLease:
         hold, cleanup = self._hold, self._hold.session.cleanup
         if not hold.stop_unless_shared(scope):
             return False
-        assert not hold.blocks, "a block has joined a released lease"
+        assert not hold.work(), "a block has joined a released lease"
         try:
             activity = Activity("released", hold.name, _clock.now() - hold.since)
             hold.session.transport.config.report(activity)

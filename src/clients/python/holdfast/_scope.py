@@ -71,6 +71,10 @@ class Scope:
         if not self.process.is_inherited():
             self.signals[0].notify()
 
+    def outlasting(self, deadline: float) -> "Scope":
+        """Return a background scope that waits as this one does, and that no close cancels."""
+        return BackgroundScope(self.process, deadline)
+
     def blocks_a_loop(self) -> bool:
         return current_task() is not None
 

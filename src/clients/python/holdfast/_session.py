@@ -89,12 +89,14 @@ class Session(SessionState):
         self.pending[pending.asked["request_id"]] = pending
 
     @exclusive
-    def adopt(self, hold: Hold) -> None:
-        is_over = self.scope.is_cancelled or hold.deadline <= _clock.now()
+    def adopt(self, hold: Hold, caller: Scope) -> None:
+        """A close cancels `caller` before it reads `pending`, so it cancels no adopted acquire."""
+        is_over = self.scope.is_cancelled or caller.is_cancelled or hold.deadline <= _clock.now()
         if is_over or hold.id in self.cleanup.orphans:
             raise LeaseLost(f"the lease on {hold.grant['name']!r} ended before it could be used")
         self.holds[hold.id] = hold
         self.pending.pop(hold.asked["request_id"], None)
+        caller.check()  # A signal handler may have closed the client since the first line.
         if min(hold.deadline, hold.renewed_at + hold.grant["ttl_ms"] / 3000) < self._wake_at:
             self._tick_soon()
 
@@ -162,7 +164,7 @@ class Session(SessionState):
     def _tick(self, now: float) -> float:
         """Start a renewal if one is due, and return when to look again."""
         held = [hold for hold in list(self.holds.values()) if hold.state() == "held"]
-        terms = [(hold.renewed_at, hold.grant["ttl_ms"] / 3000) for hold in held]
+        terms = [(hold.renewed_at, hold.grant["ttl_ms"] / 3000) for hold in (*held, *self.kept)]
         terms.append((self._renewed_at, self.ttl_ms / 3000))
         # A wait may be granted unseen. One that blocks relies on renewals to find a live node.
         if waits := [p for p in list(self.pending.values()) if p.caller and p.asked["wait_ms"]]:

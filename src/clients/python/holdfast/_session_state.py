@@ -11,6 +11,8 @@ from ._pending import Pending
 from ._scope import BackgroundScope, Scope
 from ._transport import Transport
 
+_CLOSED = "the client was closed", {"code": "SHUTTING_DOWN"}
+
 
 class SessionState:
     def __init__(self, transport: Transport, parent: Scope, shard: str, opened: Json) -> None:
@@ -23,6 +25,10 @@ class SessionState:
         self._secret: str = opened["secret"]
         self.holds: dict[str, Hold] = {}
         self.pending: dict[str, Pending] = {}
+        self.kept: set[Hold] = set()
+        """The leases that a close has ended under their work. Only that work's end frees them."""
+        self.is_told = False
+        """True once a close has ended all its leases here. That close frees those without work."""
         self.wake = Gate()
         self.ending: tuple[str, Json | None] | None = None
         """Why the session has ended, unless it was idle."""
@@ -48,6 +54,11 @@ class SessionState:
         request.lane = "ordinary" if expects == "held" else "urgent"
         return request
 
+    @exclusive
+    def acquires(self) -> list[Json]:
+        """Return the acquires that have not been adopted. None is halfway through its adoption."""
+        return [each.asked for each in list(self.pending.values())]
+
     def resend(self) -> None:
         self.resend_before = _clock.now()
         for pending in list(self.pending.values()):
@@ -68,12 +79,39 @@ class SessionState:
         self.wake.open()
 
     @exclusive
+    def tell(self, hold: Hold) -> None:
+        """End a lease in this process for a close. No block can join it afterwards."""
+        if hold.state() == "held" and hold.work():
+            self.kept.add(hold)
+        hold.lose(*_CLOSED)
+
+    @exclusive
+    def tell_all(self) -> None:
+        self.is_told = True
+        for hold in list(self.holds.values()):
+            self.tell(hold)
+
+    @exclusive
+    def end_for_close(self) -> set[Hold]:
+        """Return the kept leases. If there are any, the last of their works closes the session."""
+        self.tell_all()
+        self._end(*_CLOSED)
+        return self.kept.copy()
+
+    @exclusive
+    def stop_keeping(self, hold: Hold) -> bool:
+        """Return True if the caller must now close the session."""
+        assert not hold.work(), "a kept lease is freed under its work"
+        self.kept.discard(hold)
+        return self.has_ended() and not self.kept
+
+    @exclusive
     def detach(self, hold: Hold, lease: object) -> str:
         """End the only lease in this process, and return its ticket. See _tickets.py."""
         assert self.is_own and len(self.holds) <= 1, "a ticket passes on exactly one lease"
         if hold.state() != "held":
             raise hold.error()
-        if any(each.lease is not lease for each in hold.blocks.copy()):
+        if any(each.lease is not lease for each in hold.work()):
             raise BadRequest(f"a reentrant block shares the lease on {hold.name!r}")
         self.scope.check()
         # If a signal handler raises between these steps, the lease expires or is released.

@@ -38,8 +38,9 @@ class Key(NamedTuple):
 
 
 class Sessions:
-    def __init__(self, transport: Transport, scope: Scope) -> None:
-        self._transport, self._scope = transport, scope
+    def __init__(self, transport: Transport, scope: Scope, renewing: Scope) -> None:
+        """Sessions are opened in `scope`, and live in `renewing`."""
+        self._transport, self._scope, self._renewing = transport, scope, renewing
         self._once = Once(transport.config.timeout)
         self.lock = self._once.lock
         self._open: dict[Key, Session | None] = {}
@@ -85,7 +86,7 @@ class Sessions:
     def add_own(self, own: str, taken: Json, sent_at: float) -> Session:
         """Keep the session that a take-over has opened."""
         shard = taken.get("shard", "main")
-        session = Session(self._transport, self._scope, shard, taken, sent_at)
+        session = Session(self._transport, self._renewing, shard, taken, sent_at)
         self._store(Key(shard, own=own), session)
         return session
 
@@ -147,7 +148,7 @@ class Sessions:
         request.lane, sent_at = "urgent", _clock.now()
         try:
             opened = block(self._transport.call(self._scope, request, timeout))
-            session = Session(self._transport, self._scope, shard, opened.body, sent_at)
+            session = Session(self._transport, self._renewing, shard, opened.body, sent_at)
         except BaseException:
             self._store(key, None)
             raise

@@ -76,6 +76,11 @@ class TaskScope(Scope):
         super().__init__(parent)
         self._workers = workers
 
+    def outlasting(self, deadline: float) -> Scope:
+        scope = TaskScope(Scope(self.process), self._workers)
+        scope.deadline, scope.is_background = deadline, True
+        return scope
+
     def blocks_a_loop(self) -> bool:
         return False
 

@@ -99,7 +99,7 @@ async def _adopt(core: Core, scope: Scope, session: Session) -> SessionHold:
     claim = Claim(tuple(row["names"]), core.claims, is_placed=True)
     hold = SessionHold(session, claim, row | {"request_id": ""}, grant, latest, renewal.sent_at)
     hold.caller = weakref.ref(scope)
-    session.adopt(hold)
+    session.adopt(hold, scope)
     core.claims.add(claim)
     if hold.state() != "held":
         core.claims.remove(claim)

@@ -6,8 +6,8 @@ in a thread, so a blocked event loop does not cost a lease.
 
 import asyncio
 import inspect
-from collections.abc import AsyncIterator, Awaitable, Callable, Generator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from collections.abc import Awaitable, Callable, Generator
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from functools import cached_property
 from itertools import islice
 from types import TracebackType
@@ -16,6 +16,7 @@ from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
 from . import _arguments as check
 from . import _clock, _tickets, _watch
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
+from ._closing import Closer
 from ._config import ClientOptions, Config, Endpoints
 from ._core import Core, CoreOwner
 from ._decorate import F, Naming, Wrapping, name_maker
@@ -25,6 +26,7 @@ from ._hold import Hold
 from ._lease import BaseLease
 from ._scope import Scope, current_task
 from ._session import SessionHold
+from ._statement import Manager, exit_method
 from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
@@ -84,6 +86,9 @@ class Lease(BaseLease):
         return self._enter()
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if isinstance(error, GeneratorExit) and current_task() is None:
+            self._hold.leave(self)
+            return  # The task is being collected, and cannot wait.
         scope = self._scope()
         await scope.call(self._exit(scope, error))
 
@@ -147,25 +152,55 @@ class _Opening(Generic[T]):
         await self._watch.close()
 
 
-class Lock(AbstractAsyncContextManager[Lease]):
+class Lock(Manager, AbstractAsyncContextManager[Lease]):
     """What `Client.lock` returns: a context manager, which can also decorate a function."""
 
     def __init__(self, client: "Namespace", name: Names, terms: dict[str, Any]) -> None:
         self._client, self._name, self._terms = client, name, terms
+        self._cancelling: AbstractContextManager[None] | None = None
 
     async def __aenter__(self) -> Lease:
-        if "_block" in self.__dict__:
-            raise RuntimeError("the result of lock() serves one block; call lock() again")
-        self._block = self._client._block(self._name, **self._terms)
-        return await self._block.__aenter__()
+        self._use()
+        client, terms = self._client._client, self._terms
+        cancels = check.flag("cancel_on_loss", terms.get("cancel_on_loss"))
+        core, name, options = client._core, client._in_view(self._name), terms["options"]
+        is_reentrant = check.flag("reentrant", terms["reentrant"])
+        outer = core.reentered(name, options) if is_reentrant else None
+        scope = self._client._acquiring()  # Until it has a block, the lease ends with this.
+        acquired = (
+            outer if outer else await scope.call(core.acquire(scope, name, terms["wait"], options))
+        )
+        lease = Lease(acquired, client._view_prefix)
+        try:
+            self._begin(lease)
+            await lease.__aenter__()
+            if cancels:
+                self._cancelling = cancelling_on_loss(lease._hold)
+                self._cancelling.__enter__()
+            return lease
+        except BaseException:
+            self._end()
+            raise
 
+    @exit_method
     async def __aexit__(
         self,
         kind: type[BaseException] | None,
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        await self._block.__aexit__(kind, error, traceback)
+        try:
+            if self._cancelling:
+                self._cancelling.__exit__(kind, error, traceback)
+        except BaseException as replacement:
+            error = replacement
+            raise
+        finally:
+            try:
+                if isinstance(self._lease, Lease):
+                    await self._lease.__aexit__(kind, error, traceback)
+            finally:
+                self._end()
 
     def __call__(self, function: F) -> F:
         wrapping = Wrapping(function, lambda *_, **__: self._name)
@@ -186,6 +221,10 @@ class Namespace:
     def _scope(self) -> TaskScope:
         core = self._client._core
         return TaskScope(core.scope, core.transport.workers)
+
+    def _acquiring(self) -> TaskScope:
+        core = self._client._core
+        return TaskScope(core.acquiring, core.transport.workers)
 
     @cached_property
     def prefix(self) -> str:
@@ -232,32 +271,12 @@ class Namespace:
     def _wrap(self, wrapping: Wrapping, terms: dict[str, Any]) -> object:
         if terms["cancel_on_loss"] and inspect.isasyncgenfunction(wrapping.function):
             raise BadRequest("cancel_on_loss would cancel the reader of a generator; leave it out")
-        return wrapping.in_task(lambda name: self._block(name, **terms))
-
-    @asynccontextmanager
-    async def _block(
-        self,
-        name: Names,
-        wait: Duration | None,
-        reentrant: bool,
-        options: LockOptions,
-        cancel_on_loss: bool = False,
-    ) -> AsyncIterator[Lease]:
-        core, cancels = self._client._core, check.flag("cancel_on_loss", cancel_on_loss)
-        name = self._client._in_view(name)
-        outer = core.reentered(name, options) if check.flag("reentrant", reentrant) else None
-        scope = self._scope()  # The lease is given up when nothing refers to this any more.
-        acquired = outer if outer else await scope.call(core.acquire(scope, name, wait, options))
-        lease = Lease(acquired, self._client._view_prefix)
-        with lease._sharing():
-            async with lease:
-                with cancelling_on_loss(lease._hold) if cancels else nullcontext():
-                    yield lease
+        return wrapping.in_task(lambda name: Lock(self, name, terms)._enclosed())
 
     async def _lease(
         self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
     ) -> L:
-        scope, core, name = self._scope(), self._client._core, self._client._in_view(name)
+        scope, core, name = self._acquiring(), self._client._core, self._client._in_view(name)
         lease = kind(
             await scope.call(core.acquire(scope, name, wait, options)), self._client._view_prefix
         )
@@ -276,7 +295,7 @@ class Namespace:
             return None
 
     async def resume(self, ticket: str) -> Lease:
-        scope, core = self._scope(), self._client._core
+        scope, core = self._acquiring(), self._client._core
         lease = Lease(
             await scope.call(_tickets.resume(core, scope, ticket)), self._client._view_prefix
         )
@@ -309,21 +328,16 @@ class Namespace:
         """
         if not callable(work):
             raise BadRequest("the work must be a coroutine function")
-        scope, core, task = self._scope(), self._client._core, current_task()
+        scope, core, task = self._acquiring(), self._client._core, current_task()
         cancellations = task.cancelling()
         while True:
             leadership = None
             try:
                 won = await self.elect(name, value, wait=wait, **options)
-                try:
-                    with core.terms.running(won._hold):
-                        async with won as leadership:
-                            with cancelling_on_loss(leadership._hold):
-                                return await work(leadership)
-                finally:
-                    # The program may exit next. A task that is being collected cannot wait.
-                    if core.terms.is_closing() and current_task() is task:
-                        await in_thread(core.close)
+                core.closing.mark_leader(won._hold)
+                async with won as leadership:
+                    with cancelling_on_loss(leadership._hold):
+                        return await work(leadership)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
@@ -369,7 +383,8 @@ class Client(Namespace):
         self._client._lose(lease_id, details)
 
     async def close(self) -> None:
-        await in_thread(lambda: self._client._core.close())
+        closer = Closer(current_task())
+        await in_thread(lambda: self._client._core.closing.close(closer))
 
     async def __aenter__(self) -> Self:
         return self

@@ -22,6 +22,7 @@ class ClosedLoops(NodeTest):
     def run_until(self, condition, work):
         """The test keeps the task, so that the garbage collector cannot end it."""
         self.task = self.loop.create_task(work)
+        self.task._log_destroy_pending = False
         self.loop.run_until_complete(asyncio.to_thread(wait_for, condition))
 
     def review(self, lease):
@@ -45,7 +46,7 @@ class ClosedLoops(NodeTest):
         self.loop.close()
         wait_for(lambda: self.node.saw("DELETE /v1/leases/a?unused=true"))
 
-    def test_the_lease_of_a_block_is_lost_but_not_while_the_loop_only_stands_still(self):
+    def test_the_lease_of_a_block_is_kept_because_its_work_may_go_on_in_a_thread(self):
         leases = []
 
         async def work():
@@ -55,12 +56,15 @@ class ClosedLoops(NodeTest):
                     await asyncio.Event().wait()
 
         self.run_until(lambda: leases, work())
-        self.review(leases[0])
-        self.assertEqual(leases[0].state, "held")
-        self.loop.close()
-        wait_for(lambda: len(self.node.saw("DELETE /v1/leases")) == 2)
-        self.assertIn("DELETE /v1/leases/a?unfinished=true", self.node.requests)
-        self.assertRaisesRegex(holdfast.LeaseLost, "event loop", leases[0].check)
+        self.enterContext(mock.patch("holdfast._closing.STOP_S", 3600))
+        with self.assertLogs("holdfast", "WARNING") as logs:
+            self.loop.close()
+            self.review(leases[0])
+            self.review(leases[0])
+            self.assertEqual(leases[0].state, "held")
+            asyncio.run(self.tasks.close())
+        self.assertEqual(sum("inside the block of" in each for each in logs.output), 2)
+        self.assertEqual(self.node.saw("DELETE"), [])
 
     def test_a_release_goes_on(self):
         lease = self.loop.run_until_complete(self.tasks.acquire("a"))

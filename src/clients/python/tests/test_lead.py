@@ -88,8 +88,9 @@ class Lead(NodeTest):
         def work(_):
             self.client.close()
             self.assertTrue(other.lost.is_set())
-            freed = " ".join(self.node.saw("DELETE"))
-            self.assertRegex(freed, r"^DELETE /v1/requests/\S+ DELETE /v1/leases/other$")
+            self.assertTrue(self.node.cancelled)
+            freed = [each for each in self.node.saw("DELETE") if "/requests/" not in each]
+            self.assertEqual(freed, ["DELETE /v1/leases/other"])
 
         self.assertRaises(holdfast.ClientClosed, self.lead, work)
 
@@ -115,7 +116,7 @@ class LeadInTask(Lead):
         return asyncio.run(client.lead("a", "me", in_task, **options))
 
     def test_a_close_waits_for_work_that_stops(self):
-        self.enterContext(mock.patch("holdfast._elections.STOP_S", 120, create=True))
+        self.enterContext(mock.patch("holdfast._closing.STOP_S", 120))
         client, closing = holdfast.aio.Client._over(self.client), []
 
         async def work(_):
