@@ -44,6 +44,11 @@ async def begin():
         yield session
 
 app = `;
+const TWO_LIFETIMES = `from fastapi.testclient import TestClient
+from fastapi_site.example import app
+for _ in range(2):
+    with TestClient(app) as http:
+        print(http.post("/accounts/7/deposit").json()["balance"])`;
 const MISTAKES: Readonly<Record<string, readonly [Framework, ...Edit[]]>> = {
   'locked below atomic': ['django', [/(@client.*\n)(@transaction.*\n)/, '$2$1']],
   ATOMIC_REQUESTS: ['django', ATOMIC_REQUESTS, ['durable=True', '']],
@@ -135,6 +140,11 @@ for (const [mistake, [framework, ...edits]] of Object.entries(MISTAKES)) {
     t.equal(await depositDuringCommit(await start(t, framework, ...edits)), 1);
   });
 }
+
+t.test('the example for fastapi serves two test clients in a row', { timeout: 0 }, async (t) => {
+  const server = await start(t, 'fastapi');
+  t.strictSame((await server.python(TWO_LIFETIMES)).trim().split('\n'), ['1', '2']);
+});
 
 t.test('durable=True refuses the transaction of ATOMIC_REQUESTS', { timeout: 0 }, async (t) => {
   const server = await start(t, 'django', ATOMIC_REQUESTS);
