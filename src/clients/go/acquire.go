@@ -4,8 +4,6 @@ package holdfast
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"time"
 )
@@ -15,14 +13,6 @@ const (
 	waitMax         = time.Hour
 	unlimitedWaitMs = 1<<32 - 1 // This wait_ms asks for a wait that lasts as long as its session.
 )
-
-func newKey() string {
-	var key [16]byte
-	if _, err := rand.Read(key[:]); err != nil {
-		panic("holdfast: no random numbers: " + err.Error())
-	}
-	return hex.EncodeToString(key[:])
-}
 
 func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, error) {
 	own := &claim{names: append([]string{name}, t.MoreNames...), placed: make(chan struct{})}
