@@ -15,7 +15,11 @@ const (
 )
 
 func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, error) {
-	own := &claim{names: append([]string{name}, t.MoreNames...), placed: make(chan struct{})}
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	own := &claim{
+		names: append([]string{name}, t.MoreNames...), placed: make(chan struct{}), abort: abort,
+	}
 	began := now()
 	if t.own != "" {
 		defer c.letGo(t.own)
@@ -24,6 +28,9 @@ func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, err
 	own.place()
 	own.setWaiting(&c.lanes, false)
 	if err != nil {
+		if c.isClosing.Load() {
+			err = ErrClosed
+		}
 		c.claims.remove(own)
 		c.config.report(Activity{
 			Kind: AcquireFailed, Name: name, Duration: now() - began, Err: err,
@@ -56,6 +63,9 @@ func (c *Client) acquireAs(
 	standby := standby{until: waitUntil, outlastsOutages: t.outlastsOutages}
 	for restarts := 0; ; restarts++ {
 		isBehind := c.lineUp(ctx, own, t.WaitMs > 0)
+		if c.isClosing.Load() { // Otherwise Close finds the claim, and aborts it.
+			return nil, ErrClosed
+		}
 		p := &pending{terms: t, claim: own, isBehind: isBehind, wake: make(chan struct{}, 1)}
 		s, err := c.sessionFor(ctx, p)
 		if err != nil {
@@ -76,7 +86,7 @@ func (c *Client) acquireAs(
 		wasQueued, _ := s.stateOf(p)
 		goesOn := standby.goesOn(ctx, err, wasQueued)
 		switch answer := refusalOf(err); {
-		case err != nil && c.closed.Err() != nil:
+		case err != nil && c.isClosing.Load():
 			return nil, ErrClosed
 		case answer.Code == "SESSION_EXPIRED":
 			s.end("its session has ended")
@@ -86,10 +96,7 @@ func (c *Client) acquireAs(
 			s.lowerWaitLimit(p.WaitMs)
 			continue
 		case answer.Code == "WAIT_TIMEOUT" && isOfContext && now() >= waitUntil-time.Millisecond:
-			await(ctx, c.closed, nil, forever)
-			if ctx.Err() == nil {
-				return nil, ErrClosed
-			}
+			<-ctx.Done()
 			return nil, ctx.Err()
 		case goesOn:
 			c.log.debug("queueing again", "name", own.names[0], "error", err)
@@ -108,7 +115,7 @@ func (c *Client) acquireAs(
 // lineUp says whether the claim waits behind another of this client, and lets that one go first.
 func (c *Client) lineUp(ctx context.Context, own *claim, waits bool) bool {
 	earlier := c.claims.add(own)
-	if len(earlier) == 0 || !waits {
+	if len(earlier) == 0 || !waits || c.isClosing.Load() {
 		return false
 	}
 	own.setWaiting(&c.lanes, true)

@@ -44,7 +44,7 @@ type batchResults struct {
 // TokenFunc may give each caller its own token, so each asks for it before it joins others. No lane
 // bounds those calls, so a caller that finds many of them under way goes alone.
 func (t *transport) offer(ctx context.Context, own *turn, route *route) {
-	if !isItem(own.request) || ctx.Value(closingKey{}) != nil || !route.takesBatches() {
+	if !isItem(own.request) || !route.takesBatches() {
 		return
 	}
 	defer t.asking.Add(-1)
@@ -72,7 +72,11 @@ func (t *transport) gather(ctx context.Context, first *turn, route *route, at in
 		b.mu.Unlock()
 		return
 	}
-	shared, cancel := context.WithCancel(context.Background())
+	root := context.Background()
+	if isOfClose(ctx) {
+		root = closing
+	}
+	shared, cancel := context.WithCancel(root)
 	b.done, b.takenAt, b.callers, b.cancel = make(chan struct{}), now(), len(members), cancel
 	items := b.fill(members)
 	b.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 type claim struct {
 	names   []string
 	entries []*list.Element // The mutex of the claims protects these.
+	abort   func()          // This ends the call. It is nil for a lease that was resumed.
 	// This is closed once the cluster has put the claim in order with others, or will not.
 	placed chan struct{}
 	// The cluster gives these names this TTL by default. It is 0 while unknown.
@@ -56,6 +57,19 @@ func (all *claims) add(c *claim) (oldest []*claim) {
 		c.entries = append(c.entries, all.byName[name].PushBack(c))
 	}
 	return oldest
+}
+
+// abort ends every acquire that is under way.
+func (all *claims) abort() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, queue := range all.byName {
+		for entry := queue.Front(); entry != nil; entry = entry.Next() {
+			if c := entry.Value.(*claim); c.abort != nil {
+				c.abort()
+			}
+		}
+	}
 }
 
 func (all *claims) remove(c *claim) {

@@ -66,7 +66,7 @@ func isFinal(err error) bool {
 	return err == nil || errors.Is(err, ErrLeaseLost) || isInvalid(err)
 }
 
-// cancelWaits begins the close of a session that has ended in this process.
+// cancelWaits needs a session that adopts no more grants, because it releases those that it finds.
 func (s *session) cancelWaits(ctx context.Context, isChosen func(terms) bool) {
 	var acquires []terms
 	s.mu.Lock()
@@ -91,7 +91,9 @@ func (s *session) close() error {
 	// Closing the session would treat each grant as unfinished work, and apply its delays.
 	var leases []*Lease
 	s.mu.Lock()
-	if s.isDetached {
+	if s.kept > 0 {
+		panic("holdfast: a session must stay open while work relies on it")
+	} else if s.isDetached {
 		s.mu.Unlock()
 		return nil
 	}

@@ -8,7 +8,6 @@ import (
 	"container/list"
 	"context"
 	"net/url"
-	"sort"
 	"sync"
 )
 
@@ -17,8 +16,7 @@ import (
 type Client struct {
 	view
 	transport
-	stop       func()
-	closeOnce  sync.Once
+	shutdown
 	goroutines sync.WaitGroup
 	claims     claims
 	activities notices
@@ -38,6 +36,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 		sessions: map[sessionKey]*opening{}, claims: claims{byName: map[string]*list.List{}},
 	}
 	c.view.client = c
+	c.stopTime, c.waitsEnded = stopTime, make(chan struct{})
 	if err := c.transport.start(config); err != nil {
 		return nil, err
 	}
@@ -47,46 +46,6 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 		return nil, err
 	}
 	return c, nil
-}
-
-// Close ends all calls, watches and goroutines, and gives up all locks. Leases that are still held
-// become lost. After an error, the cluster frees the locks when their leases expire.
-//
-// It waits up to 2 s for the work of Lead to return. Work that takes longer keeps the leader's
-// lock until it returns or the lease expires.
-func (c *Client) Close() (err error) {
-	c.closeOnce.Do(func() {
-		var sessions []*session
-		isFurther := map[*session]bool{}
-		c.mu.Lock()
-		c.stop()
-		for key, o := range c.sessions {
-			if o.session != nil {
-				sessions, isFurther[o.session] = append(sessions, o.session), key.ttlMs > 0
-			}
-		}
-		c.mu.Unlock()
-		// The close of a shared session would grant the waits of the others.
-		sort.Slice(sessions, func(a, b int) bool {
-			return isFurther[sessions[a]] && !isFurther[sessions[b]]
-		})
-		for _, s := range sessions {
-			s.end("the client was closed")
-		}
-		c.interrupt()
-		awaitLeaders(sessions)
-		for _, s := range sessions {
-			if failure := s.closeExceptLeaders(); failure != nil {
-				err = failure
-			}
-		}
-		c.goroutines.Wait()
-		c.monitor.stop()
-		c.interrupt()
-		c.activities.flush()
-		c.log.lines.flush()
-	})
-	return err
 }
 
 // String leaves out the credentials.

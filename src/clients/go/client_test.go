@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -60,13 +59,15 @@ func TestTheVariableOfTheCommandLineHasClientPorts(t *testing.T) {
 
 func TestABadConfigIsNamedWithoutItsSecret(t *testing.T) {
 	for words, config := range map[string]Config{
-		"is not like":    {Endpoints: []string{"a:99999"}},
-		"credentials":    {Endpoints: []string{"http://me:secret@a"}},
-		"plain text":     {Endpoints: []string{"http://a"}, Token: "secret"},
-		"printable":      {Token: "secret\r\nx: y"},
-		"/absent":        {TokenFile: "/absent"},
-		"must use https": {CAFile: "go.mod"},
-		"Timeout":        {Timeout: 10},
+		"is not like":          {Endpoints: []string{"a:99999"}},
+		"credentials":          {Endpoints: []string{"http://me:secret@a"}},
+		"plain text":           {Endpoints: []string{"http://a"}, Token: "secret"},
+		"printable":            {Token: "secret\r\nx: y"},
+		"/absent":              {TokenFile: "/absent"},
+		"must use https":       {CAFile: "go.mod"},
+		"Timeout":              {Timeout: 10},
+		"DrainTimeout is 20ns": {DrainTimeout: 20},
+		"DrainTimeout is -1s":  {DrainTimeout: -time.Second},
 	} {
 		err := config.resolve()
 		if err == nil {
@@ -207,11 +208,7 @@ func TestCloseEndsEveryCallAndGoroutine(t *testing.T) {
 	_, err := unread.Next()
 	wantError(t, err, ErrClosed)
 	wantError(t, lease.Err(), ErrLeaseLost)
-	waitFor(t, "the goroutines to end", func() bool {
-		buffer := make([]byte, 1<<20)
-		stacks := string(buffer[:runtime.Stack(buffer, true)])
-		return !strings.Contains(stacks, "holdfast.(*") && !strings.Contains(stacks, "persistConn")
-	})
+	waitForNoGoroutine(t)
 	wantError(t, ctx.Err(), context.Canceled)
 	if count := node.saw("POST /v1/sessions?"); count != 1 {
 		t.Fatal(count, "sessions were opened")

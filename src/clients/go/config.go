@@ -27,6 +27,9 @@ type Config struct {
 	Endpoints []string
 	// Timeout is how long a call tries to reach the cluster, besides its wait. The default is 10 s.
 	Timeout time.Duration
+	// DrainTimeout is how long Close lets holders finish before their leases are lost. It is at
+	// most 24 h, and 0 by default.
+	DrainTimeout time.Duration
 	// Token is a bearer token, and TokenFile a file that has one.
 	Token, TokenFile string
 	// CAFile has the CAs to trust. The default is the system's.
@@ -75,6 +78,10 @@ func (c *Config) resolve() (err error) {
 	switch {
 	case c.Timeout < time.Millisecond || c.Timeout > day:
 		return badRequest("Timeout is %v; give 1ms to 24h, such as 10*time.Second", c.Timeout)
+	case c.DrainTimeout != 0 && (c.DrainTimeout < time.Millisecond || c.DrainTimeout > day):
+		return badRequest(
+			"DrainTimeout is %v; give 0, or 1ms to 24h, such as 20*time.Second", c.DrainTimeout,
+		)
 	case c.Token != "" && c.TokenFile != "":
 		return badRequest("give either Token or TokenFile")
 	case c.TokenFunc != nil && c.Token+c.TokenFile != "":

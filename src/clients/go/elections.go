@@ -5,11 +5,7 @@ package holdfast
 import (
 	"context"
 	"errors"
-	"time"
 )
-
-// Close waits this long for the work of leaders to return.
-const stopTime = 2 * time.Second
 
 // Leadership is the lease of an election's leader. Release it to resign.
 type Leadership struct{ *Lease }
@@ -26,6 +22,12 @@ func (l *Leadership) Proclaim(ctx context.Context, value string) error {
 func (v *view) Elect(
 	ctx context.Context, name, value string, options ...Option,
 ) (*Leadership, error) {
+	return v.elect(ctx, name, value, noWork, options)
+}
+
+func (v *view) elect(
+	ctx context.Context, name, value string, work workKind, options []Option,
+) (*Leadership, error) {
 	options = append([]Option{WithMetadata(value)}, options...)
 	t, err := termsOf(v.prefix, []string{name}, options)
 	if err != nil {
@@ -33,6 +35,7 @@ func (v *view) Elect(
 	} else if t.Mode != "" || t.Metadata != value {
 		return nil, badRequest("an election is exclusive, and its value is its metadata")
 	}
+	t.work = work
 	lease, err := v.client.acquire(ctx, v.prefix+name, t)
 	if err != nil {
 		return nil, err
@@ -51,7 +54,7 @@ func (v *view) Lead(
 		return badRequest("the work is nil")
 	}
 	for {
-		leadership, err := v.Elect(ctx, name, value, options...)
+		leadership, err := v.elect(ctx, name, value, leaderWork, options)
 		isOutage := errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS)
 		isPassing := errors.Is(err, ErrLeaseLost) || isOutage
 		if err == nil {
@@ -69,78 +72,14 @@ func (v *view) Lead(
 	}
 }
 
-// serve runs one term. If the client is closed meanwhile, it frees the lock before it returns.
+// serve runs one term.
 func (l *Leadership) serve(
 	ctx context.Context, work func(context.Context, *Leadership) error,
 ) error {
-	l.isAtWork.Store(true)
-	defer func() {
-		l.isAtWork.Store(false)
-		if c := l.session.client; c.closed.Err() != nil {
-			_ = c.Close()                      // This waits for the close that is under way.
-			_ = l.session.closeExceptLeaders() // After an error, the lease expires.
-		}
-	}()
 	return l.run(ctx, func(ctx context.Context, _ *Lease) error {
 		if err := l.Err(); err != nil {
 			return err
 		}
 		return work(ctx, l)
 	})
-}
-
-func haveLeader(sessions ...*session) (found bool) {
-	for _, s := range sessions {
-		s.mu.Lock()
-		for _, l := range s.leases {
-			found = found || l.isAtWork.Load()
-		}
-		s.mu.Unlock()
-	}
-	return found
-}
-
-// awaitLeaders gives leaders time to stop. No wait of the closed client may be granted meanwhile.
-func awaitLeaders(sessions []*session) {
-	if !haveLeader(sessions...) {
-		return
-	}
-	until := now() + stopTime
-	ctx, cancel := context.WithTimeout(closing, closeTime)
-	defer cancel()
-	for _, s := range sessions {
-		s.cancelWaits(ctx, func(terms) bool { return true })
-	}
-	for haveLeader(sessions...) && now() < until {
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
-// closeExceptLeaders starts no successor beside a leader that is at work. While there is one, the
-// session stays open, and only its other leases are freed.
-func (s *session) closeExceptLeaders() (err error) {
-	if !haveLeader(s) {
-		s.closeOnce.Do(func() { err = s.close() })
-		return err
-	}
-	others := map[*Lease]releaseKind{}
-	s.mu.Lock()
-	for _, l := range s.leases {
-		if l.isAtWork.Load() || s.isDetached {
-			continue
-		}
-		others[l] = unfinished
-		if l.isFinished {
-			others[l] = finished
-		}
-	}
-	s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(closing, closeTime)
-	defer cancel()
-	for l, kind := range others {
-		if failure := s.release(ctx, l.grant.ID, l.terms, kind); !isFinal(failure) {
-			err = failure
-		}
-	}
-	return err
 }

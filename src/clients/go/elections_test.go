@@ -3,7 +3,6 @@ package holdfast
 import (
 	"context"
 	"net/http"
-	"path"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,9 +14,7 @@ func TestCloseKeepsOnlyTheLockOfALeaderAtWork(t *testing.T) {
 	_, err := client.Acquire(background, "other")
 	wantError(t, err, nil)
 	node.scripts.Store("/busy/acquire", queued)
-	node.scripts.Store("/requests/", func(r *http.Request) object {
-		return object{"cancelled": true, "request_id": path.Base(r.URL.Path)}
-	})
+	node.scripts.Store("/requests/", cancelled)
 	acquireAsync(background, client, "busy", WithWait(Forever))
 	waitFor(t, "the stream", func() bool { return node.saw("/sessions/s/watch") > 0 })
 	wantError(t, client.Lead(background, "a", "me", func(context.Context, *Leadership) error {

@@ -100,7 +100,8 @@ func (c *connections) nameOf(endpoint string) *hostName {
 	return name.(*hostName)
 }
 
-// interrupt ends all attempts and streams that are under way, and closes the idle connections.
+// interrupt ends the attempts and streams that a closed client refuses, and closes the idle
+// connections.
 func (c *connections) interrupt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,15 +115,21 @@ func (c *connections) interrupt() {
 // closingKey marks the context of the requests that a closed client may still send.
 type closingKey struct{}
 
+func isOfClose(ctx context.Context) bool { return ctx.Value(closingKey{}) != nil }
+
 func (c *connections) isRefused(ctx context.Context) bool {
-	return c.closed.Err() != nil && ctx.Value(closingKey{}) == nil
+	return c.closed.Err() != nil && !isOfClose(ctx)
 }
 
-// interruptible returns a context that ends with the client. The caller must call end.
+// interruptible returns a context that ends with the client, unless it is that of the close. The
+// caller must call end.
 func (c *connections) interruptible(
 	ctx context.Context, r *request,
 ) (_ context.Context, cancel, end func()) {
 	ctx, cancel = context.WithCancel(ctx)
+	if isOfClose(ctx) {
+		return ctx, cancel, cancel
+	}
 	c.mu.Lock()
 	c.attempts[r] = cancel
 	c.mu.Unlock()
@@ -144,7 +151,7 @@ func (c *connections) send(
 	ctx, cancel, end := c.interruptible(ctx, r)
 	attempt := r.attempt
 	if attempt != nil {
-		attempt.interrupt, attempt.isClosing = cancel, ctx.Value(closingKey{}) != nil
+		attempt.interrupt, attempt.isClosing = cancel, isOfClose(ctx)
 	}
 	r.endpoint, r.endStream = endpoint, func() {
 		end()

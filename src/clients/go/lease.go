@@ -47,7 +47,8 @@ type Lease struct {
 	grant    grant
 	done     chan struct{}
 	wasTaken atomic.Bool // The release has found that the cluster had ended the lease by force.
-	isAtWork atomic.Bool // Lead is running its work under this lease.
+	// A call of Release is under way, which a drain waits for.
+	isReleasing atomic.Bool
 
 	// The session's mutex protects the following fields.
 	renewedAt  instant // The acquire, or the newest renewal that succeeded, was sent at this time.
@@ -55,6 +56,7 @@ type Lease struct {
 	expiresAt  int64   // The cluster ends the lease at this cluster time, in ms.
 	err        error
 	isFinished bool // The lease was released, and not by ReleaseUnfinished.
+	isKept     bool // Close has told the work under this lease, and that work has not returned.
 }
 
 // Token returns the fencing token. Pass it to the guard of whatever you write to.
@@ -142,6 +144,8 @@ func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	if err == nil {
 		l.isFinished = kind == finished
 		l.endLocked(ErrReleased)
+		l.isReleasing.Store(true)
+		defer l.isReleasing.Store(false)
 	}
 	s.mu.Unlock()
 	if err == ErrReleased {
@@ -210,7 +214,9 @@ func (l *Lease) extendLocked(renewal period, sentAt instant) {
 func (l *Lease) loseLocked(code, reason string) {
 	if l.err == nil {
 		l.endLocked(newError(code, "the %v is lost: %s", l, reason))
-		l.session.releaseLater(l.grant.ID, l.terms, unfinished)
+		if !l.isKept {
+			l.session.releaseLater(l.grant.ID, l.terms, unfinished)
+		}
 		c := l.session.client
 		loss := Activity{Lost, l.Name(), l, now() - l.since, l.err}
 		c.log.warn("a lease is lost", "lock", loss.Name, "token", l.Token(), "error", loss.Err)

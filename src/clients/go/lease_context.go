@@ -2,10 +2,7 @@
 
 package holdfast
 
-import (
-	"context"
-	"errors"
-)
+import "context"
 
 // Context returns a child of parent that is cancelled when the lease is lost or released.
 func (l *Lease) Context(parent context.Context) (context.Context, context.CancelFunc) {
@@ -68,23 +65,4 @@ func closestName(ctx context.Context, name string) (closest string) {
 		}
 	}
 	return closest
-}
-
-// run does work under the lease, and then releases it.
-func (l *Lease) run(ctx context.Context, work func(context.Context, *Lease) error) (err error) {
-	ctx, cancel := l.Context(ctx)
-	defer func() {
-		cancel()
-		var lost *Error
-		failure := l.Release(context.Background())
-		if errors.As(failure, &lost) && lost.Is(ErrLeaseLost) && !errors.Is(err, ErrLeaseLost) {
-			both := *lost
-			both.wrapped = err
-			if err != nil {
-				both.Message += "; the work failed: " + err.Error()
-			}
-			err = &both
-		}
-	}()
-	return work(ctx, l)
 }

@@ -67,6 +67,15 @@ func (m *monitor) stop() {
 	m.stopLocked()
 }
 
+// stopIfIdle is stop, unless an attempt is under way.
+func (m *monitor) stopIfIdle() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.attempts) == 0 {
+		m.stopLocked()
+	}
+}
+
 func (m *monitor) stopLocked() {
 	if m.running != nil {
 		m.cancel()

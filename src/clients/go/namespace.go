@@ -59,7 +59,8 @@ func (v *view) AcquireAll(
 
 // WithLock runs work under a lock, with a context that is cancelled if the lease is lost. It
 // releases the lock afterwards, even after a panic or when ctx has ended. It returns the error of
-// work. If the lease was lost, the result also matches ErrLeaseLost.
+// work. If the lease was lost, the result also matches ErrLeaseLost. Client.Close does not
+// release the lock while work runs.
 func (v *view) WithLock(
 	ctx context.Context, name string, work func(context.Context, *Lease) error, options ...Option,
 ) error {
@@ -74,7 +75,12 @@ func (v *view) WithLocks(
 	if work == nil {
 		return badRequest("the work is nil")
 	}
-	lease, err := v.AcquireAll(ctx, names, options...)
+	t, err := termsOf(v.prefix, names, options)
+	if err != nil {
+		return err
+	}
+	t.work = blockWork
+	lease, err := v.client.acquire(ctx, v.prefix+names[0], t)
 	if err != nil {
 		return err
 	}

@@ -41,6 +41,7 @@ type terms struct {
 	outlastsOutages bool   // The caller has asked for Forever.
 	prefix          string // This is that of the caller's namespace.
 	own             string // A detachable lease has the sessions with this key to itself.
+	work            workKind
 }
 
 // Option changes an acquire.

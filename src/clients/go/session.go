@@ -55,8 +55,7 @@ type session struct {
 	failures   int
 	fault      string
 	waits
-
-	closeOnce sync.Once // Close and the last leader to return both try to close the session.
+	keeping
 
 	// renewedAt is when the newest renewal that succeeded, or else the opening, was sent.
 	renewedAt instant
@@ -128,10 +127,13 @@ func (s *session) use() bool {
 	return s.ctx.Err() == nil
 }
 
+// adopt is the only way by which a grant reaches the program.
 func (s *session) adopt(l *Lease) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ctx.Err() != nil || s.orphans[l.grant.ID] || l.deadline <= now() {
+	if s.client.isClosing.Load() {
+		return ErrClosed
+	} else if s.ctx.Err() != nil || s.orphans[l.grant.ID] || l.deadline <= now() {
 		return newError("LEASE_EXPIRED", "the %v ended before it could be used", l)
 	}
 	s.leases[l.grant.ID] = l
@@ -192,7 +194,7 @@ func (s *session) supervise() {
 			_ = s.close() // Otherwise it expires.
 			return
 		}
-		s.wakeAt = s.tickLocked(t)
+		s.wakeAt = s.tickLocked(t, s.client.spawn, s.renewInBackground)
 		timer := time.NewTimer(s.wakeAt - t)
 		s.mu.Unlock()
 		select {
@@ -204,14 +206,16 @@ func (s *session) supervise() {
 	}
 }
 
-// tickLocked starts a renewal if one is due, and returns when to look again.
-func (s *session) tickLocked(t instant) instant {
+// tickLocked spawns renew if a renewal is due, and returns when to look again.
+func (s *session) tickLocked(t instant, spawn func(func()), renew func()) instant {
 	interval := fromMs(s.ttlMs) / 3
 	due, next := s.renewedAt+interval, t+tickTime
 	for _, l := range s.leases {
-		if l.checkLocked() == nil {
-			own := fromMs(l.grant.TTLMs) / 3
+		isHeld := l.checkLocked() == nil
+		if own := fromMs(l.grant.TTLMs) / 3; isHeld || l.isKept {
 			interval, due = lesser(interval, own), lesser(due, l.renewedAt+own)
+		}
+		if isHeld {
 			next = lesser(next, l.deadline)
 		}
 	}
@@ -231,11 +235,11 @@ func (s *session) tickLocked(t instant) instant {
 	if t >= due {
 		// The earlier renewal goes on, because a late answer still counts.
 		s.triedAt, s.retryAt, due = t, t+patience, t+patience
-		s.client.spawn(func() {
+		spawn(func() {
 			if isUnanswered {
 				s.client.skipNode(s.shard)
 			}
-			s.renewInBackground()
+			renew()
 		})
 	}
 	return lesser(due, next)

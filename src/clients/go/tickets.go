@@ -65,6 +65,8 @@ func (v *view) Resume(ctx context.Context, ticket string) (*Lease, error) {
 	parts := ticketForm.FindStringSubmatch(ticket)
 	if parts == nil {
 		return nil, badRequest("the ticket is not a string that Detach returned")
+	} else if v.client.isClosing.Load() {
+		return nil, ErrClosed
 	}
 	c, began, own := v.client, now(), newKey()
 	defer c.letGo(own)
@@ -79,7 +81,7 @@ func (v *view) Resume(ctx context.Context, ticket string) (*Lease, error) {
 			Kind: Acquired, Name: lease.Name(), Lease: lease, Duration: now() - began,
 		})
 		return lease, nil
-	case c.closed.Err() != nil:
+	case c.isClosing.Load():
 		err = ErrClosed
 	case errors.Is(err, ErrLeaseLost):
 		return nil, newError("STALE_TICKET", "the ticket was already resumed, "+

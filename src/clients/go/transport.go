@@ -210,7 +210,7 @@ func (r *request) takesLane() bool { return r.priority != laneless && !r.blocks 
 
 func (t *transport) enter(ctx context.Context, own *turn, deadline instant) bool {
 	r, closed := own.request, t.closed
-	if ctx.Value(closingKey{}) != nil {
+	if isOfClose(ctx) {
 		closed = ctx
 	}
 	return !r.takesLane() || t.lanes.enter(ctx, closed, own, deadline)
