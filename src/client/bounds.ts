@@ -15,6 +15,12 @@ export const SHORT_SESSIONS_MAX = 4;
 export const SHORT_SESSION_IDLE_MS = 10_000;
 /** How long close() may take when the caller names no deadline. */
 export const CLOSE_DEADLINE_DEFAULT_MS = 2_000;
+/** A close waits this long for work that it has told to stop, but not past its own deadline. */
+export const WORK_STOP_MS = 2_000;
+/** A close that waits for work or holders looks this often whether they have ended. */
+export const CLOSE_LOOK_MS = 10;
+/** The longest `drainTimeoutMs`. */
+export const DRAIN_TIMEOUT_MS_MAX = 86_400_000;
 
 /** An aborted acquire waits this long for the cluster; the rest is done in the background. */
 export const ABORT_WAIT_MS = 1_500;

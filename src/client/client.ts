@@ -14,6 +14,7 @@ import { Admin } from './admin.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from './bounds.js';
 import { brand } from './brand.js';
 import { type CallOptions, checkEndDeadline } from './call-options.js';
+import { Closing } from './closing.js';
 import type { Counters } from './counters.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
 import type { LookupView } from './lock-view.js';
@@ -29,7 +30,7 @@ import { type AuditOptions, type AuditPage, checkAudit } from './streams/audit.j
 
 /** How to release what a client holds when it is closed. */
 export interface CloseOptions {
-  /** Milliseconds to wait for the cluster, 1 … 60,000; default 2,000. */
+  /** Milliseconds to wait for the cluster and for work, after any drain: 1 … 60,000; default 2,000. */
   readonly deadlineMs?: number;
 }
 
@@ -59,20 +60,17 @@ export class Client extends Namespace implements AsyncDisposable {
   /** The cluster's replicated settings. */
   readonly settings: ClusterSettings;
   readonly #router: Router;
-  /** The client whose shard() made this one. */
-  readonly #whole: Client | undefined;
   readonly #locking: Locking;
   readonly #reads: Reads;
   readonly #watches: Watches;
-  #close: Promise<void> | undefined;
+  readonly #closing: Closing;
 
-  /** Programs call connect. */
+  /** Programs call connect. `whole` is the client whose shard() makes this one. */
   constructor(router: Router, whole?: Client) {
     const locking = new Locking(router, whole ? whole.#locking : undefined);
     const watches = whole ? whole.#watches : new Watches();
     super(router, locking, watches);
     this.#router = router;
-    this.#whole = whole;
     this.admin = new Admin(router);
     const access = new AccessRequests(router);
     this.auth = new Auth(access);
@@ -82,6 +80,7 @@ export class Client extends Namespace implements AsyncDisposable {
     this.#locking = locking;
     this.#reads = new Reads(router);
     this.#watches = watches;
+    this.#closing = whole ? whole.#closing : new Closing(router.mapCache, locking, watches);
   }
 
   /** @internal */
@@ -104,7 +103,7 @@ export class Client extends Namespace implements AsyncDisposable {
    */
   shard(name: string): Client {
     const { mapCache } = this.#router;
-    return new Client(new Router(mapCache, shardNamed(mapCache, name)), this.#whole ?? this);
+    return new Client(new Router(mapCache, shardNamed(mapCache, name)), this);
   }
 
   /** Reads the list of shards. A cluster without shards has one, `main`. */
@@ -203,50 +202,22 @@ export class Client extends Namespace implements AsyncDisposable {
   }
 
   /**
-   * Ends every call with SHUTTING_DOWN, gives back every lease and session, then disconnects.
-   * Signals of leases that are still held abort. Idempotent. What the cluster did not confirm in
-   * time ends by its TTL and is counted in releaseFailures. Rejects only BAD_REQUEST, and is then
-   * still open.
+   * Refuses new acquires, and lets holders finish for `drainTimeoutMs`. It then ends every call
+   * with SHUTTING_DOWN, aborts the signals of leases, gives the locks back and disconnects.
+   *
+   * It waits up to 2 s for the work of withLock. Work that takes longer keeps its lock until it
+   * returns or the lease expires. What the cluster did not confirm in time ends by its TTL and is
+   * counted in releaseFailures. Idempotent. Rejects only BAD_REQUEST, and is then still open.
    */
   close(options: CloseOptions | number = {}): Promise<void> {
-    if (this.#whole !== undefined) return this.#whole.close(options);
-    return checked(() => {
-      const deadlineMs = checkEndDeadline('close', options, CLOSE_DEADLINE_DEFAULT_MS);
-      if (this.#close !== undefined) return this.#close;
-      // Abort listeners run inside #closeOnce and must already find the client closed.
-      this.#close = Promise.resolve();
-      this.#close = this.#closeOnce(deadlineMs);
-      return this.#close;
-    });
+    return checked(() =>
+      this.#closing.close(checkEndDeadline('close', options, CLOSE_DEADLINE_DEFAULT_MS)),
+    );
   }
 
   /** close() for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
-  }
-
-  async #closeOnce(deadlineMs: number): Promise<void> {
-    const { mapCache } = this.#router;
-    const { context, opened } = mapCache;
-    mapCache.stop();
-    this.#locking.stop();
-    this.#watches.close();
-    for (const { audits, parking, leader } of opened) {
-      audits.close();
-      parking.close();
-      leader.failAll();
-    }
-    const endings = this.#locking.endAll(deadlineMs);
-    const cleanups = opened.map(({ cleanup }) => cleanup.close(deadlineMs));
-    const results = await Promise.allSettled([...endings, ...cleanups]);
-    for (const result of results) {
-      if (result.status === 'rejected') context.counters.releaseFailures += 1;
-    }
-    for (const shard of opened) {
-      shard.leader.close();
-      shard.context.close();
-    }
-    context.close();
   }
 }
 brand(Client, 'Client');

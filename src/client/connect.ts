@@ -7,6 +7,7 @@ import { CLIENT_NAME_BYTES_MAX } from '../limits.js';
 import type { Dial } from '../wire/client/transport.js';
 import { type Activity, reportTo } from './activity.js';
 import { checkOptions, propertyOf, shown } from './arguments.js';
+import { DRAIN_TIMEOUT_MS_MAX } from './bounds.js';
 import { checkDeadline } from './call-options.js';
 import { Client } from './client.js';
 import type { Credentials } from './connection/credential-options.js';
@@ -49,6 +50,11 @@ export interface ConnectOptions extends Credentials {
   /** How long to try, from 1 to 60,000 ms. Default 10,000. */
   readonly deadlineMs?: number;
   /**
+   * How long close() lets holders finish before it aborts their signals, from 0 (default) to
+   * 86,400,000 ms. New acquires are refused meanwhile.
+   */
+  readonly drainTimeoutMs?: number;
+  /**
    * `leader` (default): resolve when a leader was found. `node`: resolve when any node has
    * answered, which is enough for stale reads without a majority.
    */
@@ -85,6 +91,7 @@ const CONNECT_OPTIONS: readonly (keyof ConnectOptions)[] = [
   'clusterId',
   'clientName',
   'deadlineMs',
+  'drainTimeoutMs',
   'needs',
   'tracerProvider',
   'onActivity',
@@ -107,6 +114,12 @@ function processName(): string {
       .replace(/[^ -~]/g, '?')
       .slice(0, CLIENT_NAME_BYTES_MAX - pid.length) + pid
   );
+}
+
+function drainTimeoutOf(value: number = 0): number {
+  if (typeof value === 'number' && value >= 0 && value <= DRAIN_TIMEOUT_MS_MAX) return value;
+  const message = `drainTimeoutMs is ${shown(value)}, wanted 0 to ${DRAIN_TIMEOUT_MS_MAX}`;
+  throw badRequest('drain_timeout_ms', message);
 }
 
 function needsOf(value: ConnectOptions['needs']): 'leader' | 'node' {
@@ -177,6 +190,7 @@ export async function connectWith(
   const sessionLabel = (environment.processName && clientName) || undefined;
   const needs = needsOf(options.needs);
   const deadlineMs = checkDeadline(options.deadlineMs);
+  const drainTimeoutMs = drainTimeoutOf(options.drainTimeoutMs);
   const authToken = options.authToken ?? (process.env['HOLDFAST_AUTH_TOKEN'] || undefined);
   const dial = environment.dial ?? dialWith({ ...options, authToken });
   const tracing = tracingOf(options.tracerProvider);
@@ -188,6 +202,7 @@ export async function connectWith(
   const router = new Router(
     new ShardMapCache({ context, dial, clientName, sessionLabel, tracing, leaseUsers }, first),
   );
+  router.mapCache.drainTimeoutMs = drainTimeoutMs;
   const client = new Client(router);
   try {
     const timeLeft = new TimeLeft(environment.clock, deadlineMs);

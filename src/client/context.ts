@@ -50,6 +50,10 @@ export class ClientContext {
     this.loopDelay = new LoopDelay(clock, () => this.reviewAll());
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** The newest own committed request, or undefined before the first. */
   get sample(): Sample | undefined {
     return this.#sample;

@@ -1,5 +1,6 @@
 /** The results of get, list and lookup, and their decoding from replies. */
 
+import { isBytes } from '../collections/bytes.js';
 import { LOCK_ROW, LOCK_SUMMARY, RULE_ROW } from '../schema/rows/lock-rows.js';
 import { unusedLockRow } from '../views/lock-json.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
@@ -103,7 +104,7 @@ function doneOf(stored: readonly unknown[]): LookupView {
 
 /** null for a request that was not an acquire: only a grant starts with a lease id and a token. */
 function grantViewOf(fields: readonly unknown[]): GrantView | null {
-  if (!(fields[0] instanceof Uint8Array) || typeof fields[1] !== 'number') return null;
+  if (!isBytes(fields[0]) || typeof fields[1] !== 'number') return null;
   const { holdMsMax, isBestEffort, ...grant } = grantAt(fields, 0);
   return {
     ...grant,

@@ -1,4 +1,5 @@
 /** Turns the rows of a reply into the client's views, and checks their types. */
+import { isBytes } from '../collections/bytes.js';
 import {
   type Property,
   type Row,
@@ -11,7 +12,7 @@ import { malformed } from './connection/reply.js';
 
 function hasType({ type }: Property, value: unknown): boolean {
   if (type === 'uint' || type === 'time') return Number.isSafeInteger(value) && Number(value) >= 0;
-  if (type === 'bytes') return value instanceof Uint8Array;
+  if (type === 'bytes') return isBytes(value);
   if (type === 'rows') return Array.isArray(value);
   if (type === 'row' || type === 'map') return typeof value === 'object' && value !== null;
   return typeof value === 'string';

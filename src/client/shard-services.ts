@@ -7,7 +7,7 @@ import type { CleanupQueue } from './connection/cleanup-queue.js';
 import type { Leader } from './connection/leader.js';
 import type { Parking } from './connection/parking.js';
 import type { ClientContext } from './context.js';
-import type { Releases } from './lease/releases.js';
+import type { LeaseRef, Release, Releases } from './lease/releases.js';
 import type { YieldRequests } from './streams/yield-requests.js';
 
 export interface ShardServices {
@@ -19,5 +19,7 @@ export interface ShardServices {
   readonly cleanup: CleanupQueue;
   readonly parking: Parking;
   readonly releases: Releases;
+  /** For a release after the close of the client. */
+  readonly lateReleases: { release(lease: LeaseRef, deadlineMs: number): Release };
   readonly yields: YieldRequests;
 }

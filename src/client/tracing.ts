@@ -5,7 +5,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import { hexOf } from '../collections/bytes.js';
+import { hexOf, isBytes } from '../collections/bytes.js';
 import { COMMAND_ROWS } from '../schema/commands.js';
 import { HEAD_ROWS } from '../schema/fields.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
@@ -102,7 +102,7 @@ export class Tracing {
     const { name, lockElement } = COMMANDS.get(Number(operation[0])) ?? UNNAMED;
     const lock = operation[lockElement];
     const given = spec.isLogged ? operation[TRACE_ELEMENT] : null;
-    const traceId = given instanceof Uint8Array ? hexOf(given) : '';
+    const traceId = isBytes(given) ? hexOf(given) : '';
     const attributes = {
       'holdfast.operation': name,
       ...(typeof lock === 'string' ? { 'holdfast.lock': lock } : {}),

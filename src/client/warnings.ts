@@ -1,6 +1,8 @@
 /** The client has no logger, so its warnings are those of the process. */
 
-export type Warn = (message: string, code: 'HOLDFAST_OUTAGE' | 'HOLDFAST_CREDENTIALS') => void;
+type WarningCode = 'HOLDFAST_OUTAGE' | 'HOLDFAST_CREDENTIALS' | 'HOLDFAST_KEPT_LOCK';
+
+export type Warn = (message: string, code: WarningCode) => void;
 
 let sink: Warn = (message, code) => process.emitWarning(message, { type: 'HoldfastWarning', code });
 

@@ -4,6 +4,12 @@ const HEX_OF_BYTE = Array.from({ length: 256 }, (_, byte) => byte.toString(16).p
 const DIGIT_CODES = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0));
 const ID_CODES = Array.from({ length: 32 }, () => 0);
 
+/** Unlike `instanceof`, this knows a Buffer where jsdom has replaced the global Uint8Array. */
+export function isBytes(value: unknown): value is Uint8Array {
+  if (value instanceof Uint8Array) return true;
+  return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
+}
+
 /** Lower-case hexadecimal, two digits per byte. */
 export function hexOf(bytes: Uint8Array): string {
   if (bytes.length === 16) return hexOfId(bytes);

@@ -88,7 +88,7 @@ export class Attempts {
     result: AcquireResult,
     routeSession?: SessionChoice,
   ): void {
-    if (this.#mapCache.isClosed) {
+    if (this.#mapCache.isClosing) {
       result.reject(clientClosed('none'));
       return;
     }
@@ -96,12 +96,12 @@ export class Attempts {
     const reject = (error: unknown, refused?: Refused): void => {
       const isSession = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
       if (refused && routeSession) this.#route(routeSession, plan, timeLeft, result, refused);
-      else if (isSession && this.#mapCache.isClosed) result.reject(clientClosed(error.outcome));
+      else if (isSession && this.#mapCache.isClosing) result.reject(clientClosed(error.outcome));
       else result.reject(error, refused);
       cleanup.endCall();
     };
     const resolve = (ownedLease: OwnedLease): void => {
-      if (this.#mapCache.isClosed) {
+      if (this.#mapCache.isClosing) {
         ownedLease.abandon(clientClosed('unknown'));
         releases.enqueue(ownedLease);
         reject(clientClosed('unknown'));

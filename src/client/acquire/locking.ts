@@ -18,6 +18,7 @@ import { checkInteger, checkOptions, checkWork, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, ErrorCode, HoldfastError } from '../errors.js';
+import { HandedOut } from '../lease/dropped-leases.js';
 import { Handle } from '../lease/handle.js';
 import {
   type Acquirer,
@@ -93,13 +94,9 @@ export class Locking {
     this.#owners.close();
   }
 
-  /** Releases the leases without a session, and closes all sessions. */
-  endAll(deadlineMs: number): Promise<unknown>[] {
-    const error = clientClosed('applied');
-    const alone = [...this.#attempts.withoutSession];
-    const releases = alone.map((lease) => lease.release(deadlineMs, error).promise);
-    const closes = this.#mapCache.opened.flatMap(({ sessions }) => sessions.closeAll(deadlineMs));
-    return [...releases, ...closes];
+  /** The leases without a session. */
+  get leasesAlone(): ReadonlySet<OwnedLease> {
+    return this.#attempts.withoutSession;
   }
 
   /** `target` is an array of names if `isSet`. A rejection counts as handled. */
@@ -111,7 +108,7 @@ export class Locking {
       const plan = planOf(call, this.#prefix, target, options, isSet);
       const reject = (error: unknown): void => result.reject(error);
       const resolve = (owned: OwnedLease): void =>
-        result.resolve(this.#lease(firstHandle(owned), plan));
+        result.resolve(this.#handOut(firstHandle(owned), plan));
       const entered = this.#entered(plan);
       if (entered !== undefined) result.resolve(this.#lease(entered, plan));
       else this.#start(plan, options, undefined, new Callbacks(resolve, reject));
@@ -175,6 +172,13 @@ export class Locking {
       const plan = planOf(call, this.#prefix, target, options, isSet);
       const scope = this.#owners.scopeFor(options.owner);
       const run = (handle: Handle): void => {
+        const { hold } = handle.ownedLease;
+        // A close may have come between the grant and this call, and has then freed the lock.
+        if (hold.hasEnded) {
+          result.reject(this.#mapCache.isClosed ? clientClosed('unknown') : hold.error);
+          return;
+        }
+        handle.beginWork();
         const lease = this.#lease(handle, plan);
         const worked = scope ? () => this.#owners.run(scope, () => work(lease)) : () => work(lease);
         runLocked(handle.ownedLease, lease, () => this.#reentrancy.run(handle, worked), result);
@@ -199,7 +203,7 @@ export class Locking {
       context: this.#mapCache.context,
       acquire: async (plan, each) => {
         const ownedLease = await this.#ownedLease(plan, each);
-        return [this.#lease(firstHandle(ownedLease), plan), ownedLease];
+        return [this.#handOut(firstHandle(ownedLease), plan), ownedLease];
       },
       ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
       isClosed: () => this.#mapCache.isClosed,
@@ -209,7 +213,7 @@ export class Locking {
 
   async openSession(given: SessionOptions): Promise<Session> {
     const options = checkOptions('openSession', given, ['ttlMs', 'metadata', 'deadlineMs']);
-    this.#mapCache.checkOpen();
+    this.#mapCache.checkAcquiring();
     checkTtl(options.ttlMs);
     const metadata = checkMetadata(options.metadata);
     let deadlineMs = checkDeadline(options.deadlineMs);
@@ -237,7 +241,7 @@ export class Locking {
     const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
     const owned = await resumeLease(this.#router, ticket, timeLeft);
     owned.reportAcquired(timeLeft.startMs);
-    return this.#lease(firstHandle(owned), owned);
+    return this.#handOut(firstHandle(owned), owned);
   }
 
   async withOwner<Result>(owner: string, work: () => Result | Promise<Result>): Promise<Result> {
@@ -259,7 +263,7 @@ export class Locking {
     workScope: OwnerScope | undefined,
     caller: Resolver<OwnedLease>,
   ): void {
-    this.#mapCache.checkOpen();
+    this.#mapCache.checkAcquiring();
     const plan = this.#reentrancy.withEnclosing(given);
     checkNotAfter(this.#router, plan);
     const result = reported(this.#mapCache.context, plan, caller);
@@ -288,6 +292,13 @@ export class Locking {
     new Standby(this.#router, this.#attempts, session, ownedPlan, dropping).start();
   }
 
+  /** The result of a plain acquire, which only the program can release. */
+  #handOut(handle: Handle, plan: Asked & CallOptions): Lease {
+    const lease = this.#lease(handle, plan);
+    handle.ownedLease.handedOut = new HandedOut(lease, handle);
+    return lease;
+  }
+
   #lease(handle: Handle, plan: Asked & CallOptions): Lease {
     const { counters } = this.#mapCache.context;
     return handle.ownedLease.mode === 'semaphore'
@@ -299,6 +310,7 @@ export class Locking {
   #entered(plan: AcquirePlan): Handle | undefined {
     const enclosing = plan.isReentrant ? this.#reentrancy.enclosing(plan) : undefined;
     if (enclosing === undefined) return undefined;
+    this.#mapCache.checkOpen();
     checkNotAfter(this.#router, plan);
     checkReentry(enclosing.ownedLease.shard.context, enclosing.ownedLease, plan);
     return new Handle(enclosing.ownedLease, plan.keptOptions.mode === 'exclusive', enclosing);

@@ -84,7 +84,7 @@ export class RoutedAcquire {
   }
 
   #checkWanted(): void {
-    this.router.mapCache.checkOpen();
+    this.router.mapCache.checkAcquiring();
     if (this.plan.signal?.aborted === true) throw cancelled(this.plan, 'none');
   }
 

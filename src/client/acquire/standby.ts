@@ -68,7 +68,7 @@ export class Standby implements Resolver<OwnedLease> {
     const { waitMs, requestId, fields, signal, progress } = this.plan;
     // The cluster would replay the result of a request id, and refuse a request after `not_after`.
     if (waitMs === 0 || requestId !== null || fields.notAfter != null) return false;
-    if (this.router.mapCache.isClosed || signal?.aborted === true) return false;
+    if (this.router.mapCache.isClosing || signal?.aborted === true) return false;
     const isUnlimited = waitMs === Number.POSITIVE_INFINITY;
     const { field } = error.details;
     switch (error.number) {
@@ -104,7 +104,7 @@ export class Standby implements Resolver<OwnedLease> {
       this.router.ownerOf(plan.name).context.outages.reportRetry(error);
       await this.#pause();
     }
-    mapCache.checkOpen();
+    mapCache.checkAcquiring();
     if (plan.signal?.aborted === true) throw cancelled(plan, 'none');
     if (this.#elapsedMs < plan.waitMs) {
       this.attempts.start(this.session, this.#remainingPlan(), this);

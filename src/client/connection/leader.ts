@@ -169,6 +169,14 @@ export class Leader implements ConnectionListener {
     this.#sessions.takeParked();
   }
 
+  /** Fails the unsettled calls of one command, as a close does. */
+  failEach(command: number): void {
+    for (const call of this.#calls.toArray()) {
+      if (call.spec.operation[0] !== command) continue;
+      call.fail(clientClosed(call.mayHaveEffect ? 'unknown' : 'none'));
+    }
+  }
+
   onReply(connection: Connection, call: Call, reply: Reply): void {
     const isSuccess = reply.code < ERROR_CODE_MIN;
     if (isSuccess) this.#onSuccess(connection, call, reply);

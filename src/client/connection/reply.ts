@@ -3,6 +3,7 @@
  * fails the call with BAD_REQUEST `reply`.
  */
 
+import { isBytes } from '../../collections/bytes.js';
 import type { CamelCase, CommandRow, FieldRow } from '../../schema/define.js';
 import { leaseEndName } from '../../schema/events.js';
 import { HOLDER } from '../../schema/fields.js';
@@ -53,7 +54,7 @@ export function numberAt(fields: readonly unknown[], index: number): number {
 /** The bytes at `index`. Throws BAD_REQUEST `reply` otherwise. */
 export function bytesAt(fields: readonly unknown[], index: number): Uint8Array {
   const value = fields[index];
-  if (value instanceof Uint8Array) return value;
+  if (isBytes(value)) return value;
   throw malformed(`field ${index} is ${typeof value}, wanted bytes`);
 }
 
@@ -173,7 +174,7 @@ function detailsOf(code: number, fields: readonly unknown[], clusterTimeMs: numb
     }
     case ErrorCode.Deadlock: {
       if (fields.length === 0) return {};
-      const text = fields[0] instanceof Uint8Array ? decodeText(fields[0]) : textAt(fields, 0);
+      const text = isBytes(fields[0]) ? decodeText(fields[0]) : textAt(fields, 0);
       return { cycle: cycleOf(text), cycleLength: numberAt(fields, 1) };
     }
     case ErrorCode.ModeMismatch:

@@ -15,6 +15,8 @@ export class Handle {
   isReleased = false;
   /** Its upgrades that have not settled. */
   upgrades = 0;
+  /** True while it belongs to a withLock whose work has not returned. */
+  #isAtWork = false;
   /** True while it relies on exclusivity. */
   #isWriter = false;
   /** True while it relies on an exclusivity that it has got by an upgrade. */
@@ -76,8 +78,15 @@ export class Handle {
     this.#isWriter = this.#hasUpgraded = false;
   }
 
+  beginWork(): void {
+    this.#isAtWork = true;
+    this.ownedLease.works += 1;
+  }
+
   /** Returns true if this was the last handle of its lease. */
   release(): boolean {
+    if (this.#isAtWork) this.ownedLease.works -= 1;
+    this.#isAtWork = false;
     this.isReleased = true;
     this.stopWriting();
     this.#open?.delete(this);

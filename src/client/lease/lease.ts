@@ -372,7 +372,9 @@ export class Lease implements AsyncDisposable {
 
   #releaseOnce(deadlineMs: number): Release {
     const { hold } = this.#ownedLease;
-    const last = this.#handle.release() ? this.#ownedLease.release(deadlineMs) : undefined;
+    const last = this.#handle.release()
+      ? this.#ownedLease.release(deadlineMs)
+      : this.#ownedLease.onWorkReturned(deadlineMs);
     this.#finalState = hold.state === 'lost' ? 'lost' : 'released';
     return (
       last ??

@@ -23,6 +23,7 @@ import type { ShardServices } from '../shard-services.js';
 import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import { Conversions } from './conversions.js';
+import type { HandedOut } from './dropped-leases.js';
 import { Hold, type HoldOwner } from './hold.js';
 import type { KeptOptions } from './kept-options.js';
 import type { OwnerEntry } from './owners.js';
@@ -101,6 +102,12 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
    * the session of a detachable lease is still being extended, or a command's job never started.
    */
   isUnused = false;
+  /** Its unreleased handles that belong to a withLock. */
+  works = 0;
+  /** True while the cluster keeps it for the program, although it has ended in this process. */
+  isKept = false;
+  /** The result of a plain acquire, until the first renewal. */
+  handedOut: HandedOut | undefined = undefined;
   ttlMs: number;
   /** Kept by SessionLeases: the lease's place there, and the TTL under which it is counted. */
   sessionLink: Link<OwnedLease> | undefined = undefined;
@@ -249,6 +256,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     }
     const ttlMs = Math.min(this.ttlMs, this.#lostTtlMs, ...this.#unconfirmedTtlsMs);
     this.hold.extend(sample, Math.min(sessionDeadlineMs, sample.clusterTimeMs + ttlMs));
+    this.#watchHandedOut();
   }
 
   /** As renew, but first extends the session, since no lease outlives its session. */
@@ -294,6 +302,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     const renewed = resultOf(Commands.Renew, reply);
     this.ttlMs = renewed.ttlMs;
     this.hold.extend(call.provenSample, renewed.deadline);
+    this.#watchHandedOut();
     this.#loop?.schedule();
     this.#leaseSession?.onLeaseChanged(this);
   }
@@ -312,10 +321,17 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     return this.#release;
   }
 
-  /** Ends the lease locally because its session or client ended. No release is needed. */
+  /** Ends the lease locally because its session or client ended. Running work makes it kept. */
   abandon(error: HoldfastError): void {
+    this.isKept = this.works > 0 && this.hold.isLive;
     this.hold.release(error);
     this.#end();
+  }
+
+  /** The last work under a kept lease has returned, but a plain handle may still share it. */
+  onWorkReturned(deadlineMs: number): Release | undefined {
+    const isDue = this.isKept && this.works === 0 && this.hold.state === 'released';
+    return isDue ? this.release(deadlineMs) : undefined;
   }
 
   onLost(error: HoldfastError): void {
@@ -338,11 +354,23 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   #releaseOnce(deadlineMs: number, reason?: HoldfastError): Release {
     const { hold } = this;
     const now = this.#shard.context.clock.read();
-    if (!hold.release(reason, now)) return new Release().settle(hold.error as HoldfastError);
+    const wasKept = this.isKept;
+    this.isKept = false;
+    if (!hold.release(reason, now)) {
+      if (wasKept) this.#shard.releases.enqueue(this);
+      return new Release().settle(hold.error as HoldfastError);
+    }
     this.#end();
     // The lease belongs to the successor now.
     if (this.#leaseSession?.isLeft === true) return new Release().settle({ revision: 0 });
-    return this.#shard.releases.release(this, deadlineMs, now.awakeMs);
+    const { context, releases, lateReleases } = this.#shard;
+    if (wasKept && context.isClosed) return lateReleases.release(this, deadlineMs);
+    return releases.release(this, deadlineMs, now.awakeMs);
+  }
+
+  #watchHandedOut(): void {
+    this.handedOut?.watch();
+    this.handedOut = undefined;
   }
 
   #startLoop(startedAtMs: number): void {
@@ -383,6 +411,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
       this.ownerEntry.drop();
     }
     this.#isStopped = true;
+    this.handedOut = undefined;
     this.#reportEnd();
     this.#yieldSignal?.stop();
     this.#loop?.stop();

@@ -8,6 +8,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { AcquirePlan } from '../options.js';
 import type { Handle } from './handle.js';
+import type { OwnedLease } from './owned-lease.js';
 
 interface Held {
   readonly owner: Reentrancy;
@@ -20,9 +21,17 @@ const NOTHING: readonly Held[] = [];
 /** Open clients that have used the storage. */
 let users = 0;
 
-/** A lease that was lost still counts, so that entering it reports the loss. */
+/**
+ * A lease that was lost or closed still counts, so that entering it reports that. Otherwise a call
+ * inside the old work would get a new token, and could write what that work has read.
+ */
 function isOpen({ handle }: Held): boolean {
-  return !handle.isReleased && handle.ownedLease.hold.state !== 'released';
+  return !handle.isReleased;
+}
+
+/** The leases of all running withLocks that enclose the caller, of whichever client. */
+export function enclosingLeases(): OwnedLease[] {
+  return (storage.getStore() ?? NOTHING).filter(isOpen).map(({ handle }) => handle.ownedLease);
 }
 
 export class Reentrancy {

@@ -62,6 +62,8 @@ export class LeaseUsers {
 }
 
 export class Releases {
+  /** The releases whose caller still waits. */
+  underWay = 0;
   readonly #context: ClientContext;
   readonly #leader: Leader;
   readonly #cleanup: CleanupQueue;
@@ -125,6 +127,7 @@ export class Releases {
       this.#endCall(lease);
     };
     this.#begin(lease);
+    this.underWay += 1;
     this.#cleanup.beginCall();
     const operation = releaseOperation(lease);
     const call = this.#leader.call({
@@ -166,6 +169,7 @@ export class Releases {
 
   #endCall(lease: LeaseRef): void {
     this.#end(lease);
+    this.underWay -= 1;
     this.#cleanup.endCall();
   }
 

@@ -26,7 +26,7 @@ import { SessionLeases } from '../lease/session-leases.js';
 import { markHandled } from '../mark-handled.js';
 import type { ShardServices } from '../shard-services.js';
 import { TimeLeft } from '../time/time-left.js';
-import { withinDeadline } from '../time/within-deadline.js';
+import { endAroundWork, endEach } from './end-singly.js';
 import { Sequences } from './sequences.js';
 
 /** The reply to a session open. */
@@ -86,6 +86,8 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   readonly #watchers = new LinkedList<SessionRequest>();
   /** Acquires that wait for the window of sequences, in the order they came. */
   readonly #windowWaiters = new LinkedList<WindowWaiter>();
+  /** The leases that were still safe when it was ended here. */
+  #kept: readonly OwnedLease[] = [];
   #ttlMs: number;
   #isUnfinished = false;
   #isDetached = false;
@@ -249,9 +251,22 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     );
   }
 
+  /**
+   * Loses it because another part of its session was lost. Its own leases are still safe, so the
+   * program may rely on them: each stays until its release, or expires with the session.
+   */
+  loseWithOther(error: HoldfastError): void {
+    if (!this.hold.isLive) return;
+    // A part that is left frees its locks only once the cluster has ended the session itself.
+    if (!this.isLeft) this.#kept = this.#leases.toArray().filter(({ hold }) => hold.isLive);
+    for (const lease of this.#kept) lease.isKept = true;
+    if (this.#kept.length > 0) for (const wait of this.#watchers.toArray()) void wait.cancel();
+    this.hold.lose(error);
+  }
+
   /** Closes a lost session in the background, or only forgets it. */
   finishLoss(needsClose: boolean): void {
-    if (needsClose) this.#enqueueClose();
+    if (needsClose && this.#kept.length === 0) this.#enqueueClose();
     else this.#shard.leader.unbind(this);
   }
 
@@ -376,14 +391,20 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     this.#endLeases(sessionClosed());
     const { leader, cleanup, releases, context } = this.#shard;
     const timeLeft = new TimeLeft(context.clock, deadlineMs);
+    const kept = leases.filter(({ isKept }) => isKept);
+    this.#kept = kept;
     cleanup.beginCall();
     try {
-      for (const lease of leases) if (lease.isUnused) releases.enqueue(lease);
+      if (kept.length === 0) {
+        for (const lease of leases) if (lease.isUnused) releases.enqueue(lease);
+      } else if (!(await endAroundWork(this, leases, requests, timeLeft))) {
+        return;
+      }
       // The flag applies to all leases, so releases that client.close() has interrupted go first.
       if (this.#isUnfinished) await Promise.resolve();
       await leader.call({
         operation: this.#beginClose(),
-        deadlineMs,
+        deadlineMs: kept.length === 0 ? deadlineMs : timeLeft.ms,
         isLogged: true,
         isEssential: true,
         binding: this,
@@ -391,7 +412,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
       leader.unbind(this);
     } catch (error) {
       const isGone = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
-      if (isAboveLevel(error)) return await this.#endEach(leases, requests, timeLeft);
+      if (isAboveLevel(error)) return await endEach(this, leases, requests, timeLeft);
       if (!isGone && isOpen(error)) this.#enqueueClose();
       else leader.unbind(this);
       if (!isGone) throw error;
@@ -400,29 +421,9 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     }
   }
 
-  /**
-   * Below feature level 7 a close would skip the lock delays. The waits and leases are therefore
-   * ended one by one, and the session is left to expire.
-   */
-  async #endEach(
-    leases: readonly OwnedLease[],
-    requests: readonly SessionRequest[],
-    timeLeft: TimeLeft,
-  ): Promise<void> {
-    const { leader, releases, context } = this.#shard;
-    const cancelled = Promise.all(requests.map((request) => request.cancel()));
-    void cancelled.then(() => leader.unbind(this));
-    const released = leases.map((lease) => releases.release(lease, timeLeft.ms).promise);
-    await withinDeadline(context, Promise.allSettled([cancelled, ...released]), {
-      what: 'the close of the session',
-      deadlineMs: timeLeft.ms,
-      signal: undefined,
-      codeAtDeadline: () => ErrorCode.UnknownOutcome,
-    });
-  }
-
   #beginClose(): PackValue[] {
     assert(this.hold.hasEnded, 'a session ends in this process before the cluster frees its locks');
+    assert(!this.#kept.some(({ isKept }) => isKept), 'no close frees the lock of running work');
     this.isClosedHere = true;
     const unfinished = this.#isUnfinished || null;
     return operationOf(Commands.SessionClose, { unfinished }, { session: this.#idBytes });

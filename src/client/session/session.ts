@@ -139,7 +139,9 @@ export class Session implements AsyncDisposable {
 
   /**
    * Closes the session: its waits are cancelled, its leases end and their signals abort. The lock
-   * delay of each lease follows, because its work may still be under way.
+   * delay of each lease follows, because its work may still be under way. The work of a withLock
+   * keeps its lock, as in Client.close.
+   *
    * Idempotent. Resolves when the cluster has answered. Rejects UNKNOWN_OUTCOME or DEADLINE_PASSED
    * after `deadline` (ms or `{ deadlineMs }`, default 2,000); the close is then repeated in the
    * background.

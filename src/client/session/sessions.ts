@@ -43,6 +43,10 @@ export class Sessions {
     return [...this.#open].some(({ isLive }) => isLive);
   }
 
+  get leaseCount(): number {
+    return [...this.#open].reduce((sum, { leaseCount }) => sum + leaseCount, 0);
+  }
+
   /** True if the shared session outlives a lease with this TTL. Null stands for the usual one. */
   isShort(ttlMs: number | null): boolean {
     return (ttlMs ?? SHARED_SESSION_TTL_MS) < (this.#shared?.ttlMs ?? SHARED_SESSION_TTL_MS);

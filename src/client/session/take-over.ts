@@ -156,7 +156,7 @@ export class TakeOvers {
 
   async run(router: Router, { first, others }: NamedSession, timeLeft: TimeLeft): Promise<Taken> {
     const { mapCache } = router;
-    mapCache.checkOpen();
+    mapCache.checkAcquiring();
     const home = await router.ofId('id', first.shard, timeLeft);
     for (const each of this.#earlier) if (!each.parts.first.isLive) this.#earlier.delete(each);
     const earlier = [...this.#earlier].find(({ included }) => included.has(textOf(home, first)));
@@ -166,7 +166,7 @@ export class TakeOvers {
     }
     const recorded = others && mapCache.isSharded ? await readParts(home, first, timeLeft) : [];
     const reached = others && (await reachParts(router, home, [...others, ...recorded], timeLeft));
-    mapCache.checkOpen();
+    mapCache.checkAcquiring();
     const core = await home.sessions.takeOver(first.session, first.secret, timeLeft.ms);
     const takeOver = new TakeOver(new SessionParts(mapCache, home, core), timeLeft);
     const result = takeOver.run(router, home, reached);

@@ -32,7 +32,7 @@ export async function resumeLease(
 ): Promise<OwnedLease> {
   const [, id, secret] = (typeof ticket === 'string' && TICKET.exec(ticket)) || [];
   if (id === undefined) throw badRequest('ticket', 'ticket is not a string that detach() returned');
-  router.mapCache.checkOpen();
+  router.mapCache.checkAcquiring();
   const { bytes, shard: number = 0 } = checkPlacedId('ticket', id);
   const shard = await router.ofId('ticket', number, timeLeft);
   let session: SessionCore | undefined;

@@ -53,6 +53,10 @@ export class ShardMapCache {
   readonly opened: Shard[];
   layout: Layout = { shards: [], tables: [initialTable('')] };
   isSharded = false;
+  /** How long a close lets holders finish. */
+  drainTimeoutMs = 0;
+  /** True from the start of a close. During its drain, only acquires are refused. */
+  isClosing = false;
   isClosed = false;
   readonly #plan: ShardPlan;
   readonly #endpoints: readonly Endpoint[];
@@ -201,6 +205,10 @@ export class ShardMapCache {
 
   checkOpen(): void {
     if (this.isClosed) throw clientClosed('none');
+  }
+
+  checkAcquiring(): void {
+    if (this.isClosing) throw clientClosed('none');
   }
 
   /** Ends all waits. The caller closes the shards. */

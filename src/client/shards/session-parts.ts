@@ -110,7 +110,7 @@ export class SessionParts {
     const message = `the session was lost in the shard ${lost.shard.name}: ${cause.message}`;
     const error = new HoldfastError(ErrorCode.LeaseExpired, { message, cause });
     const left = this.all.filter(({ isLeft }) => isLeft);
-    for (const other of this.all) other.hold.lose(error);
+    for (const other of this.all) other.loseWithOther(error);
     if (left.length === 0) return;
     void lost.wasExpelled().then((isExpelled) => {
       for (const part of left) part.finishLoss(isExpelled);

@@ -17,6 +17,7 @@ import { Sessions } from '../session/sessions.js';
 import type { ShardServices } from '../shard-services.js';
 import { AuditStreams } from '../streams/audit.js';
 import { YieldRequests } from '../streams/yield-requests.js';
+import { LateReleases } from './late-releases.js';
 
 /** The options that all shards of one client share. */
 export interface ShardPlan extends Omit<LeaderPlan, 'addresses'> {
@@ -33,6 +34,7 @@ export class Shard implements ShardServices {
   readonly cleanup: CleanupQueue;
   readonly parking: Parking;
   readonly releases: Releases;
+  readonly lateReleases: LateReleases;
   readonly yields: YieldRequests;
   readonly sessions: Sessions;
   readonly audits: AuditStreams;
@@ -46,6 +48,9 @@ export class Shard implements ShardServices {
     this.cleanup = new CleanupQueue(context, this.leader, () => this.sessions.isAnyLive);
     this.parking = new Parking(context, { dial, addresses, clientName }, this.leader);
     this.releases = new Releases(context, this.leader, this.cleanup, plan.leaseUsers);
+    this.lateReleases = new LateReleases(
+      () => new Shard(plan, { clusterId: addresses.clusterId, endpoints: addresses.all }),
+    );
     this.yields = new YieldRequests(context, this.leader);
     this.sessions = new Sessions(this, plan.sessionLabel);
     this.audits = new AuditStreams(context, { dial, addresses });

@@ -3,10 +3,10 @@
  * so elapsed time is the greater of the monotonic clock and the uptime. The wall clock only tells
  * when the uptime must be read again, and refines an uptime in whole seconds.
  */
-import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
+import { drawRequestId } from './request-ids.js';
 import { WholeSeconds } from './whole-seconds.js';
 
 // A cluster runs in real time, so a test framework's fake timers must not reach the client. They
@@ -77,7 +77,6 @@ export function elapsedMs({ uptimeQuantumMs }: Clock, from: Instant, to: Instant
 
 /** Node reads /proc/uptime on Linux (steps of 10 ms); elsewhere the kernel gives seconds. */
 export const UPTIME_QUANTUM_MS: number = process.platform === 'linux' ? 10 : 1_000;
-const ID_BYTES = 16;
 
 class SystemTimer implements Timer {
   constructor(private readonly handle: NodeJS.Timeout) {}
@@ -136,6 +135,6 @@ export class SystemClock implements Clock {
   }
 
   randomId(): Uint8Array {
-    return new Uint8Array(randomBytes(ID_BYTES));
+    return drawRequestId();
   }
 }

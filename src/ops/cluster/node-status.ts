@@ -2,7 +2,7 @@
 
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
-import { hexOf } from '../../collections/bytes.js';
+import { hexOf, isBytes } from '../../collections/bytes.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { parseEndpoint } from '../terminal/flag-values.js';
@@ -110,7 +110,7 @@ function countersOf(value: unknown): Record<string, number> {
 }
 
 function textOf(value: unknown): string {
-  if (value instanceof Uint8Array) return hexOf(value);
+  if (isBytes(value)) return hexOf(value);
   return String(value);
 }
 

@@ -2,7 +2,7 @@
  * The rows of an event, as watches and the audit stream show it. They contain no lease id, secret
  * or token hash, so reading them permits nothing.
  */
-import { hexOf } from '../../collections/bytes.js';
+import { hexOf, isBytes } from '../../collections/bytes.js';
 import { commandName } from '../commands.js';
 import { causeName, EVENT_TYPES, EventKind, eventType } from '../events.js';
 import { defineRow, derived, element, entry, type Values } from './define.js';
@@ -81,7 +81,7 @@ export const AUDIT_ROW = defineRow([
   derived('request_id_hex', 'string', 'a free-form id that is not UTF-8', {
     isSparse: true,
     view: null,
-    derive: ({ request }) => (request instanceof Uint8Array ? hexOf(request) : null),
+    derive: ({ request }) => (isBytes(request) ? hexOf(request) : null),
   }),
   derived('sequence', 'uint', 'the sequence of the command in its session', {
     ...NULLABLE,

@@ -1,6 +1,6 @@
 /** The client side of the handshake: the Hello request that opens a connection, and its reply. */
 
-import { hexOf } from '../../collections/bytes.js';
+import { hexOf, isBytes } from '../../collections/bytes.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { PackValue } from '../msgpack/writer.js';
 import type { Reply } from './reply-decoder.js';
@@ -50,7 +50,7 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
   if (!isCount(version) || !isCount(featureLevel) || !isCount(nodeId) || !isCount(leaderId)) {
     return null;
   }
-  const clusterId = id instanceof Uint8Array ? hexOf(id) : id;
+  const clusterId = isBytes(id) ? hexOf(id) : id;
   if (typeof clusterId !== 'string' || !Array.isArray(rows)) return null;
   const members = rows.flatMap((row: unknown) => decodeMember(row) ?? []);
   if (members.length < rows.length) return null;

@@ -1,5 +1,5 @@
 /** Encodes and decodes the rows that src/schema/rows declares. */
-import { hexOf } from '../../collections/bytes.js';
+import { hexOf, isBytes } from '../../collections/bytes.js';
 import { ID_BYTES } from '../../limits.js';
 import type { IdWords, Property, Reading, Row, Values } from '../../schema/rows/define.js';
 import { decodeText } from '../msgpack/utf8.js';
@@ -16,7 +16,7 @@ export function idOf(...words: IdWords): Uint8Array {
 function packValue({ type, words, of }: Property, value: unknown): PackValue {
   if (value === undefined || value === null) return null;
   if (type === 'text') return decodeText(value as Uint8Array);
-  if (type === 'id' && !(value instanceof Uint8Array)) return idOf(...(value as IdWords));
+  if (type === 'id' && !isBytes(value)) return idOf(...(value as IdWords));
   if (words !== null) return words[value as number] as string;
   if (of === null) return value as PackValue;
   if (type === 'row') return packPartial(of, value);
@@ -47,7 +47,7 @@ export function packPartial(row: Row, reading: object): PackValue[] {
 export const packRow: <Of extends Row>(row: Of, reading: Reading<Of>) => PackValue[] = packPartial;
 
 function unpackValue({ type, of }: Property, value: unknown): unknown {
-  if (value instanceof Uint8Array) {
+  if (isBytes(value)) {
     if (type === 'id') return hexOf(value);
     return type === 'text' ? decodeText(value) : value;
   }

@@ -3,6 +3,7 @@
  * functions need reserved capacity and return the next position. writeValue reserves its own, and
  * is not for the hot path.
  */
+import { isBytes } from '../../collections/bytes.js';
 import type { OutBuffer } from './out-buffer.js';
 
 /** What writeValue can write. A number that is a safe integer is written as an integer. */
@@ -209,7 +210,7 @@ export function writeValue(out: OutBuffer, value: PackValue): void {
       value === null ? putNil(out.bytes, out.length) : putBoolean(out.bytes, out.length, value);
   } else if (isArray(value)) {
     writeArray(out, value);
-  } else if (value instanceof Uint8Array) {
+  } else if (isBytes(value)) {
     out.reserve(HEADER_BYTES_MAX + value.length);
     out.length = putBinary(out.bytes, out.length, value);
   } else {

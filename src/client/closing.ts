@@ -1,0 +1,100 @@
+/**
+ * The order in which close() ends what a client has under way. Acquires go first, so that no
+ * release grants one. Holders may then finish during the drain, and only after that are they told.
+ */
+import { Commands } from '../schema/commands.js';
+import type { Locking } from './acquire/locking.js';
+import { clientClosed } from './errors.js';
+import { awaitWork, until } from './lease/kept-leases.js';
+import { type OwnedLease, renewOperation } from './lease/owned-lease.js';
+import { enclosingLeases } from './lease/reentrancy.js';
+import type { ShardMapCache } from './shards/map-cache.js';
+import type { Watches } from './shards/watches.js';
+
+export class Closing {
+  /** The leases whose work has called close(), and so cannot finish during the drain. */
+  readonly #ofCallers = new Set<OwnedLease>();
+  #close: Promise<void> | undefined;
+
+  constructor(
+    private readonly mapCache: ShardMapCache,
+    private readonly locking: Locking,
+    private readonly watches: Watches,
+  ) {}
+
+  /** A second call waits for the first. */
+  close(deadlineMs: number): Promise<void> {
+    for (const lease of enclosingLeases()) this.#ofCallers.add(lease);
+    if (this.#close !== undefined) return this.#close;
+    // Abort listeners run inside #end and must already find the client closed.
+    this.#close = Promise.resolve();
+    this.mapCache.isClosing = true;
+    const end = (): Promise<void> => this.#end(deadlineMs);
+    this.#close = this.mapCache.drainTimeoutMs > 0 ? this.#drain().then(end) : end();
+    return this.#close;
+  }
+
+  #drain(): Promise<void> {
+    const { context, opened } = this.mapCache;
+    const isDrained = (): boolean => {
+      // An acquire that has waited for room in its session may have been sent since the last look.
+      for (const { leader } of opened) leader.failEach(Commands.Acquire.number);
+      let held = this.locking.leasesAlone.size;
+      for (const { sessions, releases } of opened) held += sessions.leaseCount + releases.underWay;
+      for (const { hold, shard } of this.#ofCallers) {
+        if (!hold.hasEnded && opened.some((own) => own === shard)) held -= 1;
+      }
+      return held === 0;
+    };
+    return until(context, isDrained, this.mapCache.drainTimeoutMs);
+  }
+
+  async #end(deadlineMs: number): Promise<void> {
+    const { mapCache } = this;
+    const { context, opened } = mapCache;
+    mapCache.stop();
+    this.watches.close();
+    for (const { audits, parking, leader } of opened) {
+      audits.close();
+      parking.close();
+      leader.failAll();
+    }
+    const alone = this.#endLeasesAlone(deadlineMs);
+    const closes = opened.flatMap(({ sessions }) => sessions.closeAll(deadlineMs));
+    const cleanups = opened.map(({ cleanup }) => cleanup.close(deadlineMs));
+    this.locking.stop();
+    const results = await Promise.allSettled([...alone, ...closes, ...cleanups]);
+    for (const result of results) {
+      if (result.status === 'rejected') context.counters.releaseFailures += 1;
+    }
+    for (const shard of opened) {
+      shard.leader.close();
+      shard.context.close();
+    }
+    context.close();
+  }
+
+  /** Ends the leases that have no session. */
+  #endLeasesAlone(deadlineMs: number): Promise<unknown>[] {
+    const error = clientClosed('applied');
+    const endings: Promise<unknown>[] = [];
+    const atWork: OwnedLease[] = [];
+    for (const lease of [...this.locking.leasesAlone]) {
+      if (lease.works === 0) endings.push(lease.release(deadlineMs, error).promise);
+      else atWork.push(lease);
+    }
+    for (const lease of atWork) lease.abandon(error);
+    return atWork.length === 0 ? endings : [...endings, this.#keep(atWork, deadlineMs)];
+  }
+
+  async #keep(leases: readonly OwnedLease[], deadlineMs: number): Promise<void> {
+    const renewals = leases.map(({ ttlMs, leaseId, shard }) => {
+      const spec = { deadlineMs: ttlMs, isLogged: true, isEssential: true, isOwnWork: true };
+      const operation = renewOperation(leaseId, null, null);
+      return { ttlMs, renew: () => shard.leader.call({ ...spec, operation }).result };
+    });
+    for (const { shard } of leases) shard.cleanup.beginCall();
+    await awaitWork(this.mapCache.context, leases, renewals, deadlineMs);
+    for (const { shard } of leases) shard.cleanup.endCall();
+  }
+}

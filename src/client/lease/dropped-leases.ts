@@ -1,0 +1,25 @@
+/**
+ * Warns of a lease that the program has dropped, such as that of an acquire that lost a
+ * `Promise.race`. It stays held, because work may rely on a lock without a reference to its lease.
+ */
+import type { Handle } from './handle.js';
+
+const registry = new FinalizationRegistry<Handle>(({ isReleased, ownedLease }) => {
+  if (isReleased || ownedLease.hold.hasEnded) return;
+  const what = `the program has dropped its lease of ${JSON.stringify(ownedLease.name)}`;
+  const advice = 'to give up an acquire, use waitMs or signal';
+  const message = `${what}, which stays held until the client is closed; ${advice}`;
+  ownedLease.shard.context.warn?.(message, 'HOLDFAST_KEPT_LOCK');
+});
+
+/** A lease that the program has got. Registering is slow, so it waits for the first renewal. */
+export class HandedOut {
+  constructor(
+    private readonly lease: object,
+    private readonly handle: Handle,
+  ) {}
+
+  watch(): void {
+    registry.register(this.lease, this.handle);
+  }
+}
