@@ -20,6 +20,7 @@ export type Feature =
   | 'tickets'
   | 'standby'
   | 'lead'
+  | 'blocks'
   | 'warnings'
   | 'callbacks'
   | 'token_function'

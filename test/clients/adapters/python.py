@@ -24,8 +24,9 @@ DURATIONS = {
     "lock_delay_ms": "lock_delay",
 }
 FEATURES = ["namespaces", "prefix_watches", "tickets"]
-FEATURES += ["standby", "lead", "warnings", "callbacks", "token_function"]
+FEATURES += ["standby", "lead", "blocks", "warnings", "callbacks", "token_function"]
 writing = threading.Lock()
+blocks_may_end = threading.Event()
 
 
 def send(request, **message):
@@ -173,6 +174,16 @@ class Adapter:
             send(request, item={"token": 0})
 
         self.view(request).lead(request["name"], request["value"], work, **options_of(request))
+
+    def block(self, request):
+        with self.view(request).lock(request["name"], **options_of(request)) as lease:
+            send(request, item={"token": lease.token})
+            lease.lost.wait()
+            send(request, item={"token": 0})
+            blocks_may_end.wait()
+
+    def end_blocks(self, _):
+        blocks_may_end.set()
 
     def state(self, request):
         lease = self.leases[request["lease"]]

@@ -1,5 +1,5 @@
 /** The conformance adapter of the TypeScript client. */
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type pg from 'pg';
@@ -42,12 +42,14 @@ const FEATURES = [
   'prefix_watches',
   'tickets',
   'standby',
+  'blocks',
   'warnings',
   'callbacks',
   'token_function',
 ];
 const leases = new Map<number, Lease>();
 const aborts = new Map<number, AbortController>();
+const blocks = new EventEmitter();
 let client: Client;
 let deadlineMs: number;
 let isTokenHung = false;
@@ -110,6 +112,15 @@ const OPERATIONS: Record<string, (request: Request, lease: Lease, view: Namespac
     const { lease } = await view.elect(request.name, request.value, optionsOf(request));
     return keep(request, lease);
   },
+  block(request, _, view) {
+    return view.withLock(request.name, optionsOf(request), async ({ token, signal }) => {
+      const end = once(blocks, 'end');
+      signal.addEventListener('abort', () => send({ id: request.id, item: { token: 0 } }));
+      send({ id: request.id, item: { token } });
+      await end;
+    });
+  },
+  end_blocks: () => void blocks.emit('end'),
   abort: ({ target }) => aborts.get(target)?.abort(),
   state: (_, lease) => ({ held: isHeld(lease), remaining_ms: lease.remainingMs() }),
   spin({ id }, lease) {

@@ -21,6 +21,7 @@ export const OMISSIONS = {
   'marking that release as unfinished': ['lost-unfinished', /no lock delay/],
   'the check for forced releases': ['forced-release', /signal of a lost lease/],
   'a thread of its own for the hook': ['hung-callbacks', /a renewal while|of the \w+ loss/],
+  'keeping the lock of running work': ['close-under-work', /freed under its work/],
 } as const;
 
 export type Omission = keyof typeof OMISSIONS;

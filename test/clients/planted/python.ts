@@ -53,4 +53,7 @@ export const PYTHON: Plants = {
   'a thread of its own for the hook': [
     [CLEANUP, 'start_thread(notice)', 'self._session.transport._activities.post(notice)'],
   ],
+  'keeping the lock of running work': [
+    ['holdfast/_session_state.py', 'self.kept.add(hold)', 'pass'],
+  ],
 };

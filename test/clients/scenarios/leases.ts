@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { WHY } from '../../cluster/shards/sharded.js';
 import { orNull } from '../adapter.js';
-import { LONG_MS, PATIENT, type Scenario } from '../scene.js';
+import { LONG_MS, PATIENCE_MS, PATIENT, type Scenario } from '../scene.js';
 
 export const LEASES: readonly Scenario[] = [
   {
@@ -85,6 +85,31 @@ export const LEASES: readonly Scenario[] = [
       await client.call('close').catch(orNull);
       assert.equal(await request.result.catch(orNull), null, 'a closed client got a lease');
       assert.equal(await scene.claim(grant), 0);
+      await scene.free();
+      assert.equal((await scene.lock()).delay, 'lock_delay', 'no lock delay follows');
+    },
+  },
+  {
+    id: 'close-under-work',
+    rule: 'closing the client tells running work, and frees its lock only when it has returned',
+    async run(scene) {
+      scene.needs('blocks');
+      const client = await scene.connect();
+      const terms = { name: scene.name, ttl_ms: LONG_MS, wait_ms: 0, lock_delay_ms: LONG_MS };
+      const block = client.start('block', terms);
+      await waitFor('the work', () => block.items.length > 0, PATIENCE_MS);
+      const plain = await scene.acquire(client, {}, `${scene.name}-plain`);
+      const request = scene.request(client, { wait_ms: LONG_MS });
+      await scene.queued();
+      await client.call('close').catch(orNull);
+      await waitFor('the work to be told', () => block.items.length > 1, PATIENCE_MS);
+      assert.equal(await request.result.catch(orNull), null, 'a closed client got a lease');
+      await scene.queued(0);
+      await scene.free(plain.name);
+      const { holder } = await scene.lock();
+      assert.equal(holder?.token, block.items[0]?.token, 'the lock was freed under its work');
+      await client.call('end_blocks');
+      assert.equal(await block.result.catch(orNull), null, 'the block hides the close');
       await scene.free();
       assert.equal((await scene.lock()).delay, 'lock_delay', 'no lock delay follows');
     },

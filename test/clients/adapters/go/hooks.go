@@ -61,3 +61,13 @@ func (r request) work(ctx context.Context, leadership *holdfast.Leadership) erro
 	r.send("item", object{"token": 0})
 	return nil
 }
+
+var blocksMayEnd = make(chan struct{})
+
+func (r request) block(ctx context.Context, lease *holdfast.Lease) error {
+	r.send("item", object{"token": lease.Token()})
+	<-ctx.Done()
+	r.send("item", object{"token": 0})
+	<-blocksMayEnd
+	return nil
+}

@@ -154,7 +154,7 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 	case "hello":
 		features := []string{
 			"namespaces", "prefix_watches", "tickets", "standby", "lead", "warnings", "callbacks",
-			"token_function", "threads", "batches",
+			"token_function", "threads", "batches", "blocks",
 		}
 		return object{"protocol": "http", "features": features}, nil
 	case "clock":
@@ -173,6 +173,10 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 		hang()
 	case "lead":
 		err = r.view().Lead(ctx, r.Name, r.Value, r.work, r.options()...)
+	case "block":
+		err = r.view().WithLock(ctx, r.Name, r.block, r.options()...)
+	case "end_blocks":
+		close(blocksMayEnd)
 	case "acquire":
 		return r.keep(r.view().AcquireAll(ctx, r.Names, r.options()...))
 	case "elect":

@@ -37,6 +37,7 @@ import java.util.concurrent.Executors;
 public final class Adapter {
   private static final Map<Long, Lease> leases = new ConcurrentHashMap<>();
   private static final Map<Long, CompletableFuture<Lease>> aborts = new ConcurrentHashMap<>();
+  private static final CompletableFuture<Object> blocksMayEnd = new CompletableFuture<>();
   private static volatile HoldfastClient client;
   private static volatile Connection database;
 
@@ -94,6 +95,7 @@ public final class Adapter {
                 "checked_replays",
                 "standby",
                 "lead",
+                "blocks",
                 "warnings",
                 "callbacks",
                 "token_function",
@@ -141,6 +143,8 @@ public final class Adapter {
       case "hang_token" -> Hooks.isTokenHung = true;
       case "warnings" -> Hooks.followWarnings(line -> send("item", Map.of("message", line)));
       case "lead" -> view().lead(text("name"), text("value"), options(), this::work);
+      case "block" -> view().withLock(text("name"), options(), this::block);
+      case "end_blocks" -> blocksMayEnd.complete(null);
       case "watch" -> watch();
       case "observe" -> observe();
       case "close" -> client.close();
@@ -196,6 +200,12 @@ public final class Adapter {
     } finally {
       send("item", Map.of("token", 0));
     }
+  }
+
+  private Object block(Lease lease) {
+    send("item", Map.of("token", lease.token()));
+    lease.onLost(loss -> send("item", Map.of("token", 0)));
+    return blocksMayEnd.join();
   }
 
   private long spin() {
