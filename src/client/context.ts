@@ -32,6 +32,7 @@ export class ClientContext {
   report: Report | undefined;
   readonly #holds = new LinkedList<Reviewable>();
   readonly #timers = new Set<Timer>();
+  readonly #pauses = new Set<() => void>();
   #sample: Sample | undefined;
   #isClosed = false;
 
@@ -94,11 +95,24 @@ export class ClientContext {
     };
   }
 
+  /** Resolves after `ms`, or when the client is closed. */
+  pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#isClosed) return resolve();
+      this.#pauses.add(resolve);
+      this.after(ms, () => {
+        this.#pauses.delete(resolve);
+        resolve();
+      });
+    });
+  }
+
   /** Cancels what after() started: a closed client does not keep its process alive. */
   close(): void {
     this.#isClosed = true;
     for (const timer of this.#timers) timer.cancel();
     this.#timers.clear();
+    for (const resolve of this.#pauses) resolve();
   }
 
   /** Rechecks every hold now. */

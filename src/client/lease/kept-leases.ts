@@ -15,19 +15,15 @@ import { RenewalLoop } from './renewal-loop.js';
 
 const NAMES_SHOWN = 5;
 
-/** Resolves when `isDone` is true, or after `limitMs`. */
+/** Resolves when `isDone` is true, after `limitMs`, or when the client is closed. */
 export async function until(
   context: ClientContext,
   isDone: () => boolean,
   limitMs: number,
 ): Promise<void> {
   const endMs = context.clock.nowMs() + limitMs;
-  for (let leftMs = limitMs; leftMs > 0 && !isDone(); leftMs = endMs - context.clock.nowMs()) {
-    // This timer also fires after the client's close, which may overtake that of a session.
-    await new Promise<void>((resolve) => {
-      context.clock.startTimer(Math.min(leftMs, CLOSE_LOOK_MS), resolve);
-    });
-  }
+  const leftMs = (): number => (context.isClosed ? 0 : endMs - context.clock.nowMs());
+  while (leftMs() > 0 && !isDone()) await context.pause(Math.min(leftMs(), CLOSE_LOOK_MS));
 }
 
 /** How the kept leases stay alive in the cluster. */
@@ -58,8 +54,7 @@ export async function awaitWork(
     return new RenewalLoop(context, renewable, context.clock.nowMs());
   });
   for (const loop of loops) loop.renewNow();
-  const haveReturned = (): boolean =>
-    context.isClosed || leases.every((lease) => !lease.isKept || own.includes(lease));
+  const haveReturned = (): boolean => leases.every((lease) => !lease.isKept || own.includes(lease));
   await until(context, haveReturned, Math.min(WORK_STOP_MS, deadlineMs));
   for (const loop of loops) loop.stop();
   const names = leases.filter(({ isKept }) => isKept).map(({ name }) => JSON.stringify(name));

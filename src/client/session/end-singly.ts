@@ -63,6 +63,7 @@ export async function endAroundWork(
     }).result;
   if (await awaitWork(context, kept, [{ ttlMs, renew }], timeLeft.ms)) return true;
   void cancelled.then(() => leader.unbind(session));
+  if (context.isClosed) return false;
   // What is not answered in time goes on in the background.
   await within(session, [cancelled, ...released], timeLeft).catch(ignore);
   return false;

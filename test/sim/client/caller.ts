@@ -19,7 +19,7 @@ export interface CallSpec {
   readonly deadlineMs: number;
   /** Time in a queue, which is allowed on top of the deadline. */
   readonly waitMs?: number;
-  /** A release or a session's close: after close() it is answered with the result of that. */
+  /** A release or a session's close: after close() it may wait for the result of that. */
   readonly joinsClose?: boolean;
   /** Asked when the call settles: the error codes that its own circumstances account for. */
   readonly ownCodes?: () => readonly string[];
@@ -55,7 +55,11 @@ export class CallRecorder {
   begin(spec: CallSpec): Settle {
     const { scene, process } = this;
     const { what, waitMs = 0, ownCodes, joinsClose = false } = spec;
-    const deadlineMs = (joinsClose ? this.closeDeadlineMs : undefined) ?? spec.deadlineMs;
+    const deadlineMs = Math.max(spec.deadlineMs, (joinsClose && this.closeDeadlineMs) || 0);
+    const shortestMs = Math.min(
+      spec.deadlineMs,
+      (joinsClose && this.closeDeadlineMs) || deadlineMs,
+    );
     const record: CallRecord = {
       processId: process.id,
       what,
@@ -74,7 +78,7 @@ export class CallRecorder {
       record.tookMs = process.runningMs() - startedMs;
       record.code = error === undefined ? 'OK' : isHoldfastError(error) ? error.code : 'FOREIGN';
       record.message = error instanceof Error ? error.message : '';
-      record.ownCodes = this.ownCodes(ownCodes?.() ?? [], deadlineMs);
+      record.ownCodes = this.ownCodes(ownCodes?.() ?? [], shortestMs);
       scene.history.calls.push(record);
       this.note(`${record.code} of ${what} ${record.message}`);
       return record.code;

@@ -69,6 +69,10 @@ export interface Tenure {
   isUnfinished: boolean;
   /** When the client gave it up because its safe deadline had passed. */
   unrenewedUs?: number;
+  /** When the work of its withLock returned: Infinity until then, and absent for a plain lease. */
+  workEndedUs?: number;
+  /** True if a close of its session or client has ended it in its process. */
+  wasClosed?: boolean;
 }
 
 /** One access to the guarded resource. */

@@ -118,8 +118,8 @@ const REENTRANCY_PLANTS: readonly ClientPlant[] = [
     theme: 'reentrancy',
     seed: 10,
     file: 'client/lease/reentrancy.ts',
-    find: '!handle.isReleased && ',
-    replace: '',
+    find: 'return !handle.isReleased;',
+    replace: "return handle.ownedLease.hold.state !== 'released';",
   },
   {
     name: 'concurrent reentrant readers both upgrade',
@@ -186,6 +186,15 @@ const DELAY_PLANTS: readonly ClientPlant[] = [
     file: 'client/session/session-core.ts',
     find: 'this.#tellLost(error);\n    if',
     replace: 'this.#tellLost(error);\n    this.#isUnfinished = false;\n    if',
+  },
+  {
+    name: 'a close frees the lock of running work',
+    checker: 'kept leases',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'client/lease/owned-lease.ts',
+    find: 'this.works > 0 && this.hold.isLive',
+    replace: 'false',
   },
   {
     name: 'closing a session under its work skips the lock delay',

@@ -244,7 +244,9 @@ export async function withLock(
     settle();
     caller.pendingTags.delete(tag);
     caller.receive(lease, options);
+    const endWork = caller.tenures.beginWork(lease);
     await use(lease);
+    endWork();
     const ownCodes = (): readonly string[] => lossCodes(caller, attempt);
     const what = `end of withLock ${name} token ${lease.token}`;
     settle = calls.begin({ what, deadlineMs: options.deadlineMs, ownCodes, joinsClose: true });

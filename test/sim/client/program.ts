@@ -22,6 +22,7 @@ const PROBES = [
   'take a free lock in its session',
   'receive that grant on its stream',
 ];
+const DRAIN_MS = 300;
 const RETRY_MS = 200;
 /** Enough for a healthy cluster, and less than the client needs to find a connection silent. */
 const POLL_DEADLINE_MS = 400;
@@ -60,6 +61,11 @@ export class Program {
     this.spawn(async (caller) => this.startCallers(caller, inherited));
   }
 
+  /** Every third process lets its holders finish when it is closed. */
+  private get drainTimeoutMs(): number {
+    return this.process.id % 3 === 0 ? DRAIN_MS : 0;
+  }
+
   get isIdle(): boolean {
     return this.tasks === 0;
   }
@@ -87,10 +93,11 @@ export class Program {
   close(deadlineMs: number, isClusterReachable: boolean): void {
     this.process.deliver(() => {
       if (this.calls.isClosing) return;
-      this.calls.closeDeadlineMs = deadlineMs;
+      const boundMs = this.drainTimeoutMs + deadlineMs;
+      this.calls.closeDeadlineMs = boundMs;
       this.leavesLeasesToExpire ||= !isClusterReachable || deadlineMs < AMPLE_MS;
       void this.connected.then(async (caller) => {
-        const spec = { what: `close (deadline ${deadlineMs})`, deadlineMs };
+        const spec = { what: `close (deadline ${deadlineMs})`, deadlineMs: boundMs };
         await this.calls.call(spec, async () => caller?.client.close({ deadlineMs }));
         const { id: processId, armedTimers: timers, isKilled } = this.process;
         const sockets = this.network.sockets.size;
@@ -111,11 +118,13 @@ export class Program {
 
   private async connect(connect: Connect): Promise<Caller | undefined> {
     const { cluster, world } = this.scene;
+    const { drainTimeoutMs } = this;
     const fixture = { clock: this.process, dial: this.network.dial };
     const endpoints = cluster.nodes.map(({ nodeId }) => `sim:${nodeId}`);
     await this.process.sleep(world.between(0, 50));
     while (!this.calls.isClosing) {
-      const options = { endpoints: endpoints.slice(world.between(0, 2)), deadlineMs: AMPLE_MS };
+      const given = endpoints.slice(world.between(0, 2));
+      const options = { endpoints: given, deadlineMs: AMPLE_MS, drainTimeoutMs };
       const spec = { what: 'connect', deadlineMs: AMPLE_MS };
       const client = await this.calls.call(spec, () => connect(options, fixture));
       if (client === undefined) continue;

@@ -28,7 +28,7 @@ import {
 import { checkLeftovers } from './checkers/leftovers.js';
 import { checkPromises } from './checkers/promises.js';
 import { checkStreams } from './checkers/streams.js';
-import { checkLockDelays, checkRenewals } from './checkers/tenures.js';
+import { checkKeptLeases, checkLockDelays, checkRenewals } from './checkers/tenures.js';
 import { checkGuardedUpdates } from './checkers/updates.js';
 import { CROWD_KILL_US, checkCrowd } from './crowd.js';
 import { ClientFaults, type Programs } from './faults.js';
@@ -221,6 +221,7 @@ class ClientRun implements Programs {
       checkGuardedUpdates(history.accesses),
       checkRenewals(history.tenures, leases.byToken, answerMsMax),
       checkLockDelays(history.tenures, leases.byToken),
+      checkKeptLeases(history.tenures, leases.byToken),
       checkDeadlocks(queues),
     ];
   }
@@ -275,6 +276,10 @@ class ClientRun implements Programs {
   private census(): LeaseCensus {
     const { world, sampler, leases } = this.scene;
     const held = sampler.believedTokens();
+    // A close keeps the lease of running work.
+    for (const { token, wasClosed, workEndedUs } of this.scene.history.tenures) {
+      if (wasClosed === true && workEndedUs === Number.POSITIVE_INFINITY) held.add(token);
+    }
     // After an upgrade a lease has two tokens.
     for (const token of held) held.add(leases.byToken.get(token)?.token ?? token);
     for (const { tag, token } of leases.alive) {

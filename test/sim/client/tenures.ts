@@ -30,12 +30,23 @@ export class Tenures {
     const onAbort = (): void => {
       if (process.isKilled) return;
       tenure.isUnfinished = true;
+      tenure.wasClosed = lease.state === 'released';
       if (lease.state === 'lost' && isUnrenewed(signal.reason)) {
         tenure.unrenewedUs = process.world.nowUs;
       }
     };
     if (signal.aborted) onAbort();
     else signal.addEventListener('abort', onAbort);
+  }
+
+  /** The work of the outermost withLock begins. Returns what to call at its end. */
+  beginWork(lease: Lease): () => void {
+    const tenure = this.bySignal.get(lease.signal);
+    if (tenure === undefined || tenure.workEndedUs !== undefined) return () => undefined;
+    tenure.workEndedUs = Number.POSITIVE_INFINITY;
+    return () => {
+      tenure.workEndedUs = this.process.world.nowUs;
+    };
   }
 
   /** The program asks for another TTL, which the cluster may apply whatever the answer. */

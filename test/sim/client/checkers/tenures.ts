@@ -52,3 +52,20 @@ export function checkLockDelays(tenures: readonly Tenure[], leases: Leases): Ver
   }
   return verdict;
 }
+
+/** After a close, a lease with running work ends only by its expiry or by an operator. */
+export function checkKeptLeases(tenures: readonly Tenure[], leases: Leases): Verdict {
+  const verdict = new Verdict('kept leases');
+  for (const { processId, token, wasClosed, workEndedUs } of tenures) {
+    const lease = leases.get(token);
+    if (wasClosed !== true || workEndedUs === undefined || lease?.end === undefined) continue;
+    const wasFreed = [LeaseEnd.Released, LeaseEnd.SessionClosed].some(
+      (e) => e === lease.end?.cause,
+    );
+    verdict.demand(!wasFreed || lease.endedUs >= workEndedUs, () => {
+      const what = `client ${processId} freed ${lease.lock} token ${token}`;
+      return `at ${inMs(lease.endedUs)} a close of ${what} under its running work`;
+    });
+  }
+  return verdict;
+}
