@@ -57,6 +57,7 @@ t.test('the table of options names each option of the client, and no other', asy
     'endpoints',
     'clusterId',
     'clientName',
+    'drainTimeoutMs',
     'needs',
     'tracerProvider',
     'onActivity',
