@@ -30,7 +30,7 @@ import { type AuditOptions, type AuditPage, checkAudit } from './streams/audit.j
 
 /** How to release what a client holds when it is closed. */
 export interface CloseOptions {
-  /** Milliseconds to wait for the cluster and for work, after any drain: 1 … 60,000; default 2,000. */
+  /** Milliseconds to wait for the cluster and told work, 1 … 60,000; default 2,000. */
   readonly deadlineMs?: number;
 }
 

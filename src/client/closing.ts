@@ -5,9 +5,9 @@
 import { Commands } from '../schema/commands.js';
 import type { Locking } from './acquire/locking.js';
 import { clientClosed } from './errors.js';
+import { enclosingLeases } from './lease/enclosing.js';
 import { awaitWork, until } from './lease/kept-leases.js';
 import { type OwnedLease, renewOperation } from './lease/owned-lease.js';
-import { enclosingLeases } from './lease/reentrancy.js';
 import type { ShardMapCache } from './shards/map-cache.js';
 import type { Watches } from './shards/watches.js';
 

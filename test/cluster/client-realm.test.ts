@@ -1,4 +1,4 @@
-/** Vitest's jsdom environment replaces the global Uint8Array, of which a Buffer is then no instance. */
+/** Vitest's jsdom environment has a global Uint8Array of which a Buffer is no instance. */
 import { execFile } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';

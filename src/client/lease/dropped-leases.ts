@@ -2,7 +2,18 @@
  * Warns of a lease that the program has dropped, such as that of an acquire that lost a
  * `Promise.race`. It stays held, because work may rely on a lock without a reference to its lease.
  */
-import type { Handle } from './handle.js';
+import type { ClientContext } from '../context.js';
+import type { Hold } from './hold.js';
+
+/** The program's share of a lease. It has no reference to the program's object. */
+interface Handle {
+  readonly isReleased: boolean;
+  readonly ownedLease: {
+    readonly name: string;
+    readonly hold: Hold;
+    readonly shard: { readonly context: ClientContext };
+  };
+}
 
 const registry = new FinalizationRegistry<Handle>(({ isReleased, ownedLease }) => {
   if (isReleased || ownedLease.hold.hasEnded) return;

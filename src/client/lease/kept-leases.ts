@@ -9,8 +9,8 @@
 import { CLOSE_LOOK_MS, WORK_STOP_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
+import { enclosingLeases } from './enclosing.js';
 import type { OwnedLease } from './owned-lease.js';
-import { enclosingLeases } from './reentrancy.js';
 import { RenewalLoop } from './renewal-loop.js';
 
 const NAMES_SHOWN = 5;

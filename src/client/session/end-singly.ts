@@ -1,4 +1,4 @@
-/** Ends the waits and leases of a session one by one, where a close of the session would do harm. */
+/** Ends the waits and leases of a session one by one, where its close would do harm. */
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Binding } from '../connection/call.js';

@@ -31,8 +31,8 @@ fun main(args: Array<String>) = runBlocking {
   val client = HoldfastClient.connect(args[0])
   val options = LockOptions.defaults().withTtl(Duration.ofHours(1))
   var counter = 0
-  List(20) { launch { client.locked("a", options) { val read = counter; delay(1); counter = read + 1 } } }
-      .joinAll()
+  val add: suspend (Lease) -> Unit = { val read = counter; delay(1); counter = read + 1 }
+  List(20) { launch { client.locked("a", options, add) } }.joinAll()
   println("counter $counter")
   val began = CompletableDeferred<Unit>()
   val job = launch {
@@ -41,7 +41,9 @@ fun main(args: Array<String>) = runBlocking {
         began.complete(Unit)
         awaitCancellation()
       } finally {
-        withContext(NonCancellable) { delay(100); lease.verify(); println("cleaned up under the lock") }
+        withContext(NonCancellable) { delay(100) }
+        lease.verify()
+        println("cleaned up under the lock")
       }
     }
   }

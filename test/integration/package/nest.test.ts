@@ -43,9 +43,10 @@ const APPLICATION = `
     }
   }
   Inject(Locks)(Deposits, undefined, 0);
-  Get()(Deposits.prototype, 'deposit', Object.getOwnPropertyDescriptor(Deposits.prototype, 'deposit'));
+  Get()(Deposits.prototype, 'deposit', { value: Deposits.prototype.deposit });
   Controller()(Deposits);
-  class App { onModuleDestroy() { console.log('stopping'); } }
+  class App {}
+  process.once('SIGTERM', () => setTimeout(console.log, 500, 'stopping'));
   Module({ controllers: [Deposits], providers: [Locks] })(App);
   const app = await NestFactory.create(App, { logger: false });
   await app.enableShutdownHooks().listen(port, '127.0.0.1');
