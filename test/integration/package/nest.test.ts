@@ -7,7 +7,7 @@ import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { reserveBasePort } from '../../cluster/harness/ports.js';
-import { waitFor } from '../../cluster/harness/wait-for.js';
+import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectRoot } from '../../repo/paths.js';
 import { projectWith, run, scratchDirectory, TAKE_LOCK } from './project.js';
@@ -69,7 +69,7 @@ for (const [hook, drains] of HOOKS.flatMap((each) =>
       const provider = PROVIDER.replace('onApplicationShutdown', hook)
         .replace('127.0.0.1:7401', cluster.endpointList)
         .replace('20_000', drains ? '600_000' : '0');
-      const [file, port] = [`${hook}-${drains}`, await reserveBasePort()];
+      const [file, port] = [`${hook}-${drains}`, (await reserveBasePort()) + 1];
       const balance = path.join(project, file);
       writeFileSync(path.join(project, 'app.mjs'), APPLICATION.replace('PROVIDER', provider));
       writeFileSync(balance, '0');
@@ -78,7 +78,12 @@ for (const [hook, drains] of HOOKS.flatMap((each) =>
       t.teardown(() => app.kill('SIGKILL'));
       let output = '';
       for (const stream of [app.stdout, app.stderr]) stream.on('data', (text) => (output += text));
-      const said = (text: string) => waitFor(text, () => output.includes(text), PATIENCE_MS);
+      const hasSaid = (text: string) => {
+        if (output.includes(text)) return true;
+        if (app.stdout.closed && app.stderr.closed) throw new Hopeless(output);
+        return false;
+      };
+      const said = (text: string) => waitFor(text, () => hasSaid(text), PATIENCE_MS);
       await said('listening');
       const first = fetch(`http://127.0.0.1:${port}`).then((answer) => answer.text());
       await said('working');
