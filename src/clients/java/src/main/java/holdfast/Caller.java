@@ -1,12 +1,18 @@
 package holdfast;
 
-import java.lang.StackWalker.StackFrame;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
-/** The stack of the program's method that has called a {@link FencedLock}. It needs no mutex. */
-final class Caller {
+/**
+ * The stack of the program's method that has called a {@link FencedLock}. It needs no mutex.
+ *
+ * @param frames the outermost comes first
+ */
+record Caller(List<Frame> frames) {
   private static final Set<String> OWN =
       Set.of(
           "holdfast.Caller",
@@ -15,56 +21,49 @@ final class Caller {
           "holdfast.Owners",
           "holdfast.Owners$Entry");
 
-  private record Frame(String type, String method, int position) {
-    static Frame of(StackFrame frame) {
-      return new Frame(frame.getClassName(), frame.getMethodName(), frame.getByteCodeIndex());
+  record Frame(String method, int line) {
+    static Frame of(StackTraceElement frame) {
+      return new Frame(frame.getClassName() + "." + frame.getMethodName(), frame.getLineNumber());
     }
-
-    boolean isIn(String otherType, String otherMethod) {
-      return type.equals(otherType) && method.equals(otherMethod);
-    }
-  }
-
-  /** The innermost comes first. */
-  private final List<Frame> frames;
-
-  private Caller(List<Frame> frames) {
-    this.frames = frames;
   }
 
   static Caller ofLock() {
-    return new Caller(
-        StackWalker.getInstance(StackWalker.Option.SHOW_REFLECT_FRAMES)
-            .walk(all -> all.map(Frame::of).dropWhile(each -> OWN.contains(each.type)).toList()));
+    return StackWalker.getInstance(StackWalker.Option.SHOW_REFLECT_FRAMES)
+        .walk(all -> of(all.map(StackWalker.StackFrame::toStackTraceElement)));
+  }
+
+  static Caller of(Throwable origin) {
+    return of(Arrays.stream(origin.getStackTrace()));
+  }
+
+  private static Caller of(Stream<StackTraceElement> stack) {
+    List<Frame> frames = withoutOwn(stack).map(Frame::of).collect(Collectors.toList());
+    Collections.reverse(frames);
+    return new Caller(frames);
   }
 
   /** Where the program has called the lock, for a message. */
   static String placeOf(Throwable origin) {
-    return framesOf(origin).stream().findFirst().map(Object::toString).orElse("an unknown place");
+    return withoutOwn(Arrays.stream(origin.getStackTrace()))
+        .findFirst()
+        .map(Object::toString)
+        .orElse("an unknown place");
   }
 
-  /** Whether both are at different places of one method, which was called from the same place. */
-  boolean isSameCallAs(Caller other) {
-    if (frames.isEmpty() || frames.size() != other.frames.size()) {
-      return false;
+  /** The number of nested method calls that enclose both. */
+  int callsSharedWith(Caller other) {
+    int shared = 0;
+    while (shared < Math.min(frames.size(), other.frames.size())
+        && frames.get(shared).method.equals(other.frames.get(shared).method)) {
+      shared++;
+      if (frames.get(shared - 1).line != other.frames.get(shared - 1).line) {
+        break; // From here on they are in different calls, even of the same method.
+      }
     }
-    Frame top = other.frames.get(0);
-    return frames.get(0).isIn(top.type, top.method)
-        && frames.get(0).position != top.position
-        && frames.subList(1, frames.size()).equals(other.frames.subList(1, frames.size()));
+    return shared;
   }
 
-  /** Whether {@code origin} was made in this method, at the same depth. */
-  boolean isMethodOf(Throwable origin) {
-    List<StackTraceElement> then = framesOf(origin);
-    return !frames.isEmpty()
-        && frames.size() == then.size()
-        && frames.get(0).isIn(then.get(0).getClassName(), then.get(0).getMethodName());
-  }
-
-  private static List<StackTraceElement> framesOf(Throwable origin) {
-    return Arrays.stream(origin.getStackTrace())
-        .dropWhile(each -> OWN.contains(each.getClassName()))
-        .toList();
+  private static Stream<StackTraceElement> withoutOwn(Stream<StackTraceElement> stack) {
+    return stack.dropWhile(each -> OWN.contains(each.getClassName()));
   }
 }

@@ -80,8 +80,8 @@ public class FencedLock implements Lock {
    * Lowers the count, and frees the lock at zero. That also works on an interrupted thread. If the
    * cluster cannot be reached, it goes on in the background.
    *
-   * @throws LockLostException if the lock was lost; the count is lowered all the same, except in a
-   *     nested call whose own attempt to lock has just been refused
+   * @throws LockLostException if the lock was lost; the count is lowered all the same, but a nested
+   *     call whose own attempt to lock was refused cannot take it to zero
    * @throws IllegalMonitorStateException if the calling thread is not the owner
    */
   @Override
@@ -169,7 +169,7 @@ public class FencedLock implements Lock {
     try {
       entry.lease.check();
     } catch (LeaseLostException loss) {
-      entry.refused = Caller.ofLock();
+      entry.refused.add(Caller.ofLock());
       String advice = STILL_INSIDE.formatted(Caller.placeOf(entry.origin));
       throw new LeaseLostException(loss.code(), loss.getMessage() + advice);
     }

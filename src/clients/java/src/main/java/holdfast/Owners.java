@@ -1,6 +1,8 @@
 package holdfast;
 
+import java.util.HashSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
@@ -21,21 +23,30 @@ final class Owners {
 
     long count = 1;
 
-    /** The newest caller whose entry was refused because of the loss, or null. */
-    Caller refused;
+    /** The callers whose entry was refused because of the loss. */
+    final Set<Caller> refused = new HashSet<>();
 
     Entry(Lease lease) {
       this.lease = lease;
     }
 
     /**
-     * Returns true for the unlock in {@code try { lock(); } finally { unlock(); }} of a nested call
-     * whose lock was refused. Counting it would end the entry of the outer block, which still runs.
+     * Returns true for a last unlock that may belong to a nested call whose lock was refused, as in
+     * {@code try { lock(); } finally { unlock(); }}. It would end the entry of the outer block,
+     * which still runs.
+     *
+     * <p>For example, {@code deposit} locks, and {@code save} inside it is refused. An unlock
+     * within that call of {@code save}, also through a helper, shares two calls with the refusal
+     * and only one with the first entry. The unlock of {@code deposit} shares one with both, and
+     * counts.
      */
     boolean isUnlockOfRefusedCall() {
-      Caller last = refused;
-      refused = null;
-      return last != null && !last.isMethodOf(origin) && last.isSameCallAs(Caller.ofLock());
+      if (count > 1 || refused.isEmpty()) {
+        return false;
+      }
+      Caller unlock = Caller.ofLock();
+      int withFirst = unlock.callsSharedWith(Caller.of(origin));
+      return refused.stream().anyMatch(each -> unlock.callsSharedWith(each) > withFirst);
     }
   }
 

@@ -100,6 +100,50 @@ class FencedLockTest extends Site {
     assertTrue(pass(lock) > token);
   }
 
+  private void lockThroughHelpers() {
+    try {
+      callOf(lock::lock);
+    } finally {
+      callOf(lock::unlock);
+    }
+  }
+
+  private void lockAgainBeforeTheUnlock() {
+    try {
+      lock.lock();
+    } finally {
+      assertThrows(LeaseLostException.class, () -> pass(lock));
+      lock.unlock();
+    }
+  }
+
+  private static void callOf(Runnable method) {
+    method.run();
+  }
+
+  @Test
+  void norDoesItThroughHelpersOrAfterAnotherRefusal() {
+    callOf(lock::lock);
+    long token = lock.token();
+    lose(lock.lease());
+    for (int attempt = 0; attempt < 2; attempt++) {
+      assertThrows(LockLostException.class, this::lockThroughHelpers);
+      assertThrows(LockLostException.class, this::lockAgainBeforeTheUnlock);
+      assertEquals(token, lock.token());
+    }
+    assertThrows(LockLostException.class, () -> callOf(lock::unlock));
+    assertTrue(pass(lock) > token);
+  }
+
+  private void nestInAnotherBlock() {
+    lock.lock();
+    try {
+      nestInOneMethod();
+    } finally {
+      lock.unlock();
+    }
+  }
+
   private void nestInOneMethod() {
     lock.lock();
     try {
@@ -130,6 +174,8 @@ class FencedLockTest extends Site {
   @Test
   void blocksThatLockBeforeTheirTryLeaveTheThreadAbleToLock() {
     assertThrows(LockLostException.class, this::nestInOneMethod);
+    assertTrue(pass(lock) > 0);
+    assertThrows(LockLostException.class, this::nestInAnotherBlock);
     assertTrue(pass(lock) > 0);
     assertThrows(LockLostException.class, () -> nestInOneHelper(true));
     assertTrue(pass(lock) > 0);
