@@ -108,7 +108,7 @@ class Closing:
             for session in self.sessions.all():
                 for hold in [each for each in list(session.holds.values()) if each.is_of_lead]:
                     session.tell(hold)
-            self._wait(closer, self._held, self._drain_until)
+            self._wait(closer, lambda: [*self._held(), *self._kept()], self._drain_until)
 
     def _tell(self) -> None:
         if not self._calls.process.is_inherited():

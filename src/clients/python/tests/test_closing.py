@@ -181,6 +181,19 @@ class WithDrain(ClosingTest):
         self.assertRaises(holdfast.LeaseLost, end)
         closing.result()
 
+    def test_a_leader_has_the_whole_drain_to_stop(self):
+        leads, may_end = threading.Event(), threading.Event()
+        self.addCleanup(may_end.set)
+        leading = self.pool.submit(
+            self.client.lead, "a", "me", lambda _: leads.set() or may_end.wait()
+        )
+        leads.wait()
+        with mock.patch("holdfast._closing.Gate") as gate:
+            gate().wait.side_effect = lambda _: may_end.set()
+            self.give_up_waiting()
+        self.assertTrue(may_end.is_set(), "the close has not waited")
+        self.assertRaises(holdfast.ClientClosed, leading.result)
+
     def test_the_work_of_lead_is_told_at_once(self):
         plain, leads = self.client.acquire("plain"), threading.Event()
 
