@@ -1,19 +1,19 @@
 /**
  * The order in which close() ends what a client has under way. Acquires go first, so that no
  * release grants one. Holders may then finish during the drain, and only after that are they told.
+ *
+ * The work that calls close() is waited for like any other. A signal handler that the work has
+ * registered runs in the same async context, so the two cannot be told apart.
  */
 import { Commands } from '../schema/commands.js';
 import type { Locking } from './acquire/locking.js';
 import { clientClosed } from './errors.js';
-import { enclosingLeases } from './lease/enclosing.js';
 import { awaitWork, until } from './lease/kept-leases.js';
 import { type OwnedLease, renewOperation } from './lease/owned-lease.js';
 import type { ShardMapCache } from './shards/map-cache.js';
 import type { Watches } from './shards/watches.js';
 
 export class Closing {
-  /** The leases whose work has called close(), and so cannot finish during the drain. */
-  readonly #ofCallers = new Set<OwnedLease>();
   #close: Promise<void> | undefined;
 
   constructor(
@@ -24,7 +24,6 @@ export class Closing {
 
   /** A second call waits for the first. */
   close(deadlineMs: number): Promise<void> {
-    for (const lease of enclosingLeases()) this.#ofCallers.add(lease);
     if (this.#close !== undefined) return this.#close;
     // Abort listeners run inside #end and must already find the client closed.
     this.#close = Promise.resolve();
@@ -41,9 +40,6 @@ export class Closing {
       for (const { leader } of opened) leader.failEach(Commands.Acquire.number);
       let held = this.locking.leasesAlone.size;
       for (const { sessions, releases } of opened) held += sessions.leaseCount + releases.underWay;
-      for (const { hold, shard } of this.#ofCallers) {
-        if (!hold.hasEnded && opened.some((own) => own === shard)) held -= 1;
-      }
       return held === 0;
     };
     return until(context, isDrained, this.mapCache.drainTimeoutMs);
@@ -78,12 +74,14 @@ export class Closing {
   #endLeasesAlone(deadlineMs: number): Promise<unknown>[] {
     const error = clientClosed('applied');
     const endings: Promise<unknown>[] = [];
-    const atWork: OwnedLease[] = [];
-    for (const lease of [...this.locking.leasesAlone]) {
-      if (lease.works === 0) endings.push(lease.release(deadlineMs, error).promise);
-      else atWork.push(lease);
+    const leases = [...this.locking.leasesAlone];
+    const atWork = leases.filter(({ works }) => works > 0);
+    // The repeat of a request id gives a second object for the same lease.
+    const kept = new Set(atWork.map(({ key }) => key));
+    for (const lease of leases) {
+      if (kept.has(lease.key)) lease.abandon(error);
+      else endings.push(lease.release(deadlineMs, error).promise);
     }
-    for (const lease of atWork) lease.abandon(error);
     return atWork.length === 0 ? endings : [...endings, this.#keep(atWork, deadlineMs)];
   }
 

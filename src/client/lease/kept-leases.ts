@@ -9,7 +9,6 @@
 import { CLOSE_LOOK_MS, WORK_STOP_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
-import { enclosingLeases } from './enclosing.js';
 import type { OwnedLease } from './owned-lease.js';
 import { RenewalLoop } from './renewal-loop.js';
 
@@ -34,8 +33,8 @@ export interface Renewal {
 }
 
 /**
- * Renews `leases` while it waits for their work, except for the work that has called the close.
- * Resolves with true if none is kept any more, and otherwise warns.
+ * Renews `leases` while it waits for their work. Resolves with true if none is kept any more, and
+ * otherwise warns.
  */
 export async function awaitWork(
   context: ClientContext,
@@ -43,7 +42,6 @@ export async function awaitWork(
   renewals: readonly Renewal[],
   deadlineMs: number,
 ): Promise<boolean> {
-  const own = enclosingLeases();
   const loops = renewals.map(({ ttlMs: shortestTtlMs, renew }) => {
     const renewable = {
       shortestTtlMs,
@@ -54,7 +52,7 @@ export async function awaitWork(
     return new RenewalLoop(context, renewable, context.clock.nowMs());
   });
   for (const loop of loops) loop.renewNow();
-  const haveReturned = (): boolean => leases.every((lease) => !lease.isKept || own.includes(lease));
+  const haveReturned = (): boolean => leases.every(({ isKept }) => !isKept);
   await until(context, haveReturned, Math.min(WORK_STOP_MS, deadlineMs));
   for (const loop of loops) loop.stop();
   const names = leases.filter(({ isKept }) => isKept).map(({ name }) => JSON.stringify(name));

@@ -5,9 +5,27 @@
  * client. Before Node 24 every enabled AsyncLocalStorage slows every promise of the process, so all
  * clients share one, which is disabled when the last of them is closed.
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { AcquirePlan } from '../options.js';
-import { type Held, isOpen, NOTHING, storage } from './enclosing.js';
 import type { Handle } from './handle.js';
+
+interface Held {
+  /** Identifies its client. */
+  readonly owner: object;
+  readonly handle: Handle;
+}
+
+/** The innermost comes first. */
+const storage = new AsyncLocalStorage<readonly Held[]>();
+const NOTHING: readonly Held[] = [];
+
+/**
+ * A lease that was lost or closed still counts, so that entering it reports that. Otherwise a call
+ * inside the old work would get a new token, and could write what that work has read.
+ */
+function isOpen({ handle }: Held): boolean {
+  return !handle.isReleased;
+}
 
 /** Open clients that have used the storage. */
 let users = 0;

@@ -117,7 +117,7 @@ const REENTRANCY_PLANTS: readonly ClientPlant[] = [
     checker: 'promises',
     theme: 'reentrancy',
     seed: 10,
-    file: 'client/lease/enclosing.ts',
+    file: 'client/lease/reentrancy.ts',
     find: 'return !handle.isReleased;',
     replace: "return handle.ownedLease.hold.state !== 'released';",
   },

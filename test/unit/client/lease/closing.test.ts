@@ -121,23 +121,46 @@ t.test('work is told when the drain is over', async (t) => {
 });
 
 for (const isFirst of [true, false]) {
-  t.test(
-    `work that ${isFirst ? 'begins' : 'repeats'} a close does not wait for itself`,
-    async (t) => {
-      const { client, clock, fails, isTaken } = await site({ drainTimeoutMs: 86_400_000 });
-      const [began, beganMs] = [new Deferred<void>(), clock.nowMs()];
-      if (!isFirst) void began.promise.then(() => client.close());
-      const result = client.withLock('x', async () => {
-        began.resolve();
-        await new Promise<void>((resolve) => clock.later(50, resolve));
-        await client.close();
-      });
-      await fails(result, 'LEASE_EXPIRED');
-      t.ok(clock.nowMs() - beganMs < (isFirst ? 1_000 : 3_000));
-      t.equal(await isTaken('x'), false);
-    },
-  );
+  t.test(`a close that the work ${isFirst ? 'begins' : 'repeats'} is bounded`, async (t) => {
+    const { client, clock, fails, isTaken } = await site({ drainTimeoutMs: 3_000 });
+    const [began, beganMs] = [new Deferred<void>(), clock.nowMs()];
+    if (!isFirst) void began.promise.then(() => client.close());
+    const result = client.withLock('x', { ttlMs: 1_000 }, async () => {
+      began.resolve();
+      await new Promise<void>((resolve) => clock.later(50, resolve));
+      await client.close();
+    });
+    await clock.advance(4_900);
+    t.equal(await isTaken('x'), true);
+    await fails(result, 'LEASE_EXPIRED');
+    t.ok(clock.nowMs() - beganMs < 5_500);
+    t.equal(await isTaken('x'), false);
+  });
 }
+
+t.test('a handler that the work has registered drains that work too', async (t) => {
+  const { client, clock, run } = await site({ drainTimeoutMs: 20_000 });
+  const signalled = new Deferred<void>();
+  let closing: Promise<void> | undefined;
+  const result = client.withLock('x', { ttlMs: 1_000 }, async ({ signal }) => {
+    closing = signalled.promise.then(() => client.close());
+    await new Promise<void>((resolve) => clock.later(5_000, resolve));
+    return signal.aborted;
+  });
+  await clock.advance(100);
+  signalled.resolve();
+  t.equal(await advanced(clock, result), false);
+  await run(closing!);
+});
+
+t.test('a close does not free working locks through a repeat of their acquire', async (t) => {
+  const { client, run, isTaken, start } = await site();
+  const terms = { session: null, requestId: 'repeated-request' };
+  const { lease } = await start('x', terms);
+  t.equal((await run(client.acquire('x', terms))).token, lease.token);
+  await run(client.close());
+  t.equal(await isTaken('x'), true);
+});
 
 t.test('work never starts under a lock that a close has freed', async (t) => {
   let hasRun = false;
