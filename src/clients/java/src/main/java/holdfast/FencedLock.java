@@ -23,7 +23,8 @@ import java.util.concurrent.locks.Lock;
 public class FencedLock implements Lock {
   private static final String STILL_INSIDE =
       "; this thread locked it at %s, and cannot lock it again before that block calls unlock(),"
-          + " which it must do even if isHeldByCurrentThread() is false";
+          + " which it must do even if isHeldByCurrentThread() is false; an unlock() in another"
+          + " method, within which a lock() was refused, does not count";
 
   private final Namespace namespace;
   private final Owners owners;
@@ -80,8 +81,8 @@ public class FencedLock implements Lock {
    * Lowers the count, and frees the lock at zero. That also works on an interrupted thread. If the
    * cluster cannot be reached, it goes on in the background.
    *
-   * @throws LockLostException if the lock was lost; the count is lowered all the same, but a nested
-   *     call whose own attempt to lock was refused cannot take it to zero
+   * @throws LockLostException if the lock was lost; the count is lowered all the same, except in a
+   *     nested call within which an attempt to lock was refused
    * @throws IllegalMonitorStateException if the calling thread is not the owner
    */
   @Override
@@ -170,10 +171,10 @@ public class FencedLock implements Lock {
       entry.lease.check();
     } catch (LeaseLostException loss) {
       entry.refused.add(Caller.ofLock());
-      String advice = STILL_INSIDE.formatted(Caller.placeOf(entry.origin));
+      String advice = STILL_INSIDE.formatted(entry.place());
       throw new LeaseLostException(loss.code(), loss.getMessage() + advice);
     }
-    entry.count++;
+    entry.enter();
     return true;
   }
 

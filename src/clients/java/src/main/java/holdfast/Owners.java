@@ -1,5 +1,7 @@
 package holdfast;
 
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
@@ -18,35 +20,43 @@ final class Owners {
   static final class Entry {
     final Lease lease;
 
-    /** Its stack is that of the first entry. */
-    final Throwable origin = new Throwable();
-
-    long count = 1;
+    /** One for each open entry, the newest first. Its stack is that of the call that locked. */
+    private final Deque<Throwable> origins = new ArrayDeque<>(1);
 
     /** The callers whose entry was refused because of the loss. */
     final Set<Caller> refused = new HashSet<>();
 
     Entry(Lease lease) {
       this.lease = lease;
+      enter();
+    }
+
+    void enter() {
+      origins.push(new Throwable());
+    }
+
+    /** Where the program has first locked, for a message. */
+    String place() {
+      return Caller.placeOf(origins.getLast());
     }
 
     /**
-     * Returns true for a last unlock that may belong to a nested call whose lock was refused, as in
+     * Returns true for an unlock that may belong to a nested call whose lock was refused, as in
      * {@code try { lock(); } finally { unlock(); }}. It would end the entry of the outer block,
      * which still runs.
      *
      * <p>For example, {@code deposit} locks, and {@code save} inside it is refused. An unlock
      * within that call of {@code save}, also through a helper, shares two calls with the refusal
-     * and only one with the first entry. The unlock of {@code deposit} shares one with both, and
+     * and only one with the newest entry. The unlock of {@code deposit} shares one with both, and
      * counts.
      */
     boolean isUnlockOfRefusedCall() {
-      if (count > 1 || refused.isEmpty()) {
+      if (refused.isEmpty()) {
         return false;
       }
       Caller unlock = Caller.ofLock();
-      int withFirst = unlock.callsSharedWith(Caller.of(origin));
-      return refused.stream().anyMatch(each -> unlock.callsSharedWith(each) > withFirst);
+      int withEntry = unlock.callsSharedWith(Caller.of(origins.getFirst()));
+      return refused.stream().anyMatch(each -> unlock.callsSharedWith(each) > withEntry);
     }
   }
 
@@ -71,10 +81,12 @@ final class Owners {
 
   /** Lowers the count. Returns whether that has ended the entry. */
   boolean leave(Entry entry) {
-    if (--entry.count == 0) {
-      entries.remove(new Key(entry.lease.name(), Thread.currentThread()));
+    if (entry.origins.size() > 1) {
+      entry.origins.pop();
+      return false;
     }
-    return entry.count == 0;
+    entries.remove(new Key(entry.lease.name(), Thread.currentThread()));
+    return true;
   }
 
   /**
@@ -87,7 +99,7 @@ final class Owners {
           if (!key.thread.isAlive()) {
             entries.remove(key);
             if (entry.lease.hold.endWork()) {
-              callbacks.warn(DEAD.formatted(key.name, Caller.placeOf(entry.origin)), null);
+              callbacks.warn(DEAD.formatted(key.name, entry.place()), null);
             }
           }
         });

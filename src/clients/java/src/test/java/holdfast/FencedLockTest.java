@@ -135,6 +135,19 @@ class FencedLockTest extends Site {
     assertTrue(pass(lock) > token);
   }
 
+  @Test
+  void norDoesItEndOneOfTwoEntriesOfAMethod() {
+    assertTrue(lock.tryLock());
+    assertTrue(lock.tryLock());
+    long token = lock.token();
+    lose(lock.lease());
+    assertThrows(LockLostException.class, this::lockInsideTry);
+    assertThrows(LockLostException.class, lock::unlock);
+    assertEquals(token, lock.token());
+    assertThrows(LockLostException.class, lock::unlock);
+    assertTrue(pass(lock) > token);
+  }
+
   private void nestInAnotherBlock() {
     lock.lock();
     try {
