@@ -356,6 +356,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     const now = this.#shard.context.clock.read();
     const wasKept = this.isKept;
     this.isKept = false;
+    if (wasKept) this.#shard.releases.removeUser(this, this);
     if (!hold.release(reason, now)) {
       if (wasKept) this.#shard.releases.enqueue(this);
       return new Release().settle(hold.error as HoldfastError);
@@ -416,7 +417,8 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     this.#yieldSignal?.stop();
     this.#loop?.stop();
     if (this.#loop !== undefined) this.#shard.leader.unwatch(this);
-    this.#shard.releases.removeUser(this, this);
+    // A cancelled repeat of its request id must not give a kept lease back.
+    if (!this.isKept) this.#shard.releases.removeUser(this, this);
     this.#leaseSession?.onLeaseChanged(this);
     this.#onEnd?.();
     this.#onEnd = undefined;

@@ -10,11 +10,25 @@ import { sharded } from '../shards/lone-shards.js';
 
 const unhandled = watchRejections();
 
-async function site(options: Partial<ConnectOptions> = {}) {
+async function site(options: Partial<ConnectOptions> = {}, replyMs = 0) {
   const world = await sharded();
   const { clock, network, main, run, client: rival } = world;
   const warnings: string[] = [];
-  const environment = { clock, dial: network.dial, warn: (text: string) => warnings.push(text) };
+  const slowDial: typeof network.dial = (address, handlers, ...rest) => {
+    const onBytes = (bytes: Uint8Array) => {
+      const copy = Buffer.from(bytes);
+      clock.later(replyMs, () => handlers.onBytes(copy));
+    };
+    return network.dial(
+      address,
+      new Proxy(handlers, {
+        get: (own, key) => (key === 'onBytes' ? onBytes : Reflect.get(own, key)?.bind(own)),
+      }),
+      ...rest,
+    );
+  };
+  const dial = replyMs > 0 ? slowDial : network.dial;
+  const environment = { clock, dial, warn: (text: string) => warnings.push(text) };
   const client = await run(connectWith({ endpoints: main.address, ...options }, environment));
   const isTaken = async (name: string) => (await run(rival.get(name))).holder !== null;
   /** Starts work that ignores its signal. */
@@ -160,6 +174,20 @@ t.test('a close does not free working locks through a repeat of their acquire', 
   t.equal((await run(client.acquire('x', terms))).token, lease.token);
   await run(client.close());
   t.equal(await isTaken('x'), true);
+});
+
+t.test('nor through a repeat that has no answer yet', async (t) => {
+  const { client, run, fails, isTaken, start, clock } = await site({}, 20);
+  const terms = { session: null, requestId: 'repeated-request' };
+  const { end, result } = await start('x', terms);
+  const repeat = client.acquire('x', terms);
+  await clock.advance(10);
+  await run(client.close());
+  await fails(repeat, 'SHUTTING_DOWN');
+  t.equal(await isTaken('x'), true);
+  end();
+  await fails(result, 'SHUTTING_DOWN');
+  t.equal(await isTaken('x'), false);
 });
 
 t.test('work never starts under a lock that a close has freed', async (t) => {
