@@ -23,7 +23,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a replayed grant is believed without a renewal',
     checker: 'one holder',
-    seed: 1,
+    seed: 2,
     file: 'client/acquire/fresh-grant.ts',
     find: 'if (reply.isReplay && plan.requestId !== null) return undefined;',
     replace: '',
@@ -31,7 +31,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a shorter TTL is taken only when its renewal succeeds',
     checker: 'held is alive',
-    seed: 8,
+    seed: 2,
     file: 'client/lease/owned-lease.ts',
     find: 'Math.min(this.ttlMs, this.#lostTtlMs, ...this.#unconfirmedTtlsMs);',
     replace: 'this.ttlMs;',
@@ -70,7 +70,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a suspend is not detected',
     checker: 'held is alive',
-    seed: 6,
+    seed: 13,
     file: 'client/time/clock.ts',
     find: 'return uptime > awake + quantum ? uptime + quantum : awake;',
     replace: 'return awake;',
@@ -86,7 +86,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a session never checks for a forced release',
     checker: 'held is alive',
-    seed: 56,
+    seed: 12,
     every: 4,
     file: 'client/lease/lease-checks.ts',
     find: 'Math.min(this.#leases.size, LEASES_CHECKED_MAX);',
@@ -104,7 +104,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: "an aborted acquire's grant is never released",
     checker: 'orphans',
-    seed: 4,
+    seed: 7,
     file: 'client/acquire/unwanted-grant.ts',
     find: 'if (!isInUse) await releases.release(lease, deadlineMs).promise;',
     replace: '',
@@ -120,7 +120,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'each queued reply adds the wait to the deadline again',
     checker: 'call deadlines',
-    seed: 1,
+    seed: 2,
     file: 'client/connection/call.ts',
     find: 'if (!this.hasWaited) this.#deadlineAtMs +=',
     replace: 'this.#deadlineAtMs +=',
@@ -128,7 +128,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'acquireInOrder gives its locks back under a new deadline',
     checker: 'call deadlines',
-    seed: 27,
+    seed: 3,
     file: 'client/lease/in-order.ts',
     find: 'Math.min(this.timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
     replace: 'REQUEST_DEADLINE_DEFAULT_MS;',
@@ -136,7 +136,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: "one acquire's deadline ends the opening of the shared session for all",
     checker: 'independence',
-    seed: 32,
+    seed: 13,
     file: 'client/session/sessions.ts',
     find: 'Math.max(timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
     replace: 'timeLeft.ms;',
@@ -167,7 +167,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a watch resumes one revision late',
     checker: 'streams',
-    seed: 7,
+    seed: 1,
     file: 'client/streams/watch.ts',
     find: 'this.#next = revision + 1;',
     replace: 'this.#next = revision + 2;',
