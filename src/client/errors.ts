@@ -108,6 +108,11 @@ export interface ErrorDetails {
   readonly madeAtRevision?: number;
   /** withLock, LEASE_EXPIRED: what the work had returned when its lease was found lost. */
   readonly value?: unknown;
+  /**
+   * withLock: true if its work had returned, and only then was the lease found lost. Otherwise the
+   * work did not return, although it may have committed.
+   */
+  readonly workReturned?: boolean;
 }
 
 /** How to make an error that the table does not fully describe. */

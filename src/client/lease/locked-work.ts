@@ -15,6 +15,10 @@ export function runLocked<Result>(
   result: Resolver<Result>,
 ): void {
   const onThrown = (error: unknown): void => {
+    // The work of a nested withLock has returned, but this one has not.
+    if (error instanceof HoldfastError && error.details.workReturned) {
+      Reflect.set(error.details, 'workReturned', false);
+    }
     Lease.disposeThen(lease, (failure) => {
       if (failure !== undefined) suppress(error, failure);
       result.reject(error);
@@ -59,7 +63,7 @@ function lostDuring(name: string, lost: HoldfastError, value: unknown): Holdfast
   return new HoldfastError(lost.number, {
     message: `${what}${cause}: ${lost.message}`,
     outcome: 'unknown',
-    details: { ...lost.details, value },
+    details: { ...lost.details, value, workReturned: true },
     cause: lost,
   });
 }

@@ -124,6 +124,25 @@ func TestWithLockReportsAForcedReleaseBesideTheErrorOfTheWork(t *testing.T) {
 	wantError(t, err, ErrLeaseLost, failure)
 }
 
+func TestTheErrorSaysWhetherTheWorkOfItsBlockHadReturned(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/v1/leases", refuse("STALE_LEASE", "forced"))
+	block := func(name string, work func() error) error {
+		return client.WithLock(background, name, func(context.Context, *Lease) error {
+			return work()
+		})
+	}
+	succeeds := func() error { return block("a", func() error { return nil }) }
+	for at, err := range []error{
+		succeeds(), block("b", func() error { return context.Canceled }), block("c", succeeds),
+	} {
+		var lost *Error
+		if !errors.As(err, &lost) || lost.WorkReturned != (at == 0) {
+			t.Errorf("block %d gave %#v", at, err)
+		}
+	}
+}
+
 func TestWithLockReleasesAfterAPanic(t *testing.T) {
 	node, client := start(t)
 	defer func() {

@@ -62,6 +62,10 @@ type Error struct {
 	Outcome string  // Outcome is "unknown" if the request may have taken effect, or else "none".
 	Holder  *Holder // With LOCK_BUSY, Holder is the oldest holder, if there is one.
 
+	// WorkReturned means that the work of WithLock had returned nil, and only then was the lease
+	// found lost. Work that returned an error may have committed too.
+	WorkReturned bool
+
 	refusal refusal
 	wrapped error
 }

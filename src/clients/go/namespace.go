@@ -59,8 +59,8 @@ func (v *view) AcquireAll(
 
 // WithLock runs work under a lock, with a context that is cancelled if the lease is lost. It
 // releases the lock afterwards, even after a panic or when ctx has ended. It returns the error of
-// work. If the lease was lost, the result also matches ErrLeaseLost. Client.Close does not
-// release the lock while work runs.
+// work. If the lease was lost, the result also matches ErrLeaseLost, and Error.WorkReturned says
+// whether work had succeeded. Client.Close does not release the lock while work runs.
 func (v *view) WithLock(
 	ctx context.Context, name string, work func(context.Context, *Lease) error, options ...Option,
 ) error {

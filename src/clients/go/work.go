@@ -52,7 +52,7 @@ func (l *Lease) run(ctx context.Context, work func(context.Context, *Lease) erro
 		var lost *Error
 		if errors.As(failure, &lost) && lost.Is(ErrLeaseLost) && !errors.Is(err, ErrLeaseLost) {
 			both := *lost
-			both.wrapped = err
+			both.wrapped, both.WorkReturned = err, err == nil
 			if err != nil {
 				both.Message += "; the work failed: " + err.Error()
 			}
@@ -62,7 +62,14 @@ func (l *Lease) run(ctx context.Context, work func(context.Context, *Lease) erro
 	if l.session.client.isClosing.Load() && l.Err() != nil {
 		return l.Err()
 	}
-	return work(ctx, l)
+	err = work(ctx, l)
+	if err != nil {
+		// The work of a nested block has returned nil, but this one has not.
+		if nested := (*Error)(nil); errors.As(err, &nested) && nested.WorkReturned {
+			nested.WorkReturned = false
+		}
+	}
+	return err
 }
 
 // keepLocked tells the work under a held lease to stop, and leaves the release to its return.

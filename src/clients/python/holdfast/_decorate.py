@@ -17,7 +17,7 @@ from types import FunctionType
 from typing import Any, TypeVar, cast
 
 from ._arguments import Names
-from ._errors import BadRequest, LockBusy
+from ._errors import BadRequest, LeaseLost, LockBusy
 from ._template import Template
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -86,6 +86,23 @@ def is_async(function: Function) -> bool:
     return any(is_kind(each) for is_kind in kinds for each in (function, type(function).__call__))
 
 
+class _Outcome:
+    """Encloses a lock's block, and gives its `result` to the error of a lease that was lost."""
+
+    result: Any = None
+
+    def __enter__(self) -> "_Outcome":
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if isinstance(error, LeaseLost) and error.work_returned:
+            error.result = self.result
+
+    def of(self, result: Any) -> Any:
+        self.result = result
+        return result
+
+
 @dataclass
 class Wrapping:
     function: Function
@@ -98,7 +115,7 @@ class Wrapping:
         self.passes_lease = self.passes_lease and _takes_lease(self.function)
 
     def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
-        new_stack = ExitStack
+        new_stack, new_outcome = ExitStack, _Outcome
 
         def _enter(stack: ExitStack, args: Any, kwargs: Any) -> object:
             try:
@@ -111,8 +128,9 @@ class Wrapping:
 
         def plain(*args: Any, **kwargs: Any) -> Any:
             try:
-                with new_stack() as stack:
-                    return self._finished(self._call(_enter(stack, args, kwargs), args, kwargs))
+                with new_outcome() as outcome, new_stack() as stack:
+                    result = self._call(_enter(stack, args, kwargs), args, kwargs)
+                    return outcome.of(self._finished(result))
             finally:
                 # If a signal handler has skipped the exit, the lock is freed when the stack is
                 # collected. The open block refers to this frame, which must therefore let it go.
@@ -120,9 +138,9 @@ class Wrapping:
 
         def generator(*args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
             try:
-                with new_stack() as stack:
+                with new_outcome() as outcome, new_stack() as stack:
                     items = self._call(_enter(stack, args, kwargs), args, kwargs)
-                    return None if items is None else (yield from items)
+                    return None if items is None else outcome.of((yield from items))
             finally:
                 stack = None  # type: ignore[assignment]
 
@@ -131,7 +149,7 @@ class Wrapping:
     def in_task(self, lock: Callable[[Names], AbstractAsyncContextManager[object]]) -> Function:
         if self._is(inspect.isgeneratorfunction):
             raise TypeError("a plain generator cannot await a lock; use holdfast.Client for it")
-        new_stack, is_awaitable = AsyncExitStack, inspect.isawaitable
+        new_stack, new_outcome, is_awaitable = AsyncExitStack, _Outcome, inspect.isawaitable
 
         async def _enter(stack: AsyncExitStack, args: Any, kwargs: Any) -> object:
             try:
@@ -143,9 +161,11 @@ class Wrapping:
             return lease
 
         async def coroutine(*args: Any, **kwargs: Any) -> Any:
-            async with new_stack() as stack:
-                result = self._call(await _enter(stack, args, kwargs), args, kwargs)
-                return await result if is_awaitable(result) else self._finished(result)
+            with new_outcome() as outcome:
+                async with new_stack() as stack:
+                    result = self._call(await _enter(stack, args, kwargs), args, kwargs)
+                    result = await result if is_awaitable(result) else self._finished(result)
+                    return outcome.of(result)
 
         async def generator(*args: Any, **kwargs: Any) -> AsyncGenerator[Any, Any]:
             async with new_stack() as stack:

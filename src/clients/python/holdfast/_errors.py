@@ -52,6 +52,10 @@ class LeaseLost(HoldfastError):
     """The lease has ended, or may have. Stop the work that it protects."""
 
     code = "LEASE_EXPIRED"
+    work_returned = False
+    """True if the block had ended without an error. Work that did not return may have committed."""
+    result: Any = None
+    """With `work_returned`, what the function under `@client.locked` had returned."""
 
 
 class StaleToken(LeaseLost):

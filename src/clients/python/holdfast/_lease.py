@@ -103,12 +103,15 @@ class BaseLease:
 
     async def _exit(self, scope: Scope, error: BaseException | None) -> None:
         self._hold.leave(self)
+        if isinstance(error, LeaseLost):
+            error.work_returned, error.result = False, None  # A nested block may have set them.
         try:
             if self._is_held():
                 await self._release_if_last(scope)
         except LeaseLost as lost:
             await self._hold.session.cleanup.release_kept(scope, self._hold)
             if error is None:
+                lost.work_returned = True
                 raise
             if not isinstance(error, LeaseLost):
                 error.add_note(str(lost))

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import type { Lease } from '../../../../src/client/lease/lease.js';
@@ -127,6 +128,27 @@ t.test('a lost lease aborts the work’s signal, and withLock rejects', async (t
   t.equal(error.details.value, 'half done');
   t.equal(error.outcome, 'unknown');
   t.equal(client.counters.staleDisposals, 1);
+  await advanced(clock, client.close());
+});
+
+t.test('the error says whether the work of the block that it ends had returned', async (t) => {
+  const { clock, cluster, client } = await connected();
+  const untilLost = ({ signal }: Lease) => once(signal, 'abort').then(() => undefined);
+  const terms = { ttlMs: 3_000 };
+  const blocks = [
+    client.withLock('returns', terms, untilLost),
+    client.withLock('throws', terms, (lease) =>
+      untilLost(lease).then(() => lease.signal.throwIfAborted()),
+    ),
+    client.withLock('outer', terms, () => client.withLock('inner', terms, untilLost)),
+  ].map((block) => rejected(block, 'LEASE_EXPIRED'));
+  await clock.advance(100);
+  for (const address of cluster.endpoints) cluster.network.blackHole(address);
+  const errors = await advanced(clock, Promise.all(blocks));
+  t.strictSame(
+    errors.map(({ details }) => details.workReturned === true),
+    [true, false, false],
+  );
   await advanced(clock, client.close());
 });
 

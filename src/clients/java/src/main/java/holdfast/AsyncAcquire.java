@@ -121,7 +121,7 @@ final class AsyncAcquire {
 
   /** {@code failure} may be null. */
   private <T> void release(Lease lease, LeaseFuture<T> future, T value, Throwable failure) {
-    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+    Throwable cause = causeOf(failure);
     boolean wasStopped =
         cause instanceof CancellationException || cause instanceof TimeoutException;
     Hold hold = lease.hold;
@@ -130,13 +130,13 @@ final class AsyncAcquire {
           if (error != null) {
             scheduler.callbacks.warn("the release of " + lease + " is not confirmed", error);
           }
-          submit(() -> future.settle(value, lossOr(hold, failure)));
+          submit(() -> future.settle(value, lossOr(hold, value, failure)));
         };
     scheduler.run(
         () -> {
           if (wasStopped && MAY_STILL_RUN.contains(cause.getClass())) {
             hold.review(Clock.now());
-            Throwable outcome = lossOr(hold, failure);
+            Throwable outcome = lossOr(hold, value, failure);
             hold.letExpire("the stage of its work was cancelled or has timed out");
             submit(() -> future.settle(null, outcome));
           } else {
@@ -145,12 +145,20 @@ final class AsyncAcquire {
         });
   }
 
-  private static Throwable lossOr(Hold hold, Throwable failure) {
+  private static Throwable lossOr(Hold hold, Object value, Throwable failure) {
     LeaseLostException loss = hold.loss();
     if (loss != null && failure != null) {
       loss.addSuppressed(failure);
     }
-    return loss != null ? loss : failure;
+    Throwable outcome = loss != null ? loss : failure;
+    if (causeOf(outcome) instanceof LeaseLostException lost) {
+      lost.recordWork(failure == null, value);
+    }
+    return outcome;
+  }
+
+  private static Throwable causeOf(Throwable failure) {
+    return failure instanceof CompletionException ? failure.getCause() : failure;
   }
 
   /** The caller holds the mutex. After the close, the task runs in the calling thread. */

@@ -8,4 +8,9 @@ public final class LockLostException extends IllegalMonitorStateException {
     super(cause.getMessage());
     initCause(cause);
   }
+
+  /** {@return UNKNOWN, because {@code unlock()} cannot see the work} */
+  public WorkEnd workEnd() {
+    return WorkEnd.UNKNOWN;
+  }
 }

@@ -33,16 +33,28 @@ final class LockedWork {
 
   static <L extends Lease, T, E extends Exception> T run(
       L lease, Interrupts interrupts, Work<L, T, E> work) throws E, InterruptedException {
+    T result = null;
+    boolean hasReturned = false;
     try (lease) {
-      if (interrupts == Interrupts.NEVER) {
-        return work.run(lease);
-      }
-      InterruptWitness witness = InterruptWitness.enter();
-      try {
-        return new LockedWork(lease.hold, interrupts, witness).runInterruptibly(lease, work);
-      } finally {
-        witness.leave();
-      }
+      result = runHeld(lease, interrupts, work);
+      hasReturned = true;
+    } catch (LeaseLostException lost) {
+      lost.recordWork(hasReturned, result);
+      throw lost;
+    }
+    return result;
+  }
+
+  private static <L extends Lease, T, E extends Exception> T runHeld(
+      L lease, Interrupts interrupts, Work<L, T, E> work) throws E, InterruptedException {
+    if (interrupts == Interrupts.NEVER) {
+      return work.run(lease);
+    }
+    InterruptWitness witness = InterruptWitness.enter();
+    try {
+      return new LockedWork(lease.hold, interrupts, witness).runInterruptibly(lease, work);
+    } finally {
+      witness.leave();
     }
   }
 

@@ -189,7 +189,7 @@ public sealed class Namespace permits HoldfastClient {
    * @param options its mode, TTL, wait and so on, and whether a loss interrupts the work
    * @param work what to do
    * @return the result of the work
-   * @throws LeaseLostException if the lease was lost before the work had ended
+   * @throws LeaseLostException if the lease was lost; it says whether the work had returned
    * @throws E if the work does
    * @throws InterruptedException if the wait or the work is interrupted, but not by a loss
    */
