@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 )
 
 func TestTheGuardTakesRelativeNamesButAFullNameComesFirst(t *testing.T) {
@@ -25,5 +26,8 @@ func TestTheGuardTakesRelativeNamesButAFullNameComesFirst(t *testing.T) {
 	}
 	if err := GuardPgx(context.Background(), exec, lease, "c"); !errors.Is(err, ErrBadRequest) {
 		t.Errorf("another lock gave %v", err)
+	}
+	for _, bad := range []GuardOptions{{Wait: -1}, {IdleTimeout: -1}, {Wait: 1000 * time.Hour}} {
+		wantError(t, GuardPgxWith(context.Background(), exec, lease, bad), ErrBadRequest)
 	}
 }

@@ -89,7 +89,7 @@ for (const [language, library, version] of [
   t.test(`the example for ${name} writes once, and not with a stale token`, async (t) => {
     const blocks = codeBlocks(readPage(`docs/guide/${language}.md`));
     const { text } = blocks.find((block) => block.text.includes(library))!;
-    const start = () => (version ? go(version, text) : python('-c', addressed(text)));
+    const start = () => (version ? go(version, text, 'time') : python('-c', addressed(text)));
     await db.query('DELETE FROM holdfast.marks; UPDATE accounts SET balance = 100');
     await start();
     await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
@@ -100,7 +100,7 @@ for (const [language, library, version] of [
 
 t.test('the Python guard works with each session and connection, or says why not', async (t) => {
   const checks = projectFile('test/integration/clients/guard_libraries.py');
-  t.match(await python(checks, url, database), /^Ran 13 tests.*^OK$/ms);
+  t.match(await python(checks, url, database), /^Ran 15 tests.*^OK$/ms);
 });
 
 const pgxChecks = (version: Version): string => `
@@ -125,6 +125,17 @@ tx, _ := pool.Begin(ctx)
 show("a semaphore", holdfast.GuardPgx(ctx, tx.Exec, permit))
 show("another name", holdfast.GuardPgx(ctx, tx.Exec, lease, "another"))
 show("a transaction", holdfast.GuardPgx(ctx, tx.Exec, lease))
+var limits string
+const own = \`SELECT current_setting('lock_timeout') || ' ' ||
+  current_setting('idle_in_transaction_session_timeout')\`
+for _, idle := range []time.Duration{time.Hour, time.Minute} {
+  holdfast.GuardPgxWith(ctx, tx.Exec, lease, holdfast.GuardOptions{IdleTimeout: idle})
+  tx.QueryRow(ctx, own).Scan(&limits)
+  fmt.Println("the limits", limits)
+}
+next, _ := conn.Begin(ctx)
+show("the next", holdfast.GuardPgxWith(ctx, next.Exec, lease, holdfast.GuardOptions{Wait: 1}))
+next.Rollback(ctx)
 show("its commit", tx.Commit(ctx))
 show("a finished one", holdfast.GuardPgx(ctx, tx.Exec, lease))
 tx, _ = conn.Begin(ctx)
@@ -137,13 +148,17 @@ return nil`;
 for (const version of VERSIONS) {
   t.test(`the Go guard takes a transaction of pgx ${version}, and nothing else`, async (t) => {
     const pool = `github.com/jackc/pgx/${version}/pgxpool`;
-    const output = await go(version, pgxChecks(version), 'errors', 'fmt', pool);
+    const output = await go(version, pgxChecks(version), 'errors', 'fmt', 'time', pool);
     t.strictSame(output.trim().split('\n'), [
       'a pool is refused',
       'a connection is refused',
       'a semaphore is refused',
       'another name is refused',
       'a transaction <nil>',
+      'the limits 0 1h',
+      'the limits 0 1h',
+      "the next holdfast: an earlier holder's transaction still locks the mark: " +
+        'ERROR: canceling statement due to lock timeout (SQLSTATE 55P03)',
       'its commit <nil>',
       `a finished one ${PGX[version].whenFinished}`,
       'a nested one <nil>',

@@ -67,6 +67,25 @@ class Guards(unittest.IsolatedAsyncioTestCase):
             async with begin():
                 await guard_async(db, self.stale)
 
+    def test_limits_last_only_as_long_as_needed_and_keep_those_of_the_user(self):
+        idle = "idle_in_transaction_session_timeout"
+        show = text(f"SELECT current_setting('lock_timeout'), current_setting('{idle}')")
+        with self.engine.connect() as db:
+            for own, option, wanted in (("0", None, "0"), ("0", 600, "10min"), ("1h", 600, "1h")):
+                with db.begin():
+                    db.execute(text(f"SET LOCAL lock_timeout = '{own}'; SET LOCAL {idle} = '{own}'"))
+                    guard(db, self.lease, wait=300, idle_timeout=option)
+                    self.assertEqual(tuple(db.execute(show).one()), (own, wanted))
+            self.assertEqual(tuple(db.execute(show).one()), ("0", "0"))
+
+    def test_the_wait_for_a_mark_is_bounded(self):
+        with self.engine.begin() as first:
+            guard(first, self.lease)
+            for own, wait in (("0", 0.001), ("1ms", None), ("0", None)):
+                with self.assertRaisesRegex(Exception, "lock timeout"), self.engine.begin() as db:
+                    db.execute(text(f"SET LOCAL lock_timeout = '{own}'"))
+                    guard(db, self.lease, wait=wait)
+
     def test_connection(self):
         with self.engine.connect() as connection:
             self.check(connection)

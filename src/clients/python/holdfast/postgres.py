@@ -6,10 +6,12 @@ guard once with `holdfast guard migrate --postgres URL`.
 
 import importlib
 import inspect
+import math
 from collections.abc import Awaitable, Iterator
 from contextlib import contextmanager
 from typing import Any, Protocol
 
+from ._arguments import Duration, seconds
 from ._errors import BadRequest, StaleToken
 from ._lease import BaseLease
 
@@ -19,6 +21,10 @@ _SQLALCHEMY = ("sqlalchemy.engine.", "sqlalchemy.orm.", "sqlalchemy.ext.asyncio.
 _USE_ASYNC = "the cursor or connection is asynchronous; use `await guard_async(...)`"
 _USE_BLOCKING = "the cursor or connection is not asynchronous; use `guard(...)`"
 _NO_TRANSACTION = "the guard needs a transaction, but none has begun or autocommit is on"
+_IDLE = "idle_in_transaction_session_timeout"
+_LIMIT_S_MAX = 2_000_000
+"""PostgreSQL counts milliseconds in 31 bits."""
+_RESTORE = "set_config('lock_timeout', current_setting('holdfast.lock_timeout'), true)"
 
 
 class Cursor(Protocol):
@@ -29,44 +35,64 @@ class AsyncCursor(Protocol):
     def execute(self, query: Any, parameters: Any, /) -> Awaitable[object]: ...
 
 
-def guard(cursor: Cursor, lease: BaseLease, name: str | None = None) -> None:
+def guard(
+    cursor: Cursor,
+    lease: BaseLease,
+    name: str | None = None,
+    *,
+    wait: Duration | None = None,
+    idle_timeout: Duration | None = None,
+) -> None:
     """Raise `StaleToken`, and abort the transaction, if a later holder has used the database.
 
     `cursor` is a cursor of psycopg, or SQLAlchemy's `Session` or `Connection`. Call this first in
     the transaction. Later holders then wait until that ends. For a set, it checks all locks unless
     you give one `name`, which is a full name or else one relative to the lease's namespace.
+
+    It waits for an earlier holder's transaction for `wait`, and then raises the driver's error for
+    SQLSTATE 55P03. The default is your `lock_timeout`, or 20 s if you have none. PostgreSQL ends
+    this transaction once it is idle for `idle_timeout`, unless you have set such a limit yourself.
     """
+    limits = _limits(wait, idle_timeout)
     with _translated_errors(lease):
         if _is_from(cursor, *_SQLALCHEMY):
-            return _guard_sqlalchemy(cursor, lease, name)
+            return _guard_sqlalchemy(cursor, lease, name, limits)
         if _is_from(cursor, "asyncpg."):
             raise BadRequest(_USE_ASYNC)
-        for query, parameters in _statements(cursor, lease, name, "%s, %s, %s"):
+        for query, parameters in _statements(cursor, lease, name, limits, "%s, %s, %s"):
             if inspect.isawaitable(result := cursor.execute(query, parameters)):
                 if inspect.iscoroutine(result):
                     result.close()
                 raise BadRequest(_USE_ASYNC)
 
 
-async def guard_async(cursor: AsyncCursor, lease: BaseLease, name: str | None = None) -> None:
+async def guard_async(
+    cursor: AsyncCursor,
+    lease: BaseLease,
+    name: str | None = None,
+    *,
+    wait: Duration | None = None,
+    idle_timeout: Duration | None = None,
+) -> None:
     """Do the same as `guard`, with asyncio.
 
     `cursor` is an asynchronous cursor of psycopg, a connection of asyncpg, or SQLAlchemy's
     `AsyncSession` or `AsyncConnection`.
     """
+    limits = _limits(wait, idle_timeout)
     with _translated_errors(lease):
         if _is_from(cursor, "sqlalchemy.ext.asyncio."):
             connection = _connection_of(cursor)
             if connection is not cursor:
                 connection = await connection
-            await connection.run_sync(_guard_sqlalchemy, lease, name)
+            await connection.run_sync(_guard_sqlalchemy, lease, name, limits)
         elif _is_from(cursor, *_SQLALCHEMY):
             raise BadRequest(_USE_BLOCKING)
         elif _is_from(cursor, "asyncpg."):
-            for query, parameters in _statements(cursor, lease, name, "$1, $2, $3"):
+            for query, parameters in _statements(cursor, lease, name, limits, "$1, $2, $3"):
                 await cursor.execute(query, *parameters)
         else:
-            for query, parameters in _statements(cursor, lease, name, "%s, %s, %s"):
+            for query, parameters in _statements(cursor, lease, name, limits, "%s, %s, %s"):
                 if not inspect.isawaitable(result := cursor.execute(query, parameters)):
                     raise BadRequest(_USE_BLOCKING)
                 await result
@@ -86,11 +112,11 @@ def _connection_of(given: Any) -> Any:
     raise BadRequest("the guard needs a transaction, so give a session or a connection")
 
 
-def _guard_sqlalchemy(given: object, lease: BaseLease, name: str | None) -> None:
+def _guard_sqlalchemy(given: object, lease: BaseLease, name: str | None, limits: str) -> None:
     if _is_from(given, "sqlalchemy.ext.asyncio."):
         raise BadRequest(_USE_ASYNC)
     connection, text = _connection_of(given), importlib.import_module("sqlalchemy").text
-    for query, parameters in _statements(connection, lease, name, ":name, :token, :mode"):
+    for query, parameters in _statements(connection, lease, name, limits, ":name, :token, :mode"):
         named = dict(zip(("name", "token", "mode"), parameters, strict=False))
         connection.execute(text(query), named)
         # Without `begin`, SQLAlchemy 1.4 commits after each write, which the database cannot know.
@@ -98,8 +124,24 @@ def _guard_sqlalchemy(given: object, lease: BaseLease, name: str | None) -> None
             raise BadRequest(_NO_TRANSACTION)
 
 
+def _limits(wait: Duration | None, idle_timeout: Duration | None) -> str:
+    """Return the statement that saves `lock_timeout`, and sets the limits for the transaction."""
+
+    def ms(what: str, given: Duration) -> str:
+        return f"'{math.ceil(1000 * seconds(what, given, 0.001, _LIMIT_S_MAX))}'"
+
+    bound = "coalesce(nullif(own, '0'), '20s')" if wait is None else ms("wait", wait)
+    settings = {"holdfast.lock_timeout": "own", "lock_timeout": bound}
+    if idle_timeout is not None:
+        idle = ms("idle_timeout", idle_timeout)
+        settings[_IDLE] = f"coalesce(nullif(current_setting('{_IDLE}'), '0'), {idle})"
+    calls = ", ".join(f"set_config('{name}', {value}, true)" for name, value in settings.items())
+    # OFFSET 0 makes PostgreSQL read the setting before it is replaced.
+    return f"SELECT {calls} FROM (SELECT current_setting('lock_timeout') AS own OFFSET 0) AS former"
+
+
 def _statements(
-    cursor: object, lease: BaseLease, name: str | None, placeholders: str
+    cursor: object, lease: BaseLease, name: str | None, limits: str, placeholders: str
 ) -> Iterator[tuple[str, tuple[object, ...]]]:
     if not hasattr(cursor, "execute") or not isinstance(lease, BaseLease):
         raise BadRequest("give a database cursor and a lease")
@@ -112,8 +154,11 @@ def _statements(
     # A savepoint fails in autocommit mode, where the check would not last until the write.
     yield "SAVEPOINT holdfast_guard", ()
     yield "RELEASE SAVEPOINT holdfast_guard", ()
-    for each in sorted(lease.names) if name is None else [name]:
-        yield f"SELECT holdfast.guard({placeholders})", (each, lease.token, lease.mode)
+    yield limits, ()
+    names = sorted(lease.names) if name is None else [name]
+    for each in names:
+        then = _RESTORE if each == names[-1] else "1"
+        yield f"SELECT {then} FROM holdfast.guard({placeholders})", (each, lease.token, lease.mode)
 
 
 def _state_of(error: BaseException | None) -> object:
@@ -134,6 +179,8 @@ def _translated_errors(lease: BaseLease) -> Iterator[None]:
             raise StaleToken(f"the database has seen a newer token than that of {lease}") from error
         if "25P01" in states:
             raise BadRequest(_NO_TRANSACTION) from error
+        if "55P03" in states:
+            error.add_note(f"An earlier holder's transaction still locks the mark of {lease}.")
         if states & {"3F000", "42883"}:
             error.add_note("Install the guard with: holdfast guard migrate --postgres URL")
         raise

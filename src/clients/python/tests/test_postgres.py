@@ -23,3 +23,11 @@ class Guard(NodeTest):
                 wrapped.__cause__ = RuntimeError({"S": "ERROR", "C": state})
                 for error in (wrapped, wrapped.__cause__):
                     self.assertRaises(wanted, guard, Mock(execute=Mock(side_effect=error)), lease)
+
+    def test_a_bad_limit_is_refused_before_anything_is_sent(self):
+        with self.client.lock("a") as lease:
+            for option in ("wait", "idle_timeout"):
+                for bad in (0, -1, float("inf"), float("nan"), "10s", True):
+                    with self.assertRaisesRegex(holdfast.BadRequest, option):
+                        guard(cursor := Mock(), lease, **{option: bad})
+                    cursor.execute.assert_not_called()

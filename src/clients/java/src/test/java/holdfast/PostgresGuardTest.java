@@ -9,10 +9,13 @@ import java.sql.DriverManager;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.locks.ReentrantLock;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.postgresql.ds.PGSimpleDataSource;
 
 class PostgresGuardTest extends Site {
   private static final String IDLE = "idle_in_transaction_session_timeout";
@@ -66,6 +69,30 @@ class PostgresGuardTest extends Site {
   }
 
   @Test
+  void theWaitForAMarkIsBoundedAndTheWorkKeepsItsOwnLimit() throws Exception {
+    Lease lease = client.acquireAll(List.of(name, name + 2), LONG);
+    for (String own : List.of("0", "7min")) {
+      query("SELECT set_config('lock_timeout', '" + own + "', true)");
+      PostgresGuard.check(database, lease, Duration.ofMinutes(1));
+      assertEquals(own, query("SHOW lock_timeout"));
+    }
+    query("SELECT set_config('" + IDLE + "', '0', true)");
+    Connection next = keep(DriverManager.getConnection(given("JDBC_URL")));
+    next.setAutoCommit(false);
+    assertWaitEnds(() -> PostgresGuard.check(next, lease, Duration.ofMillis(1)));
+    next.rollback();
+    try (Statement statement = next.createStatement()) {
+      statement.execute("SET LOCAL lock_timeout = 1");
+    }
+    assertWaitEnds(() -> PostgresGuard.check(next, lease));
+    assertCode("BAD_REQUEST", () -> PostgresGuard.check(database, lease, Duration.ZERO));
+  }
+
+  private static void assertWaitEnds(Executable check) {
+    assertEquals("55P03", assertThrows(SQLException.class, check).getSQLState());
+  }
+
+  @Test
   void whatCannotBeGuardedIsRefused() throws Exception {
     Lease permit = client.acquire(name, LONG.withPermits(1, 2));
     assertCode("BAD_REQUEST", () -> PostgresGuard.check(database, permit));
@@ -75,6 +102,7 @@ class PostgresGuardTest extends Site {
     assertCode("BAD_REQUEST", () -> PostgresGuard.check(database, new ReentrantLock()));
     assertThrows(
         IllegalMonitorStateException.class, () -> PostgresGuard.check(database, client.lock(name)));
+    assertCode("BAD_REQUEST", () -> PostgresGuard.check(new PGSimpleDataSource(), lax));
     Lease good = client.acquire(prefix + "good", LONG);
     database.setAutoCommit(true);
     assertCode("BAD_REQUEST", () -> PostgresGuard.check(database, good));
