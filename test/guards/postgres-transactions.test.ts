@@ -267,6 +267,7 @@ t.test('guardTransaction holds the mark until the transaction ends', async (t) =
   const recording: RunStatement = (statement) => {
     t.notMatch(statement.text, '北京', 'the name is a parameter');
     t.equal(statement.strings.length, statement.values.length + 1);
+    t.ok(Object.isFrozen(statement.strings) && Object.isFrozen(statement.strings.raw));
     t.equal(statement.sql, statement.text.replace(/\$\d/g, '?'));
     return first.run(statement);
   };
@@ -317,6 +318,24 @@ t.test('guardTransaction refuses a function that gives it no lasting transaction
     await t.rejects(guarded, { code: 'BAD_REQUEST' }, name);
   }
   t.equal((await guard.mark('outside')).token, 0);
+});
+
+t.test('guardTransaction refuses a second lease of a lock in one transaction', async (t) => {
+  const { run } = await begin(t);
+  const check = (lock: string, token: number, kind: 'exclusive' | 'shared' = 'exclusive') =>
+    guardTransaction({ lock, token, kind }, run, PATIENT);
+  await check('twice', 1, 'shared');
+  await check('twice', 2);
+  await check('twice', 2);
+  await check('twice/other', 3);
+  await t.rejects(check('twice', 4), { code: 'BAD_REQUEST', message: /connection of its own/ });
+});
+
+t.test('admit refuses a pool through which BEGIN was sent', async (t) => {
+  const own = new pg.Pool({ ...addressOf(server.port), max: 1 });
+  t.teardown(() => own.end());
+  await own.query('BEGIN');
+  await t.rejects(guard.admit(own, { lock: 'pool', token: 1 }), { code: 'BAD_REQUEST' });
 });
 
 t.test('a stale token is recognized however a library wraps it', async (t) => {

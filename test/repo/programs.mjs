@@ -139,6 +139,7 @@ export const PROGRAMS = {
   node24: condaApart('nodejs=24.16.0', 'node24', 'node'),
   node26: condaApart('nodejs=26.10.0', 'node26', 'node'),
   openssl: debian('openssl', 'openssl'),
+  pgbouncer: debian('pgbouncer', 'pgbouncer'),
   podman: debian(
     'podman runc netavark aardvark-dns iptables mmdebstrap',
     'podman',

@@ -34,16 +34,30 @@ const RESULT_DEPTH_MAX = 4;
 /** Each placeholder appears once and in order, so that `?` can replace it. */
 const IDENTIFY = `SELECT concat_ws(' ', '${ANSWER}', txid_current(), former) AS answer
   FROM (${BOUND}) AS bounds`;
+/**
+ * The guard returns the former mark. If this transaction has admitted a writer of the lock with
+ * another token, it outlives that lease, or two of the caller's transactions share a connection.
+ */
 const CHECK = `SELECT concat_ws(' ', '${ANSWER}', verdict, set_config('lock_timeout', $1, true))
-  AS answer FROM (SELECT CASE WHEN txid_current()::text <> $2 THEN 'outside'
-    WHEN holdfast.guard($3, $4::text::bigint, $5) >= 0 THEN 'accepted' END AS verdict
+  AS answer FROM (SELECT CASE WHEN txid_current()::text <> id THEN 'outside'
+    WHEN holdfast.guard(name, token, kind) = token THEN 'accepted'
+    WHEN kind = 'exclusive'
+      AND position(',' || encode(convert_to(name, 'UTF8'), 'hex') || ',' IN writers) > 0
+    THEN 'reused' ELSE 'accepted' END AS verdict
+  FROM (SELECT $2::text AS id, $3::text AS name, $4::text::bigint AS token, $5::text AS kind,
+    coalesce(current_setting('holdfast.admitted_exclusive', true), '') AS writers OFFSET 0) AS given
   OFFSET 0) AS checked`;
+const MISTAKES: Readonly<Record<string, string>> = {
+  outside: 'run its statement through the open transaction, not through the pool',
+  reused: 'this one has checked an earlier lease of the lock; give each a connection of its own',
+};
 
 /**
  * Guards a PostgreSQL transaction of your ORM or driver. Await it first in the transaction, before
  * any read. Later holders then wait until the transaction ends. Rejects with:
  * - StaleTokenError. PostgreSQL has then aborted the transaction.
- * - BAD_REQUEST, if `run` does not use an open transaction, or does not return the rows.
+ * - BAD_REQUEST, if `run` does not use an open transaction, or does not return the rows, or
+ *   if that transaction has already checked another exclusive token of the lock.
  * - OVERLOADED, if the mark stays locked for `waitMsMax`.
  *
  * @example
@@ -61,23 +75,24 @@ export async function guardTransaction(
   checkFunction('run', run);
   const timeouts = new Timeouts(options);
   const { lock, token, kind } = checked;
+  let verdict: string;
   try {
     const [id = '', lockTimeout = ''] = await ask(run, IDENTIFY, timeouts.values);
-    const [verdict] = await ask(run, CHECK, [lockTimeout, id, lock, String(token), kind]);
-    if (verdict === 'accepted') return;
+    [verdict = ''] = await ask(run, CHECK, [lockTimeout, id, lock, String(token), kind]);
   } catch (error) {
     const seen = refusingMark(error, checked);
     if (seen !== undefined) throw new StaleTokenError('postgres', checked, seen);
     throw timeouts.explain(error, `the mark of ${lock}`);
   }
-  const advice = 'run its statement through the open transaction, not through the pool';
-  throw badRequest('run', `guardTransaction needs a transaction: ${advice}`);
+  if (verdict === 'accepted') return;
+  throw badRequest('run', `guardTransaction needs a transaction: ${MISTAKES[verdict]}`);
 }
 
 /** Resolves with the words of the statement's answer. */
 async function ask(run: RunStatement, text: string, values: string[]): Promise<string[]> {
   const parts = text.split(/\$\d/);
-  const strings = Object.assign([...parts], { raw: parts });
+  // Some libraries recognize a real template by its frozen parts.
+  const strings = Object.freeze(Object.assign([...parts], { raw: Object.freeze(parts) }));
   const result = await run({ text, sql: parts.join('?'), strings, values });
   const answer = answerIn(result, RESULT_DEPTH_MAX);
   if (answer !== undefined) return answer.split(' ').slice(1);

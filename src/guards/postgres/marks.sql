@@ -358,4 +358,45 @@ GRANT SELECT, USAGE ON SEQUENCE holdfast.last_slot TO PUBLIC;
 GRANT EXECUTE ON FUNCTION holdfast.admit_mark, holdfast.admit_fence, holdfast.record_admission,
   holdfast.require_fresh_snapshot, holdfast.shared_mark_of TO PUBLIC;
 
+-- Locks on rows. A schema that has everything above needs only the rest of this script.
+--
+-- Invariant: a write passes only in the transaction that holds the mark of its lock for a writer.
+-- admit_fence lists those locks in a setting that ends with the transaction, as the mark's row lock
+-- does. For example, a driver repeats an UPDATE on a connection whose previous transaction guarded
+-- the same lock. The list is empty again, so the UPDATE fails.
+CREATE OR REPLACE FUNCTION holdfast.require(p_lock text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF p_lock IS NULL OR position(',' || encode(convert_to(p_lock, 'UTF8'), 'hex') || ','
+      IN coalesce(current_setting('holdfast.admitted_exclusive', true), '')) = 0 THEN
+    RAISE EXCEPTION 'holdfast: this transaction has checked no exclusive token of lock %',
+      quote_nullable(p_lock) USING ERRCODE = 'HF002',
+      HINT = 'Call the guard first, and write in the same transaction on the same connection.';
+  END IF;
+END $$;
+
+-- As a trigger it requires the lock whose name is a prefix followed by the value of a column:
+--     CREATE TRIGGER guarded AFTER INSERT OR UPDATE OR DELETE ON accounts
+--     FOR EACH ROW EXECUTE FUNCTION holdfast.require_row('accounts/', 'id');
+CREATE OR REPLACE FUNCTION holdfast.require_row() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  old_key text;
+  new_key text;
+BEGIN
+  IF TG_LEVEL <> 'ROW' OR TG_NARGS <> 2 THEN
+    RAISE EXCEPTION 'holdfast: trigger % needs FOR EACH ROW, a prefix and a column', TG_NAME
+      USING ERRCODE = '22023';
+  END IF;
+  EXECUTE format('SELECT ($1).%1$I::text, ($2).%1$I::text', TG_ARGV[1])
+    INTO old_key, new_key USING OLD, NEW;
+  IF TG_OP <> 'INSERT' THEN
+    PERFORM holdfast.require(TG_ARGV[0] || old_key);
+  END IF;
+  IF TG_OP = 'DELETE' THEN
+    RETURN OLD;
+  END IF;
+  PERFORM holdfast.require(TG_ARGV[0] || new_key);
+  RETURN NEW;
+END $$;
+GRANT EXECUTE ON FUNCTION holdfast.require, holdfast.require_row TO PUBLIC;
+
 COMMIT;

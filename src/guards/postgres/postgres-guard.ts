@@ -29,7 +29,7 @@ import {
   stateOf,
   withLoan,
 } from './connection.js';
-import { explainSetupError, grantsSql, marksSql, updateSchema } from './schema.js';
+import { explainSetupError, grantsSql, MIGRATE_ALONE, marksSql, updateSchema } from './schema.js';
 import { BOUND, type PostgresTimeouts, Timeouts } from './timeouts.js';
 import { findWeaknesses } from './weaknesses.js';
 import { refusingMark } from './wrapped-errors.js';
@@ -80,8 +80,6 @@ const REQUIRE_TRANSACTION = 'LOCK TABLE holdfast.marks IN ACCESS SHARE MODE';
 /** Makes a barrier survive a crash even when synchronous_commit is off. */
 const COMMIT_DURABLY = `SELECT set_config('synchronous_commit', 'on', true)
   WHERE current_setting('synchronous_commit') = 'off'`;
-/** The advisory lock that marks.sql takes, because concurrent grants on one object fail. */
-const MIGRATE_ALONE = 'SELECT pg_advisory_xact_lock(5210838291736)';
 const RAISE = 'SELECT holdfast.raise_mark($1, $2)';
 
 interface Admission {
@@ -175,6 +173,10 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
   async admit(client: PostgresClient, fence: Fence): Promise<void> {
     const checked = checkFence(fence);
     if (typeof client?.query !== 'function') throw wrongArgument('client', client, PG_CLIENT);
+    // After `pool.query('BEGIN')`, a pool would pass the check of the transaction by chance.
+    if ('idleCount' in client) {
+      throw badRequest('client', 'admit needs a transaction on one connection, not the pool');
+    }
     const values = [checked.lock, checked.token, checked.kind];
     try {
       const result = await client.query(REQUIRE_TRANSACTION);

@@ -14,6 +14,10 @@ const ROLE_BYTES_MAX = 63;
 const FUNCTION_BODIES = `SELECT prosrc FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace
   WHERE nspname = 'holdfast'
   AND EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = 'marks')`;
+/** The line with which the last part of the script begins. */
+const ROW_TRIGGER = /^-- Locks on rows\..*/m;
+/** The advisory lock that marks.sql takes, because concurrent changes of one object fail. */
+export const MIGRATE_ALONE = 'SELECT pg_advisory_xact_lock(5210838291736)';
 const NO_PRIVILEGE_STATE = '42501';
 const NOT_MIGRATED = 'create the schema with holdfast guard migrate';
 /** Advice by SQLSTATE: no privilege; no such schema, table or function. */
@@ -52,17 +56,21 @@ function quoteRole(role: unknown): string {
   throw wrongArgument('role', role, `a name of 1 to ${ROLE_BYTES_MAX} bytes`);
 }
 
-/** `outdated`: the table exists, but a function lacks the body that the script gives it. */
+/**
+ * `outdated`: the table exists, but a function lacks the body that the script gives it.
+ * `without row trigger`: that is so only for the last part, which no guard calls.
+ */
 export async function schemaState(
   client: PostgresClient,
-): Promise<'absent' | 'outdated' | 'current'> {
+): Promise<'absent' | 'outdated' | 'without row trigger' | 'current'> {
   const { rows } = await client.query(FUNCTION_BODIES);
   if (rows.length === 0) return 'absent';
   const installed = new Set(rows.map((row) => (row as { prosrc: string }).prosrc));
-  const bodies = marksSql()
-    .split('$$')
-    .filter((_, at) => at % 2 === 1);
-  return bodies.every((body) => installed.has(body)) ? 'current' : 'outdated';
+  const isInstalled = (part = ''): boolean =>
+    part.split('$$').every((body, at) => at % 2 === 0 || installed.has(body));
+  const [guards, rowTrigger] = marksSql().split(ROW_TRIGGER);
+  if (!isInstalled(guards)) return 'outdated';
+  return isInstalled(rowTrigger) ? 'current' : 'without row trigger';
 }
 
 /**
@@ -75,7 +83,10 @@ export async function updateSchema(client: PostgresClient): Promise<void> {
   await client.query('SAVEPOINT script');
   try {
     // The script's own BEGIN and COMMIT are for psql.
-    await client.query(marksSql().replace(/^(BEGIN|COMMIT);$/gm, ''));
+    const script = marksSql().replace(/^(BEGIN|COMMIT);$/gm, '');
+    // The first part replaces views, and would wait for every guarded transaction.
+    const lastPart = `${MIGRATE_ALONE}; ${script.split(ROW_TRIGGER)[1]}`;
+    await client.query(state === 'without row trigger' ? lastPart : script);
   } catch (error) {
     if (state === 'absent' || stateOf(error) !== NO_PRIVILEGE_STATE) throw error;
     await client.query('ROLLBACK TO script');

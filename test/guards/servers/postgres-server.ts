@@ -18,7 +18,7 @@ function programOf(name: string): string {
   return findProgram(name, 'postgresql', directories);
 }
 
-async function userForServer(): Promise<RunAs | undefined> {
+export async function userForServer(): Promise<RunAs | undefined> {
   if (process.getuid?.() !== 0) return undefined;
   const idOf = async (flag: string) => Number(await runTool('id', [flag, 'postgres']));
   return { uid: await idOf('-u'), gid: await idOf('-g') };
