@@ -1,6 +1,10 @@
--- What a MySQL or MariaDB database needs to check fencing tokens: one table and a few procedures.
+-- What a MySQL or MariaDB database needs to check fencing tokens: two tables and a few procedures.
 -- Run it with the command-line client, in the database that has your data. Running it again keeps
--- the marks and the grants. It replaces no procedure, so a later change of one needs a DROP.
+-- the marks and the grants.
+--
+-- The script only adds, because MySQL cannot replace a procedure without a gap and the loss of its
+-- grants. So never edit a released procedure: add one with a new name, and a row to
+-- holdfast_versions.
 --
 --     CALL holdfast_guard('lock name', 41);         -- a writer, first in its transaction
 --     CALL holdfast_guard_shared('lock name', 42);  -- a reader, first in its transaction
@@ -191,4 +195,11 @@ SQL SECURITY DEFINER BEGIN
 END//
 
 DELIMITER ;
+
+-- Comes last, so that a version is listed only once all its procedures exist.
+CREATE TABLE IF NOT EXISTS holdfast_versions (
+  version INT NOT NULL,
+  PRIMARY KEY (version)
+) ENGINE = InnoDB;
+INSERT IGNORE INTO holdfast_versions VALUES (1);
 SET sql_mode = @holdfast_sql_mode;

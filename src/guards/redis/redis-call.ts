@@ -8,6 +8,8 @@
  * Sends one command and returns its reply.
  * With @redis/client: `(args) => client.sendCommand(args)`.
  * With ioredis: `([name, ...args]) => redis.call(name, ...args)`.
+ * It must not send a command again after a broken connection. So give ioredis the options
+ * `autoResendUnfulfilledCommands: false` and `commandTimeout`.
  * Neither driver puts its `keyPrefix` into a guard's commands, so write the full keys there.
  */
 export type RedisCall = (args: string[]) => Promise<unknown>;

@@ -3,9 +3,10 @@ import type { Test } from 'tap';
 import { Prng } from '../../../src/collections/prng.js';
 import { judgeFence } from '../../../src/guards/fence.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import { readPage } from '../../docs/markdown.js';
+import { fileAt, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import type { Flavor, MysqlServer } from '../servers/mysql-server.js';
-import { Connection, example, install, runScript, startDatabase } from './database.js';
+import { Connection, example, install, runScript, SCRIPT, startDatabase } from './database.js';
 
 const GREATEST = Number.MAX_SAFE_INTEGER;
 const LEVELS = ['READ UNCOMMITTED', 'READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'];
@@ -235,6 +236,18 @@ cases.set('the trigger protects writes after an implicit commit', async (t, { ro
   t.equal(await b.run(DEPOSIT, READ), 'HF001 120');
 });
 
+cases.set("the guide's init_file forgets the id of the last writer", async (t, { root, a, b }) => {
+  await root.run(example('CREATE TRIGGER'));
+  t.equal(await commit(a, writer(1)), '');
+  // After a restart, a new connection can get that id.
+  const id = await b.run('SELECT CONNECTION_ID()');
+  await root.run(`UPDATE holdfast_marks SET writer_connection = ${id} WHERE slot = 255`);
+  t.equal(await b.run(DEPOSIT), '');
+  t.equal(await root.run(example('writer_connection = NULL')), '');
+  t.equal(await b.run(DEPOSIT), 'HF002');
+  t.equal(await commit(b, writer(1), DEPOSIT), '');
+});
+
 cases.set('an idle limit ends the transaction of a paused holder', async (t, { server, a, b }) => {
   const setting = server.flavor === 'MariaDB' ? 'idle_transaction_timeout' : 'wait_timeout';
   await a.run('BEGIN', writer(1), DEPOSIT, `SET SESSION ${setting} = 1`);
@@ -273,6 +286,10 @@ async function upgradeFromRelease(t: Test, server: MysqlServer): Promise<void> {
   t.equal(await commit(root, writer(41)), '');
   t.equal(await commit(root, reader(43)), '');
   install(server, 'released');
+  t.equal(await root.run('SELECT MAX(version) FROM holdfast_versions'), '1');
+  const procedures = fileAt(LAST_RELEASE_COMMIT, SCRIPT).match(/^CREATE PROCEDURE.*?\/\/$/gms)!;
+  const edited = procedures.filter((each) => !readPage(SCRIPT).includes(each));
+  t.strictSame(edited, [], 'the script would not install a change of a released procedure');
   t.equal(await root.run(MARKS), '41 43');
   t.equal(await commit(root, reader(40)), 'HF001');
   t.equal(await commit(root, writer(42)), 'HF001');

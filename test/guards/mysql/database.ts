@@ -6,7 +6,7 @@ import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { fileAt } from '../../model/older-build.js';
 import { type Flavor, type MysqlServer, startMysql } from '../servers/mysql-server.js';
 
-const SCRIPT = 'src/guards/mysql/marks.sql';
+export const SCRIPT = 'src/guards/mysql/marks.sql';
 const END = 'end of output';
 
 /** The guide's first code block that contains this text. */
@@ -32,7 +32,8 @@ export async function startDatabase(t: Test, flavor: Flavor): Promise<MysqlServe
   const server = await startMysql(t, flavor);
   runScript(server, 'CREATE DATABASE app; CREATE USER app');
   install(server);
-  const grants = `${example('GRANT')} GRANT SELECT, UPDATE ON accounts TO app`;
+  const grants = `${example('GRANT')} GRANT SELECT, UPDATE ON accounts TO app;
+    GRANT SELECT, INSERT ON operations TO app`;
   runScript(server, `USE app; ${example('CREATE TABLE')} ${grants}`);
   return server;
 }
