@@ -10,6 +10,9 @@ import { stateOf } from '../../cluster/harness/process-state.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { projectRoot } from '../../repo/paths.js';
 import { FLAVORS, type MysqlServer } from '../servers/mysql-server.js';
+import { FIRST_ACCOUNT, LAST_ACCOUNT, SHORT_TTL_MS, stopEverywhere } from '../stops/every-point.js';
+import { FRAMINGS } from '../stops/message-proxy.js';
+import { commandFor, startHolder } from '../stops/programs.js';
 import { example, runScript, startDatabase } from './database.js';
 
 const DRIVER = 'mysql2@3.27.0';
@@ -34,6 +37,7 @@ const FILES = {
     }`,
 };
 
+t.setTimeout(0);
 const run = promisify(execFile);
 const cwd = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-mysql2-'));
 t.teardown(() => fs.rmSync(cwd, { recursive: true, force: true }));
@@ -82,13 +86,37 @@ function afterFirst(server: MysqlServer): Promise<boolean> {
   });
 }
 
+/** The example's function, with short limits and without the trigger, which could hide a fault. */
+function faultsOf(t: Test, server: MysqlServer): Promise<string[]> {
+  const ids = Array.from({ length: LAST_ACCOUNT - FIRST_ACCOUNT }, (_, at) => FIRST_ACCOUNT + at);
+  runScript(
+    server,
+    `INSERT INTO app.accounts VALUES ${ids.map((id) => `(${id}, 0)`)};
+    SET GLOBAL innodb_lock_wait_timeout = 1`,
+  );
+  const source = (role: string, port: number) => `
+    process.env.HOLDFAST_ENDPOINTS = '${cluster.endpointList}';
+    process.env.DATABASE_URL = 'mysql://app@127.0.0.1:${port}/app';
+    ${PROGRAM.split('\ntry {')[0]!.replace('10_000', `${SHORT_TTL_MS}`).replace('= 10', '= 2')}
+    export const debit = (id) => deposit(id, '${role}' + id);`;
+  return stopEverywhere(t, {
+    cluster,
+    port: server.port,
+    framing: FRAMINGS.mysql,
+    begin: 'wait_timeout = 2',
+    start: (role, port) => startHolder(t, commandFor(cwd, source(role, port))),
+    stored: async (id) =>
+      Number(runScript(server, `SELECT balance FROM app.accounts WHERE id = ${id}`)) / 10,
+  });
+}
+
 const PAUSES = [
   ['before the guard', '.', 'refused: another holder has taken the lock'],
   ['between its read and its write', '^UPDATE', ''],
 ] as const;
 
 for (const flavor of FLAVORS) {
-  await t.test(flavor, async (t) => {
+  await t.test(flavor, { timeout: 0 }, async (t) => {
     const server = await startDatabase(t, flavor);
     for (const [when, before, first] of PAUSES) {
       await t.test(`a holder that pauses ${when} loses no update`, async (t) => {
@@ -98,5 +126,12 @@ for (const flavor of FLAVORS) {
         t.strictSame(unguarded, { ...wanted, first: 'deposited 10' }, 'without the guard it does');
       });
     }
+    await t.test(
+      'each deposit is stored once, wherever its holder stops',
+      { timeout: 0 },
+      async (t) => {
+        t.strictSame(await faultsOf(t, server), []);
+      },
+    );
   });
 }

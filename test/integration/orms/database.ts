@@ -6,15 +6,20 @@ import pg from 'pg';
 import t from 'tap';
 import { Teardown } from '../../clients/teardown.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { readPage } from '../../docs/markdown.js';
+import { codeBlocks, readPage } from '../../docs/markdown.js';
+import { PATIENCE_MS } from '../../guards/example-holder.js';
 import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
-import { PATIENCE_MS } from './holder.js';
 
 export type Role = 'holder' | 'rival';
+
+export function sqlOfPage(part: string): string {
+  return codeBlocks(readPage('docs/guide/orms.md')).find(({ text }) => text.includes(part))!.text;
+}
 
 const SCHEMA = `
 CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL);
 CREATE TABLE updates (id int);
+${sqlOfPage('CREATE TABLE')}
 CREATE FUNCTION record_update() RETURNS trigger LANGUAGE plpgsql AS $$
   BEGIN INSERT INTO updates VALUES (NEW.id); RETURN NULL; END $$;
 CREATE TRIGGER record_update AFTER UPDATE ON accounts FOR EACH ROW EXECUTE FUNCTION record_update();
@@ -25,7 +30,7 @@ CREATE POLICY may_read ON accounts USING (may_read());
 CREATE USER holder;
 CREATE USER rival;
 GRANT USAGE ON SCHEMA holdfast TO holder, rival;
-GRANT SELECT, INSERT, UPDATE ON accounts, updates, holdfast.marks TO holder, rival`;
+GRANT SELECT, INSERT, UPDATE ON accounts, updates, operations, holdfast.marks TO holder, rival`;
 
 t.setTimeout(0);
 export const teardown = new Teardown();
@@ -40,15 +45,16 @@ await db.query(SCHEMA);
 
 export async function resetDatabase(): Promise<void> {
   await db.query('SELECT pg_advisory_unlock_all()');
-  await db.query('TRUNCATE accounts, updates; DELETE FROM holdfast.marks');
+  await db.query('DROP TRIGGER IF EXISTS guarded ON accounts; ALTER ROLE ALL RESET ALL');
+  await db.query('TRUNCATE accounts, updates, operations; DELETE FROM holdfast.marks');
   await db.query('INSERT INTO accounts SELECT generate_series(1, 30), 100');
 }
 
-/** The balance of account 7, and the number of its committed updates. */
-export async function account(): Promise<{ balance: number; updates: number }> {
-  const updates = 'SELECT count(*)::int FROM updates WHERE id = 7';
-  const query = `SELECT balance, (${updates}) AS updates FROM accounts WHERE id = 7`;
-  return (await db.query(query)).rows[0];
+/** The balance of an account, and the number of its committed updates. */
+export async function account(id = 7): Promise<{ balance: number; updates: number }> {
+  const updates = 'SELECT count(*)::int FROM updates WHERE id = $1';
+  const query = `SELECT balance, (${updates}) AS updates FROM accounts WHERE id = $1`;
+  return (await db.query(query, [id])).rows[0];
 }
 
 export async function isBlocked(role: Role): Promise<boolean> {

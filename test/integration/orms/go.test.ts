@@ -1,13 +1,14 @@
 /** The Go example of "Guards with your ORM", with the real GORM from the module proxy. */
-import { randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { copyClient } from '../../clients/adapters/build.js';
+import { SHORT_WAIT_MS } from '../../guards/stops/every-point.js';
 import { projectFile } from '../../repo/paths.js';
 import { GO_ENVIRONMENT } from '../clients/go-environment.js';
 import { toolPath } from '../cluster/programs.js';
 import { run } from '../package/project.js';
 import { teardown } from './database.js';
-import { cluster, codeUnder, testExample } from './scenarios.js';
+import { cluster, codeUnder, INSERT_KEY, testExample } from './scenarios.js';
 
 const scratch = teardown.directory();
 const project = `${scratch}/user`;
@@ -24,9 +25,15 @@ testExample({
   name: 'GORM',
   text: codeUnder('GORM'),
   guard: /if err := holdfast\.GuardPgx[^}]*\}/,
+  withoutGuard: '_ = options',
+  skipIfDone: `
+    key := tx.Exec(fmt.Sprintf("${INSERT_KEY.replace('ID', '%d')}", id))
+    if key.Error != nil || key.RowsAffected == 0 { return key.Error }`,
+  shorten: ['{IdleTimeout:', `{Wait: ${SHORT_WAIT_MS} * time.Millisecond, IdleTimeout:`],
   begin: 'begin',
   async build(text, url) {
-    const program = `${scratch}/${randomUUID()}`;
+    const program = `${scratch}/${createHash('sha256').update(text).digest('hex')}`;
+    if (fs.existsSync(program)) return [program, cluster.httpUrl(1), url];
     fs.writeFileSync(`${project}/example.go`, `package main\n${text}`);
     await run(project, [toolPath('go'), 'vet'], environment);
     await run(project, [toolPath('go'), 'build', '-o', program], environment);

@@ -1,5 +1,6 @@
 /** The Python examples of "Guards with your ORM", with the real libraries from PyPI. */
 import fs from 'node:fs';
+import { SHORT_WAIT_MS } from '../../guards/stops/every-point.js';
 import { projectFile } from '../../repo/paths.js';
 import { toolPath } from '../cluster/programs.js';
 import { run } from '../package/project.js';
@@ -8,6 +9,7 @@ import {
   codeUnder,
   type Example,
   edited,
+  INSERT_KEY,
   LOST_UPDATE,
   scenario,
   start,
@@ -29,7 +31,14 @@ function exampleOf(name: string, ...settings: string[]): Example {
     fs.writeFileSync(`${project}/${app}/example.py`, text);
     return [python, '-B', `${project}/holder.py`, app, url, ...settings];
   };
-  return { name, text: codeUnder(name), guard: /guard\(.*/, begin: 'BEGIN', build };
+  const key = `f"${INSERT_KEY.replace('ID', '{account_id}')}"`;
+  const skipIfDone =
+    name === 'Django'
+      ? `\n                if not cursor.execute(${key}).fetchone(): return`
+      : `\n            if not session.connection().exec_driver_sql(${key}).first(): return`;
+  const shorten = ['idle_timeout=10', `idle_timeout=10, wait=${SHORT_WAIT_MS / 1_000}`] as const;
+  const guard = { guard: /guard\(.*/, withoutGuard: 'pass', skipIfDone, shorten };
+  return { name, text: codeUnder(name), ...guard, begin: 'BEGIN', build };
 }
 
 const sqlalchemy = exampleOf('SQLAlchemy', 'psycopg');
@@ -60,3 +69,19 @@ scenario('SQLAlchemy on pg8000: autocommit raises BadRequest', async (t) => {
   t.match(await holder.debit(7), /^failed: BadRequest.*needs a transaction/);
   t.strictSame(await account(), { balance: 100, updates: 0 });
 });
+
+for (const [rule, edit, expected] of [
+  ['is not read', '.using(primary).get', { balance: 80, updates: 2 }],
+  ['loses an update if the router may choose it', '.get', LOST_UPDATE],
+] as const) {
+  scenario(`Django: a replica that lags ${rule}`, async (t) => {
+    await db.query(`DROP SCHEMA IF EXISTS replica CASCADE; CREATE SCHEMA AUTHORIZATION holder;
+      ALTER SCHEMA holder RENAME TO replica; CREATE TABLE replica.accounts AS TABLE accounts;
+      GRANT SELECT ON replica.accounts TO holder`);
+    const example = exampleOf('Django', 'replica');
+    const text = example.text.replace('.using(primary).get', edit);
+    const holder = await start(t, { ...example, text });
+    t.strictSame([await holder.debit(7), await holder.debit(7)], ['ok', 'ok']);
+    t.strictSame(await account(), expected);
+  });
+}

@@ -8,23 +8,43 @@ import { Cluster } from '../../cluster/harness/cluster.js';
 import { TestClock } from '../../cluster/harness/test-clock.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
+import { type Holder, PATIENCE_MS } from '../../guards/example-holder.js';
 import { HoldingRelay } from '../../guards/holding-relay.js';
 import {
+  FIRST_ACCOUNT,
+  LAST_ACCOUNT,
+  SHORT_IDLE_MS,
+  SHORT_TTL_MS,
+  type Stop,
+  setTtl,
+  stopEverywhere,
+} from '../../guards/stops/every-point.js';
+import { FRAMINGS } from '../../guards/stops/message-proxy.js';
+import { startHolder } from '../../guards/stops/programs.js';
+import {
   account,
+  db,
   duringRead,
   endIdleTransaction,
   isBlocked,
   postgres,
   type Role,
   resetDatabase,
+  sqlOfPage,
 } from './database.js';
-import { Holder, PATIENCE_MS } from './holder.js';
 
 export interface Example {
   readonly name: string;
   readonly text: string;
   /** Matches the call of the guard. */
   readonly guard: RegExp;
+  /** Replaces that call where the language needs a statement. */
+  readonly withoutGuard?: string;
+  /** Follows the guard, and leaves the transaction if INSERT_KEY returns no row. */
+  readonly skipIfDone: string;
+  /** Gives the guard the short limits. Java's idle limit is that of the role. */
+  readonly shorten: readonly [string | RegExp, string];
+  readonly lanes?: number;
   /** The statement with which the library begins a transaction. */
   readonly begin: string;
   /** Builds the text, and resolves with the command of a Holder that uses this database. */
@@ -32,18 +52,19 @@ export interface Example {
 }
 
 const TTL_MS = 300_000;
+/** The page's statement. ID stands for the account, which each role debits once. */
+export const INSERT_KEY = /INSERT INTO operations.*RETURNING 1/
+  .exec(readPage('docs/guide/orms.md'))![0]
+  .replace('?', 'current_user || ID');
 export const LOST_UPDATE = { balance: 90, updates: 2 };
 
 const clock = new TestClock(true);
 export const cluster = await Cluster.start({ test: t, nodes: 1, ...clock.clusterOptions });
-const client = await connect({ endpoints: cluster.endpoints });
-const ttls = { leaseTtlMsDefault: TTL_MS, sessionTtlMsDefault: TTL_MS };
-await client.settings.set(ttls, { actor: 'test', reason: 'only a skip may end a lease' });
-await client.close();
+await setTtl(cluster, TTL_MS);
 
 /** The first code block under a heading, with the addresses of the test's node. */
-export function codeUnder(heading: string): string {
-  const [block] = codeBlocks(readPage('docs/guide/orms.md').split(`# ${heading}\n`)[1] ?? '');
+export function codeUnder(heading: string, page = readPage('docs/guide/orms.md')): string {
+  const [block] = codeBlocks(page.split(`# ${heading}\n`)[1] ?? '');
   if (block === undefined) throw new Error(`there is no example under ${heading}`);
   return block.text
     .replace('127.0.0.1:7401', cluster.endpoint(1))
@@ -63,10 +84,7 @@ export async function start(
   port = postgres.port,
 ): Promise<Holder> {
   const url = `postgres://${role}@127.0.0.1:${port}/postgres`;
-  const holder = new Holder(await example.build(example.text, url));
-  t.teardown(() => holder.close());
-  await holder.prints('holder ready');
-  return holder;
+  return startHolder(t, await example.build(example.text, url));
 }
 
 /** Declares a test that begins with a balance of 100, and without marks or leases. */
@@ -129,8 +147,53 @@ export async function pauseBeforeWrite(t: Test, example: Example) {
   return { holder, result: await result };
 }
 
+/** Stops the example at every message, with short leases. Resolves with the faults. */
+export async function faultsOf(t: Test, example: Example, stops?: Stop[]): Promise<string[]> {
+  await db.query(`INSERT INTO accounts SELECT generate_series(${FIRST_ACCOUNT}, ${LAST_ACCOUNT}), 100;
+    ALTER ROLE ALL SET idle_in_transaction_session_timeout = ${SHORT_IDLE_MS}`);
+  await setTtl(cluster, SHORT_TTL_MS);
+  t.teardown(() => setTtl(cluster, TTL_MS));
+  const { begin, lanes } = example;
+  const subject = { cluster, port: postgres.port, framing: FRAMINGS.postgres, begin, lanes };
+  const stored = async (id: number) => {
+    const { balance, updates } = await account(id);
+    return updates === (100 - balance) / 10 ? updates : Number.NaN;
+  };
+  const startAs = (role: Role, port: number) => start(t, example, role, port);
+  return stopEverywhere(t, { ...subject, stored, start: startAs }, stops);
+}
+
+export function attachTrigger(): Promise<unknown> {
+  return db.query(sqlOfPage('CREATE TRIGGER'));
+}
+
+function testAdvice(example: Example): void {
+  const { name, guard, skipIfDone, shorten } = example;
+  scenario(`${name}: a retry with a key stores each debit once, wherever it stops`, async (t) => {
+    const keyed = edited(example, guard, `$&${skipIfDone.replaceAll('$', '$$$$')}`);
+    t.strictSame(await faultsOf(t, edited(keyed, ...shorten)), []);
+  });
+
+  scenario(`${name}: a lease that is found lost after the commit is no failure`, async (t) => {
+    await attachTrigger();
+    const relay = await HoldingRelay.start(postgres.port);
+    t.teardown(() => relay.close());
+    const holder = await start(t, example, 'holder', relay.port);
+    await using operator = await connect({ endpoints: cluster.endpoints });
+    relay.holdFrom(example.begin);
+    const result = holder.debit(7);
+    await relay.holds();
+    const { token } = (await operator.get('accounts/7')).holder!;
+    await operator.admin.forceRelease('accounts/7', { token }, { actor: 'test', reason: 'a loss' });
+    relay.letGo();
+    t.equal(await result, 'ok');
+    t.strictSame(await account(), { balance: 90, updates: 1 });
+  });
+}
+
 export function testExample(example: Example): void {
   const { name, guard } = example;
+  testAdvice(example);
   for (const [when, pause, expected] of [
     ['before the guard', pauseBeforeGuard, /^stale/],
     ['before the write', pauseBeforeWrite, /^failed/],
@@ -144,9 +207,7 @@ export function testExample(example: Example): void {
     });
 
     scenario(`${name}: a pause ${when} loses an update if the guard is removed`, async (t) => {
-      const { text } = edited(example, guard, '');
-      // On a slow machine, the example's idle limit could end the transaction by itself.
-      await pause(t, { ...example, text: text.replace("'10s'", "'1h'") });
+      await pause(t, edited(example, guard, example.withoutGuard ?? ''));
       t.strictSame(await account(), LOST_UPDATE);
     });
   }

@@ -1,4 +1,4 @@
-// Runs the example, which the test writes to example.go, with the protocol of ../holder.ts.
+// Runs the example, which the test writes to example.go, with the protocol of example-holder.ts.
 package main
 
 import (

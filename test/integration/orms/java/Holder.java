@@ -8,7 +8,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 
-/** Runs the example in Spring Boot, with the protocol of ../holder.ts. */
+/** Runs the example in Spring Boot, with the protocol of example-holder.ts. */
 @SpringBootApplication
 public class Holder {
   @Bean

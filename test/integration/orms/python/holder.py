@@ -1,4 +1,4 @@
-"""Runs the example in the given package, with the protocol of ../holder.ts."""
+"""Runs the example in the given package, with the protocol of example-holder.ts."""
 
 import importlib
 import sys

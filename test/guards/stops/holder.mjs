@@ -1,4 +1,4 @@
-/** Runs the example in the given file, with the protocol of ../holder.ts. */
+/** Runs the example in the given file, with the protocol of example-holder.ts. */
 import { createInterface } from 'node:readline';
 import { isStaleToken } from 'holdfast/guards';
 

@@ -3,8 +3,8 @@
  * prints `result ID ok`, `result ID stale` or `result ID failed: ERROR`.
  */
 import { spawn } from 'node:child_process';
-import { stateOf } from '../../cluster/harness/process-state.js';
-import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
+import { stateOf } from '../cluster/harness/process-state.js';
+import { Hopeless, waitFor } from '../cluster/harness/wait-for.js';
 
 export const PATIENCE_MS = 120_000;
 
