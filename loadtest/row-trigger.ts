@@ -1,7 +1,7 @@
 /**
  * `npm run row-trigger`: what PostgreSQL's trigger for rows adds to a guarded transaction. Debits
- * alternate between a table with the trigger and one without. The server is on loopback and does not
- * flush, so the trigger's share is larger than it would be in production.
+ * alternate between a table with the trigger and one without. The server is on loopback and does
+ * not flush, so the trigger's share is larger than it would be in production.
  */
 import pg from 'pg';
 import { guardTransaction, PostgresGuard } from '../src/guards/index.js';

@@ -21,7 +21,8 @@ t.test(
     for (const file of files) {
       const compiled = readFileSync(projectFile(`dist-test/${file}`), 'utf8');
       const text: string = withAssetsInlined(compiled, projectFile(file));
-      if (/\bimport\(|import\.meta|\b(createRequire|require)\(|__dirname/.test(text))
+      const code = text.replaceAll('holdfast.require(', ''); // a function in SQL
+      if (/\bimport\(|import\.meta|\b(createRequire|require)\(|__dirname/.test(code))
         unbundled.push(file);
       for (const [, name = ''] of text.matchAll(/^(?:import|export) (?:.* from )?'(.+?)';/gm)) {
         if (name.startsWith('.')) files.add(path.join(path.dirname(file), name));

@@ -149,7 +149,8 @@ export async function pauseBeforeWrite(t: Test, example: Example) {
 
 /** Stops the example at every message, with short leases. Resolves with the faults. */
 export async function faultsOf(t: Test, example: Example, stops?: Stop[]): Promise<string[]> {
-  await db.query(`INSERT INTO accounts SELECT generate_series(${FIRST_ACCOUNT}, ${LAST_ACCOUNT}), 100;
+  await db.query(`INSERT INTO accounts
+    SELECT generate_series(${FIRST_ACCOUNT}, ${LAST_ACCOUNT}), 100;
     ALTER ROLE ALL SET idle_in_transaction_session_timeout = ${SHORT_IDLE_MS}`);
   await setTtl(cluster, SHORT_TTL_MS);
   t.teardown(() => setTtl(cluster, TTL_MS));

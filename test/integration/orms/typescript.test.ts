@@ -188,7 +188,8 @@ scenario('Drizzle: a second transaction on the same pg.Client is refused', async
       await meanwhile?.();
       await tx.update(accounts).set({ balance: token }).where(eq(accounts.id, 7));
     });
-    export const debit = () => write(1, () => write(2).catch((e) => console.log('second:', e.code)));`;
+    export const debit = () =>
+      write(1, () => write(2).catch((e) => console.log('second:', e.code)));`;
   const holder = await start(t, edited(drizzle, /const db = .*/s, single + debit));
   const second = holder.prints('second: ');
   t.match(await holder.debit(7), /^failed/);
@@ -200,7 +201,8 @@ scenario('Slonik accepts the statement as a template', async (t) => {
   const text = `${codeUnder('TypeScript')} import { createPool, sql } from 'slonik';
     const db = await createPool(url);
     export const debit = (id) => locked(id, (lease) => db.transaction((tx) =>
-      guardTransaction(fenceOf(lease), ({ strings, values }) => tx.query(sql.unsafe(strings, ...values)))));`;
+      guardTransaction(fenceOf(lease), ({ strings, values }) =>
+        tx.query(sql.unsafe(strings, ...values)))));`;
   const holder = await start(t, { ...knex, text });
   t.equal(await holder.debit(7), 'ok');
   await db.query('SELECT holdfast.raise_mark($1, $2)', ['accounts/7', BARRIER]);
