@@ -156,6 +156,10 @@ public class FencedLock implements Lock {
 
   private void enter(LockOptions chosen) throws InterruptedException {
     if (Thread.interrupted()) {
+      Owners.Entry entry = owners.get(fullName);
+      if (entry != null && !entry.lease.isHeld()) {
+        entry.refused.add(Caller.ofLock()); // The interrupt may be that of the loss.
+      }
       throw new InterruptedException();
     } else if (!entersAgain()) {
       owners.add(namespace.acquireForWork(name, chosen));

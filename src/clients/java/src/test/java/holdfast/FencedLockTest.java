@@ -148,6 +148,24 @@ class FencedLockTest extends Site {
     assertTrue(pass(lock) > token);
   }
 
+  private void lockInterruptiblyInsideTry() throws InterruptedException {
+    try {
+      lock.lockInterruptibly();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  @Test
+  void norDoesItIfTheInterruptOfALossHasEndedTheAttempt() {
+    assertTrue(lock.tryLock());
+    long token = lock.token();
+    lose(lock.lease());
+    Thread.currentThread().interrupt();
+    assertThrows(LockLostException.class, this::lockInterruptiblyInsideTry);
+    assertEquals(token, lock.token());
+  }
+
   private void nestInAnotherBlock() {
     lock.lock();
     try {
