@@ -14,11 +14,8 @@ export function runLocked<Result>(
   work: () => Result | Promise<Result>,
   result: Resolver<Result>,
 ): void {
-  const onThrown = (error: unknown): void => {
-    // The work of a nested withLock has returned, but this one has not.
-    if (error instanceof HoldfastError && error.details.workReturned) {
-      Reflect.set(error.details, 'workReturned', false);
-    }
+  const onThrown = (thrown: unknown): void => {
+    const error = withoutOtherWork(thrown);
     Lease.disposeThen(lease, (failure) => {
       if (failure !== undefined) suppress(error, failure);
       result.reject(error);
@@ -38,6 +35,14 @@ export function runLocked<Result>(
   } catch (error) {
     onThrown(error);
   }
+}
+
+/** The work of another withLock has returned, but not this one. Its caller keeps the original. */
+function withoutOtherWork(error: unknown): unknown {
+  if (!(error instanceof HoldfastError && error.details.workReturned)) return error;
+  const { message, outcome } = error;
+  const details = { ...error.details, workReturned: false };
+  return new HoldfastError(error.number, { message, outcome, details, cause: error });
 }
 
 /** These cannot happen before the safe deadline, which the work has kept. */

@@ -132,9 +132,12 @@ func TestTheErrorSaysWhetherTheWorkOfItsBlockHadReturned(t *testing.T) {
 			return work()
 		})
 	}
-	succeeds := func() error { return block("a", func() error { return nil }) }
+	returned := block("a", func() error { return nil })
 	for at, err := range []error{
-		succeeds(), block("b", func() error { return context.Canceled }), block("c", succeeds),
+		returned,
+		block("b", func() error { return context.Canceled }),
+		block("c", func() error { return returned }),
+		block("d", func() error { return fmt.Errorf("a step: %w", returned) }),
 	} {
 		var lost *Error
 		if !errors.As(err, &lost) || lost.WorkReturned != (at == 0) {

@@ -62,14 +62,23 @@ func (l *Lease) run(ctx context.Context, work func(context.Context, *Lease) erro
 	if l.session.client.isClosing.Load() && l.Err() != nil {
 		return l.Err()
 	}
-	err = work(ctx, l)
-	if err != nil {
-		// The work of a nested block has returned nil, but this one has not.
-		if nested := (*Error)(nil); errors.As(err, &nested) && nested.WorkReturned {
-			nested.WorkReturned = false
-		}
+	if err = work(ctx, l); err != nil {
+		return withoutOtherWork(err)
 	}
-	return err
+	return nil
+}
+
+// withoutOtherWork hides that the work of another block has returned nil, because this one has not.
+// The caller of that block keeps the original.
+func withoutOtherWork(err error) error {
+	var other *Error
+	if !errors.As(err, &other) || !other.WorkReturned {
+		return err
+	}
+	own := *other
+	own.wrapped, own.WorkReturned = err, false
+	own.Message = "the work failed: " + err.Error()
+	return &own
 }
 
 // keepLocked tells the work under a held lease to stop, and leaves the release to its return.

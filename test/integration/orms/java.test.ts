@@ -105,3 +105,10 @@ scenario(
     t.strictSame(await account(), { balance: 100, updates: 0 });
   },
 );
+
+scenario("Spring: the guard refuses another DataSource than the transaction's", async (t) => {
+  const other = 'new org.springframework.jdbc.datasource.DelegatingDataSource(dataSource)';
+  const example = edited(spring, 'check(dataSource', `check(${other}`);
+  const holder = await start(t, withoutAutoCommit(example));
+  t.match(await holder.debit(7), /^failed: .*BAD_REQUEST.*needs a transaction/);
+});

@@ -57,6 +57,10 @@ class LeaseLost(HoldfastError):
     result: Any = None
     """With `work_returned`, what the function under `@client.locked` had returned."""
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Leave the result out, so that the error always reaches another process."""
+        return type(self), self.args, self.__dict__ | {"result": None}
+
 
 class StaleToken(LeaseLost):
     """A guard has seen a newer fencing token."""
@@ -164,6 +168,15 @@ def suppress_refusal(*kinds: type[HoldfastError]) -> Iterator[None]:
     except kinds as error:
         if isinstance(error, Replaced):
             raise
+
+
+def forget_nested_work(error: BaseException | None) -> None:
+    """The error ends a block. A nested block's work may have returned, but this one has not."""
+    if isinstance(error, LeaseLost):
+        error.work_returned, error.result = False, None
+    elif isinstance(error, BaseExceptionGroup):
+        for each in error.exceptions:
+            forget_nested_work(each)
 
 
 def is_temporary(error: HoldfastError) -> bool:

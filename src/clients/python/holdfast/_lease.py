@@ -14,7 +14,14 @@ from . import _blocks, _clock
 from ._activity import Activity
 from ._arguments import flag, plain_function, text
 from ._config import log
-from ._errors import BadRequest, ClientClosed, HoldfastError, LeaseLost, Unavailable
+from ._errors import (
+    BadRequest,
+    ClientClosed,
+    HoldfastError,
+    LeaseLost,
+    Unavailable,
+    forget_nested_work,
+)
 from ._hold import Hold, State, lease_ended
 from ._mutex import Gate
 from ._scope import PAUSE_MAX_S, Scope, block
@@ -103,8 +110,7 @@ class BaseLease:
 
     async def _exit(self, scope: Scope, error: BaseException | None) -> None:
         self._hold.leave(self)
-        if isinstance(error, LeaseLost):
-            error.work_returned, error.result = False, None  # A nested block may have set them.
+        forget_nested_work(error)
         try:
             if self._is_held():
                 await self._release_if_last(scope)

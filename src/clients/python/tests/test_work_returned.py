@@ -1,6 +1,8 @@
 """The error that ends a block says whether its work had returned."""
 
 import asyncio
+import pickle
+import threading
 
 from fake_node import NodeTest
 
@@ -55,3 +57,19 @@ class WorkReturned(NodeTest):
 
         self.assertEqual(self.outcome_of(lambda: asyncio.run(run(False))), (True, "stored"))
         self.assertEqual(self.outcome_of(lambda: asyncio.run(run(True))), (False, None))
+
+    def test_an_outer_block_has_not_returned_if_a_group_ends_it(self):
+        with self.assertRaises(ExceptionGroup) as caught, self.client.lock("outer"):
+            try:
+                with self.client.lock("a") as lease:
+                    lose(lease)
+            except holdfast.LeaseLost as lost:
+                raise ExceptionGroup("tasks", [ExceptionGroup("tasks", [lost])]) from None
+        self.assertFalse(caught.exception.exceptions[0].exceptions[0].work_returned)
+
+    def test_the_error_can_be_pickled_whatever_the_result_is(self):
+        work = self.client.locked("a")(lambda *, lease: lose(lease) and threading.Lock())
+        with self.assertRaises(holdfast.LeaseLost) as caught:
+            work()
+        copy = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((copy.work_returned, str(copy)), (True, str(caught.exception)))

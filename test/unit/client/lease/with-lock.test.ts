@@ -135,11 +135,13 @@ t.test('the error says whether the work of the block that it ends had returned',
   const { clock, cluster, client } = await connected();
   const untilLost = ({ signal }: Lease) => once(signal, 'abort').then(() => undefined);
   const terms = { ttlMs: 3_000 };
+  const returns = client.withLock('returns', terms, untilLost);
   const blocks = [
-    client.withLock('returns', terms, untilLost),
+    returns,
     client.withLock('throws', terms, (lease) =>
       untilLost(lease).then(() => lease.signal.throwIfAborted()),
     ),
+    client.withLock('sibling', terms, () => returns),
     client.withLock('outer', terms, () => client.withLock('inner', terms, untilLost)),
   ].map((block) => rejected(block, 'LEASE_EXPIRED'));
   await clock.advance(100);
@@ -147,7 +149,7 @@ t.test('the error says whether the work of the block that it ends had returned',
   const errors = await advanced(clock, Promise.all(blocks));
   t.strictSame(
     errors.map(({ details }) => details.workReturned === true),
-    [true, false, false],
+    [true, false, false, false],
   );
   await advanced(clock, client.close());
 });

@@ -121,7 +121,7 @@ final class AsyncAcquire {
 
   /** {@code failure} may be null. */
   private <T> void release(Lease lease, LeaseFuture<T> future, T value, Throwable failure) {
-    Throwable cause = causeOf(failure);
+    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
     boolean wasStopped =
         cause instanceof CancellationException || cause instanceof TimeoutException;
     Hold hold = lease.hold;
@@ -151,14 +151,8 @@ final class AsyncAcquire {
       loss.addSuppressed(failure);
     }
     Throwable outcome = loss != null ? loss : failure;
-    if (causeOf(outcome) instanceof LeaseLostException lost) {
-      lost.recordWork(failure == null, value);
-    }
+    LeaseLostException.recordWork(outcome, failure == null, value);
     return outcome;
-  }
-
-  private static Throwable causeOf(Throwable failure) {
-    return failure instanceof CompletionException ? failure.getCause() : failure;
   }
 
   /** The caller holds the mutex. After the close, the task runs in the calling thread. */

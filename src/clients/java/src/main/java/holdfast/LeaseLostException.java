@@ -1,5 +1,8 @@
 package holdfast;
 
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+
 /** The lease has ended, or may have. Stop the work that it protects. */
 public class LeaseLostException extends HoldfastException {
   private static final long serialVersionUID = 1;
@@ -26,9 +29,16 @@ public class LeaseLostException extends HoldfastException {
     return result;
   }
 
-  /** The exception ends a block. This replaces what a nested block has recorded. */
-  void recordWork(boolean hasReturned, Object returned) {
-    workEnd = hasReturned ? WorkEnd.RETURNED : WorkEnd.NOT_RETURNED;
-    result = returned;
+  /**
+   * Is called with what ends a block, which may be null. If that is a loss, also one that a future
+   * has wrapped, this replaces what a nested block has recorded.
+   */
+  static void recordWork(Throwable end, boolean hasReturned, Object result) {
+    if (end instanceof CompletionException || end instanceof ExecutionException) {
+      recordWork(end.getCause(), hasReturned, result);
+    } else if (end instanceof LeaseLostException lost) {
+      lost.workEnd = hasReturned ? WorkEnd.RETURNED : WorkEnd.NOT_RETURNED;
+      lost.result = result;
+    }
   }
 }

@@ -38,9 +38,9 @@ final class LockedWork {
     try (lease) {
       result = runHeld(lease, interrupts, work);
       hasReturned = true;
-    } catch (LeaseLostException lost) {
-      lost.recordWork(hasReturned, result);
-      throw lost;
+    } catch (Exception failure) {
+      LeaseLostException.recordWork(failure, hasReturned, result);
+      throw failure;
     }
     return result;
   }

@@ -79,7 +79,7 @@ public final class PostgresGuard {
    * Checks the token in the calling thread's Spring transaction. It fails with BAD_REQUEST if there
    * is none, as when a bean calls its own {@code @Transactional} method. It needs spring-jdbc.
    *
-   * @param dataSource the data source of the transaction
+   * @param dataSource the data source of the transaction manager; under JTA, give a connection
    * @param lease an exclusive or shared lease, whose policy requires fencing
    * @throws StaleTokenException if a later holder has used the database
    * @throws SQLException if the database fails, or has no guard
@@ -91,7 +91,7 @@ public final class PostgresGuard {
   /**
    * Checks the token in Spring's transaction, with another bound on the wait.
    *
-   * @param dataSource the data source of the transaction
+   * @param dataSource the data source of the transaction manager; under JTA, give a connection
    * @param lease an exclusive or shared lease, whose policy requires fencing
    * @param wait how long to wait for an earlier holder's transaction, from 1 ms to a day
    * @throws StaleTokenException if a later holder has used the database

@@ -16,15 +16,18 @@ final class SpringTransaction {
   private SpringTransaction() {}
 
   /**
-   * Outside a transaction, Spring would return a new connection. With auto-commit off, the guard
-   * would pass on it, while the write commits on another one.
+   * Outside a transaction, or for another data source than its own, Spring would return a new
+   * connection. With auto-commit off, the guard would pass on it, while the write commits
+   * elsewhere.
    */
   static Connection connection(DataSource dataSource) throws SQLException {
     try {
-      if (!(Boolean) Class.forName(MANAGER).getMethod("isActualTransactionActive").invoke(null)) {
+      Class<?> manager = Class.forName(MANAGER);
+      if (!(Boolean) manager.getMethod("isActualTransactionActive").invoke(null)
+          || !(Boolean) manager.getMethod("hasResource", Object.class).invoke(null, dataSource)) {
         throw badRequest(
-            "the guard needs a transaction, but Spring has none in this thread;"
-                + " call the @Transactional method from another bean");
+            "the guard needs a transaction, but Spring has none on this data source; call the"
+                + " @Transactional method from another bean, and give its manager's data source");
       }
       var find = Class.forName(CONNECTIONS).getMethod("doGetConnection", DataSource.class);
       return (Connection) find.invoke(null, dataSource);

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
@@ -63,6 +64,15 @@ class WorkEndTest extends Site {
       assertEquals(WorkEnd.NOT_RETURNED, lost.workEnd());
       assertNull(lost.result());
     }
+  }
+
+  @Test
+  void norHasItIfAFutureHasWrappedTheExceptionOfTheNestedBlock() {
+    Work<Lease, String, Exception> awaits =
+        outer ->
+            client.withLockAsync(name + 2, LONG, own -> completedFuture(loseAndReturn(own))).get();
+    var wrapped = assertThrows(ExecutionException.class, () -> client.withLock(name, LONG, awaits));
+    assertEquals(WorkEnd.NOT_RETURNED, ((LeaseLostException) wrapped.getCause()).workEnd());
   }
 
   @Test
