@@ -9,7 +9,7 @@ import { waitFor } from '../cluster/harness/wait-for.js';
 import { codeBlocks, readPage } from '../docs/markdown.js';
 import { findProgram } from '../integration/cluster/programs.js';
 import { fileAt, LAST_RELEASE_COMMIT, testWithOldBuild } from '../model/older-build.js';
-import { Daemon } from './servers/daemon.js';
+import { Daemon, runTool } from './servers/daemon.js';
 import { addressOf, PostgresServer, userForServer } from './servers/postgres-server.js';
 
 const SCRIPT = 'src/guards/postgres/marks.sql';
@@ -141,13 +141,32 @@ pool_mode = transaction\ndefault_pool_size = 1\n`;
 
 t.test("the reference's migration waits for a holder that has read", async (t) => {
   const [holder, migration] = [await open(t), await open(t, server.port, 'postgres')];
+  await owner.query(`CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN RETURN NULL; END';
+    CREATE CONSTRAINT TRIGGER deferred AFTER UPDATE ON accounts INITIALLY DEFERRED
+    FOR EACH ROW EXECUTE FUNCTION nothing()`);
   await holder.run('BEGIN', writer(7), 'SELECT balance FROM accounts');
-  const script = blockOf('docs/reference/guards.md', 'DISABLE TRIGGER').replace("'5s'", '0');
+  const script = blockOf('docs/reference/guards.md', 'DISABLE TRIGGER').replace(/'\d+s'/g, '0');
   const migrated = migration.run(script);
   const waits = "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock'";
   await waitFor('the migration to wait', async () => (await owner.query(waits)).rowCount === 1);
   t.equal(await holder.run('UPDATE accounts SET balance = 90 WHERE id = 7', 'COMMIT'), 'ok');
   t.strictSame([await migrated, await balance(), await holder.run(DEBIT)], ['ok', 91, 'HF002']);
+});
+
+t.test("the operator's command writes under a valid token, and its wait ends", async (t) => {
+  const command = blockOf('docs/reference/guards.md', 'psql').replace(/^holdfast lock \S+ -- /, '');
+  const url = `DATABASE_URL=postgres://app@127.0.0.1:${server.port}/postgres`;
+  const operate = (token: number, text = command) =>
+    runTool('env', [url, `HOLDFAST_TOKEN=${token}`, 'sh', '-c', text]);
+  const { run } = await open(t);
+  await run('BEGIN', writer(7, 5));
+  await t.rejects(operate(6, command.replace('20000', '1')), /lock timeout/);
+  await run('COMMIT');
+  await t.rejects(operate(4), /STALE_TOKEN/);
+  t.equal(await balance(), 100);
+  await operate(6);
+  t.equal(await balance(), 0);
 });
 
 testWithOldBuild(t, 'the schema of 0.5.0 gets the functions beside a running holder', async (t) => {

@@ -5,6 +5,7 @@ import { Teardown } from '../../clients/teardown.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { projectFile, projectRoot } from '../../repo/paths.js';
 import { examplesIn } from '../guide.js';
+import { HoldingRelay } from '../holding-relay.js';
 import { connectRedis, RedisServer } from '../servers/redis-server.js';
 import { SHORT_TTL_MS, setTtl, stopEverywhere } from './every-point.js';
 import { FRAMINGS } from './message-proxy.js';
@@ -14,7 +15,7 @@ const [forNodeRedis = '', forIoredis = '', debit = ''] = examplesIn('Redis', 'ts
 const IOREDIS = `import { Redis } from 'ioredis'; ${forIoredis}`;
 const NODE_REDIS = `import { createClient } from '@redis/client';
   const redis = await createClient({ url }).on('error', () => {}).connect();
-  ${forNodeRedis.split('\n')[0]}`;
+  ${forNodeRedis.replace(/await guard.*/, '')}`;
 
 t.setTimeout(0);
 const teardown = new Teardown();
@@ -32,8 +33,8 @@ for (const name of ['ioredis', '@redis']) {
   symlinkSync(projectFile(`node_modules/${name}`), `${project}/node_modules/${name}`);
 }
 
-function faultsOf(t: Test, driver: string): Promise<string[]> {
-  const source = (role: string, port: number) => `
+function start(t: Test, driver: string, role: string, port: number) {
+  const source = `
     import { connect } from 'holdfast';
     import { fenceOf, RedisGuard } from 'holdfast/guards';
     const client = await connect({ endpoints: '${cluster.endpointList}' });
@@ -41,13 +42,17 @@ function faultsOf(t: Test, driver: string): Promise<string[]> {
     ${driver} ${debit}
     const once = (id) => debit(id, '${role}' + id);
     export { once as debit };`;
+  return startHolder(t, commandFor(project, source));
+}
+
+function faultsOf(t: Test, driver: string): Promise<string[]> {
   return stopEverywhere(t, {
     cluster,
     port: server.port,
     framing: FRAMINGS.redis,
     begin: 'EXISTS',
     lanes: 2,
-    start: (role, port) => startHolder(t, commandFor(project, source(role, port))),
+    start: (role, port) => start(t, driver, role, port),
     stored: async (id) => -Number(await redis.get(`accounts:${id}`)) / 10,
   });
 }
@@ -55,6 +60,14 @@ function faultsOf(t: Test, driver: string): Promise<string[]> {
 for (const [name, driver] of Object.entries({ ioredis: IOREDIS, 'node-redis': NODE_REDIS })) {
   t.test(`each debit is stored once with ${name}`, { timeout: 0 }, async (t) => {
     t.strictSame(await faultsOf(t, driver), []);
+  });
+
+  t.test(`a call without a reply ends with ${name}`, { timeout: 0 }, async (t) => {
+    const relay = await HoldingRelay.start(server.port);
+    t.teardown(() => relay.close());
+    relay.holdFrom('EXISTS');
+    const holder = await start(t, driver, 'holder', relay.port);
+    t.match(await holder.debit(7), /^failed: UNKNOWN_OUTCOME/);
   });
 }
 

@@ -182,7 +182,7 @@ const DELAY_PLANTS: readonly ClientPlant[] = [
     name: 'the close of a lost session skips the lock delay',
     checker: 'lock delays',
     theme: 'stale holders',
-    seed: 398,
+    seed: 2218,
     file: 'client/session/session-core.ts',
     find: 'this.#tellLost(error);\n    if',
     replace: 'this.#tellLost(error);\n    this.#isUnfinished = false;\n    if',
