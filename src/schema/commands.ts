@@ -22,6 +22,7 @@ import { LOCK_COMMANDS } from './lock-commands.js';
 import { POLICY_COMMANDS, POLICY_QUERIES } from './policy-commands.js';
 import { QUERY_COMMANDS } from './query-commands.js';
 import { SHARD_COMMANDS, SHARD_QUERIES } from './shards/commands.js';
+import { FEATURE_LEVEL_REMOVALS } from './shards/layout.js';
 import { SYNC_COMMANDS, SYNC_QUERIES } from './shards/sync-commands.js';
 
 export type QueryCommands = typeof QUERY_COMMANDS &
@@ -125,6 +126,7 @@ export const FEATURE_LEVEL_WHOLE_DIGEST = 3;
 /** The highest feature level that this version can apply. */
 export const FEATURE_LEVEL_MAX = Math.max(
   FEATURE_LEVEL_WHOLE_DIGEST,
+  FEATURE_LEVEL_REMOVALS,
   ...COMMAND_ROWS.flatMap((row) => [row, ...row.fields]).map(({ level }) => level),
 );
 

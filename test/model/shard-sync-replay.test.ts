@@ -15,6 +15,7 @@ import type { CommandRow } from '../../src/schema/define.js';
 import { defaultSettings } from '../../src/schema/settings.js';
 import { sized } from '../repo/size.js';
 import { LinkedShards, ROOT, type Shard, secure } from '../unit/replica/sync/linked-shards.js';
+import { REMOVALS, reviveGrants } from '../unit/replica/sync/revived-grants.js';
 import {
   buildOldCommit,
   LAST_RELEASE_COMMIT,
@@ -96,6 +97,17 @@ async function compareWithRelease(t: Test, commit: string, level: number): Promi
     }
   }
   t.ok(conflicts > SEEDS, `${conflicts} writes have collided`);
+  if (level !== 11) return;
+  // Level 12 changes the outcome of these. A shard at level 11 keeps it, also beside one at 12.
+  for (const [name, removal] of Object.entries(REMOVALS)) {
+    for (const levels of [
+      [11, 12],
+      [12, 11],
+    ]) {
+      const shard = reviveGrants(removal, levels).shards.all[levels.indexOf(11)]!;
+      t.strictSame(replay(CURRENT, shard), replay(older, shard), `a ${name} at levels ${levels}`);
+    }
+  }
 }
 
 for (const [commit, level] of [
@@ -107,13 +119,18 @@ for (const [commit, level] of [
   testWithOldBuild(t, name, (t) => compareWithRelease(t, commit, level));
 }
 
-t.test('at level 11, pauses change nothing, and the shards agree', async (t) => {
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
-    const all = randomRun(seed, 11);
-    for (const shard of all) {
-      t.equal(shard.machine.digest(), replay(CURRENT, shard)[shard.state.appliedIndex - 1]?.digest);
-      // The other seeds make changes before the exchange has begun, and those do not spread.
-      if (seed % 4 > 0) t.strictSame(shard.config, all[0]?.config, `seed ${seed}`);
+for (const level of [11, 12]) {
+  t.test(`at level ${level}, pauses change nothing, and the shards agree`, async (t) => {
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const all = randomRun(seed, level);
+      for (const shard of all) {
+        t.equal(
+          shard.machine.digest(),
+          replay(CURRENT, shard)[shard.state.appliedIndex - 1]?.digest,
+        );
+        // The other seeds make changes before the exchange has begun, and those do not spread.
+        if (seed % 4 > 0) t.strictSame(shard.config, all[0]?.config, `seed ${seed}`);
+      }
     }
-  }
-});
+  });
+}

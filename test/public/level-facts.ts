@@ -21,6 +21,7 @@ import { OPTION_COLUMNS, OPTIONS } from '../../src/schema/rows/lease-options.js'
 import { SETTING_RANGES, SettingNumber, type Settings } from '../../src/schema/settings.js';
 import { HASH_SLOTS } from '../../src/schema/shards/hash-slot.js';
 import {
+  FEATURE_LEVEL_REMOVALS,
   FEATURE_LEVEL_SHARDS,
   FEATURE_LEVEL_SYNC,
   FEATURE_LEVEL_SYNC_V2,
@@ -55,6 +56,7 @@ const THRESHOLDS = {
   FEATURE_LEVEL_UNLIMITED_WAITS,
   FEATURE_LEVEL_WALL_TIME,
   FEATURE_LEVEL_SYNC_V2,
+  FEATURE_LEVEL_REMOVALS,
 };
 
 /** With another value of one of these, a node would accept an entry that a released one refuses. */

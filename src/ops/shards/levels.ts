@@ -1,6 +1,7 @@
 /** Checks the feature level of a cluster that is to be added or to rejoin. */
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import {
+  FEATURE_LEVEL_REMOVALS,
   FEATURE_LEVEL_SHARDS,
   FEATURE_LEVEL_SYNC,
   FEATURE_LEVEL_SYNC_V2,
@@ -25,11 +26,13 @@ export async function demandLevel(set: ShardSet, { link }: Shard, level: number)
 
 /**
  * Shards that exchange changes would wait for ever for one that cannot. Once they all have level
- * 11, a shard below it would merge their changes differently.
+ * 11 or 12, a shard below it would merge their changes differently.
  */
 export async function levelToJoin({ attached }: ShardSet): Promise<number> {
   if (!(await attached[0]?.link.readSyncStatus())?.syncing) return FEATURE_LEVEL_SHARDS;
   const statuses = await Promise.all(attached.map(({ link }) => link.readStatus()));
-  const isV2 = statuses.every(({ feature_level }) => feature_level >= FEATURE_LEVEL_SYNC_V2);
-  return isV2 ? FEATURE_LEVEL_SYNC_V2 : FEATURE_LEVEL_SYNC;
+  const lowest = Math.min(...statuses.map(({ feature_level }) => feature_level));
+  return lowest < FEATURE_LEVEL_SYNC_V2
+    ? FEATURE_LEVEL_SYNC
+    : Math.min(lowest, FEATURE_LEVEL_REMOVALS);
 }

@@ -15,6 +15,8 @@ export const FEATURE_LEVEL_SYNC = 10;
  * forgets changes while others keep arriving. The copies of a request share what they have seen.
  */
 export const FEATURE_LEVEL_SYNC_V2 = 11;
+/** From this level on, a removal also ends the facts that were not in effect when it was made. */
+export const FEATURE_LEVEL_REMOVALS = 12;
 /** Replicated behaviour (I11). Removed shards count, and so does the empty prefix. */
 export const SHARDS_MAX = 64;
 export const PREFIXES_MAX = 256;

@@ -43,7 +43,10 @@ async function post(shards: Sharded, shard: string, route: string, fields: objec
   await waitFor(route, send, PATIENCE_MS);
 }
 
-/** Grants and revokes rules until `work` ends, through each client and over HTTP at each shard. */
+/**
+ * Grants and revokes rules until `work` ends, through each client and over HTTP at each shard. Each
+ * client also creates and removes a principal.
+ */
 async function changeAccessDuring(
   shards: Sharded,
   clients: Library.Client[],
@@ -62,6 +65,13 @@ async function changeAccessDuring(
       isOver = true;
     }),
     ...clients.map(({ auth }, at) => repeat((verb) => auth[verb](`client-${at}`, RULE, WHY))),
+    ...clients.map(({ auth }, at) =>
+      repeat((verb) =>
+        verb === 'grant'
+          ? auth.setPrincipal(`passing-${at}`, { roles: ['admin'] }, WHY)
+          : auth.removePrincipal(`passing-${at}`, WHY),
+      ),
+    ),
     ...SHARDS.map((name) =>
       repeat((verb) =>
         post(shards, name, `/v1/auth/roles/http-${name}/${verb}`, { verbs: 'lock' }),
@@ -106,6 +116,8 @@ async function checkAgreement(t: Test, shards: Sharded, levels: number[]): Promi
       ({ role, rules }: { role: string; rules: object[] }) => role !== 'admin' && rules.length > 0,
     );
     t.strictSame(granted, [], `every rule is revoked in ${name}`);
+    const principals = await shards.json('auth', 'principal', 'list', '--shard', name);
+    t.notMatch(JSON.stringify(principals), /passing-/, `every principal is removed in ${name}`);
   }
 }
 

@@ -1,7 +1,16 @@
 /** Visits every state of a scene. From each, the shards must come to agree on the right facts. */
 import { createHash } from 'node:crypto';
 import type { Scene } from './scenes.js';
-import { backUp, firstWorld, type PlantedError, pull, restore, run, type World } from './world.js';
+import {
+  backUp,
+  firstWorld,
+  orphanIn,
+  type PlantedError,
+  pull,
+  restore,
+  run,
+  type World,
+} from './world.js';
 
 type Step = readonly [label: string, take: (world: World) => unknown];
 
@@ -55,7 +64,15 @@ function keepsUp(scene: Scene, world: World, error?: PlantedError): boolean {
   return shards.every(({ journal }) => journal.length < (shards.length * STEADY_ROUNDS) / 2);
 }
 
+/** A real shard cannot store such a fact. It would appear when the parent's name is used again. */
+function orphanViolation({ shards }: World): string | false {
+  const orphan = shards.map(({ config }) => orphanIn(config)).find(Boolean);
+  return orphan !== undefined && `${orphan} has a value while its parent has none`;
+}
+
 function violationIn(scene: Scene, world: World, error?: PlantedError): string | false {
+  const early = orphanViolation(world);
+  if (early) return early;
   if (scene.steady && !keepsUp(scene, world, error)) return 'steady changes are never forgotten';
   const isSettled = (): boolean => world.shards.every((each) => each.isOn && !each.journal.length);
   for (let round = 0; round < 2 || (round < 6 && !isSettled()); round += 1) {
@@ -64,7 +81,7 @@ function violationIn(scene: Scene, world: World, error?: PlantedError): string |
   const [first, ...others] = world.shards.map(({ config }) => JSON.stringify(config));
   if (others.some((each) => each !== first)) return 'the shards differ';
   if (!isSettled()) return 'a change is never forgotten';
-  return scene.judge(world.shards[0]?.config ?? {}, world);
+  return orphanViolation(world) || scene.judge(world.shards[0]?.config ?? {}, world);
 }
 
 /** The steps that led to a state, the last one first. States share their earlier steps. */

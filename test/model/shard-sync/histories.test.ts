@@ -3,16 +3,17 @@ import assert from 'node:assert/strict';
 import t from 'tap';
 import { covers, type SharedChange } from '../../../src/core/locks/sync/journal.js';
 import { merge } from '../../../src/core/locks/sync/merge.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { sized } from '../../repo/size.js';
 import { naiveMerge } from './naive-merge.js';
 import { randomHistory, START } from './random-history.js';
-import type { Shard } from './world.js';
+import { orphanIn, type Shard } from './world.js';
 
 const SEEDS = sized(100, 2_500);
 const STEPS = 150;
 
 function configOf(changes: SharedChange[]): object {
-  const facts = new Map([...Object.entries(START), ...merge(changes).facts]);
+  const facts = new Map([...Object.entries(START), ...merge(changes, FEATURE_LEVEL_MAX).facts]);
   return Object.fromEntries([...facts].filter(([, value]) => value !== null));
 }
 
@@ -22,10 +23,11 @@ t.test('a shard that forgets changes has the facts of one that forgets nothing',
     let [shard, changes] = [] as unknown as [Shard, SharedChange[]];
     for ([shard, changes] of randomHistory(seed, STEPS)) {
       assert.deepEqual(shard.config, configOf(changes), `seed ${seed}`);
+      assert.equal(orphanIn(shard.config), undefined, `seed ${seed}`);
       raggedCuts += Number(shard.journal.some(({ seen }) => !covers(seen, shard.settled)));
     }
     assert.deepEqual(shard.journal, [], `seed ${seed} forgets everything in the end`);
-    const merged = merge(changes);
+    const merged = merge(changes, FEATURE_LEVEL_MAX);
     assert.deepEqual(merged.facts, naiveMerge(changes), `seed ${seed} follows the plain rules`);
     discards += merged.discarded.size;
   }

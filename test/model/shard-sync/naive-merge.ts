@@ -30,15 +30,19 @@ function areCopies(one: Written, other: Written): boolean {
   return isSame && isSameRequest(one, other);
 }
 
-function resultOf(writes: Written[]): FactValue {
+type EndTest = (one: Written, value: FactValue) => boolean;
+
+function resultOf(writes: Written[], isEnded: EndTest = () => false): FactValue {
   const counting = writes.filter(({ counts }) => counts);
   const heads = counting.filter((old) => !counting.some((each) => each !== old && saw(each, old)));
   const newest = heads.filter(
     (old) => !heads.some((each) => !old.copies.includes(each) && knew(each, old)),
   );
-  const left = newest.length > 0 ? newest : heads;
+  const first = writes[0]!;
+  if (heads.length === 0) return isEnded(first, first.write[2]) ? null : first.write[2];
+  const left = (newest.length > 0 ? newest : heads).filter((one) => !isEnded(one, one.write[1]));
   const winner = left.findLast(({ write }) => isNarrowing(write)) ?? left.at(-1);
-  return winner === undefined ? writes[0]!.write[2] : winner.write[1];
+  return winner === undefined ? null : winner.write[1];
 }
 
 function holds(all: Written[], one: Written, key: string, fingerprint?: string): boolean {
@@ -55,6 +59,17 @@ function holds(all: Written[], one: Written, key: string, fingerprint?: string):
   return !writes.some(isRival) && (seen.length === 0 || isRight(resultOf(seen)));
 }
 
+/** True if a parent of the value is gone for whoever has seen the write and a removal beside it. */
+function isEnded(all: Written[], one: Written, value: FactValue): boolean {
+  return parentsOf([one.write[0], value, null]).some((key) => {
+    const writes = all.filter(({ write }) => write[0] === key);
+    const removals = writes.filter((each) => each.write[1] === null && !saw(one, each));
+    return removals.some(
+      (removal) => resultOf(writes.filter((each) => saw(one, each) || saw(removal, each))) === null,
+    );
+  });
+}
+
 export function naiveMerge(ordered: readonly SharedChange[]): Map<string, FactValue> {
   const all = ordered.flatMap((change) =>
     change.writes.map((write): Written => ({ change, write, copies: [], counts: true })),
@@ -66,5 +81,10 @@ export function naiveMerge(ordered: readonly SharedChange[]): Map<string, FactVa
       parentsOf(one.write).every((key) => holds(all, one, key));
   }
   const keys = [...new Set(all.map(({ write }) => write[0]))];
-  return new Map(keys.map((key) => [key, resultOf(all.filter(({ write }) => write[0] === key))]));
+  const valueOfFact = (key: string): FactValue =>
+    resultOf(
+      all.filter(({ write }) => write[0] === key),
+      (one, value) => isEnded(all, one, value),
+    );
+  return new Map(keys.map((key) => [key, valueOfFact(key)]));
 }

@@ -13,6 +13,7 @@ export const START: Config = {
   'member/ann/admin': true,
   'issuer/ci': { keys: 0 },
   'open/': true,
+  'role/jobs': true,
 };
 
 /** Each run uses only the first `kinds` kinds of requests, so that the small ones collide most. */
@@ -24,12 +25,16 @@ function drawRequest(random: Prng, name: string, config: Config, kinds: number):
   const changes: Pick<Request, 'sets' | 'needs'>[] = [
     { sets: { [`quota/${name}`]: { rate: 1 } } },
     { sets: toggled('open/') },
-    { sets: { 'issuer/ci': pick({ keys: 0 }, { keys: 1 }, null) } },
+    { sets: pick<Config>({ 'issuer/ci': { keys: random.below(2) } }, { 'ci"*': null }) },
     { sets: toggled(member), needs: [principal] },
     { sets: principal in config ? { 'ann*': null } : { [principal]: true, [member]: true } },
     { sets: toggled('disabled/name/x') },
     { sets: { 'tenant/ann': pick('a', 'b') }, needs: [principal] },
     { sets: { [`quota/${random.below(3)}`]: { rate: random.below(3) } } },
+    { sets: 'role/jobs' in config ? { 'jobs*': null } : { 'role/jobs': true } },
+    { sets: toggled(pick('rule/jobs/lock/', 'member/ann/jobs')), needs: [principal, 'role/jobs'] },
+    { sets: { 'anonymous/': pick('jobs', 'admin') }, needs: ['role/jobs'] },
+    { sets: { 'binding/x': { principal: 'ann', issuer: 'ci' } }, needs: [principal, 'issuer/ci'] },
   ];
   return { name, by, ...pick(...changes.slice(0, pick(1, kinds, kinds))) };
 }
@@ -59,7 +64,7 @@ export function* randomHistory(seed: number, steps: number): Generator<[Shard, S
     else if (copies.length > 0 && random.below(4) > 0) {
       send(...copies.splice(random.below(copies.length), 1)[0]!);
     } else {
-      const request = drawRequest(random, `r${step}`, world.shards[at]!.config, 2 + (seed % 7));
+      const request = drawRequest(random, `r${step}`, world.shards[at]!.config, 2 + (seed % 11));
       send(at, request);
       if (random.below(100) >= copyShare) continue;
       for (const other of world.shards.keys()) if (other !== at) copies.push([other, request]);

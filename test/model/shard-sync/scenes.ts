@@ -25,6 +25,17 @@ const BASE: Config = {
   'token/b': tokenOf('root', 'b'),
 };
 
+const ISSUER = { 'issuer/ci': { keys: 0 } };
+/** One fact for each kind of reference to the principal worker, the role jobs and the issuer ci. */
+const DEPENDANTS: Config = {
+  'token/w': tokenOf('worker', 'w'),
+  'member/worker/admin': true,
+  'rule/jobs/force/': true,
+  'member/root/jobs': true,
+  'binding/build': { principal: 'root', issuer: 'ci' },
+};
+const PARENTS: Config = { 'principal/worker': true, 'role/jobs': true, ...ISSUER };
+
 /** True if `later` was made everywhere with knowledge of `earlier`. */
 function knew({ runs }: World, later: string, earlier: string): boolean {
   return runs[later]?.every((each) => each.knew.includes(earlier)) ?? false;
@@ -78,6 +89,41 @@ const SMALL = {
     judge: (config, world) => {
       const counts = ran(world, 'mint') && (!ran(world, 'remove') || knew(world, 'mint', 'remove'));
       return counts !== 'token/w' in config && 'a token has outlived its principal, or was lost';
+    },
+  },
+  'removal and retry': {
+    shards: 2,
+    config: { ...BASE, ...ISSUER },
+    requests: [
+      { name: 'grant', by: ['token/a'], needs: Object.keys(PARENTS), sets: DEPENDANTS, to: [0] },
+      { name: 'revoke', after: 'grant', sets: { 'token/a': null }, to: [0, 1] },
+      {
+        name: 'remove',
+        afterFirst: 'revoke',
+        sets: { 'worker*': null, 'jobs*': null, 'ci"*': null },
+        to: [1],
+      },
+      { name: 'add', after: 'remove', sets: PARENTS, to: [0] },
+    ],
+    judge: (config, world) =>
+      ran(world, 'remove') &&
+      Object.keys(DEPENDANTS).some((key) => key in config) &&
+      'a name that is used again has something of its former owner',
+  },
+  'removal behind a discarded write': {
+    shards: 2,
+    config: { ...BASE, 'anonymous/': 'jobs' },
+    requests: [
+      { name: 'switch', by: ['token/a'], sets: { 'anonymous/': 'admin' }, to: [0] },
+      { name: 'remove', after: 'switch', sets: { 'jobs*': null }, to: [0] },
+      { name: 'add', after: 'remove', sets: { 'role/jobs': true }, to: [0] },
+      { name: 'revoke', sets: { 'token/a': null }, to: [1] },
+    ],
+    judge: (config, world) => {
+      const counts = !ran(world, 'revoke') || knew(world, 'revoke', 'switch');
+      const otherwise = ran(world, 'remove') ? undefined : 'jobs';
+      const expected = ran(world, 'switch') && counts ? 'admin' : otherwise;
+      return config['anonymous/'] !== expected && 'a removed role is back, or another one lost';
     },
   },
   'released client': {
@@ -179,7 +225,7 @@ const SMALL = {
 export const SMALL_SCENES: Readonly<Record<string, Scene>> = SMALL;
 /** Each scene again with a third shard, which passes changes on. */
 export const LARGE_SCENES: Readonly<Record<string, Scene>> = Object.fromEntries(
-  (['narrowing', 'revoked credential', 'restore'] as const).map((name) => {
+  (['narrowing', 'revoked credential', 'removal and retry', 'restore'] as const).map((name) => {
     const scene: Scene = SMALL[name];
     const requests = scene.requests.map((each, at) => ({ ...each, to: each.to ?? [at % 3] }));
     return [name, { ...scene, shards: 3, requests }];

@@ -8,6 +8,7 @@ import {
   type FactValue,
   fingerprintOf,
   isNarrowing,
+  parentsOf,
   type Write,
   writesBetween,
 } from '../../../src/core/locks/sync/facts.js';
@@ -23,6 +24,7 @@ import {
 } from '../../../src/core/locks/sync/journal.js';
 import { merge } from '../../../src/core/locks/sync/merge.js';
 import { horizonsOf, settle, settledCount } from '../../../src/core/locks/sync/settle.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 
 export type Config = Record<string, FactValue>;
 
@@ -38,8 +40,15 @@ export const ERRORS = {
   'forgets a request with its change': 'late retry',
   'lets no copy share what it has seen': 'rotation in an outage',
   'forgets only what every later change has seen': 'steady changes',
+  // This is the rule of feature level 11.
+  'lets a removal end only what is in effect': 'removal and retry',
 } as const;
 export type PlantedError = keyof typeof ERRORS;
+
+const LEVELS: Partial<Record<PlantedError, number>> = {
+  'lets no copy share what it has seen': 10,
+  'lets a removal end only what is in effect': 11,
+};
 
 export interface Request {
   readonly name: string;
@@ -90,6 +99,13 @@ export function firstWorld(count: number, config: Config): World {
   return { shards, runs: {}, knowledge: shards.map(() => []), backup: null, isRestored: false };
 }
 
+/** Returns the key of a fact that has a value while one of its parents has none. */
+export function orphanIn(config: Config): string | undefined {
+  return Object.keys(config).find((key) =>
+    parentsOf([key, config[key] ?? null, null]).some((parent) => !(parent in config)),
+  );
+}
+
 function store(shard: Shard, facts: Iterable<readonly [string, FactValue, ...unknown[]]>): void {
   const all: Config = { ...shard.config };
   for (const [key, value] of facts) all[key] = value;
@@ -103,7 +119,13 @@ function append(shard: Shard, name: string, writes: Write[], by: readonly string
   store(shard, writes);
   if (writes.length === 0) return;
   shard.seen = union(shard.seen, { [origin]: (shard.seen[origin] ?? 0) + 1 });
-  const names = { request: name, content: name, shard: origin, principal: '', level: 11 };
+  const names = {
+    request: name,
+    content: name,
+    shard: origin,
+    principal: '',
+    level: FEATURE_LEVEL_MAX,
+  };
   const change = { origin, seen: shard.seen, ...names, authority, isSentOnce: false, writes };
   shard.journal = [...shard.journal, change];
 }
@@ -172,7 +194,7 @@ export function pull(
     Object.entries({ ...shard.reports, [peer.origin]: report }).sort(),
   );
   if (!shard.isOn && !isAbreast(world, shard)) return;
-  const level = error === 'lets no copy share what it has seen' ? 10 : 11;
+  const level = (error && LEVELS[error]) ?? FEATURE_LEVEL_MAX;
   store(shard, merge(shard.journal, level).facts);
   if (!shard.isOn) turnOn(shard);
   const dropped = settledIn(world, shard, error);
@@ -205,7 +227,7 @@ function settledIn(world: World, shard: Shard, error?: PlantedError): SharedChan
   if (reports.some(({ roster }) => roster !== rosterOf(world))) return [];
   const seenBy = new Map(reports.map(({ origin, seen }) => [origin, seen]));
   const horizons = horizonsOf(journal, stableVector(journal, shard.seen, seenBy));
-  return finish(settle(journal, merge(journal), horizons, isEverywhere));
+  return finish(settle(journal, merge(journal, FEATURE_LEVEL_MAX), horizons, isEverywhere));
 }
 
 function turnOn(shard: Shard): void {

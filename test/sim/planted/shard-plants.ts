@@ -269,7 +269,7 @@ const BUGS: readonly Plant[] = [
     theme: 'access',
     checker: 'nothing comes back',
     file: 'core/locks/sync/fact-history.ts',
-    find: 'newest.filter((entry) => entry.isNarrowing).at(-1) ?? ',
+    find: 'left.filter((entry) => entry.isNarrowing).at(-1) ?? ',
     replace: '',
   },
   {

@@ -1,11 +1,13 @@
 /** Finds the facts that authorise a change of the configuration, at the moment it is applied. */
 import { startsWithText } from '../../../collections/byte-text.js';
 import { commandRow } from '../../../schema/commands.js';
+import { FEATURE_LEVEL_REMOVALS } from '../../../schema/shards/layout.js';
 import { ADMIN_ROLE } from '../../../schema/verbs.js';
 import type { AccessTable } from '../access/access-table.js';
 import { type Command, PRINCIPAL_BUILT_IN, PRINCIPAL_CLUSTER } from '../command.js';
 import { ANONYMOUS_ROLE, type Facts, fingerprintOf, OPEN } from './facts.js';
 import { recordFacts } from './read-facts.js';
+import type { SyncView } from './sync-state.js';
 
 /** What the leader has logged about the caller. Each is '' if the caller used none. */
 export interface Credential {
@@ -47,7 +49,8 @@ function credentialFacts(access: AccessTable, name: string, sender: Credential):
   return new Map(keys.map((key) => [key, own.get(key) ?? null]));
 }
 
-function factsFor(access: AccessTable, command: Command, sender: Credential | null): Facts | null {
+function factsFor(state: SyncView, command: Command, sender: Credential | null): Facts | null {
+  const { access, featureLevel } = state;
   const { isAuthEnabled, anonymousRole } = access.cluster;
   if (command.principal === PRINCIPAL_CLUSTER) return new Map();
   if (!isAuthEnabled) return new Map([[OPEN, true]]);
@@ -58,6 +61,9 @@ function factsFor(access: AccessTable, command: Command, sender: Credential | nu
   if (grant === null || !(isAnonymous || record?.number === command.principal)) return null;
   const [role, ...rule] = grant;
   const facts: Facts = new Map(rule.map((key) => [key, true]));
+  // The removal of a role writes nothing about a rule that is not in effect in its shard.
+  if (featureLevel >= FEATURE_LEVEL_REMOVALS && role !== ADMIN_ROLE)
+    facts.set(`role/${role}`, true);
   if (isAnonymous) return facts.set(ANONYMOUS_ROLE, anonymousRole);
   facts.set(`principal/${name}`, true).set(`member/${name}/${role}`, true);
   // A command that was admitted just before the exchange could begin names no credential.
@@ -70,10 +76,10 @@ function factsFor(access: AccessTable, command: Command, sender: Credential | nu
  * just ahead of the command in the log.
  */
 export function authorityOf(
-  access: AccessTable,
+  state: SyncView,
   command: Command,
   sender: Credential | null,
 ): Record<string, string> | null {
-  const facts = factsFor(access, command, sender);
+  const facts = factsFor(state, command, sender);
   return facts && Object.fromEntries([...facts].map(([key, value]) => [key, fingerprintOf(value)]));
 }

@@ -5,6 +5,7 @@
  * whatever a change has seen of a chain is a prefix of it, and no question scans the whole history.
  */
 import { assert } from '../../../collections/assert.js';
+import { FEATURE_LEVEL_REMOVALS } from '../../../schema/shards/layout.js';
 import { type FactValue, fingerprintOf, type Write } from './facts.js';
 import { includes, numberOf, type SharedChange, type Vector } from './journal.js';
 
@@ -48,6 +49,8 @@ interface RivalSearch {
 /** The writes of one origin, in the order in which it made them. */
 export class Chain {
   readonly entries: Entry[] = [];
+  /** The last write of null that was made when every shard had feature level 12. */
+  lastRemoval: Entry | undefined;
   /** For each write, the newest one up to it that is not discarded. */
   private readonly counting: (Entry | undefined)[] = [];
   /** By origin: the last change that asked, and how many of the first writes it knew. */
@@ -57,6 +60,9 @@ export class Chain {
   add(entry: Entry): void {
     this.entries.push(entry);
     this.counting.push(entry);
+    const { change, write } = entry;
+    if (write[1] === null && (change.level ?? 0) >= FEATURE_LEVEL_REMOVALS)
+      this.lastRemoval = entry;
   }
 
   /** Writes must be discarded in their order. */
@@ -126,6 +132,9 @@ export class Chain {
   }
 }
 
+/** True if a removal has ended the value, which the entry has written or has found. */
+export type EndTest = (entry: Entry, value: FactValue) => boolean;
+
 /** A method that takes `seen` looks only at the writes in that vector, or at all for null. */
 export class FactHistory {
   /** One for each origin, in the order of their first writes. */
@@ -169,12 +178,16 @@ export class FactHistory {
 
   /**
    * The value that the writes give the fact; undefined if there are none. If all are discarded, it
-   * is the value that the first of them found.
+   * is the value that the first of them found. A value for which `isEnded` holds cannot win.
    */
-  value(seen: Vector | null): FactValue | undefined {
+  value(seen: Vector | null, isEnded?: EndTest): FactValue | undefined {
     const newest = this.newest(seen);
-    const winner = newest.filter((entry) => entry.isNarrowing).at(-1) ?? newest.at(-1);
-    if (winner !== undefined) return winner.write[1];
-    return this.chains.find((chain) => chain.countIn(seen) > 0)?.entries[0]?.write[2];
+    if (newest.length > 0) {
+      const left = isEnded ? newest.filter((entry) => !isEnded(entry, entry.write[1])) : newest;
+      const winner = left.filter((entry) => entry.isNarrowing).at(-1) ?? left.at(-1);
+      return winner === undefined ? null : winner.write[1];
+    }
+    const first = this.chains.find((chain) => chain.countIn(seen) > 0)?.entries[0];
+    return first && isEnded?.(first, first.write[2]) ? null : first?.write[2];
   }
 }

@@ -7,15 +7,17 @@
  * - A write that narrows access is never discarded.
  * - Any other write counts only if each fact that authorised it, or that it refers to, holds for it
  *   (`holdsFor`).
+ * - From feature level 12, no fact keeps a value that refers to a removed record (removals.ts).
  *
  * Each write is visited a fixed number of times, and the caller may pause between two visits.
  */
 import { assert } from '../../../collections/assert.js';
 import { FEATURE_LEVEL_SYNC_V2 } from '../../../schema/shards/layout.js';
 import { finish, type Steps } from '../jobs.js';
-import { type Entry, FactHistory, type Need, satisfies } from './fact-history.js';
+import { type EndTest, type Entry, FactHistory, type Need, satisfies } from './fact-history.js';
 import { type Facts, isNarrowing, isSameValue, parentsOf, type Write } from './facts.js';
 import { isCopy, type SharedChange, seenBefore, union, type Vector } from './journal.js';
+import { type RemovalFinder, removalFinder } from './removals.js';
 
 export interface Merged {
   /** The value of every fact that the journal has a write for. */
@@ -28,6 +30,7 @@ export interface Merged {
   readonly histories: ReadonlyMap<string, FactHistory>;
   /** The changes that other shards made for the same request. They may write other facts. */
   readonly copies: ReadonlyMap<SharedChange, readonly SharedChange[]>;
+  readonly removalsOf: RemovalFinder;
 }
 
 export function append<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
@@ -158,16 +161,20 @@ export function* mergeInSteps(ordered: readonly SharedChange[], level: number): 
   }
   const facts: Facts = new Map();
   const overridden = new Map<SharedChange, string[]>();
+  const removalsOf = removalFinder(histories, level);
+  const isEnded: EndTest = (entry, value) => removalsOf(entry, value).length > 0;
   for (const [key, history] of histories) {
-    const value = history.value(null);
+    const value = history.value(null, isEnded);
     assert(value !== undefined, 'merge: a history has at least one write');
     facts.set(key, value);
-    for (const { change, write } of history.newest(null)) {
-      if (!isSameValue(write[1], value)) append(overridden, change, key);
+    for (const entry of history.newest(null)) {
+      const [, written] = entry.write;
+      if (isSameValue(written, value) || isEnded(entry, written)) continue;
+      append(overridden, entry.change, key);
     }
     yield;
   }
-  return { facts, discarded, overridden, entries, histories, copies };
+  return { facts, discarded, overridden, entries, histories, copies, removalsOf };
 }
 
 /** Merges without a pause, so it must not run on a thread that serves requests. */

@@ -6,7 +6,12 @@ import { OutcomeCode } from '../../../schema/errors.js';
 import { isPresent } from '../../../schema/flat-fields.js';
 import { layoutOf } from '../../../schema/layouts.js';
 import { ErrorReason } from '../../../schema/reasons.js';
-import { digestOfTexts, FEATURE_LEVEL_SYNC_V2, shardName } from '../../../schema/shards/layout.js';
+import {
+  digestOfTexts,
+  FEATURE_LEVEL_REMOVALS,
+  FEATURE_LEVEL_SYNC_V2,
+  shardName,
+} from '../../../schema/shards/layout.js';
 import { ANONYMOUS } from '../../../schema/verbs.js';
 import { subjectOf } from '../access/change.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
@@ -93,9 +98,10 @@ function principalName({ access }: MachineState, { principal }: Command): string
   return principal === PRINCIPAL_CLUSTER ? 'cluster' : (access.nameOf(principal) ?? ANONYMOUS);
 }
 
-function isSyncV2Everywhere(state: MachineState): boolean {
+/** The feature level that every shard is known to have, up to the last that changed the merge. */
+export function commonLevel(state: MachineState): number {
   const levels = otherShards(state).map((shard) => peerOf(state, shard)?.level ?? 0);
-  return Math.min(state.featureLevel, ...levels) >= FEATURE_LEVEL_SYNC_V2;
+  return Math.min(FEATURE_LEVEL_REMOVALS, state.featureLevel, ...levels);
 }
 
 function isAbsent(state: MachineState, command: Command, { code, blob }: Outcome): boolean {
@@ -124,6 +130,7 @@ function headingOf(state: MachineState, command: Command): Omit<Heading, 'author
     byteText(bytes, command.reasonOffset, command.reasonBytes),
   ] as const;
   const keptMs = Math.max(state.settings.resultRetentionMs, command.notAfter - state.now);
+  const level = commonLevel(state);
   return {
     request: digestOfTexts([content + requestId]),
     content,
@@ -132,7 +139,7 @@ function headingOf(state: MachineState, command: Command): Omit<Heading, 'author
     ...(kind === CommandKind.Disable && { attribution }),
     ...(isOfNode && requestId.startsWith(EXPIRY_REQUEST) && { isExpiry: true }),
     ...(isSyncV2(state) && { keptMs: Math.ceil(keptMs) }),
-    ...(isSyncV2Everywhere(state) && { level: FEATURE_LEVEL_SYNC_V2 }),
+    ...(level >= FEATURE_LEVEL_SYNC_V2 && { level }),
   };
 }
 
@@ -154,7 +161,7 @@ function runRecorded(rule: Handler, state: MachineState, command: Command, outco
   const { isOn } = syncOf(access);
   const heading = headingOf(state, command);
   if (isSkippedCopy(state, command, heading)) return;
-  const authority = authorityOf(access, command, senderOf(state));
+  const authority = authorityOf(state, command, senderOf(state));
   if (authority === null) {
     outcome.code = OutcomeCode.Forbidden;
     outcome.message = 'the caller lost the right to this change before it was made';

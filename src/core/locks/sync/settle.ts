@@ -16,7 +16,8 @@
  *   1. the changes that have seen it, so that one vector describes all that were dropped;
  *   2. its copies, through which other changes know it;
  *   3. the writes of its own facts that could still win against it (`competitorsOf`);
- *   4. the writes that decide whether the facts that it needs hold for it (`witnessesOf`).
+ *   4. the writes that decide whether the facts that it needs hold for it (`witnessesOf`);
+ *   5. the removals that end a value which it has written or found (removals.ts).
  */
 import { assert } from '../../../collections/assert.js';
 import type { Steps } from '../jobs.js';
@@ -91,13 +92,15 @@ function witnessesOf(entry: Entry, need: Need, history: FactHistory, decided: Ve
   return isSupported ? unknown : [...unknown, ...heads];
 }
 
-function reliedOnBy(entry: Entry, { histories }: Merged, decided: Vector): Relied {
+function reliedOnBy(entry: Entry, { histories, removalsOf }: Merged, decided: Vector): Relied {
   const witnesses = needsOf(entry).flatMap((need) => {
     const history = histories.get(need[0]);
     return history === undefined ? [] : witnessesOf(entry, need, history, decided);
   });
   const competitors = competitorsOf(entry, histories.get(entry.write[0]) as FactHistory, decided);
-  return [...competitors, ...witnesses];
+  const [, written, found] = entry.write;
+  const removals = [...removalsOf(entry, written), ...removalsOf(entry, found)];
+  return [...competitors, ...witnesses, ...removals];
 }
 
 /**

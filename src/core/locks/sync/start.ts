@@ -19,7 +19,7 @@
  *      change claims to have seen only what the backup had, and the merge discards B.
  */
 import { assert } from '../../../collections/assert.js';
-import { liveShards } from '../../../schema/shards/layout.js';
+import { FEATURE_LEVEL_REMOVALS, liveShards } from '../../../schema/shards/layout.js';
 import type { AccessTable } from '../access/access-table.js';
 import type { Job, Steps } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
@@ -27,7 +27,7 @@ import { applyJournal, store } from './apply-journal.js';
 import { type Facts, isNarrowing, isSameValue, type Write } from './facts.js';
 import { covers, idOf, intersection, numberOf, sizeOf, union, type Vector } from './journal.js';
 import { merge } from './merge.js';
-import { addOwnChange, markRevocations } from './own-changes.js';
+import { addOwnChange, commonLevel, markRevocations } from './own-changes.js';
 import { FIRST_SYNC_RECORD, STORED_AT_ONCE_MAX } from './records.js';
 import { isAbreast, isSyncV2, journalOf, peerOf, putSync, syncOf } from './sync-state.js';
 
@@ -68,7 +68,9 @@ function* passOn(state: MachineState, given: Write[], knew: Vector): Job {
     markRevocations(state, [write]);
     yield;
   }
-  addOwnChange(state, { ...HEADING, request: state.clusterId }, writes, knew);
+  const level = commonLevel(state);
+  const marked = level >= FEATURE_LEVEL_REMOVALS && { level };
+  addOwnChange(state, { ...HEADING, request: state.clusterId, ...marked }, writes, knew);
   yield* applyJournal(state);
 }
 

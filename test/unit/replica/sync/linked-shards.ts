@@ -27,6 +27,8 @@ export interface ShardOptions {
 
 export class Shard extends LoneLeader {
   isCut = false;
+  /** It can ask the others, but they cannot ask it. */
+  isUnreachable = false;
   /** The last request that it sent to each address. */
   readonly requests = new Map<string, Uint8Array>();
   readonly warnings: string[] = [];
@@ -182,7 +184,7 @@ export class LinkedShards {
     const to = this.all.find((each) => each.address === address || each.alias === address);
     from.requests.set(address, request);
     const answer =
-      to === undefined || to.isCut || from.isCut
+      to === undefined || to.isCut || to.isUnreachable || from.isCut
         ? null
         : answerOf(to.state, request, this.hasCertificates);
     const isAnswer = typeof answer === 'object' && answer !== null;
