@@ -56,6 +56,9 @@ export const LEVEL_11_COMMIT = 'f662a347795342ded7777f034c357d3a8fbf905e';
 /** Version 0.4.0: feature level 11. */
 export const VERSION_0_4_COMMIT = '54b58bfb4969f143518bd21de6c0dd68c6ccdcd2';
 
+/** The first commit with feature level 12. */
+export const LEVEL_12_COMMIT = 'b31b206118d9727020c974a67adfddac150f30b0';
+
 /** The last release, version 0.5.0. */
 export const LAST_RELEASE_COMMIT = '2d579cda8cdc292cb29fe11588bce9f8077026ca';
 

@@ -52,6 +52,9 @@ export const ARCHIVES: readonly Archive[] = [
   { name: 'level-11', level: 11, commit: commits.LEVEL_11_COMMIT },
   { name: 'level-11-encrypted', level: 11, commit: commits.LEVEL_11_COMMIT, isEncrypted: true },
   { name: 'level-11-shard', level: 11, commit: commits.LEVEL_11_COMMIT, isShard: true },
+  { name: 'level-12', level: 12, commit: commits.LEVEL_12_COMMIT },
+  { name: 'level-12-encrypted', level: 12, commit: commits.LEVEL_12_COMMIT, isEncrypted: true },
+  { name: 'level-12-shard', level: 12, commit: commits.LEVEL_12_COMMIT, isShard: true },
 ];
 
 export function fileOf({ name }: Archive): string {
