@@ -66,7 +66,7 @@ export class Message {
   /**
    * AppendReply that rejects: the highest index that may match, and the term there. Append,
    * Heartbeat: the leader's uncapped commit index. HeartbeatReply: the lag of the sender's
-   * compaction. Raft only carries these two.
+   * compaction. In those three, Raft only carries both fields, and `hintTerm` tells of health.
    */
   hintIndex = 0;
   hintTerm = 0;

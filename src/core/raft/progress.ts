@@ -122,6 +122,8 @@ export class Progress {
       return true;
     }
     if (this.nextIndex - 1 !== refusedIndex) return false;
+    // A follower that has lost entries would refuse the same probe again, as fast as it is sent.
+    if (refusedIndex <= this.matchIndex) return false;
     this.nextIndex = Math.max(Math.min(refusedIndex, probeIndex + 1), this.matchIndex + 1);
     this.isProbeSent = false;
     return true;

@@ -59,7 +59,9 @@ function tickLeader(state: RaftState): void {
 export function signsOfLife(state: RaftState): Message[] {
   if (state.role === Role.Leader) return state.progress.map((each) => heartbeatTo(state, each));
   if (state.role !== Role.Follower || state.leaderId === 0) return [];
-  return [newMessage(state, MessageKind.HeartbeatReply, state.leaderId)];
+  const reply = newMessage(state, MessageKind.HeartbeatReply, state.leaderId);
+  reply.reject = state.lostIndex > state.log.lastIndex;
+  return [reply];
 }
 
 /** The target finishes a write, stores the rest of the log, and stores its term: three commits. */
