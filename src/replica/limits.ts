@@ -160,6 +160,10 @@ export const PREPARE_COPY_SHARE = 1 / 16;
 
 /** A learner that lacks more entries is not made a voter: a majority would wait for it. */
 export const PROMOTE_BEHIND_ENTRIES_MAX = 1_000;
+/** How long a change of the membership waits for the remaining voters to store an entry. */
+export const CHANGE_CONFIRM_MS = 15_000;
+/** How long it waits for one of them to catch up, or to link with the others. */
+export const CHANGE_SETTLE_MS = 3_000;
 /** Thrifty replication is on while batches are at most this far apart. */
 export const THRIFTY_GAP_US_MAX = 20_000;
 
@@ -237,3 +241,9 @@ export const SYNC_RETAINED_FACTOR = 4;
 
 /** A follower whose state is older than this adds nothing to the failures that are tolerated. */
 export const STALLED_AGE_MS = 5_000;
+/** Nor does a node that has waited this long for a write to its disk. */
+export const DISK_SLOW_MS = 2_000;
+/** Once such writes add up to this, a follower is not ready, provided that the others are quick. */
+export const DISK_LASTING_MS = 5_000;
+/** A disk counts as sound again after this long without such a write. */
+export const DISK_RECOVERED_MS = 10_000;

@@ -10,6 +10,7 @@ import type { StatusReply } from '../wire/client/query-reply.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessGate } from './access/gate.js';
 import { bind } from './access/review.js';
+import { QUICK_MAJORITY } from './base/conditions.js';
 import { isServing, leaderAddress, newestMembers, reachableMembers } from './base/context.js';
 import type { CommittedMembers } from './base/members.js';
 import type { NewestMembers } from './base/membership-view.js';
@@ -33,16 +34,9 @@ import type {
 } from './ports.js';
 import { onHistory } from './read/audit.js';
 import { carriesCommit } from './read/freshness.js';
+import { type Health, readHealth, readVerdict, roleOf, type Verdict } from './read/health.js';
 import { type NodeReport, readReport } from './read/node-report.js';
-import {
-  type Health,
-  pendingAgeMs,
-  readHealth,
-  readStatus,
-  readSummary,
-  roleOf,
-  type Summary,
-} from './read/status.js';
+import { pendingAgeMs, readStatus, readSummary, type Summary } from './read/status.js';
 import { readSyncStatus } from './read/sync-status.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
 import { onFetched } from './snapshot/install.js';
@@ -91,6 +85,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** `host:port` of the leader's client port, '' when no leader is known. */
   get leaderAddress(): string {
     return leaderAddress(this.state);
+  }
+
+  /** Whether a majority can rely on this node, and on which nodes it can. */
+  verdict(): Verdict {
+    return readVerdict(this.state);
   }
 
   /** The state that readiness is derived from. */
@@ -216,10 +215,14 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     }
     if (message.kind === MessageKind.HeartbeatReply) {
       state.freeSpace.onReport(message.from, message.freeMiB);
+      state.conditions.onReport(message.from, message.hintTerm);
       state.throttle.onReport(message.from, message.hintIndex, state.options.clock.nowUs());
     }
     state.raft.step(message);
     const isOfTerm = message.term === state.raft.term;
+    if (isOfTerm && carriesCommit(message)) {
+      state.conditions.hasQuickMajority = message.hintTerm === QUICK_MAJORITY;
+    }
     // A node that drops entries falls behind, however often it hears the leader.
     if (isOfTerm && carriesCommit(message) && !isDiskBehind(state)) {
       state.lastCommitUs = state.options.clock.nowUs();

@@ -19,6 +19,7 @@ import { replyRefusal } from './connections/replies.js';
 import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX } from './limits.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
 import { transferLeadership } from './members/leader-transfer.js';
+import { checkCondition } from './read/health.js';
 import { expireRelays } from './read/relays.js';
 import type { ReplicaState } from './state.js';
 import { checkFreeSpace } from './write/low-disk.js';
@@ -34,6 +35,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
     for (let i = 0; i < ticks; i += 1) state.raft.tick();
     state.lastTickUs += due * TICK_MS * US_PER_MS;
     checkFreeSpace(state, ticks);
+    checkCondition(state, ticks);
     leaveSlowDisk(state);
     state.shrinker.onTick(state, ticks, nowUs);
     const { pending, open } = state;

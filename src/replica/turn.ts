@@ -14,6 +14,7 @@ import { flushConnections, replyNotLeader } from './connections/replies.js';
 import { deliverToWatches } from './events/watch-delivery.js';
 import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from './limits.js';
 import { answerAudits } from './read/audit.js';
+import { resumeChange } from './read/queries.js';
 import { answerReads, beginReadRound } from './read/reads.js';
 import { advanceRelays } from './read/relays.js';
 import { compactWhenDue } from './snapshot/compaction.js';
@@ -30,6 +31,7 @@ export function runTurn(state: ReplicaState): void {
   notifyLevel(state);
   followRole(state);
   advanceRelays(state);
+  resumeChange(state);
   closeWhenDue(state);
   beginReadRound(state);
   carryOutEffects(state);

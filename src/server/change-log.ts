@@ -1,7 +1,7 @@
 /** Writes one log line for each change of this node's role, leader, readiness and membership. */
 import { whyNotReady } from '../gateway/http/node-routes.js';
 import type { Logger } from '../observe/logger.js';
-import type { Health } from '../replica/read/status.js';
+import type { Health } from '../replica/read/health.js';
 import { IMPAIRMENTS } from '../views/tolerance.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 

@@ -67,6 +67,7 @@ export const STATUS_METRICS: readonly Family<Summary>[] = [
     byPeer('link_'),
   ),
   statusGauge('lost_entries', '1 while this node lacks entries that it had acknowledged.'),
+  statusGauge('stalled', '1 while this node is far behind, fetches a snapshot or has a slow disk.'),
   gauge('holdfast_term', 'Raft term.', ({ term }) => term),
   gauge('holdfast_leader', '1 when this node leads.', ({ role }) => Number(role === 'leader')),
   gauge(

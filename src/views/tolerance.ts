@@ -1,5 +1,6 @@
 /**
- * How many more voters may fail, from the counters in the nodes' status replies.
+ * Which voters could commit and grant right now. `status`, `/readyz`, the checks of a membership
+ * change and the deployment scripts all go by this. Its input is the counters of each node.
  *
  * Invariant: whichever voters fail within that number, a majority remains whose nodes can all
  * acknowledge entries and reach each other in both directions. For example, of five voters, 2 and 3
@@ -23,6 +24,7 @@ export const IMPAIRMENTS = {
   lost_entries:
     'has lost entries that it had acknowledged, as if its disk was reverted; replace it ' +
     '(docs/operations/runbooks.md)',
+  disk_slow: 'has a disk that is too slow or hangs',
   stalled: 'is catching up or cannot keep up',
   disk_low: 'is low on disk space, so it cannot help to grant new locks',
 } as const;
@@ -53,15 +55,49 @@ function subsets<Item>(items: readonly Item[], size: number): Item[][] {
   );
 }
 
-/** `running` are those of the `voterCount` voters that answer and follow the leader. */
-export function failuresTolerated(running: readonly NodeCounters[], voterCount: number): number {
+export function majoritySize(voterCount: number): number {
+  return Math.floor(voterCount / 2) + 1;
+}
+
+/**
+ * The majorities whose nodes have no impairment and reach each other.
+ *
+ * @param running those of the `voterCount` voters that answer and follow the leader
+ */
+export function soundMajorities(
+  running: readonly NodeCounters[],
+  voterCount: number,
+): NodeCounters[][] {
   const able = running.filter((node) => impairmentOf(node) === undefined);
-  const majorities = subsets(able, Math.floor(voterCount / 2) + 1).filter(
-    (nodes) => brokenLinks(nodes).length === 0,
-  );
+  return subsets(able, majoritySize(voterCount)).filter((nodes) => brokenLinks(nodes).length === 0);
+}
+
+/**
+ * The ids of each majority that could carry on alone. Nodes may stop if one of these lacks them all.
+ *
+ * If low disk space already refuses every grant, it does not count here. Leases are then still
+ * renewed, and a restart with more space or less history must remain possible.
+ */
+export function quorumsOf(running: readonly NodeCounters[], voterCount: number): number[][] {
+  const roomy = running.filter(({ counters }) => counters['disk_low'] !== 1);
+  const ignoringSpace = (node: NodeCounters): NodeCounters => {
+    return { ...node, counters: { ...node.counters, disk_low: 0 } };
+  };
+  const nodes = roomy.length < majoritySize(voterCount) ? running.map(ignoringSpace) : running;
+  return soundMajorities(nodes, voterCount).map((each) => each.map(({ nodeId }) => nodeId));
+}
+
+/** Whether a majority can store entries at all, however slowly. */
+export function canCommit(running: readonly NodeCounters[], voterCount: number): boolean {
+  const storing = running.filter(({ counters }) => counters['lost_entries'] !== 1);
+  return storing.length >= majoritySize(voterCount);
+}
+
+export function failuresTolerated(running: readonly NodeCounters[], voterCount: number): number {
+  const majorities = soundMajorities(running, voterCount);
   const survives = (failed: readonly NodeCounters[]): boolean =>
     majorities.some((nodes) => !nodes.some((node) => failed.includes(node)));
   let count = 0;
-  while (count < able.length && subsets(able, count + 1).every(survives)) count += 1;
+  while (count < running.length && subsets(running, count + 1).every(survives)) count += 1;
   return count;
 }

@@ -122,4 +122,10 @@ t.test('a follower whose disk was reverted is named, and adds no tolerance', asy
   const { status, out } = await runInProcess(words, cluster.endpointList);
   t.equal(status, 1);
   t.match(out, new RegExp(`no further failure.*node ${nodeId} at \\S+ has lost entries`, 's'));
+  await cluster.kill(6 - leader - nodeId);
+  const stuck = await waitFor('the leader to miss the other follower', async () => {
+    const end = await runInProcess(['status', '--timeout', '60s'], cluster.endpointList);
+    return end.status !== 0 && end;
+  });
+  t.match(stuck, { status: 69, out: /^2 of 3 up; not serving: too few voters can store entries/ });
 });

@@ -283,7 +283,7 @@ export const memberCommands: readonly CommandSpec[] = [
     summary: 'remove a node from the cluster',
     details:
       'The node exits with 78 when it learns of its removal. A leader transfers leadership ' +
-      'first. Exits with 1 (CONFLICT) if the remaining members would have no reachable majority.',
+      'first. Exits with 1 (CONFLICT) if the remaining members would have no sound majority.',
     arguments: [NODE],
     options: MEMBER_OPTIONS,
     examples: [

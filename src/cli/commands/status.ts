@@ -187,7 +187,7 @@ async function run(input: CommandInput): Promise<number> {
   const nodes = rows.map(nodeJson);
   input.output.result({ ...cluster, healthy, disagreeing, nodes, ...(sync && { sync }) }, lines);
   if (disagreeing.length > 0) return ExitCode.Refused;
-  if (leader === 0 || isDetached) return ExitCode.Unavailable;
+  if (leader === 0 || isDetached || health.isStuck) return ExitCode.Unavailable;
   return healthy || !input.flag('require-healthy') ? ExitCode.Ok : ExitCode.Refused;
 }
 

@@ -9,6 +9,7 @@ import {
   IMPAIRMENTS,
   type Impairment,
   impairmentOf,
+  quorumsOf,
 } from '../../views/tolerance.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { describeGrace, SHORTEN_GRACE_HINT } from '../grace-text.js';
@@ -31,6 +32,10 @@ export interface Health {
   readonly strangers: readonly SurveyedNode[];
   /** Null without a leader, or if the cluster serves through voters that do not answer here. */
   readonly failuresTolerated: number | null;
+  /** The majorities that could carry on alone. Empty without a leader. */
+  readonly quorums: readonly (readonly number[])[];
+  /** The leader is kept only by voters that have lost entries, so nothing commits. */
+  readonly isStuck: boolean;
   readonly graceMsLeft: number;
 }
 
@@ -69,6 +74,8 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
     strangers: newest === undefined ? [] : rows.filter((row) => !isMember(row)),
     failuresTolerated:
       leader === 0 || spare < 0 ? null : failuresTolerated(running, voters(members)),
+    quorums: leader === 0 ? [] : quorumsOf(running, voters(members)),
+    isStuck: statuses.some(({ nodeId, counters }) => nodeId === leader && counters['stuck'] === 1),
     graceMsLeft: newest?.counters['grace_ms_left'] ?? 0,
   };
 }
@@ -106,6 +113,7 @@ export function verdictOf(health: Health): string {
     const majority = Math.floor(all / 2) + 1;
     return `${counts}; not serving${up < majority ? `: a majority needs ${majority}` : ''}`;
   }
+  if (health.isStuck) return `${counts}; not serving: too few voters can store entries`;
   const grace = graceMsLeft > 0 ? `, but grants nothing for ${formatDuration(graceMsLeft)}` : '';
   return `${counts}; serving${grace}; ${describeTolerance(health.failuresTolerated)}`;
 }
@@ -141,6 +149,7 @@ export function healthJson(health: Health): Record<string, unknown> {
   return {
     ...countsOf(health),
     failures_tolerated: health.failuresTolerated,
+    quorums: health.quorums,
     missing: health.missing.map(memberJson),
     detached: health.detached.map(memberJson),
     impaired: health.impaired.map(({ member, reason }) => ({ node_id: member.nodeId, reason })),

@@ -84,6 +84,8 @@ function quorumWarnings({ members, leader, leaderId, own }: View): Warning[] {
     warnings.push(['no_majority', `${reach}, and a majority is ${needed}. It cannot serve locks.`]);
   } else if (leaderId === null) {
     warnings.push(['no_leader', 'No leader is serving. Locks cannot be acquired or renewed.']);
+  } else if (leader?.counters['stuck'] === 1) {
+    warnings.push(['no_majority', 'Too few voters can store entries. No lock can be served.']);
   } else if (leader === null) {
     const heard = `Node ${leaderId} was last heard as leader`;
     warnings.push(['leader_silent', `${heard}, but does not answer node ${own.node_id}.`]);
@@ -109,7 +111,11 @@ function memberWarnings(view: View): Warning[] {
   const isIn = (state: string) => (each: MemberState) => stateOf(view, each) === state;
   add('member_cut_off', 'The leader does not reach %.', isIn('cut_off'));
   add('member_behind', 'Falling behind: %.', isIn('behind'));
-  add('disk_slow', 'The disk is too slow on %.', ({ report }) => report?.disk_behind === true);
+  add(
+    'disk_slow',
+    'The disk is too slow on %.',
+    (each) => each.report?.disk_behind === true || counts('disk_slow')(each),
+  );
   add('disk_low', 'Low on disk space: %.', counts('disk_low'));
   const refused = 'New locks and sessions are refused until a majority has free disk space.';
   add('disks_short', refused, counts('disks_short'));

@@ -6,7 +6,7 @@
  */
 import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../../limits.js';
-import type { Health } from '../../replica/read/status.js';
+import type { Health, Verdict } from '../../replica/read/health.js';
 import { type ScrubService, scrubJson } from '../../storage/scrub/scrub-status.js';
 import type { StatusReply } from '../../wire/client/query-reply.js';
 import { healthJson, trafficJson } from '../health/health-json.js';
@@ -20,10 +20,13 @@ import type { HttpCall } from './http-call.js';
 import { inReplica } from './request-errors.js';
 import { statusJson, type ZoneSource } from './status-json.js';
 
+const DISK_TOO_SLOW = 'the disk of this node is too slow';
+
 /** What these routes use of the replica. */
 export interface InspectedReplica {
   readonly term: number;
   health(): Health;
+  verdict(): Verdict;
   status(): StatusReply;
   tryFlushDigest(): boolean;
 }
@@ -139,14 +142,21 @@ export class NodeRoutes {
     const election = { term: replica.term, shard_number: shards().self };
     const body = { ready, node, role, leader_id: leaderId, age_ms: ageMs, reason, ...election };
     const links = { unreached_voters: this.options.unreachedVoters?.() ?? [] };
-    answerJson(call, this.nodeInfo(), ready ? 200 : 503, { ...body, ...links });
+    answerJson(call, this.nodeInfo(), ready ? 200 : 503, {
+      ...body,
+      ...links,
+      ...replica.verdict(),
+    });
   }
 }
 
 /** The reason for a 503 of /readyz; '' if the node is ready. */
 export function whyNotReady(health: Health): string {
   const reason = whyNotServing(health);
-  if (reason !== '' || !health.awaitedVoters?.length) return reason;
+  if (reason !== '') return reason;
+  if (health.isStuck) return 'this node leads, but too few voters can store entries';
+  if (health.isOutpaced) return DISK_TOO_SLOW;
+  if (!health.awaitedVoters?.length) return '';
   return `this node waits for its links with node ${health.awaitedVoters.join(', ')}`;
 }
 
@@ -161,7 +171,7 @@ export function whyNotServing(health: Health): string {
   }
   if (health.isFetchingSnapshot) return 'this node is fetching a snapshot';
   if (health.ageMs <= READY_AGE_MS_MAX) return '';
-  if (health.isDiskBehind) return 'the disk of this node is too slow';
+  if (health.isDiskBehind) return DISK_TOO_SLOW;
   const isSilent = health.silenceMs > READY_AGE_MS_MAX;
   return isSilent ? 'the leader is silent' : 'this node is catching up with the leader';
 }

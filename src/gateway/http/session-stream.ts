@@ -4,7 +4,7 @@
  */
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import type { WaitWatchers } from '../../replica/connections/wait-watchers.js';
-import type { Health } from '../../replica/read/status.js';
+import type { Health } from '../../replica/read/health.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { operationOf } from '../../wire/client/encode.js';

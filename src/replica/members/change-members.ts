@@ -3,8 +3,9 @@
  * idempotent. Raft's own rules (core/raft/membership.ts) are checked last.
  */
 import { assert } from '../../collections/assert.js';
+import { US_PER_MS } from '../../collections/units.js';
 import { levelOfCommand } from '../../core/locks/feature-levels.js';
-import { type Members, majorityOf } from '../../core/raft/members.js';
+import type { Members } from '../../core/raft/members.js';
 import { ChangeRefusal } from '../../core/raft/membership.js';
 import { EntryKind } from '../../core/raft/message.js';
 import { MEMBERS_MAX } from '../../limits.js';
@@ -21,14 +22,20 @@ import {
 } from '../../wire/disk/membership-record.js';
 import { isServing } from '../base/context.js';
 import { type KnownMembers, knownMembers } from '../base/members.js';
-import { type Caller, proposeAlone } from '../batches/batching.js';
+import { type Caller, isLogBehind, proposeAlone, proposeLevel } from '../batches/batching.js';
 import type { BatchContext } from '../batches/context.js';
+import type { PendingRead } from '../connections/connection.js';
 import { replyNotLeader, replyRefusal, replyRevision } from '../connections/replies.js';
-import { PROMOTE_BEHIND_ENTRIES_MAX } from '../limits.js';
+import { CHANGE_CONFIRM_MS, CHANGE_SETTLE_MS, PROMOTE_BEHIND_ENTRIES_MAX } from '../limits.js';
+import { explainRefusal, judgeChange } from './change-safety.js';
+import type { MembersContext, WaitingChange } from './context.js';
 import { levelOfAll, refuseCommand } from './feature-level.js';
+import { heardMembers } from './heard-members.js';
 import { transferLeadership } from './leader-transfer.js';
 
 const RETRY_MS = 200;
+/** A refusal must reach the caller before its deadline. */
+const DEADLINE_SHARE = 0.8;
 const CHANGE = CommandKind.ChangeMembers;
 
 /** The result of a request: already done, refused, or the members to propose. */
@@ -73,44 +80,60 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
   return { kind: 'record', members: [...others, added] };
 }
 
-/** Counts the voters of `next` that are reachable, and those not yet known to be. */
-function countHeard({ raft }: BatchContext, next: Members): { heard: number; unsure: number } {
-  let heard = next.voters.includes(raft.nodeId) ? 1 : 0;
-  let unsure = 0;
-  for (const { nodeId, matchIndex, isActive, wasActive, hasLostEntries } of raft.progress) {
-    if (hasLostEntries) continue;
-    // Just after a CheckQuorum no follower is active until its next reply.
-    if (!(isActive || wasActive) || !next.voters.includes(nodeId)) continue;
-    // A new leader marks all followers active; only a match in its term proves contact.
-    if (isActive && matchIndex >= raft.termStartIndex) heard += 1;
-    else unsure += 1;
-  }
-  return { heard, unsure };
+/** Proposes an entry that the remaining voters must store, unless the log is full of such. */
+function probe(state: MembersContext, caller: PendingRead): WaitingChange {
+  const { raft, options } = state;
+  if (!isLogBehind(state)) proposeLevel(state, state.loggedLevel);
+  options.turn.soon();
+  return { caller, term: raft.term, index: raft.lastIndex, sinceUs: options.clock.nowUs() };
 }
 
-/** Why `next` would lack a working quorum; '' if it would have one. */
-function weaknessOf(state: BatchContext, next: Members, query: MemberQuery): string {
-  const { raft } = state;
-  const progress = raft.progress.find(({ nodeId }) => nodeId === query.nodeId);
+/**
+ * Why `next` would lack a working majority; '' if it would have one. Null if that is not known yet:
+ * the request then waits in `waitingChange`.
+ */
+function weaknessOf(
+  state: MembersContext,
+  caller: PendingRead,
+  next: Members,
+  waited: WaitingChange | null,
+): string | null {
+  const { raft, options } = state;
+  const { action, nodeId } = caller.query.member as MemberQuery;
+  if (action === MembersAction.Added) return '';
+  const progress = raft.progress.find((each) => each.nodeId === nodeId);
   const behind = progress === undefined ? 0 : raft.lastIndex - progress.matchIndex;
-  if (query.action === MembersAction.Promoted && behind > PROMOTE_BEHIND_ENTRIES_MAX) {
-    return `node ${query.nodeId} is ${behind} entries behind: wait until it has caught up`;
+  if (action === MembersAction.Promoted && behind > PROMOTE_BEHIND_ENTRIES_MAX) {
+    return `node ${nodeId} is ${behind} entries behind: wait until it has caught up`;
   }
-  const { heard, unsure } = countHeard(state, next);
-  const wanted = majorityOf(next.voters.length);
-  if (heard + unsure >= wanted || query.action === MembersAction.Added) return '';
-  return `${heard} of ${next.voters.length} voters would be reached, ${wanted} are wanted`;
+  const heard = heardMembers(state);
+  const change = { action, nodeId, before: raft.members.voters, after: next.voters };
+  if (judgeChange(heard, change, 0) === 'unsafe') return explainRefusal(heard, change, 0);
+  const waiting = waited?.term === raft.term ? waited : probe(state, caller);
+  const verdict = judgeChange(heard, change, waiting.index);
+  if (verdict === 'safe') return '';
+  const limitUs = (verdict === 'unsettled' ? CHANGE_SETTLE_MS : CHANGE_CONFIRM_MS) * US_PER_MS;
+  const patienceUs = Math.min(limitUs, (caller.deadlineUs - waiting.sinceUs) * DEADLINE_SHARE);
+  if (options.clock.nowUs() - waiting.sinceUs >= patienceUs) {
+    return explainRefusal(heard, change, waiting.index);
+  }
+  state.waitingChange = waiting;
+  return null;
 }
 
-/** True while the leader has not yet heard from a majority of `next`. */
-function isUnsure(state: BatchContext, next: Members, { action }: MemberQuery): boolean {
-  if (action === MembersAction.Added) return false;
-  return countHeard(state, next).heard < majorityOf(next.voters.length);
-}
-
-/** Answers a Member query: at once, or when its entry is applied. */
-export function changeMembers(state: BatchContext, caller: Caller, query: MemberQuery): void {
+/**
+ * Answers a Member query: at once, or when its entry is applied.
+ *
+ * @param waited is given when the same request is judged again
+ */
+export function changeMembers(
+  state: MembersContext,
+  caller: PendingRead,
+  waited: WaitingChange | null = null,
+): void {
   const { raft, machine, options } = state;
+  const query = caller.query.member;
+  assert(query !== null, 'members: a member query is decoded whole');
   const { connection, correlation } = caller;
   if (!isServing(state)) {
     if (raft.leaderId !== raft.nodeId && raft.leaderId !== 0) {
@@ -138,13 +161,13 @@ export function changeMembers(state: BatchContext, caller: Caller, query: Member
   else if (next.kind === 'refused') refuse(next.code, next.text);
   else if (next.kind === 'record') {
     const members = knownMembers(next.members, options);
-    const weakness = weaknessOf(state, members, query);
     const refusal = raft.refuseChange(members);
+    const weakness =
+      refusal === ChangeRefusal.NoVoter
+        ? 'the last voter cannot be removed'
+        : weaknessOf(state, caller, members, waited);
+    if (weakness === null) return;
     if (weakness !== '') refuse(OutcomeCode.Conflict, weakness);
-    else if (isUnsure(state, members, query))
-      refuse(ErrorCode.Overloaded, 'the leader has not heard from enough voters yet: retry');
-    else if (refusal === ChangeRefusal.NoVoter)
-      refuse(OutcomeCode.Conflict, 'the last voter cannot be removed');
     else if (refusal === ChangeRefusal.None) propose(state, caller, next.members, query);
     else {
       assert(
@@ -166,11 +189,12 @@ function isKnownToAll(state: BatchContext, next: Next, { action }: MemberQuery):
 }
 
 /** Why the request must be retried later; '' if it can proceed. */
-function waitingFor(state: BatchContext, { action, nodeId }: MemberQuery): string {
+function waitingFor(state: MembersContext, { action, nodeId }: MemberQuery): string {
   const { raft, options } = state;
   if (raft.membershipIndex > state.appliedIndex) {
     return 'an earlier membership change is in progress: retry';
   }
+  if (state.waitingChange !== null) return 'an earlier membership change is being checked: retry';
   if (action !== MembersAction.Removed || nodeId !== raft.nodeId) return '';
   if (raft.members.voters.length === 1) return '';
   // It could lead until its removal commits (thesis §4.2.2), but a transfer is simpler.

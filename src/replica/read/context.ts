@@ -1,11 +1,11 @@
 /** The fields of a replica's state that queries use. */
 
 import type { AccessContext } from '../access/context.js';
-import type { FreeSpace } from '../base/free-space.js';
-import type { BatchContext } from '../batches/context.js';
+import type { DiskDelay } from '../base/disk-delay.js';
 import type { PendingBatch } from '../batches/pending.js';
 import type { Attachments } from '../connections/attachments.js';
 import type { RelayTable } from '../connections/relay-table.js';
+import type { MembersContext } from '../members/context.js';
 import type { ReplicaMetrics } from '../metrics.js';
 import type { Shrinker } from '../quotas/shrinker.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
@@ -15,7 +15,7 @@ import type { Freshness } from './freshness.js';
 import type { PendingReads } from './pending-reads.js';
 import type { SharedConfigCache } from './shared-config-cache.js';
 
-export interface ReadContext extends AccessContext, BatchContext {
+export interface ReadContext extends AccessContext, MembersContext {
   open: PendingBatch;
   readonly reads: PendingReads;
   readonly sharedConfig: SharedConfigCache;
@@ -26,7 +26,7 @@ export interface ReadContext extends AccessContext, BatchContext {
   readonly shrinker: Shrinker;
   readonly compaction: Compaction;
   readonly digestWork: DigestWork;
-  readonly freeSpace: FreeSpace;
+  readonly diskDelay: DiskDelay;
   readonly meters: ReplicaMetrics;
   readonly lastCommitUs: number;
   readonly lastTickUs: number;

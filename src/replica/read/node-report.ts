@@ -11,7 +11,8 @@ import { rightsOf } from '../access/authorize.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply } from '../connections/replies.js';
 import type { ReadContext } from './context.js';
-import { readHealth, readSummary } from './status.js';
+import { readHealth } from './health.js';
+import { readSummary } from './status.js';
 
 /** Counts per bucket since the node started. The last bucket is above every bound. */
 export type Latencies = {

@@ -60,6 +60,18 @@ export function admitQuery(
   runQuery(state, { connection, correlation, query, deadlineUs });
 }
 
+/** Judges a waiting change of the membership again. Its caller may have left, or lost its right. */
+export function resumeChange(state: ReadContext): void {
+  const waited = state.waitingChange;
+  if (waited === null) return;
+  state.waitingChange = null;
+  const { connection, correlation, query } = waited.caller;
+  const row = commandRow(query.command) as CommandRow;
+  if (connection.closed) return;
+  if (mayRunQuery(state, connection, row, query)) changeMembers(state, waited.caller, waited);
+  else replyDenied(state, connection, correlation, row, query.name);
+}
+
 /** Authorizes a query and passes it to its handler. */
 export function runQuery(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
@@ -90,11 +102,11 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Unwatch: admitUnwatch,
   Audit: (state, { connection, correlation, query, deadlineUs }) =>
     admitAudit(state, connection, correlation, query, deadlineUs),
-  Member: (state, { query, ...caller }) => {
+  Member: (state, read) => {
+    const { connection, correlation, query } = read;
     assert(query.member !== null, 'queries: a member query is decoded whole');
     const unsafe = unsafeMember(state, query.member);
-    const { connection, correlation } = caller;
-    if (unsafe === null) changeMembers(state, caller, query.member);
+    if (unsafe === null) changeMembers(state, read);
     else replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, unsafe, -1, 'peer');
   },
   NodeReport: answerReport,

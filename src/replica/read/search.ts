@@ -31,7 +31,7 @@ import {
   SEARCH_WORK_RATED_MAX,
 } from '../limits.js';
 import type { ReadContext } from './context.js';
-import { readHealth } from './status.js';
+import { readHealth } from './health.js';
 
 /** The scans in progress. A scan restarts if a snapshot replaces its machine, or locks move. */
 const SCANS = new WeakMap<Query, Scanning>();

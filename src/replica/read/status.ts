@@ -1,22 +1,15 @@
-/** Builds a node's status and health reports. They contain no secrets and no lock names. */
+/** Builds a node's status. It contains no secrets and no lock names. */
 import { US_PER_MS } from '../../collections/units.js';
 import { Role } from '../../core/raft/effects.js';
 import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../../limits.js';
 import type { MemberRow, StatusReply } from '../../wire/client/query-reply.js';
 import { isServing, newestMembers, reachableMembers } from '../base/context.js';
-import { isDiskBehind } from '../batches/batching.js';
-import { STALLED_AGE_MS } from '../limits.js';
 import { announcedLevel } from '../members/feature-level.js';
+import { isStuck } from '../members/heard-members.js';
 import { countedBytes } from '../quotas/memory-bound.js';
-import { Phase } from '../snapshot/compaction-state.js';
 import { oldestAudited } from './audit.js';
 import type { ReadContext } from './context.js';
-
-const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'] as const;
-
-export function roleOf({ raft }: ReadContext): StatusReply['role'] {
-  return ROLE_NAMES[raft.role] ?? 'follower';
-}
+import { impairmentCounters, roleOf } from './health.js';
 
 export function memberRows(state: ReadContext): MemberRow[] {
   return reachableMembers(state).map(({ nodeId, client, isLearner }) => ({
@@ -53,48 +46,6 @@ export function readSummary(state: ReadContext): Summary {
   };
 }
 
-/** The state that readiness is derived from. */
-export interface Health {
-  readonly role: StatusReply['role'];
-  readonly leaderId: number;
-  readonly isServing: boolean;
-  readonly isShuttingDown: boolean;
-  /** Its disk has so many appends waiting that it takes no more entries. */
-  readonly isDiskBehind: boolean;
-  /** Ms since this node had last applied all that the leader had committed, or AGE_MS_UNKNOWN. */
-  readonly ageMs: number;
-  /** Ms since this node last heard the leader. It stays low while the node catches up. */
-  readonly silenceMs: number;
-  readonly isFetchingSnapshot: boolean;
-  readonly isCertificateExpired?: boolean;
-  readonly hasLostEntries?: boolean;
-  /** The running voters that are not yet linked with this starting node in both directions. */
-  readonly awaitedVoters?: readonly number[] | undefined;
-}
-
-export function readHealth(state: ReadContext): Health {
-  const nowUs = state.options.clock.nowUs();
-  return {
-    role: roleOf(state),
-    leaderId: state.raft.leaderId,
-    isServing: isServing(state),
-    isShuttingDown: state.isShuttingDown,
-    isDiskBehind: isDiskBehind(state),
-    ageMs: state.freshness.ageMs(state.appliedIndex, nowUs),
-    silenceMs: Math.max(0, Math.round((nowUs - state.lastCommitUs) / US_PER_MS)),
-    isFetchingSnapshot: state.compaction.phase === Phase.Fetching,
-    isCertificateExpired: state.access.port.isCertificateExpired === true,
-    hasLostEntries: state.raft.hasLostEntries,
-    awaitedVoters: state.options.awaitedVoters?.(),
-  };
-}
-
-/** True if a commit that needed this node would have to wait for it. */
-function isStalled(health: Health): boolean {
-  const isOld = health.role !== 'leader' && health.leaderId !== 0 && health.ageMs > STALLED_AGE_MS;
-  return isOld || health.isDiskBehind || health.isFetchingSnapshot;
-}
-
 /** Age of the oldest undecided operation. */
 export function pendingAgeMs(state: ReadContext): number {
   const { oldestUs } = state.pending;
@@ -121,9 +72,8 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     audit_reads: state.audits.count,
     pending_operations: state.pending.operations + state.open.count,
     pending_reads: state.reads.count,
-    lost_entries: Number(raft.hasLostEntries),
-    stalled: Number(isStalled(readHealth(state))),
-    disk_low: state.freeSpace.isLow ? 1 : 0,
+    ...impairmentCounters(state),
+    stuck: Number(raft.role === Role.Leader && isStuck(state)),
     disks_short: state.freeSpace.isShort ? 1 : 0,
     grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
     snapshot_index: state.compaction.snapshotIndex,

@@ -5,6 +5,7 @@
 import { US_PER_MS } from '../../collections/units.js';
 import { type Message, MessageKind } from '../../core/raft/message.js';
 import { TICK_MS } from '../../limits.js';
+import { type Conditions, QUICK_MAJORITY } from '../base/conditions.js';
 import type { BaseContext } from '../base/context.js';
 import type { FreeSpace } from '../base/free-space.js';
 import { BUSY_BEATS_MS_MAX, BUSY_SLACK_TICKS } from '../limits.js';
@@ -12,6 +13,7 @@ import { carriesCommit, committedBound } from '../read/freshness.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
 
 export interface HeartbeatContext extends BaseContext {
+  readonly conditions: Conditions;
   readonly freeSpace: FreeSpace;
   readonly compaction: Compaction;
   readonly lastTickUs: number;
@@ -23,7 +25,11 @@ export function sendWithReports(state: HeartbeatContext, message: Message): void
   if (message.kind === MessageKind.HeartbeatReply) {
     message.freeMiB = state.freeSpace.ownMib;
     message.hintIndex = state.compaction.lag;
-  } else if (carriesCommit(message)) message.hintIndex = committedBound(state.raft);
+    message.hintTerm = state.conditions.own;
+  } else if (carriesCommit(message)) {
+    message.hintIndex = committedBound(state.raft);
+    if (state.conditions.hasQuickMajority) message.hintTerm = QUICK_MAJORITY;
+  }
   state.options.peers.send(message);
 }
 

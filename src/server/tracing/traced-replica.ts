@@ -4,7 +4,8 @@ import type { AccessGate } from '../../replica/access/gate.js';
 import type { Connection } from '../../replica/connections/connection.js';
 import type { WaitWatchers } from '../../replica/connections/wait-watchers.js';
 import type { LogPort } from '../../replica/ports.js';
-import type { Health, Summary } from '../../replica/read/status.js';
+import type { Health, Verdict } from '../../replica/read/health.js';
+import type { Summary } from '../../replica/read/status.js';
 import type { Replica } from '../../replica/replica.js';
 import type { SyncStatus } from '../../views/sync-status.js';
 import type { StatusReply } from '../../wire/client/query-reply.js';
@@ -34,6 +35,10 @@ export class TracedReplica implements GatewayReplica {
 
   get leaderAddress(): string {
     return this.replica.leaderAddress;
+  }
+
+  verdict(): Verdict {
+    return this.replica.verdict();
   }
 
   health(): Health {

@@ -138,11 +138,9 @@ t.test('a new leader counts only members that it has heard from in its term', as
   const said = [null, null, null, null, 'ops', 'why'];
   const asked = client.send([CommandKind.Member, Removed, victim.nodeId, ...said] as never);
   world.run(world.nowUs + 100_000);
-  t.equal(codeOf(client, asked), ErrorCode.Overloaded, 'it leads since just now');
+  t.equal(codeOf(client, asked), undefined, 'it leads since just now, so the request waits');
   world.run(world.nowUs + 1_000_000);
-  const again = client.send([CommandKind.Member, Removed, victim.nodeId, ...said] as never);
-  world.run(world.nowUs + 100_000);
-  t.equal(codeOf(client, again), OutcomeCode.Conflict, 'two of four would be left');
+  t.equal(codeOf(client, asked), OutcomeCode.Conflict, 'two of four would be left');
   t.equal(next.replica?.isServing, true);
   cluster.close();
 });
@@ -166,7 +164,6 @@ t.test('a responsive member is never counted as lost, even after CheckQuorum', a
     world.run(world.nowUs + 100_000);
     return codeOf(client, asked);
   };
-  t.equal(remove(), ErrorCode.Overloaded, 'which is worth another try');
   t.equal(remove(), ErrorCode.Ok);
   cluster.close();
 });

@@ -1,4 +1,5 @@
 /** The JSON Schemas of all responses. A test validates every response of a node against them. */
+
 import { Commands } from '../../../schema/commands.js';
 import { ERROR_ROWS } from '../../../schema/errors.js';
 import { HOLDER as HOLDER_FIELDS } from '../../../schema/fields.js';
@@ -11,6 +12,7 @@ import {
   RULE_ROW,
   WAITER_ROW,
 } from '../../../schema/rows/lock-rows.js';
+import { IMPAIRMENTS } from '../../../views/tolerance.js';
 import { ACCESS_SCHEMAS, NEW_TOKEN } from './access-schemas.js';
 import { inventoryPage, SCRUB, STATUS } from './admin-schemas.js';
 import { HEALTH, TRAFFIC } from './health-schemas.js';
@@ -227,8 +229,16 @@ const STRUCTURED: Properties = {
         ...listOf(COUNT),
         description: 'the ids of the voters whose peer port this node cannot reach',
       },
+      impairment: {
+        ...nullable(TEXT),
+        description: `why a majority cannot rely on this node: ${Object.keys(IMPAIRMENTS).join(', ')}`,
+      },
+      quorums: {
+        ...nullable(listOf(listOf(COUNT))),
+        description: 'at a serving leader, the ids of each majority that could carry on alone',
+      },
     },
-    ['term', 'shard_number', 'unreached_voters'],
+    ['term', 'shard_number', 'unreached_voters', 'impairment', 'quorums'],
   ),
   Error: ERROR,
 };

@@ -1,0 +1,33 @@
+/**
+ * What the members tell their leader about themselves, in `hintTerm` of each heartbeat reply.
+ * Earlier releases send 0 there, and ignore it. The numbers are part of the wire protocol.
+ */
+
+export const Condition = {
+  /** It fetches a snapshot, or is far behind. */
+  Stalled: 1,
+  DiskSlow: 2,
+  DiskLow: 4,
+  /** This bit and the following ones: it cannot reach the first member, the second, and so on. */
+  Unreached: 256,
+} as const;
+
+/** In `hintTerm` of a heartbeat or an append: a majority has disks that are not slow. */
+export const QUICK_MAJORITY = 1;
+
+export class Conditions {
+  /** This node's own, as of the last tick. */
+  own = 0;
+  /** What this node says as the leader, or has last heard from one. */
+  hasQuickMajority = false;
+  private readonly reports = new Map<number, number>();
+
+  onReport(nodeId: number, condition: number): void {
+    this.reports.set(nodeId, condition);
+  }
+
+  /** The last report of another node. The caller must know that it is recent. */
+  of(nodeId: number): number {
+    return this.reports.get(nodeId) ?? 0;
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Whether the voters that a change would leave can carry on.
+ *
+ * Invariant: a change is proposed only if a majority of those voters has stored an entry that was
+ * proposed after the request came, and either that majority is sound or the change is a repair. For
+ * example, the disk of node 2 hangs, and an operator removes node 3 by mistake. Node 2 still answers
+ * heartbeats, but the removal could never commit, and no later change would be possible.
+ */
+import { MembersAction } from '../../schema/events.js';
+import {
+  brokenLinks,
+  canCommit,
+  describeLink,
+  IMPAIRMENTS,
+  impairmentOf,
+  majoritySize,
+  type NodeCounters,
+  soundMajorities,
+} from '../../views/tolerance.js';
+import type { MemberQuery } from '../../wire/client/member-query.js';
+import type { HeardMember } from './heard-members.js';
+
+export interface Change extends Pick<MemberQuery, 'action' | 'nodeId'> {
+  /** The voters now, and after the change. */
+  readonly before: readonly number[];
+  readonly after: readonly number[];
+}
+
+function among<Node extends NodeCounters>(nodes: readonly Node[], ids: readonly number[]): Node[] {
+  return nodes.filter(({ nodeId }) => ids.includes(nodeId));
+}
+
+/** A repair takes nothing from the cluster: it removes a node that is no help, or adds a sound one. */
+function isRepair(heard: readonly NodeCounters[], change: Change): boolean {
+  const { action, nodeId, before, after } = change;
+  const [node] = among(heard, [nodeId]);
+  const isSound = node !== undefined && impairmentOf(node) === undefined;
+  if (action === MembersAction.Removed) return !isSound || !before.includes(nodeId);
+  const links = brokenLinks(among(heard, after));
+  return isSound && !links.some(({ from, to }) => from === nodeId || to === nodeId);
+}
+
+function carriesOn(nodes: readonly NodeCounters[], { after }: Change, repairs: boolean): boolean {
+  const running = among(nodes, after);
+  if (repairs && canCommit(running, after.length)) return true;
+  return soundMajorities(running, after.length).length > 0;
+}
+
+/** A node as it may be in a moment, when it has caught up and has dialled the others. */
+function settled({ nodeId, counters }: NodeCounters): NodeCounters {
+  const { lost_entries = 0, disk_slow = 0, disk_low = 0 } = counters;
+  return { nodeId, counters: { lost_entries, disk_slow, disk_low } };
+}
+
+/**
+ * `unsettled`: the voters have stored the entry, but one is behind or lacks a link.
+ * `unconfirmed`: too few have stored it yet.
+ */
+export function judgeChange(
+  heard: readonly HeardMember[],
+  change: Change,
+  probeIndex: number,
+): 'safe' | 'unsettled' | 'unconfirmed' | 'unsafe' {
+  const repairs = isRepair(heard, change);
+  const confirmed = heard.filter(({ storedIndex }) => storedIndex >= probeIndex);
+  if (carriesOn(confirmed, change, repairs)) return 'safe';
+  const hoped = heard.map(settled);
+  const mayRepair = repairs || isRepair(hoped, change);
+  if (!carriesOn(hoped, change, mayRepair)) return 'unsafe';
+  return carriesOn(confirmed.map(settled), change, mayRepair) ? 'unsettled' : 'unconfirmed';
+}
+
+/** Why a change is refused. */
+export function explainRefusal(
+  heard: readonly HeardMember[],
+  { after }: Change,
+  probeIndex: number,
+): string {
+  const running = among(heard, after);
+  const wanted = majoritySize(after.length);
+  if (running.length < wanted) {
+    return `${running.length} of ${after.length} voters would be reached, ${wanted} are wanted`;
+  }
+  const silent = after.filter((nodeId) => among(running, [nodeId]).length === 0);
+  const faults = running.flatMap((node) => {
+    const impairment = impairmentOf(node);
+    if (impairment !== undefined) return `node ${node.nodeId} ${IMPAIRMENTS[impairment]}`;
+    return node.storedIndex < probeIndex ? `node ${node.nodeId} stores no entries in time` : [];
+  });
+  faults.push(...silent.map((nodeId) => `node ${nodeId} does not answer`));
+  faults.push(...brokenLinks(running).map(describeLink));
+  return `fewer than ${wanted} of ${after.length} voters would be sound: ${faults.join('; ')}`;
+}

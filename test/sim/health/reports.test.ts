@@ -1,0 +1,106 @@
+/** What nodes report of slow and reverted disks, and what the membership makes of them. */
+import t, { type Test } from 'tap';
+import { whyNotReady, whyNotServing } from '../../../src/gateway/http/node-routes.js';
+import { OutcomeCode } from '../../../src/schema/errors.js';
+import { MembersAction } from '../../../src/schema/events.js';
+import type { SimNode } from '../sim-cluster.js';
+import { Impaired } from './impaired.js';
+
+function three(t: Test) {
+  const site = new Impaired(1, 3, true);
+  t.teardown(() => site.cluster.close());
+  const [first, second] = site.followers as [SimNode, SimNode];
+  return { site, leader: site.leader, first, second };
+}
+
+const reasonOf = ({ replica }: SimNode) => whyNotReady(replica!.health());
+
+/** The different reasons that these nodes give within some seconds. */
+function reasonsDuring(site: Impaired, seconds: number, ...nodes: SimNode[]): string[] {
+  const reasons = new Set<string>();
+  for (let step = 0; step < 10 * seconds; step += 1) {
+    site.pass(0.1);
+    for (const node of nodes) reasons.add(reasonOf(node));
+  }
+  return [...reasons];
+}
+
+t.test(
+  'a follower with a slow disk is no spare under light traffic, and stays unready',
+  async (t) => {
+    const { site, leader, first, second } = three(t);
+    const { fsyncUs } = first.disk;
+    site.impair(first, 'slow');
+    site.pass(3);
+    t.equal(first.replica!.verdict().impairment, 'disk_slow');
+    t.strictSame(leader.replica!.verdict().quorums, [[leader.nodeId, second.nodeId].sort()]);
+    site.pass(6);
+    t.strictSame(reasonsDuring(site, 30, first), ['the disk of this node is too slow']);
+    t.equal(whyNotServing(first.replica!.health()), '');
+    first.disk.fsyncUs = fsyncUs;
+    site.pass(18);
+    t.strictSame([reasonOf(first), leader.replica!.verdict().quorums!.length], ['', 3]);
+  },
+);
+
+t.test('a short stall, a pause or low space makes no node unready', async (t) => {
+  const { site, first, second } = three(t);
+  first.disk.isHeld = true;
+  site.world.after(4_000_000, () => Object.assign(first.disk, { isHeld: false }));
+  site.impair(second, 'low');
+  t.strictSame(reasonsDuring(site, 15, first, second), ['']);
+  t.equal(second.replica!.verdict().impairment, 'disk_low');
+  first.disk.fsyncUs = [300_000, 300_000];
+  site.pass(1);
+  site.cluster.pause(first);
+  site.pass(8);
+  site.cluster.resume(first);
+  site.pass(2);
+  t.equal(first.replica!.verdict().impairment, null);
+});
+
+t.test('slow disks on all nodes leave all of them ready', async (t) => {
+  const { site, leader, first, second } = three(t);
+  for (const { disk } of [leader, first, second]) disk.fsyncUs = [3_000_000, 3_000_000];
+  t.strictSame(reasonsDuring(site, 30, leader, first, second), ['']);
+});
+
+for (const seconds of [0, 3]) {
+  t.test(`a voter whose disk has hung for ${seconds} s keeps the others members`, async (t) => {
+    const { site, first, second } = three(t);
+    site.impair(first, 'hung');
+    site.pass(seconds);
+    const refusal = site.change(MembersAction.Removed, second);
+    t.equal(refusal?.[1], OutcomeCode.Conflict);
+    t.match(String(refusal), `node ${first.nodeId} has a disk that is too slow or hangs`);
+    t.equal(site.change(MembersAction.Removed, first)?.[1], OutcomeCode.Ok);
+    t.ok(site.grants());
+  });
+}
+
+t.test('when every disk is low, a node may still restart or be removed', async (t) => {
+  const { site, leader, first, second } = three(t);
+  for (const node of [leader, first, second]) site.impair(node, 'low');
+  site.pass(1);
+  t.notOk(site.grants(1));
+  t.equal(leader.replica!.verdict().quorums!.length, 3);
+  t.equal(site.change(MembersAction.Removed, first)?.[1], OutcomeCode.Ok);
+});
+
+t.test('a leader that only a reverted node follows says so, and its restart helps', async (t) => {
+  const { site, leader, first, second } = three(t);
+  site.impair(first, 'reverted');
+  site.impair(second, 'down');
+  const { events } = site.world;
+  site.pass(2);
+  t.ok(site.world.events - events < 10_000, 'the leader does not probe it without a pause');
+  site.cluster.keepBusy(first);
+  const stuck = ['this node leads, but too few voters can store entries'];
+  t.strictSame(reasonsDuring(site, 0.5, leader), stuck, 'also while that node is busy');
+  site.cluster.resume(first);
+  t.notOk(site.grants());
+  t.equal(leader.replica!.summary().counters['stuck'], 1);
+  site.cluster.crash(leader, false);
+  site.cluster.start(leader);
+  t.ok(site.grants());
+});

@@ -1,0 +1,105 @@
+/** With random impairments, a step that is allowed never stops a cluster that was granting. */
+import t from 'tap';
+import { OutcomeCode } from '../../../src/schema/errors.js';
+import { MembersAction } from '../../../src/schema/events.js';
+import { quorumsOf } from '../../../src/views/tolerance.js';
+import { sized } from '../../repo/size.js';
+import type { SimNode } from '../sim-cluster.js';
+import { Impaired, KINDS, type Kind } from './impaired.js';
+
+const SEEDS = sized(60, 1_000);
+const STEPS = ['stop', 'remove', 'remove', 'add', 'promote'] as const;
+/** With these, a node stores entries sooner or later. */
+const STORING: readonly (Kind | undefined)[] = [undefined, 'slow', 'low'];
+
+function build(seed: number, size: number) {
+  const site = new Impaired(seed, size);
+  const { cluster, world } = site;
+  const voters = cluster.nodes.slice(0, size);
+  const learner = cluster.node(size + 1);
+  site.change(MembersAction.Added, learner);
+  // Otherwise it has never answered.
+  const isLearning = world.chance(0.8);
+  site.pass(0.2);
+  if (isLearning) cluster.members.letIn();
+  site.pass(1);
+  const kinds = new Map<SimNode, Kind>();
+  if (!isLearning) kinds.set(learner, 'down');
+  for (let left = seed % size; left > 0; left -= 1) {
+    const node = [...voters, learner][world.prng.below(size + 1)]!;
+    const kind = KINDS[world.prng.below(KINDS.length)]!;
+    // These two need a leader that commits, and only that leader notices a reverted disk.
+    const isOfFollower = kind === 'reverted' || kind === 'fetching';
+    if (kinds.has(node) || (isOfFollower && (node === cluster.serving() || !site.grants(1))))
+      continue;
+    kinds.set(node, kind);
+    site.impair(node, kind);
+  }
+  site.pass(8);
+  return { site, voters, learner, kinds };
+}
+
+/** What `status` concludes from the counters of each node. */
+function quorumsOfStatus({ leader }: Impaired, voters: readonly SimNode[]): number[][] {
+  const summaries = voters.flatMap((node) => node.replica?.summary() ?? []);
+  const following = summaries.filter(({ leaderId }) => leaderId === leader.nodeId);
+  return quorumsOf(following, voters.length);
+}
+
+/** Resolves with what happened, for the count, and with the faults. */
+function trySeed(seed: number, size: number): { outcome: string; faults: string[] } {
+  const { site, voters, learner, kinds } = build(seed, size);
+  const { cluster, world } = site;
+  const faults: string[] = [];
+  const wasGranting = site.grants(1);
+  const quorums = cluster.serving()?.replica?.verdict().quorums;
+  if (quorums && String(quorums) !== String(quorumsOfStatus(site, voters))) {
+    faults.push(
+      `the leader says ${quorums.join(' ')}, and status ${quorumsOfStatus(site, voters)}`,
+    );
+  }
+  const step = STEPS[world.prng.below(STEPS.length)]!;
+  const node =
+    { add: cluster.node(size + 2), promote: learner }[step as string] ??
+    voters[world.prng.below(size)]!;
+  let isAllowed = quorums?.some((nodes) => !nodes.includes(node.nodeId)) === true;
+  if (step === 'stop') {
+    if (isAllowed) cluster.crash(node);
+  } else {
+    const { Added: add, Promoted: promote, Removed: remove } = MembersAction;
+    const { index } = cluster.members.config;
+    const code = site.change({ add, promote, remove }[step], node)?.[1];
+    isAllowed = code === OutcomeCode.Ok || cluster.members.config.index > index;
+    if (wasGranting && !isAllowed && code !== OutcomeCode.Conflict) faults.push(`code ${code}`);
+    if (isAllowed && step === 'remove') cluster.crash(node);
+  }
+  const left = voters.filter((each) => each !== node);
+  const storing = left.filter((each) => STORING.includes(kinds.get(each)));
+  const hasLinks = ![...kinds.values()].includes('link');
+  const isRepair = step === 'remove' && kinds.has(node) && storing.length * 2 > left.length;
+  const isDue =
+    kinds.size === 0 || (step === 'add' ? wasGranting : isRepair && hasLinks && quorums);
+  if (isDue && !isAllowed) faults.push('it was refused');
+  if (wasGranting && !site.grants()) faults.push('nothing is granted any more');
+  cluster.close();
+  const state = [...kinds].map(([{ nodeId }, kind]) => `${nodeId} ${kind}`).join(', ');
+  const outcome = `${step} ${isAllowed ? 'allowed' : 'refused'}`;
+  return {
+    outcome,
+    faults: faults.map((each) => `seed ${seed}, ${state}: ${step} ${node.nodeId}: ${each}`),
+  };
+}
+
+for (const size of [3, 5]) {
+  t.test(`${size} nodes`, async (t) => {
+    const runs = Array.from({ length: SEEDS }, (_, at) => trySeed(at + 1, size));
+    t.strictSame(
+      runs.flatMap(({ faults }) => faults),
+      [],
+    );
+    for (const wanted of ['stop allowed', 'stop refused', 'remove allowed', 'remove refused']) {
+      const { length } = runs.filter(({ outcome }) => outcome === wanted);
+      t.ok(length > 0, `${wanted}: ${length}`);
+    }
+  });
+}
