@@ -88,13 +88,17 @@ may_stop() {
   stopping=$(sed -n 's/,.*,.*,.*,..*//p' <<< "$stopping")
   status=$(POD=$pod holdfast status --json) &&
     in_namespace exec -i "$pod" -- node -e '
+      function mayStop(stopped, { quorums, voters, faulty, links }) {
+        if (quorums) return quorums.some((nodes) => !nodes.some((id) => stopped.includes(id)));
+        const out = new Set([...stopped, ...faulty]);
+        for (const { from, to } of links) if (!out.has(from)) out.add(to);
+        return voters - out.size > voters / 2;
+      }
       const status = JSON.parse(fs.readFileSync(0));
-      const { voters, missing, detached, impaired = [], broken_links: links = [] } = status;
+      const { missing, detached, impaired = [], broken_links: links = [] } = status;
       const faulty = [...missing, ...detached, ...impaired].map((each) => each.node_id);
       const stopped = process.argv[1].match(/[0-9]+/g).map((ordinal) => Number(ordinal) + 1);
-      const out = new Set([...stopped, ...faulty]);
-      for (const { from, to } of links) if (!out.has(from)) out.add(to);
-      process.exit(Number(voters - out.size <= voters / 2));
+      process.exit(Number(!mayStop(stopped, { ...status, faulty, links })));
     ' "$1 $stopping" <<< "$status" && return
   POD=$pod holdfast status >&2 || true
   echo "No majority is known to serve without $1, so this step must wait." >&2
@@ -127,8 +131,9 @@ hold_rollout() {
 #
 # Kubernetes would begin with the highest pod. If holdfast-1 is down, that stops holdfast-2, and
 # leaves one node of three. So this replaces the pods that are not ready first, and stops a ready
-# one only while the whole cluster is healthy. If it fails or is interrupted, the rollout stays on
-# hold, and you can run it again.
+# one only while the whole cluster is healthy. Low disk space may be what the change cures, so it
+# then goes on with any pod that may stop. If it fails or is interrupted, the rollout stays on hold,
+# and you can run it again.
 roll_out() {
   respects_hold "$@" || return
   # With this flag, kubectl refuses a manifest for another namespace.
@@ -185,23 +190,35 @@ is_needed() {
   [ "$status" != 69 ] && ! may_stop "$1" 2> /dev/null
 }
 
+# Prints the first of these pods that may stop, and fails if there is none.
+first_to_stop() {
+  local pod
+  for pod; do
+    if may_stop "$pod" 2> /dev/null; then
+      echo "$pod"
+      return
+    fi
+  done
+  return 1
+}
+
 # Gives up if no pod could be replaced for ROLLOUT_TIMEOUT seconds, by default 600.
 replace_outdated_pods() {
   local set seen generation revision replicas pods name its started ready deleted
-  local next unready count reason said='' stop_after=0 since=$SECONDS
+  local next outdated unready count reason said='' stop_after=0 since=$SECONDS
   local fields='{.status.observedGeneration},{.metadata.generation},{.status.updateRevision}'
   for (( ; SECONDS - since < ${ROLLOUT_TIMEOUT:-600}; )); do
     set=$(in_namespace get statefulset holdfast -o "jsonpath=$fields,{.spec.replicas}") || return
     IFS=, read -r seen generation revision replicas <<< "$set"
     [ "$seen" = "$generation" ] || { sleep 1; continue; }
     pods=$(list_pods) || return
-    next='' unready='' count=0
+    next='' outdated=() unready='' count=0
     while IFS=, read -r name its started ready deleted; do
       if [ -z "$name" ]; then
         continue
       elif [ "$ready$deleted" = True ]; then
         count=$((count + 1))
-        [ "$its" = "$revision" ] || next=$name
+        [ "$its" = "$revision" ] || next=$name outdated+=("$name")
       else
         unready+=" $name"
         if [ "$its" != "$revision" ] && [ -z "$deleted" ] && ! is_needed "$name" "$started"; then
@@ -218,7 +235,8 @@ replace_outdated_pods() {
       return 0
     elif ((SECONDS < stop_after)); then
       reason='waiting for DNS caches'
-    elif reason=$(holdfast status --require-healthy 2>&1); then
+    elif reason=$(holdfast status --require-healthy 2>&1) ||
+      { [[ $reason = *'low on disk space'* ]] && next=$(first_to_stop "${outdated[@]}"); }; then
       in_namespace delete pod "$next" --wait=false || return
       since=$SECONDS
       continue

@@ -1,13 +1,15 @@
 /**
  * `npm run manifests`: writes the plain Kubernetes manifests from the chart, and copies the alert
- * rules into the chart. It needs `helm`, on PATH or in HOLDFAST_TEST_TOOLS_BIN. With `--check` it
- * writes nothing, and exits with 1 if a file is out of date.
+ * rules into the chart, and the rule of may-stop.mjs into two scripts. It needs `helm`, on PATH or in
+ * HOLDFAST_TEST_TOOLS_BIN. With `--check` it writes nothing, and exits with 1 if a file is out of
+ * date.
  */
 
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { mayStop } from './may-stop.mjs';
 
 const DEPLOY = fileURLToPath(new URL('../../docs/deploy', import.meta.url));
 const VALUES = [
@@ -37,10 +39,20 @@ function manifest(lines, objects) {
   return header.map((line) => `# ${line}\n`).join('') + objects.replace(/^---\n/, '');
 }
 
+/** @type {(name: string) => string} the script with today's `mayStop` in place of its own */
+function withRule(name) {
+  const script = fs.readFileSync(path.join(DEPLOY, name), 'utf8');
+  return script.replace(/^( *)function mayStop\(.*?^\1\}$/ms, (_, indent) =>
+    String(mayStop).replace(/^/gm, indent),
+  );
+}
+
 const CLUSTER = ['configmap', 'network-policy', 'services', 'disruption-budget', 'statefulset'];
 const [, toolsPod = ''] = render('tools').split('  pod: |\n');
 const files = {
   'chart/files/alerts.yml': fs.readFileSync(path.join(DEPLOY, '../monitoring/alerts.yml'), 'utf8'),
+  'chart/files/upgrade-check.mjs': withRule('chart/files/upgrade-check.mjs'),
+  'kubernetes.sh': withRule('kubernetes.sh'),
   'kubernetes.yaml': manifest(
     ['Three nodes in the namespace holdfast; docs/operations/containers.md has the steps.'],
     CLUSTER.map(render).join(''),

@@ -6,6 +6,7 @@ import t from 'tap';
 import { parse } from 'yaml';
 import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
 import { SHUTDOWN_MS_MAX } from '../../../src/server/main.js';
+import { impairmentOf, quorumsOf } from '../../../src/views/tolerance.js';
 import { readPage } from '../../docs/markdown.js';
 import { projectFile } from '../../repo/paths.js';
 import { toolPath } from '../cluster/programs.js';
@@ -104,14 +105,16 @@ t.test('a pod has time to stop, and nothing creates a cluster', async (t) => {
  *
  * @param answers JavaScript for a text with a letter for each pod at the second `s`: ready, not
  *   ready, absent, silent, or cut off from holdfast-1
+ * @param bodies what each pod answers, in place of the fields of 0.5.0
  */
-function check(nodes: number, answers: string): string {
+function check(nodes: number, answers: string, bodies: object[] = []): string {
   const world = `let ms = 0;
     performance.now = () => ms;
     globalThis.setTimeout = (run, wait) => setImmediate(() => { ms += wait; run(); });
     globalThis.fetch = async (url) => {
-      const s = ms / 1000, letter = (${answers})[/holdfast-(\\d)/.exec(url)[1]] ?? 'a';
-      const json = () => ({ unreached_voters: letter === 'c' ? [2] : undefined });
+      const s = ms / 1000, at = /holdfast-(\\d)/.exec(url)[1], letter = (${answers})[at] ?? 'a';
+      const body = ${JSON.stringify(bodies)}[at];
+      const json = () => body ?? { unreached_voters: letter === 'c' ? [2] : undefined };
       if ('rnc'.includes(letter)) return { ok: letter !== 'n', json };
       throw letter === 'a' ? { cause: { code: 'ENOTFOUND' } } : new Error('timeout');
     };
@@ -126,7 +129,7 @@ t.test('an upgrade begins only if a pod may stop, or nothing serves', async (t) 
   t.equal(check(5, '"rsrrr"'), 'allowed after 25');
   t.equal(check(3, '"rrr"'), 'allowed after 25');
   t.equal(check(3, '"nna"'), 'allowed after 25');
-  t.equal(check(3, 's < 30 ? "rsr" : "rrr"'), 'allowed after 54.5', 'a DNS cache was stale');
+  t.equal(check(3, 's < 30 ? "rsr" : "rrr"'), 'allowed after 55', 'a DNS cache was stale');
   t.match(check(3, '"nrr"'), /^Nothing was changed.*holdfast-0 is not ready\./);
   t.match(check(3, '"rsr"'), /holdfast-1 is not reached\./);
   t.match(check(3, '"crr"'), /holdfast-0 cannot reach holdfast-1\./);
@@ -136,4 +139,27 @@ t.test('an upgrade begins only if a pod may stop, or nothing serves', async (t) 
   t.match(check(3, 's % 25 < 18 ? "rrr" : "rar"'), /^Nothing/, 'a rollout is under way');
   t.match(check(3, '"rrrrr"'), /More than 3 nodes/);
   t.match(check(5, '"rrr"'), /^Nothing/, 'two of the five do not exist');
+});
+
+t.test('the check goes by the verdict of the nodes', async (t) => {
+  /** holdfast-0 leads, and the first `low` pods are low on space. */
+  const reports = (voters: number, low: number) => {
+    const nodes = Array.from({ length: voters }, (_, at) => {
+      return { nodeId: at + 1, counters: { disk_low: Number(at < low) } };
+    });
+    return nodes.map((node, at) => {
+      const quorums = at === 0 ? quorumsOf(nodes, voters) : null;
+      return { impairment: impairmentOf(node) ?? null, quorums };
+    });
+  };
+  t.equal(check(3, '"rrr"', reports(3, 0)), 'allowed after 25');
+  t.match(check(3, '"rrr"', reports(3, 1)), /^Nothing.*holdfast-0 reports disk_low/);
+  t.equal(check(3, '"rrr"', reports(3, 3)), 'allowed after 25', 'nothing is granted anyway');
+  t.equal(check(5, '"rrrrr"', reports(5, 1)), 'allowed after 25');
+  t.match(check(5, '"rrrrr"', reports(5, 2)), /^Nothing/);
+  t.match(check(5, '"rrrar"', reports(5, 1)), /^Nothing/);
+  t.match(check(3, '"rrr"', [...reports(2, 0), { quorums: null }]), /not count every pod/);
+  t.match(check(3, '"rrr"', [{ unreached_voters: [4, 5] }]), /More than 3 nodes/);
+  t.equal(check(3, '"rrn"'), 'allowed after 25', 'a bad value has broken the highest pod');
+  t.match(check(3, 's % 25 < 18 ? "rrr" : "rra"'), /^Nothing/, 'it is only restarting');
 });

@@ -58,6 +58,25 @@ t.test('a pod may stop only if a majority serves without it', async (t) => {
   t.ok(mayStop(three, { broken_links: [{ from: 3, to: 2 }] }));
   t.notOk(mayStop([READY, `${READY}2027-01-01T00:00:00Z`, READY]), 'another is about to stop');
   t.ok(mayStop([...three, READY, READY], { missing: [{ node_id: 1 }] }));
+  t.ok(mayStop(three, { quorums: [[1, 2]], impaired: [{ node_id: 1 }] }), 'the verdict decides');
+  t.notOk(mayStop(three, { quorums: [[1, 3]] }));
+});
+
+t.test('with a low disk, roll_out replaces only a pod that may stop', async (t) => {
+  const mocks = `sleep() { SECONDS=$((SECONDS + 600)); }
+    holdfast() { [[ $* = *json ]] && cat status || ! echo low on disk space; }
+    eval "real_$(declare -f in_namespace)"
+    in_namespace() {
+      case "$1 $2" in
+        'get statefulset') echo 1,1,r2,3 ;;
+        'delete pod') echo "$*"; exit ;;
+        *) real_in_namespace "$@" ;;
+      esac
+    }`;
+  const replaced = (quorums: number[][]) =>
+    run(t, `${mocks}; replace_outdated_pods`, undefined, { quorums }).stdout;
+  t.match(replaced([[1, 3]]), /^delete pod holdfast-1 /);
+  t.notMatch(replaced([]), 'delete');
 });
 
 t.test('roll_out refuses a command that its hold would not cover', async (t) => {

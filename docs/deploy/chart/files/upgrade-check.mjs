@@ -1,9 +1,9 @@
 // Decides whether Kubernetes may begin a rollout, which stops the highest pod even if another is
-// down. It may if a majority is ready without that pod, or if the cluster does not serve anyway.
+// down. It may if a majority carries on without each pod, or if the cluster does not serve anyway.
 //
 // A pod that is told to stop stays ready for 5 s, and a rollout that is under way waits 10 s between
-// pods. So with three nodes, all can look ready for about 18 s although one is about to go. If only
-// one pod may stop, that must therefore hold for longer.
+// pods. So with three nodes, all can look ready for about 18 s although one is about to go. Unless
+// two pods may stop, the verdict must therefore hold for longer.
 const STEADY_MS = 25_000;
 // A DNS cache may keep the old address of a pod for 30 s.
 const PATIENCE_MS = 35_000;
@@ -11,43 +11,71 @@ const NODES_MAX = 5;
 const PAGE = 'docs/operations/maintenance-kubernetes.md';
 
 const nodes = Number(process.env.NODES);
-const majority = Math.floor(nodes / 2) + 1;
+const ids = Array.from({ length: nodes }, (_, at) => at + 1);
 
-/**
- * `cuts` are the ids of the voters that the pod cannot reach. Version 0.4.0 does not report them.
- *
- * @type {(pod: string) => Promise<{ state: 'ready' | 'not ready' | 'not reached', cuts: number[] }>}
- */
-async function ask(pod) {
-  try {
-    const url = `http://${pod}.${process.env.DOMAIN}:7501/readyz`;
-    const answer = await fetch(url, { signal: AbortSignal.timeout(2_000) });
-    const { unreached_voters: cuts = [] } = await answer.json();
-    return { state: answer.ok ? 'ready' : 'not ready', cuts };
-  } catch (error) {
-    const isDown = ['ECONNREFUSED', 'ENOTFOUND'].includes(error.cause?.code);
-    return { state: isDown ? 'not ready' : 'not reached', cuts: [] };
-  }
+// `npm run manifests` copies this function here.
+function mayStop(stopped, { quorums, voters, faulty, links }) {
+  if (quorums) return quorums.some((nodes) => !nodes.some((id) => stopped.includes(id)));
+  const out = new Set([...stopped, ...faulty]);
+  for (const { from, to } of links) if (!out.has(from)) out.add(to);
+  return voters - out.size > voters / 2;
 }
 
 /**
- * Says for each pod that the majority cannot count on why that is so. Of two ready pods without a
- * link, only one counts: both follow the leader, but they could not elect another.
+ * Version 0.4.0 reports no `unreached_voters`, and 0.5.0 no `impairment` or `quorums`.
  *
- * @type {(answers: Awaited<ReturnType<typeof ask>>[]) => Map<number, string>}
+ * @type {(id: number) => Promise<{ id: number, state: 'ready' | 'not ready' | 'not reached',
+ *   term?: number, unreached_voters?: number[], impairment?: string | null,
+ *   quorums?: number[][] | null }>}
  */
-function faultsOf(answers) {
-  const faults = new Map();
-  for (const [at, { state }] of answers.entries()) {
-    if (state !== 'ready') faults.set(at, `holdfast-${at} is ${state}`);
+async function ask(id) {
+  try {
+    const url = `http://holdfast-${id - 1}.${process.env.DOMAIN}:7501/readyz`;
+    const answer = await fetch(url, { signal: AbortSignal.timeout(2_000) });
+    return { ...(await answer.json()), id, state: answer.ok ? 'ready' : 'not ready' };
+  } catch (error) {
+    const isDown = ['ECONNREFUSED', 'ENOTFOUND'].includes(error.cause?.code);
+    return { id, state: isDown ? 'not ready' : 'not reached' };
   }
-  for (const [from, { cuts }] of answers.entries()) {
-    for (const to of cuts.map((nodeId) => nodeId - 1)) {
-      if (to >= answers.length || faults.has(from) || faults.has(to)) continue;
-      faults.set(to, `holdfast-${from} cannot reach holdfast-${to}`);
-    }
-  }
-  return faults;
+}
+
+/** @typedef {Awaited<ReturnType<typeof ask>>[]} Pods */
+
+/** @type {(pods: Pods) => { from: number, to: number }[]} */
+function linksOf(pods) {
+  const ready = pods.filter(({ state }) => state === 'ready');
+  return ready.flatMap(({ id: from, unreached_voters: cuts = [] }) =>
+    cuts.filter((to) => ready.some(({ id }) => id === to)).map((to) => ({ from, to })),
+  );
+}
+
+/** @type {(pods: Pods) => string} how many pods may stop, or another reason to begin; '' for none */
+function verdictOf(pods) {
+  const unready = pods.filter(({ state }) => state !== 'ready').map(({ id }) => id);
+  const faulty = pods.filter(({ impairment }) => impairment).map(({ id }) => id);
+  // A leader knows only what its followers report, so all pods must have this version.
+  const isCurrent = pods.every(({ state, quorums }) => state !== 'ready' || quorums !== undefined);
+  const [leader] = pods.filter(({ quorums }) => quorums).sort((a, b) => b.term - a.term);
+  const quorums = isCurrent ? leader?.quorums : null;
+  const cluster = { quorums, voters: nodes, faulty, links: linksOf(pods) };
+  const allows = (...stopped) => mayStop([...unready, ...stopped], cluster);
+  if (ids.every((first) => ids.every((second) => allows(first, second)))) return 'two';
+  if (ids.every((id) => allows(id))) return 'one';
+  // This is the state after a bad value. Kubernetes replaces that pod first, and waits for it.
+  if (String(unready) === String(nodes) && allows()) return 'the highest pod is down';
+  const down = pods.filter(({ state }) => state === 'not ready').length;
+  return unready.length === nodes && down > nodes / 2 ? 'nothing serves' : '';
+}
+
+/** @type {(pods: Pods) => string[]} */
+function faultsOf(pods) {
+  const own = pods.flatMap(({ id, state, impairment }) => {
+    if (state !== 'ready') return `holdfast-${id - 1} is ${state}`;
+    return impairment ? `holdfast-${id - 1} reports ${impairment}` : [];
+  });
+  const describe = ({ from, to }) => `holdfast-${from - 1} cannot reach holdfast-${to - 1}`;
+  const faults = [...own, ...linksOf(pods).map(describe)];
+  return faults.length > 0 ? faults : ['the leader does not count every pod as a voter'];
 }
 
 /** @type {(text: string) => never} */
@@ -56,26 +84,23 @@ function refuse(text) {
   process.exit(1);
 }
 
-const pods = Array.from({ length: NODES_MAX }, (_, at) => `holdfast-${at}`);
 const startMs = performance.now();
-let steadySinceMs = startMs;
+let steady = { verdict: '', sinceMs: startMs };
 for (; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
-  const answers = await Promise.all(pods.map(ask));
-  const states = answers.map(({ state }) => state);
-  if (states.slice(nodes).includes('ready')) {
-    refuse(`More than ${nodes} nodes are running. See "Change the number of nodes" in ${PAGE}.`);
+  const all = await Promise.all(Array.from({ length: NODES_MAX }, (_, at) => ask(at + 1)));
+  const voters = all.flatMap((pod) => [pod.unreached_voters ?? [], pod.quorums ?? []].flat(2));
+  if (all.slice(nodes).some(({ state }) => state === 'ready') || voters.some((id) => id > nodes)) {
+    const advice = `See "Change the number of nodes" in ${PAGE}.`;
+    refuse(`More than ${nodes} nodes are running, or are still voters. ${advice}`);
   }
-  const count = (state) => states.slice(0, nodes).filter((each) => each === state).length;
-  const faults = [...faultsOf(answers.slice(0, nodes)).values()];
-  const spare = nodes - faults.length - majority;
-  const isStopped = count('ready') === 0 && count('not ready') >= majority;
-  const nowMs = performance.now();
-  if (spare < 1 && !isStopped) steadySinceMs = nowMs;
-  if (spare > 1 || nowMs - steadySinceMs >= STEADY_MS) process.exit(0);
-  if (steadySinceMs - startMs < PATIENCE_MS) continue;
+  const pods = all.slice(0, nodes);
+  const [verdict, nowMs] = [verdictOf(pods), performance.now()];
+  if (verdict === '' || verdict !== steady.verdict) steady = { verdict, sinceMs: nowMs };
+  if (verdict === 'two' || nowMs - steady.sinceMs >= STEADY_MS) process.exit(0);
+  if (steady.sinceMs - startMs < PATIENCE_MS) continue;
   refuse(
-    `A rollout could stop a pod that the majority needs: ${faults.join(', ')}. Wait for those ` +
-      `pods, or put \`roll_out\` before this command, and name the revision of a rollback. ` +
+    `A rollout could stop a pod that the majority needs: ${faultsOf(pods).join(', ')}. Wait for ` +
+      `those pods, or put \`roll_out\` before this command, and name the revision of a rollback. ` +
       `See "Change the pods" in ${PAGE}.`,
   );
 }
