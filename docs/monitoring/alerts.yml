@@ -55,6 +55,26 @@ groups:
         annotations:
           summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A node does not answer a scrape."
           runbook: docs/operations/runbooks.md#a-node-is-down
+      # Discovery drops a pod that has no address, so it has no series `up`.
+      - alert: HoldfastMemberUnreached
+        expr: >-
+          max by (cluster, shard, peer) (holdfast_peer_link_up * on (cluster, instance) group_left (shard) holdfast:node_shard) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}No node reaches node {{ $labels.peer }}, so the cluster tolerates fewer failures."
+          runbook: docs/operations/runbooks.md#a-node-is-down
+      - alert: HoldfastNodeStalled
+        expr: >-
+          (holdfast_stalled == 1)
+          * on (cluster, instance) group_left (shard) holdfast:node_shard
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A commit would have to wait for a node, so the cluster tolerates fewer failures."
+          runbook: docs/operations/runbooks.md#a-node-is-not-ready
       - alert: HoldfastNodeNotReady
         expr: >-
           (holdfast_ready == 0)
@@ -66,7 +86,7 @@ groups:
           summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A node runs, but is cut off from the leader or cannot keep up."
           runbook: docs/operations/runbooks.md#a-node-is-not-ready
       - alert: HoldfastPeerLinkDown
-        # A node that no other node reaches is down or not ready, and has an alert of its own.
+        # A node that no other node reaches has HoldfastMemberUnreached.
         expr: >-
           (holdfast_peer_link_up == 0) * on (cluster, instance) group_left (shard) holdfast:node_shard
           and on (cluster, shard, peer)

@@ -39,6 +39,8 @@ const OF_THE_MACHINE = new Set([
   'HoldfastUnknownOutcomes',
   'HoldfastDiskSlow',
   'HoldfastPeerLinkDown',
+  'HoldfastMemberUnreached',
+  'HoldfastNodeStalled',
   'HoldfastLeaderLinksSlow',
   'HoldfastEventLoopStalls',
 ]);

@@ -50,6 +50,8 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastShardOwnership: owning(99),
   HoldfastShardConfigDiffers: stands(DIFFERS, 60, 61),
   HoldfastNodeDown: stands('up{job="holdfast"}', 1, 0),
+  HoldfastMemberUnreached: stands('holdfast_peer_link_up{peer="3"}', 1, 0),
+  HoldfastNodeStalled: stands('holdfast_stalled', 0, 1),
   HoldfastNodeNotReady: stands('holdfast_ready', 1, 0),
   HoldfastPeerLinkDown: [
     ...stands('holdfast_peer_link_up{instance="1",peer="3"}', 1, 1),
