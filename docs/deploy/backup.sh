@@ -15,6 +15,8 @@ holdfast backup --to "$directory/$name" "$@"
 cd "$directory"
 ln -sfn "$name" latest
 # The names sort by time. The new backup is kept even if the clock has been set back.
+# shellcheck disable=SC2010 # The pattern admits no special character.
 ls | grep -Ex '[0-9]{8}T[0-9]{6}Z' | grep -vx "$name" | sort -r | tail -n "+$keep" | xargs rm -rf --
 # These hold the other shards of the runs in which one had failed.
+# shellcheck disable=SC2010 # The pattern admits no special character.
 ls | grep -Ex '[0-9]{8}T[0-9]{6}Z\.partial-[[:alnum:]]{6}' | xargs rm -rf --

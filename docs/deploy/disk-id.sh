@@ -11,6 +11,7 @@ until [[ ${log:-} =~ --disk\ ([0-9a-f]{32}) ]]; do
     exit 1
   fi
   sleep 1
+  # shellcheck disable=SC2029 # The text of $run is meant to be sent.
   log=$(ssh "$1" "sudo journalctl -o cat _SYSTEMD_INVOCATION_ID=$run")
 done
 echo "${BASH_REMATCH[1]}"

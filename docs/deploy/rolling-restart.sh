@@ -6,7 +6,10 @@
 #
 # COMMAND runs on each host while its nodes are stopped. If it fails, they are started again and the
 # script ends. WAIT_S limits each wait, in seconds.
+
+# shellcheck disable=SC2029 # The commands for ssh are put together here.
 set -euo pipefail
+# shellcheck source=docs/deploy/shards.sh
 . "$(dirname "$0")/shards.sh"
 command=true
 if [ "${1:-}" = --run ]; then
@@ -32,7 +35,7 @@ wait_for() {
 
 # Sets `units` to the units of the nodes on a host, and `addresses` to their HTTP addresses.
 find_nodes() {
-  local name at http unit names= url_host=$1
+  local name at http unit names='' url_host=$1
   if [[ $1 = *:* ]]; then url_host=[$1]; fi
   addresses=()
   while read -r name at _ http; do
@@ -61,6 +64,7 @@ find_nodes() {
 }
 
 # Starts the nodes on `host`, and waits until they have caught up with the leader.
+# shellcheck disable=SC2031 # The subshell is in a function of shards.sh that is not used here.
 start_nodes() {
   local http
   state="$1$units on $host did not start and may be DOWN. Read journalctl -u 'holdfast*' there."
@@ -73,7 +77,7 @@ start_nodes() {
 }
 
 # However the script fails, it says how it has left the nodes.
-state='No node was stopped.' finished= untouched=("$@")
+state='No node was stopped.' finished='' untouched=("$@")
 report() {
   echo "$state"
   if [ -n "$finished" ]; then echo "Finished before that:$finished"; fi

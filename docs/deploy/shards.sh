@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Functions with which the commands of maintenance.md and backup.md work for any number of shards.
 # Load them in ~/holdfast-cluster with `. ./shards.sh`.
 #
@@ -32,7 +33,7 @@ nodes_in() {
 # It also calls use_node for the lowest id.
 use_shard() {
   local id host peer client
-  shard=${1:-main} unit=holdfast-${1:-main} shard_nodes= data= peers= clients= endpoints= hosts=()
+  shard=${1:-main} unit=holdfast-${1:-main} shard_nodes='' data='' peers='' clients='' endpoints='' hosts=()
   if [ "$shard" = main ]; then unit=holdfast; fi
   if [ -z "${1:-}" ] && has_shards; then
     echo 'This cluster has shards. Name the one that you mean: export SHARD=NAME' >&2
@@ -54,6 +55,7 @@ use_shard() {
 #
 #   data  /var/lib/holdfast/s1    peer_address, client_address, http_address  holdfast-1:7611, …
 #                                 peer_port, client_port, http_port           7611, …
+# shellcheck disable=SC2034 # The caller reads them.
 use_node() {
   local id
   while read -r id _ peer_address client_address http_address data; do
@@ -68,6 +70,7 @@ use_node() {
 as_root() {
   local word line=sudo quote="'\"'\"'"
   for word in "${@:2}"; do line+=" '${word//\'/$quote}'"; done
+  # shellcheck disable=SC2029 # The words are quoted for the other shell.
   ssh "$1" "$line"
 }
 
@@ -120,6 +123,7 @@ copy_configuration() (
   for name in $(all_shards); do
     use_shard "$name" || exit
     for host in "${hosts[@]}"; do
+      # shellcheck disable=SC2029 # Only this shell knows the unit.
       ssh "$host" "sudo tee /etc/holdfast/$unit.yaml > /dev/null" < "$unit.yaml" || exit
     done
   done
@@ -141,6 +145,7 @@ feature_level() {
 # Asks the cluster for its members, and prints the shard, host, client port and HTTP address of each.
 # That address may be `off`. A node that does not report its HTTP port is taken to have the default.
 member_addresses() {
+  # shellcheck disable=SC2016 # This is JavaScript.
   from_status 'shards.flatMap(({ shard = "main", leader, nodes }) =>
     (nodes.find((node) => node.reachable && node.node_id === leader) ?? nodes.find((node) => node.reachable))
       .members.map(([id, address]) => {

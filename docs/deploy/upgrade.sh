@@ -6,8 +6,11 @@
 #
 # In its home directory each machine has the previous package as holdfast.tgz and the new one as
 # holdfast-new.tgz. While the new one is installed, holdfast.installed has its checksum.
+
+# shellcheck disable=SC2029 # The commands for ssh are put together here.
 set -euo pipefail
 here=$(dirname "$0")
+# shellcheck source=docs/deploy/shards.sh
 . "$here/shards.sh"
 limit=HOLDFAST_FEATURE_LEVEL_MAX
 remove_limit="sudo touch /etc/default/holdfast && sudo sed -i /^$limit=/d /etc/default/holdfast"
@@ -55,6 +58,7 @@ prepare() {
   local host level
   complete_directory
   find_machines
+  # shellcheck disable=SC2016 # The machine's shell expands this.
   require 'test -f holdfast.tgz || test -f "holdfast-$(holdfast --version).tgz"' \
     'lacks the package of its present version. Copy it there as holdfast.tgz.'
   holdfast backup --all-shards --to "backups/before-upgrade-$(date +%F-%H%M%S)"
@@ -91,6 +95,7 @@ back() {
   find_machines
   require_way_back
   state='The way back is still open. If a node does not start, run: bash upgrade.sh rescue HOST'
+  # shellcheck disable=SC2086 # Each host is a word.
   bash "$here/rolling-restart.sh" --run "$install_old" $machines
   for host in $machines; do
     state="All nodes run the previous version, but /etc/default/holdfast on $host still has $limit."
@@ -114,6 +119,7 @@ accept() {
   require_new_version
   state='The feature level may rise at any restart, so do not go back. Repeat the step.'
   for host in $machines; do ssh "$host" "$remove_limit"; done
+  # shellcheck disable=SC2086 # Each host is a word.
   bash "$here/rolling-restart.sh" $machines
   state='All nodes run the new version, but not every holdfast.tgz is the new one. Repeat the step.'
   for host in $machines; do
@@ -133,12 +139,14 @@ update_files() {
   if [[ $fits = *true* ]]; then options+=' memory-max'; else
     echo 'No memory limit is added, because 2 GiB do not suit the state or a machine.' >&2
   fi
+  # shellcheck disable=SC2086 # Each option is a word.
   sh "$here/update-files.sh" . $options
   for host in $machines; do
     state="No node was stopped. The files on $host may have changed, and their originals end in .old."
     ssh "$host" "sudo sh -s /etc/holdfast $options && sudo systemctl daemon-reload" < "$here/update-files.sh"
   done
   state='Every machine has the new files, and their originals end in .old.'
+  # shellcheck disable=SC2086 # Each host is a word.
   bash "$here/rolling-restart.sh" $machines
 }
 

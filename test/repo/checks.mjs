@@ -4,6 +4,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 
 const labScripts = fs.readdirSync(new URL('../containers/lab', import.meta.url));
+const deployScripts = fs
+  .readdirSync(new URL('../../docs/deploy', import.meta.url))
+  .filter((name) => name.endsWith('.sh'));
 const node = (...words) => [process.execPath, ...words];
 const types = (project) => node('src/tools/check-types.mjs', project);
 
@@ -23,7 +26,8 @@ export const CHECKS = {
   ),
   workflows: [path.join(process.env.HOLDFAST_TEST_TOOLS_BIN ?? '', 'actionlint')],
   scripts: [
-    ...['shellcheck', '--external-sources', '.ci/run', '.ci/long', 'docs/deploy/kubernetes.sh'],
+    ...['shellcheck', '--external-sources', '.ci/run', '.ci/long'],
+    ...deployScripts.map((name) => `docs/deploy/${name}`),
     ...labScripts.map((name) => `test/containers/lab/${name}`),
   ],
 };
