@@ -53,6 +53,8 @@ export const PEER_HANDSHAKE_MS_MAX = 2_000;
 /** Pause before a peer is dialled again: doubled from the least to the greatest, with jitter. */
 export const PEER_BACKOFF_MS_MIN = 20;
 export const PEER_BACKOFF_MS_MAX = 500;
+/** How long a member without a known address gets to call, before the operator is warned. */
+export const PEER_ADDRESS_WAIT_MS = 5_000;
 /** Probe interval of a peer link, and the unanswered probes after which it reconnects. */
 export const PEER_PROBE_MS = 1_000;
 export const PEER_PROBES_LOST_MAX = 3;

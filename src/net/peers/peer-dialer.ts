@@ -25,6 +25,7 @@ import {
   PeerVerdict,
 } from '../../wire/peer/messages.js';
 import {
+  PEER_ADDRESS_WAIT_MS,
   PEER_BACKOFF_MS_MAX,
   PEER_BACKOFF_MS_MIN,
   PEER_HANDSHAKE_MS_MAX,
@@ -85,6 +86,8 @@ export class PeerDialer implements PeerSocketOwner {
   /** The feature level that the peer announced last. */
   private announced = 0;
   private lastNote = '';
+  /** Since when the dials have found no address to try; null if the latest had one. */
+  private addresslessSinceMs: number | null = null;
   private readonly search: AddressSearch;
 
   constructor(
@@ -118,8 +121,10 @@ export class PeerDialer implements PeerSocketOwner {
     assert(this.link === null && !this.isUp, 'dialer: the previous link has ended');
     const { address } = this;
     this.redialTimer = null;
+    const isAddressless = address === null && this.owner.candidatesOf(this.member).length === 0;
+    this.addresslessSinceMs = isAddressless ? (this.addresslessSinceMs ?? performance.now()) : null;
     if (address === null) {
-      this.needsOperator = this.owner.candidatesOf(this.member).length === 0;
+      this.needsOperator = this.isAddressOverdue;
       this.onEnd(this.needsOperator ? 'it has no address; add it to --peers' : '');
       return;
     }
@@ -146,6 +151,12 @@ export class PeerDialer implements PeerSocketOwner {
         this.onEnd(error.message);
       },
     );
+  }
+
+  /** A member that runs tells its address when it calls, so a missing one is no fault at first. */
+  private get isAddressOverdue(): boolean {
+    const sinceMs = this.addresslessSinceMs;
+    return sinceMs !== null && performance.now() - sinceMs >= PEER_ADDRESS_WAIT_MS;
   }
 
   private onError(error: Error): void {
@@ -259,7 +270,8 @@ export class PeerDialer implements PeerSocketOwner {
     this.needsOperator = false;
     if (this.isOtherMember) this.search.onOtherMember();
     this.isOtherMember = false;
-    if (this.search.onDialFailed()) this.backoffMs = PEER_BACKOFF_MS_MIN;
+    // A member that refuses this process does so at each of its addresses.
+    if (this.search.onDialFailed() && this.seemsDown) this.backoffMs = PEER_BACKOFF_MS_MIN;
     // Jitter keeps the other nodes from redialling a lost peer at the same moment.
     const pauseMs = PEER_BACKOFF_MS_MIN + Math.random() * (this.backoffMs - PEER_BACKOFF_MS_MIN);
     this.backoffMs = Math.min(PEER_BACKOFF_MS_MAX, this.backoffMs * 2);

@@ -308,7 +308,9 @@ export class PeerServer implements InboundPeerOwner {
     peer.isHeard = false;
     const own = validator.announcement;
     // A newer caller reads the answer, and is checked at its second hello.
-    if (announced.processId === '' || !own) this.callers.check(peer, validator);
+    // An older one has reset its back-off at the welcome. If it is a copy, it is refused only at
+    // its next probe, because it would call again at once.
+    if (announced.processId === '' || !own) this.callers.check(peer, validator, true);
     else encodeAddresses(peer.link.out, own, checksum);
   }
 

@@ -1,18 +1,32 @@
 /** Which of two processes with one member's identity a node listens to. */
+import net from 'node:net';
 import t, { type Test } from 'tap';
 import { Message, MessageKind } from '../../../src/core/raft/message.js';
 import {
+  PEER_ADDRESS_WAIT_MS,
   PEER_BACKOFF_MS_MAX,
+  PEER_BACKOFF_MS_MIN,
   PEER_PROBE_MS,
   PEER_PROBES_LOST_MAX,
 } from '../../../src/net/limits.js';
 import { PeerLinks } from '../../../src/net/peers/peer-links.js';
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
+import { checksum, PeerSocket } from '../../../src/net/peers/peer-socket.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { peersOf } from '../../../src/server/bootstrap/peer-port.js';
 import { MemberAddresses } from '../../../src/server/member-addresses.js';
 import { encodeBootstrap } from '../../../src/wire/disk/bootstrap-record.js';
 import { encodeMembers } from '../../../src/wire/disk/membership-record.js';
+import { encodeAddresses } from '../../../src/wire/peer/addresses.js';
+import { encodeBootstrapRequest } from '../../../src/wire/peer/bootstrap.js';
+import {
+  decodePeerHelloReply,
+  encodeMessage,
+  encodePeerHello,
+  type PeerHello,
+  PeerKind,
+  PeerVerdict,
+} from '../../../src/wire/peer/messages.js';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { useVirtualTime } from '../virtual-time.js';
@@ -21,16 +35,16 @@ const host = '127.0.0.1';
 const id = (byte: number) => new Uint8Array(16).fill(byte);
 const clusterId = id(0xcc);
 
-/** Nodes 1 and 2 are recorded at the first two ports. */
-async function site(t: Test) {
-  const ports = await reservePorts(4);
+/** Each member is recorded at the port that has its number. */
+async function site(t: Test, memberIds = [1, 2]) {
+  const ports = await reservePorts(5);
   // The pauses before a redial stay real. Handshakes and probes time out only on demand.
   const time = useVirtualTime(t, PEER_BACKOFF_MS_MAX);
   const recordOf = (nodeId: number) => {
     const peer = `${host}:${ports[nodeId - 1]}`;
     return { nodeId, diskId: id(nodeId), peer, client: peer, zone: null, isLearner: false };
   };
-  const members = [1, 2].map(recordOf);
+  const members = memberIds.map(recordOf);
   const bootstrapRecord = encodeBootstrap({
     clusterId,
     members,
@@ -193,4 +207,80 @@ t.test('a node whose machine restarted without closing its connections rejoins',
   await dead.stop();
   await node.hears(3);
   t.notMatch(node.seen.notes, /another process/);
+});
+
+t.test('a member without an address is reported only if it does not call in time', async (t) => {
+  const { start, time } = await site(t, [1, 2, 3]);
+  const node = await start(1, { 1: 4, 3: 5 });
+  t.notMatch(node.seen.notes, /no address/);
+  time.advance(PEER_ADDRESS_WAIT_MS);
+  await node.notes(/peer 2 is unreachable: it has no address; add it to --peers/);
+});
+
+t.test('an omitted member that calls is connected without a warning', async (t) => {
+  const { start } = await site(t, [1, 2, 3]);
+  const node = await start(1, { 1: 4, 3: 5 });
+  await start(2, { 1: 4, 2: 2 });
+  await node.hears(2);
+  t.notMatch(node.seen.notes, /no address/);
+});
+
+t.test('a refused copy backs off, even if it knows a member by two names', async (t) => {
+  const { start, ports } = await site(t);
+  const [node, original] = [await start(1, ORIGINAL), await start(2, ORIGINAL)];
+  await waitFor('both links', () => node.links.reaches(2) && original.links.reaches(1));
+  t.capture(Math, 'random', () => 1);
+  const timers = t.capture(globalThis, 'setTimeout', setTimeout);
+  const copy = await start(2, ELSEWHERE);
+  copy.addresses.candidatesOf = () =>
+    [host, 'localhost'].map((host) => ({ host, port: ports[0]! }));
+  const isPause = (ms: number) => ms >= PEER_BACKOFF_MS_MIN && ms <= PEER_BACKOFF_MS_MAX;
+  const pauses = () => timers.calls.map(({ args }) => Number(args[1])).filter(isPause);
+  await waitFor('six refusals', () => pauses().length >= 6);
+  t.strictSame(pauses().slice(0, 6), [20, 40, 80, 160, 320, 500]);
+});
+
+/** Calls as version 0.4.0 does, which has no process id, and sends a heartbeat of term 9. */
+async function callAsOlder(t: Test, port: number, hello: PeerHello) {
+  const seen = { verdicts: [] as number[], isOpen: true, isRead: false };
+  const link = new PeerSocket(net.connect(port, host), {
+    onBody: (bytes, start, end) => {
+      const reply = decodePeerHelloReply(bytes, start, end);
+      if (reply !== null) seen.verdicts.push(reply.verdict);
+      seen.isRead ||= bytes[start] === PeerKind.BootstrapResponse;
+      return true;
+    },
+    onEnd: () => {
+      seen.isOpen = false;
+    },
+  });
+  t.teardown(() => link.destroy('the test is over'));
+  const probe = () => {
+    encodePeerHello(link.out, hello, checksum);
+    link.flush();
+  };
+  probe();
+  encodeAddresses(link.out, { peer: 'copy:1', client: 'copy:1', processId: '' }, checksum);
+  const heartbeat = Object.assign(new Message(MessageKind.Heartbeat, 2, 1), { term: 9 });
+  encodeMessage(link.out, heartbeat, checksum);
+  // The answer to this shows that the frames before it were read.
+  encodeBootstrapRequest(link.out, checksum);
+  link.flush();
+  await waitFor('an answer', () => seen.isRead || !seen.isOpen);
+  return { seen, probe };
+}
+
+t.test('an older copy is not heard, and is refused only at its next probe', async (t) => {
+  const { start, ports } = await site(t);
+  const [node, original] = [await start(1, ORIGINAL), await start(2, ORIGINAL)];
+  await node.hears(2);
+  const copy = await waitFor('a decision', async () => {
+    const call = await callAsOlder(t, ports[0]!, original.links.hello);
+    return call.seen.verdicts.includes(PeerVerdict.Undecided) ? null : call;
+  });
+  t.strictSame(copy.seen.verdicts, [PeerVerdict.Welcome]);
+  copy.probe();
+  await waitFor('its end', () => !copy.seen.isOpen);
+  t.strictSame(copy.seen.verdicts, [PeerVerdict.Welcome, PeerVerdict.OtherProcess]);
+  t.strictSame([[...node.seen.terms], node.addresses.peerOf(2)?.port], [[2], ports[1]]);
 });
