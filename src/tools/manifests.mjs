@@ -1,8 +1,8 @@
 /**
  * `npm run manifests`: writes the plain Kubernetes manifests from the chart, and copies the alert
- * rules into the chart, and the rule of may-stop.mjs into two scripts. It needs `helm`, on PATH or in
- * HOLDFAST_TEST_TOOLS_BIN. With `--check` it writes nothing, and exits with 1 if a file is out of
- * date.
+ * rules into the chart, and the rule of may-stop.mjs into two scripts. It needs `helm`, on PATH or
+ * in HOLDFAST_TEST_TOOLS_BIN. With `--check` it writes nothing, and exits with 1 if a file is out
+ * of date.
  */
 
 import { execFileSync } from 'node:child_process';

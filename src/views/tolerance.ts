@@ -73,7 +73,7 @@ export function soundMajorities(
 }
 
 /**
- * The ids of each majority that could carry on alone. Nodes may stop if one of these lacks them all.
+ * The ids of each majority that could carry on alone. Nodes may stop if one lacks them all.
  *
  * If low disk space already refuses every grant, it does not count here. Leases are then still
  * renewed, and a restart with more space or less history must remain possible.

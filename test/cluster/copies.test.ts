@@ -127,5 +127,6 @@ t.test('a follower whose disk was reverted is named, and adds no tolerance', asy
     const end = await runInProcess(['status', '--timeout', '60s'], cluster.endpointList);
     return end.status !== 0 && end;
   });
-  t.match(stuck, { status: 69, out: /^2 of 3 up; not serving: too few voters can store entries/ });
+  t.equal(stuck.status, 69);
+  t.match(stuck.out, /^2 of 3 up; not serving: too few voters can store entries/);
 });

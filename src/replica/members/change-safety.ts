@@ -3,8 +3,8 @@
  *
  * Invariant: a change is proposed only if a majority of those voters has stored an entry that was
  * proposed after the request came, and either that majority is sound or the change is a repair. For
- * example, the disk of node 2 hangs, and an operator removes node 3 by mistake. Node 2 still answers
- * heartbeats, but the removal could never commit, and no later change would be possible.
+ * example, the disk of node 2 hangs, and an operator removes node 3 by mistake. Node 2 still
+ * answers heartbeats, but the removal could never commit, and no later change would be possible.
  */
 import { MembersAction } from '../../schema/events.js';
 import {
@@ -30,7 +30,7 @@ function among<Node extends NodeCounters>(nodes: readonly Node[], ids: readonly 
   return nodes.filter(({ nodeId }) => ids.includes(nodeId));
 }
 
-/** A repair takes nothing from the cluster: it removes a node that is no help, or adds a sound one. */
+/** A repair takes nothing away: it removes a node that is no help, or promotes a sound one. */
 function isRepair(heard: readonly NodeCounters[], change: Change): boolean {
   const { action, nodeId, before, after } = change;
   const [node] = among(heard, [nodeId]);

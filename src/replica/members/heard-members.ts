@@ -70,7 +70,10 @@ export function heardMembers(state: MembersContext): HeardMember[] {
 }
 
 /** The number of voters that answer this leader, itself included, and pass the test. */
-function countVoters({ raft }: MembersContext, counts: (each: Readonly<Progress>) => boolean): number {
+function countVoters(
+  { raft }: MembersContext,
+  counts: (each: Readonly<Progress>) => boolean,
+): number {
   let count = 1;
   for (const each of raft.progress) {
     if (isHeard(each) && raft.members.voters.includes(each.nodeId) && counts(each)) count += 1;

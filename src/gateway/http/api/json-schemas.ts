@@ -231,7 +231,7 @@ const STRUCTURED: Properties = {
       },
       impairment: {
         ...nullable(TEXT),
-        description: `why a majority cannot rely on this node: ${Object.keys(IMPAIRMENTS).join(', ')}`,
+        description: `why this node does not count: ${Object.keys(IMPAIRMENTS).join(', ')}`,
       },
       quorums: {
         ...nullable(listOf(listOf(COUNT))),
