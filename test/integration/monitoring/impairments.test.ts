@@ -1,7 +1,7 @@
 /** Each impairment of a real node raises an alert, also if discovery has dropped that node. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { Teardown } from '../../clients/teardown.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
@@ -51,7 +51,7 @@ async function firing(): Promise<string[]> {
   return `${stdout}${stderr}`.match(/(?<=alertname=")\w+/g) ?? [];
 }
 
-async function fires(...alerts: string[]): Promise<void> {
+async function fires(t: Test, ...alerts: string[]): Promise<void> {
   const areFiring = async () => {
     const found = await firing();
     return alerts.every((each) => found.includes(each));
@@ -59,40 +59,48 @@ async function fires(...alerts: string[]): Promise<void> {
   await t.resolves(waitFor(alerts.join(), areFiring, PATIENCE_MS), alerts.join(' and '));
 }
 
-async function isQuiet(): Promise<void> {
+async function isQuiet(t: Test): Promise<void> {
   const OURS = /MemberUnreached|NodeStalled|NodeNotReady|EntriesLost/;
   const hasNone = async () => !OURS.test(String(await firing()));
   await t.resolves(waitFor('no alert', hasNone, PATIENCE_MS), 'a sound cluster raises none');
 }
 
-await isQuiet();
-shims[follower - 1]!.delay(3_000);
-await fires('HoldfastNodeStalled', 'HoldfastNodeNotReady');
-const status = await runInProcess(['status', '--require-healthy'], cluster.endpointList);
-t.equal(status.status, 1);
-t.match(status.out, /tolerates no further failure.*disk that is too slow/s);
-await t.rejects(runMember(cluster, 'remove', String(other)), /too slow/);
-shims[follower - 1]!.pass();
-await isQuiet();
+t.test('a slow disk', { timeout: 0 }, async (t) => {
+  await isQuiet(t);
+  shims[follower - 1]!.delay(3_000);
+  await fires(t, 'HoldfastNodeStalled', 'HoldfastNodeNotReady');
+  const status = await runInProcess(['status', '--require-healthy'], cluster.endpointList);
+  t.equal(status.status, 1);
+  t.match(status.out, /tolerates no further failure.*disk that is too slow/s);
+  await t.rejects(runMember(cluster, 'remove', String(other)), /too slow/);
+  shims[follower - 1]!.pass();
+  await isQuiet(t);
+});
 
-const joining = await cluster.join(4);
-await cluster.kill(4);
-await runMember(cluster, 'add', '4', ...joiningWords(joining));
-await fires('HoldfastMemberUnreached');
-await runMember(cluster, 'remove', '4');
-await cluster.forget(4);
-await isQuiet();
+t.test('a member that has never answered', { timeout: 0 }, async (t) => {
+  const joining = await cluster.join(4);
+  await cluster.kill(4);
+  await runMember(cluster, 'add', '4', ...joiningWords(joining));
+  await fires(t, 'HoldfastMemberUnreached');
+  await runMember(cluster, 'remove', '4');
+  await cluster.forget(4);
+  await isQuiet(t);
+});
 
-await cluster.kill(follower);
-await fires('HoldfastMemberUnreached');
-cpSync(cluster.dataDirectory(follower), `${scratch}/old`, { recursive: true });
-await cluster.restart(follower);
-await isQuiet();
-await cluster.kill(follower);
-rmSync(cluster.dataDirectory(follower), { recursive: true });
-cpSync(`${scratch}/old`, cluster.dataDirectory(follower), { recursive: true });
-await cluster.restart(follower);
-await fires('HoldfastEntriesLost');
+t.test('a node that has vanished, and then is reverted', { timeout: 0 }, async (t) => {
+  await cluster.kill(follower);
+  await fires(t, 'HoldfastMemberUnreached');
+  cpSync(cluster.dataDirectory(follower), `${scratch}/old`, { recursive: true });
+  await cluster.restart(follower);
+  await isQuiet(t);
+  await cluster.kill(follower);
+  rmSync(cluster.dataDirectory(follower), { recursive: true });
+  cpSync(`${scratch}/old`, cluster.dataDirectory(follower), { recursive: true });
+  await cluster.restart(follower);
+  await fires(t, 'HoldfastEntriesLost');
+});
 
-await cluster.cutOff(other);
-await fires('HoldfastNodeNotReady');
+t.test('a node that is cut off', { timeout: 0 }, async (t) => {
+  await cluster.cutOff(other);
+  await fires(t, 'HoldfastNodeNotReady');
+});
