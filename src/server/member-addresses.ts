@@ -185,15 +185,8 @@ export class MemberAddresses implements AddressBook {
   private configuredFor(record: MemberRecord): Addresses {
     // A membership change would pass the address of an original on to a copy's new members.
     const nowhere = `node-${record.nodeId}.invalid:1`;
-    const mayBeCopy = this.isApart && !this.records.some((each) => this.isAtRecord(each));
-    const omitted = mayBeCopy ? { peer: nowhere, client: nowhere } : record;
+    const omitted = this.isApart ? { peer: nowhere, client: nowhere } : record;
     return usable(this.configured.get(record.nodeId) ?? omitted, record);
-  }
-
-  /** True if the links show that the member has kept its recorded address, which no clone has. */
-  private isAtRecord({ diskId, peer }: MemberRecord): boolean {
-    const learned = this.learned.get(hexOf(diskId));
-    return learned?.reached === peer || learned?.announced?.peer === peer;
   }
 
   private learnedOf({ diskId }: MemberRecord): Learned {

@@ -71,20 +71,6 @@ t.test('a node whose flags move every member uses no recorded address', async (t
   t.strictSame(hostsOf(3), ['own3']);
 });
 
-t.test('an omitted member keeps its record if another proves to be at its own', async (t) => {
-  const omittedAfter = (reached: string, announced: string): string => {
-    const { addresses, of } = book(7, ['new1', 'new2']);
-    addresses.setMembers([record(1), record(2), record(3)], 7);
-    addresses.onReached(2, at(reached), true);
-    addresses.onAnnounced(2, { peer: `${announced}:7601`, client: `${announced}:7401` });
-    addresses.onClaimed(3, 'old3:7601');
-    return of(record(3));
-  };
-  t.equal(omittedAfter('new2', 'old2'), 'old3:7601 old3:7401', 'the flags only spell it otherwise');
-  t.equal(omittedAfter('old2', 'new2'), 'old3:7601 old3:7401');
-  t.equal(omittedAfter('new2', 'new2'), 'node-3.invalid:1 node-3.invalid:1', 'both may be clones');
-});
-
 t.test('wildcards and texts that cannot be recorded are never advertised', (t) => {
   t.equal(book(7, ['0.0.0.0', 'new2']).of(record(1)), 'old1:7601 old1:7401');
   for (const text of ['[::]:1', '', 'a', 'a,b:1', 'a:0', '\u001b[2J:1', `${'a'.repeat(300)}:1`]) {
