@@ -73,7 +73,9 @@ class Guards(unittest.IsolatedAsyncioTestCase):
         with self.engine.connect() as db:
             for own, option, wanted in (("0", None, "0"), ("0", 600, "10min"), ("1h", 600, "1h")):
                 with db.begin():
-                    db.execute(text(f"SET LOCAL lock_timeout = '{own}'; SET LOCAL {idle} = '{own}'"))
+                    db.execute(
+                        text(f"SET LOCAL lock_timeout = '{own}'; SET LOCAL {idle} = '{own}'")
+                    )
                     guard(db, self.lease, wait=300, idle_timeout=option)
                     self.assertEqual(tuple(db.execute(show).one()), (own, wanted))
             self.assertEqual(tuple(db.execute(show).one()), ("0", "0"))
