@@ -90,6 +90,7 @@ export class ReplicaState {
   readonly diskDelay = new DiskDelay();
   readonly conditions = new Conditions();
   waitingChange: WaitingChange | null = null;
+  overdueChange: WaitingChange | null = null;
   readonly reads = new PendingReads();
   readonly events = new EventRing();
   readonly watches = new Watches();

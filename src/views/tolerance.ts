@@ -75,15 +75,18 @@ export function soundMajorities(
 /**
  * The ids of each majority that could carry on alone. Nodes may stop if one lacks them all.
  *
- * If low disk space already refuses every grant, it does not count here. Leases are then still
- * renewed, and a restart with more space or less history must remain possible.
+ * @param isShort the leader already refuses every grant for lack of disk space. Space then does not
+ *   count, because leases are still renewed, and a restart with a remedy must remain possible.
  */
-export function quorumsOf(running: readonly NodeCounters[], voterCount: number): number[][] {
-  const roomy = running.filter(({ counters }) => counters['disk_low'] !== 1);
+export function quorumsOf(
+  running: readonly NodeCounters[],
+  voterCount: number,
+  isShort = false,
+): number[][] {
   const ignoringSpace = (node: NodeCounters): NodeCounters => {
     return { ...node, counters: { ...node.counters, disk_low: 0 } };
   };
-  const nodes = roomy.length < majoritySize(voterCount) ? running.map(ignoringSpace) : running;
+  const nodes = isShort ? running.map(ignoringSpace) : running;
   return soundMajorities(nodes, voterCount).map((each) => each.map(({ nodeId }) => nodeId));
 }
 

@@ -62,6 +62,8 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
     const reason = answer && impairmentOf(answer);
     return reason === undefined ? [] : { member, reason };
   });
+  const says = (counter: string): boolean =>
+    statuses.some(({ nodeId, counters }) => nodeId === leader && counters[counter] === 1);
   const isMember = (row: SurveyedNode): boolean =>
     members.some(({ nodeId }) => nodeId === row.nodeId);
   return {
@@ -74,8 +76,8 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
     strangers: newest === undefined ? [] : rows.filter((row) => !isMember(row)),
     failuresTolerated:
       leader === 0 || spare < 0 ? null : failuresTolerated(running, voters(members)),
-    quorums: leader === 0 ? [] : quorumsOf(running, voters(members)),
-    isStuck: statuses.some(({ nodeId, counters }) => nodeId === leader && counters['stuck'] === 1),
+    quorums: leader === 0 ? [] : quorumsOf(running, voters(members), says('disks_short')),
+    isStuck: says('stuck'),
     graceMsLeft: newest?.counters['grace_ms_left'] ?? 0,
   };
 }

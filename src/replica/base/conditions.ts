@@ -4,15 +4,17 @@
  */
 
 export const Condition = {
-  /** It fetches a snapshot, or is far behind. */
+  /** It fetches a snapshot, is far behind, or has a slow disk. */
   Stalled: 1,
   DiskSlow: 2,
   DiskLow: 4,
+  /** The disk has been slow for more than one short stall. */
+  DiskLasting: 8,
   /** This bit and the following ones: it cannot reach the first member, the second, and so on. */
   Unreached: 256,
 } as const;
 
-/** In `hintTerm` of a heartbeat or an append: a majority has disks that are not slow. */
+/** In `hintTerm` of a heartbeat or an append: a majority stores entries without delay. */
 export const QUICK_MAJORITY = 1;
 
 export class Conditions {

@@ -34,6 +34,7 @@ import { heardMembers } from './heard-members.js';
 import { transferLeadership } from './leader-transfer.js';
 
 const RETRY_MS = 200;
+const RESUME_US_MAX = 1_000_000;
 /** A refusal must reach the caller before its deadline. */
 const DEADLINE_SHARE = 0.8;
 const CHANGE = CommandKind.ChangeMembers;
@@ -82,15 +83,25 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
 
 /** Proposes an entry that the remaining voters must store, unless the log is full of such. */
 function probe(state: MembersContext, caller: PendingRead): WaitingChange {
-  const { raft, options } = state;
+  const { raft, options, overdueChange: earlier } = state;
+  const nowUs = options.clock.nowUs();
+  const answerUs = nowUs + (caller.deadlineUs - nowUs) * DEADLINE_SHARE;
+  state.overdueChange = null;
+  const isPrompt = earlier?.term === raft.term && nowUs - earlier.answerUs < RESUME_US_MAX;
+  if (isPrompt && isSameChange(earlier.caller, caller)) return { ...earlier, caller, answerUs };
   if (!isLogBehind(state)) proposeLevel(state, state.loggedLevel);
   options.turn.soon();
-  return { caller, term: raft.term, index: raft.lastIndex, sinceUs: options.clock.nowUs() };
+  return { caller, term: raft.term, index: raft.lastIndex, sinceUs: nowUs, answerUs };
+}
+
+function isSameChange({ query: left }: PendingRead, { query: right }: PendingRead): boolean {
+  const isSameNode = left.member?.nodeId === right.member?.nodeId;
+  return isSameNode && left.member?.action === right.member?.action;
 }
 
 /**
  * Why `next` would lack a working majority; '' if it would have one. Null if that is not known yet:
- * the request then waits in `waitingChange`.
+ * the request then waits in `waitingChange`, or has been told to retry.
  */
 function weaknessOf(
   state: MembersContext,
@@ -113,11 +124,21 @@ function weaknessOf(
   const verdict = judgeChange(heard, change, waiting.index);
   if (verdict === 'safe') return '';
   const limitUs = (verdict === 'unsettled' ? CHANGE_SETTLE_MS : CHANGE_CONFIRM_MS) * US_PER_MS;
-  const patienceUs = Math.min(limitUs, (caller.deadlineUs - waiting.sinceUs) * DEADLINE_SHARE);
-  if (options.clock.nowUs() - waiting.sinceUs >= patienceUs) {
-    return explainRefusal(heard, change, waiting.index);
+  const nowUs = options.clock.nowUs();
+  if (nowUs - waiting.sinceUs >= limitUs) return explainRefusal(heard, change, waiting.index);
+  if (nowUs < waiting.answerUs) state.waitingChange = waiting;
+  else {
+    state.overdueChange = waiting;
+    const text = `${explainRefusal(heard, change, waiting.index)}; that may pass: retry`;
+    replyRefusal(
+      state,
+      caller.connection,
+      caller.correlation,
+      ErrorCode.Overloaded,
+      text,
+      RETRY_MS,
+    );
   }
-  state.waitingChange = waiting;
   return null;
 }
 

@@ -35,7 +35,12 @@ function isRepair(heard: readonly NodeCounters[], change: Change): boolean {
   const { action, nodeId, before, after } = change;
   const [node] = among(heard, [nodeId]);
   const isSound = node !== undefined && impairmentOf(node) === undefined;
-  if (action === MembersAction.Removed) return !isSound || !before.includes(nodeId);
+  if (action === MembersAction.Removed) {
+    if (node === undefined || !before.includes(nodeId)) return true;
+    // One short stall does not make a voter dispensable.
+    const { disk_slow, disk_lasting, disk_low, lost_entries } = node.counters;
+    return !isSound && !(disk_slow && !disk_lasting && !disk_low && !lost_entries);
+  }
   const links = brokenLinks(among(heard, after));
   return isSound && !links.some(({ from, to }) => from === nodeId || to === nodeId);
 }
@@ -48,8 +53,8 @@ function carriesOn(nodes: readonly NodeCounters[], { after }: Change, repairs: b
 
 /** A node as it may be in a moment, when it has caught up and has dialled the others. */
 function settled({ nodeId, counters }: NodeCounters): NodeCounters {
-  const { lost_entries = 0, disk_slow = 0, disk_low = 0 } = counters;
-  return { nodeId, counters: { lost_entries, disk_slow, disk_low } };
+  const { lost_entries = 0, disk_slow = 0, disk_lasting = 0, disk_low = 0 } = counters;
+  return { nodeId, counters: { lost_entries, disk_slow, disk_lasting, disk_low } };
 }
 
 /**

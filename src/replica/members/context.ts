@@ -10,11 +10,16 @@ export interface WaitingChange {
   readonly caller: PendingRead;
   readonly term: number;
   readonly index: number;
+  /** When that entry was proposed. */
   readonly sinceUs: number;
+  /** When this attempt must have its answer. */
+  readonly answerUs: number;
 }
 
 export interface MembersContext extends BatchContext {
   readonly conditions: Conditions;
   readonly freeSpace: FreeSpace;
   waitingChange: WaitingChange | null;
+  /** The last one whose deadline came first. A prompt retry goes on where it has stopped. */
+  overdueChange: WaitingChange | null;
 }

@@ -40,6 +40,7 @@ function countersOf(state: MembersContext, condition: number): Record<string, nu
   const counters: Record<string, number> = {
     stalled: has(Condition.Stalled),
     disk_slow: has(Condition.DiskSlow),
+    disk_lasting: has(Condition.DiskLasting),
     disk_low: has(Condition.DiskLow),
   };
   for (const { nodeId } of newestMembers(state).records) {
@@ -81,11 +82,13 @@ function countVoters(
   return count;
 }
 
-/** Whether this leader can commit without waiting for a slow disk. */
+/** Whether this leader can commit without waiting for a slow disk or a node that is behind. */
 export function hasQuickMajority(state: MembersContext): boolean {
   const { conditions, raft } = state;
-  const isQuick = (condition: number): boolean => (condition & Condition.DiskSlow) === 0;
-  const quick = countVoters(state, ({ nodeId }) => isQuick(conditions.of(nodeId)));
+  const isQuick = (condition: number): boolean => (condition & Condition.Stalled) === 0;
+  const quick = countVoters(state, ({ nodeId, hasLostEntries }) => {
+    return !hasLostEntries && isQuick(conditions.of(nodeId));
+  });
   return isQuick(conditions.own) && quick >= majorityOf(raft.members.voters.length);
 }
 

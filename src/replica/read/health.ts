@@ -89,6 +89,7 @@ export function checkCondition(state: ReadContext, ticks: number): void {
   conditions.own = unreachedBits(state);
   if (isStalled(state)) conditions.own |= Condition.Stalled;
   if (diskDelay.isSlow) conditions.own |= Condition.DiskSlow;
+  if (diskDelay.isLasting) conditions.own |= Condition.DiskLasting;
   if (state.freeSpace.isLow) conditions.own |= Condition.DiskLow;
   if (state.raft.role === Role.Leader) conditions.hasQuickMajority = hasQuickMajority(state);
 }
@@ -105,5 +106,6 @@ export function readVerdict(state: ReadContext): Verdict {
   const impairment = impairmentOf({ nodeId, counters: impairmentCounters(state) }) ?? null;
   if (!isServing(state)) return { impairment, quorums: null };
   const running = heardMembers(state).filter((each) => members.voters.includes(each.nodeId));
-  return { impairment, quorums: quorumsOf(running, members.voters.length) };
+  const quorums = quorumsOf(running, members.voters.length, state.freeSpace.isShort);
+  return { impairment, quorums };
 }

@@ -148,7 +148,7 @@ t.test('the check goes by the verdict of the nodes', async (t) => {
       return { nodeId: at + 1, counters: { disk_low: Number(at < low) } };
     });
     return nodes.map((node, at) => {
-      const quorums = at === 0 ? quorumsOf(nodes, voters) : null;
+      const quorums = at === 0 ? quorumsOf(nodes, voters, 2 * low > voters) : null;
       return { impairment: impairmentOf(node) ?? null, quorums };
     });
   };
@@ -161,5 +161,10 @@ t.test('the check goes by the verdict of the nodes', async (t) => {
   t.match(check(3, '"rrr"', [...reports(2, 0), { quorums: null }]), /not count every pod/);
   t.match(check(3, '"rrr"', [{ unreached_voters: [4, 5] }]), /More than 3 nodes/);
   t.equal(check(3, '"rrn"'), 'allowed after 25', 'a bad value has broken the highest pod');
+  t.match(
+    check(3, '"rrn"', [{}, {}, { impairment: 'disk_low' }]),
+    /^Nothing/,
+    'it would return, but low',
+  );
   t.match(check(3, 's % 25 < 18 ? "rrr" : "rra"'), /^Nothing/, 'it is only restarting');
 });

@@ -8,7 +8,14 @@ import { SimCluster, type SimNode } from '../sim-cluster.js';
 import { World } from '../world.js';
 
 const SECOND_US = 1_000_000;
-const RETRIED: readonly number[] = [ErrorCode.NotLeader, ErrorCode.NoQuorum, ErrorCode.Overloaded];
+const RETRIED: readonly number[] = [
+  ErrorCode.NotLeader,
+  ErrorCode.NoQuorum,
+  ErrorCode.Overloaded,
+  ErrorCode.UnknownOutcome,
+];
+/** The command's first attempt has this deadline, whatever its timeout is. */
+const ATTEMPT_S = 2.1;
 const COMPACTION = { entries: 40, logBytes: 1 << 20, tailEntries: 1 };
 
 export const KINDS = [
@@ -61,7 +68,7 @@ export class Impaired {
   }
 
   /** Repeats the request as the command does. Gives its last reply. */
-  change(action: MembersAction, node: SimNode, seconds = 20): Reply | undefined {
+  change(action: MembersAction, node: SimNode, seconds = 40): Reply | undefined {
     const place = `sim:${node.nodeId}`;
     const isAdded = action === MembersAction.Added;
     if (isAdded) this.cluster.renew(node);
@@ -69,7 +76,7 @@ export class Impaired {
     const request = [CommandKind.Member, action, node.nodeId, ...who, 'test', 'a test'];
     let reply: Reply | undefined;
     for (const endUs = this.world.nowUs + seconds * SECOND_US; this.world.nowUs < endUs; ) {
-      reply = this.send(request, seconds);
+      reply = this.send(request, ATTEMPT_S);
       if (reply !== undefined && !RETRIED.includes(reply[1])) break;
       this.pass(0.2);
     }

@@ -78,6 +78,43 @@ for (const seconds of [0, 3]) {
   });
 }
 
+t.test('a dead node is removed although a commit takes longer than an attempt', async (t) => {
+  const { site, first, second } = three(t);
+  site.impair(first, 'slow');
+  site.impair(second, 'down');
+  site.pass(10);
+  t.equal(reasonOf(first), '', 'every commit needs it');
+  t.equal(site.change(MembersAction.Removed, second)?.[1], OutcomeCode.Ok);
+});
+
+t.test('beside a low disk, one stall does not make a voter dispensable', async (t) => {
+  const { site, first, second } = three(t);
+  site.impair(second, 'low');
+  first.disk.isHeld = true;
+  site.pass(2.5);
+  first.disk.isHeld = false;
+  t.equal(site.change(MembersAction.Removed, first)?.[1], OutcomeCode.Conflict);
+});
+
+t.test('space counts for as long as the leader grants', async (t) => {
+  const { site, leader, first, second } = three(t);
+  site.impair(first, 'low');
+  site.pass(1);
+  first.freeMib = 150;
+  site.pass(1);
+  site.impair(second, 'low');
+  site.pass(1);
+  t.ok(site.grants());
+  t.strictSame(leader.replica!.verdict().quorums, []);
+});
+
+t.test('a slow follower stays ready beside a reverted one', async (t) => {
+  const { site, first, second } = three(t);
+  site.impair(second, 'reverted');
+  site.impair(first, 'slow');
+  t.strictSame(reasonsDuring(site, 15, first), ['']);
+});
+
 t.test('when every disk is low, a node may still restart or be removed', async (t) => {
   const { site, leader, first, second } = three(t);
   for (const node of [leader, first, second]) site.impair(node, 'low');

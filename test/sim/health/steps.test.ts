@@ -43,7 +43,11 @@ function build(seed: number, size: number) {
 function quorumsOfStatus({ leader }: Impaired, voters: readonly SimNode[]): number[][] {
   const summaries = voters.flatMap((node) => node.replica?.summary() ?? []);
   const following = summaries.filter(({ leaderId }) => leaderId === leader.nodeId);
-  return quorumsOf(following, voters.length);
+  return quorumsOf(
+    following,
+    voters.length,
+    leader.replica!.summary().counters['disks_short'] === 1,
+  );
 }
 
 /** Resolves with what happened, for the count, and with the faults. */
@@ -80,7 +84,10 @@ function trySeed(seed: number, size: number): { outcome: string; faults: string[
   const isDue =
     kinds.size === 0 || (step === 'add' ? wasGranting : isRepair && hasLinks && quorums);
   if (isDue && !isAllowed) faults.push('it was refused');
-  if (wasGranting && !site.grants()) faults.push('nothing is granted any more');
+  // A repair is never refused, even if the voters that remain are slow or low on space.
+  const leavesSound = 2 * left.filter((each) => !kinds.has(each)).length > left.length;
+  if (wasGranting && (leavesSound || !isRepair) && !site.grants())
+    faults.push('nothing is granted any more');
   cluster.close();
   const state = [...kinds].map(([{ nodeId }, kind]) => `${nodeId} ${kind}`).join(', ');
   const outcome = `${step} ${isAllowed ? 'allowed' : 'refused'}`;

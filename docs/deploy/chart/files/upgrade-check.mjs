@@ -62,7 +62,8 @@ function verdictOf(pods) {
   if (ids.every((first) => ids.every((second) => allows(first, second)))) return 'two';
   if (ids.every((id) => allows(id))) return 'one';
   // This is the state after a bad value. Kubernetes replaces that pod first, and waits for it.
-  if (String(unready) === String(nodes) && allows()) return 'the highest pod is down';
+  const isHighest = String(unready) === String(nodes) && !faulty.includes(nodes);
+  if (isHighest && allows()) return 'the highest pod is down';
   const down = pods.filter(({ state }) => state === 'not ready').length;
   return unready.length === nodes && down > nodes / 2 ? 'nothing serves' : '';
 }
