@@ -125,7 +125,7 @@ t.test('a follower whose disk was reverted is named, and adds no tolerance', asy
   await cluster.kill(6 - leader - nodeId);
   const stuck = await waitFor('the leader to miss the other follower', async () => {
     const end = await runInProcess(['status', '--timeout', '60s'], cluster.endpointList);
-    return end.status !== 0 && end;
+    return end.status === 0 ? null : end;
   });
   t.equal(stuck.status, 69);
   t.match(stuck.out, /^2 of 3 up; not serving: too few voters can store entries/);

@@ -175,7 +175,7 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     if (typeof client?.query !== 'function') throw wrongArgument('client', client, PG_CLIENT);
     // After `pool.query('BEGIN')`, a pool would pass the check of the transaction by chance.
     if ('idleCount' in client) {
-      throw badRequest('client', 'admit needs a transaction on one connection, not the pool');
+      throw badRequest('client', 'admit needs a transaction: send BEGIN on one client of the pool');
     }
     const values = [checked.lock, checked.token, checked.kind];
     try {
