@@ -7,7 +7,7 @@ import { sized } from '../../repo/size.js';
 import type { SimNode } from '../sim-cluster.js';
 import { Impaired, KINDS, type Kind } from './impaired.js';
 
-const SEEDS = sized(30, 1_000);
+const SEEDS = sized(60, 1_000);
 const STEPS = ['stop', 'remove', 'remove', 'add', 'promote'] as const;
 /** With these, a node stores entries sooner or later. */
 const STORING: readonly (Kind | undefined)[] = [undefined, 'slow', 'low'];
