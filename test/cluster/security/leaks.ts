@@ -67,8 +67,14 @@ export class Leaks {
       this.expect('a cursor', cursor.includes('secret'), false);
     }
     this.expect('the pages of a list', paged, OWN);
-    const audit = await get('/v1/audit?revision=1&limit=512&wait_ms=30000');
-    this.expect('the audit stream', namesIn(audit.json.events), OWN);
+    // A page from the history on disk may have nothing for this caller.
+    const audited: string[] = [];
+    for (let from = 1, isMoving = true; isMoving && audited.length < OWN.length; ) {
+      const { json } = await get(`/v1/audit?revision=${from}&limit=512&wait_ms=30000`);
+      audited.push(...namesIn(json.events));
+      [from, isMoving] = [json.next_revision, json.next_revision > from];
+    }
+    this.expect('the audit stream', audited, OWN);
     const streams = [
       live,
       ...['revision=1', 'snapshot=true'].map(
