@@ -105,7 +105,7 @@ export const PROBE_AFTER_MS = 200;
 export const PROBE_JITTER_MS = 100;
 /** One of those nodes is asked this often, and a further one is dialled after the second time. */
 export const ELECTION_POLL_MS = 75;
-export const NEXT_WITNESS_MS = 300;
+export const NEXT_FOLLOWER_MS = 300;
 /** If they name no new leader for this long, the client seeks another path to the present one. */
 export const OTHER_PATH_AFTER_MS = 450;
 /** Once the leader has answered on that path, the old connection has this long to answer too. */

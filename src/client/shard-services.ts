@@ -3,9 +3,9 @@
  * client context.
  */
 
-import type { CleanupQueue } from './connection/cleanup-queue.js';
-import type { Leader } from './connection/leader.js';
-import type { Parking } from './connection/parking.js';
+import type { CleanupQueue } from './calls/cleanup-queue.js';
+import type { Leader } from './calls/leader.js';
+import type { Parking } from './calls/parking.js';
 import type { ClientContext } from './context.js';
 import type { LeaseRef, Release, Releases } from './lease/releases.js';
 import type { YieldRequests } from './streams/yield-requests.js';

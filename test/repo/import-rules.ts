@@ -107,6 +107,10 @@ export const importRules: IForbiddenRuleType[] = [
   rule('leases-stand-alone', '^src/client/lease/', {
     path: '^src/client/(acquire|session|shards)/',
   }),
+  rule('connections-know-no-failover', '^src/client/connection/', {
+    path: '^src/client/(failover|calls)/',
+  }),
+  rule('failover-knows-no-retries', '^src/client/failover/', { path: '^src/client/calls/' }),
   rule('raft-knows-no-locks', '^src/core/raft/', { path: '^src/core/locks/' }),
   rule('locks-know-no-raft', '^src/core/locks/', { path: '^src/core/raft/' }),
   rule('no-node-modules', `^src/(${withoutNode.join('|')})[./]`, { dependencyTypes: ['core'] }),

@@ -4,8 +4,8 @@
  */
 
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { isOver } from '../calls/cleanup-queue.js';
 import type { Call } from '../connection/call.js';
-import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, numberAt } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { HoldfastError } from '../errors.js';

@@ -6,7 +6,7 @@
  */
 import { WAIT_UNLIMITED_MS } from '../../limits.js';
 import { RETRY_BACKOFF_MS, SEEK_BACKOFF_MS_MAX, WAIT_PART_MS } from '../bounds.js';
-import { isOpen, isOver } from '../connection/cleanup-queue.js';
+import { isOpen, isOver } from '../calls/cleanup-queue.js';
 import { withWait } from '../connection/reply.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
 import { ErrorCode, HoldfastError } from '../errors.js';

@@ -9,7 +9,7 @@
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { isOver } from '../connection/cleanup-queue.js';
+import { isOver } from '../calls/cleanup-queue.js';
 import { numberAt, withBusyName } from '../connection/reply.js';
 import { OwnRequest } from '../connection/time-sample.js';
 import {

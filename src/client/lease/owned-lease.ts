@@ -14,7 +14,7 @@ import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SUSPECT_MS_MIN } from '../bounds.js';
-import { isOver } from '../connection/cleanup-queue.js';
+import { isOver } from '../calls/cleanup-queue.js';
 import { type Grant, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';

@@ -9,7 +9,7 @@ import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SHARED_SESSION_TTL_MS } from '../bounds.js';
 import { checkDeadline } from '../call-options.js';
-import { isOpen } from '../connection/cleanup-queue.js';
+import { isOpen } from '../calls/cleanup-queue.js';
 import { OwnRequest } from '../connection/time-sample.js';
 import { clientClosed, ErrorCode, explainUnknown, HoldfastError, isBadRequest } from '../errors.js';
 import { ignore } from '../mark-handled.js';

@@ -11,7 +11,7 @@
  * request for a retry and replay its result, and both workers would hold the same lease.
  */
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
-import { isOver } from '../connection/cleanup-queue.js';
+import { isOver } from '../calls/cleanup-queue.js';
 import { asHoldfastError, badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import type { OwnedLease } from '../lease/owned-lease.js';
 import { bytesOfId } from '../reads.js';

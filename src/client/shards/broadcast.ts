@@ -11,7 +11,7 @@ import { isAbsentByMessage } from '../../views/released-messages.js';
 import { peersInDoubt, pendingText, unconfirmedText } from '../../views/sync-status.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { sendChange } from '../connection/expiring-change.js';
+import { sendChange } from '../calls/expiring-change.js';
 import {
   asHoldfastError,
   ErrorCode,

@@ -18,9 +18,9 @@ import { mergeMaps, readShardMap, type ShardMap } from '../../wire/client/shard-
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { MAP_RELOAD_GAP_MS, MAP_SURVEY_GAP_MS, SHARD_SILENCE_MS } from '../bounds.js';
-import type { AddressPlan } from '../connection/cluster-addresses.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, isAboveLevel, isBadRequest } from '../errors.js';
+import type { AddressPlan } from '../failover/cluster-addresses.js';
 import { markHandled } from '../mark-handled.js';
 import type { Resolver } from '../results.js';
 import type { Timer } from '../time/clock.js';

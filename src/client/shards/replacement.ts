@@ -3,8 +3,8 @@
  * latter, the client learns the new cluster ids from a shard that remains.
  */
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
-import type { ClusterAddresses } from '../connection/cluster-addresses.js';
 import type { HoldfastError } from '../errors.js';
+import type { ClusterAddresses } from '../failover/cluster-addresses.js';
 
 /** BAD_REQUEST if the program's endpoints are all of other clusters, and no shard answers. */
 export function replacementError(

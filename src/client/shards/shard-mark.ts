@@ -1,5 +1,5 @@
 /** Marks a result with its shard, whose times, revisions and numbers of principals it has. */
-import type { ClusterAddresses } from '../connection/cluster-addresses.js';
+import type { ClusterAddresses } from '../failover/cluster-addresses.js';
 
 /** Changes `view`, unless the cluster has no shards. */
 export function markShard<View extends object>(view: View, { shardName }: ClusterAddresses): View {

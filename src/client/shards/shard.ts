@@ -6,12 +6,12 @@
 import { MAIN } from '../../schema/shards/layout.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { CleanupQueue } from '../connection/cleanup-queue.js';
-import { type AddressPlan, ClusterAddresses } from '../connection/cluster-addresses.js';
-import { Leader, type LeaderPlan } from '../connection/leader.js';
-import { Parking } from '../connection/parking.js';
+import { CleanupQueue } from '../calls/cleanup-queue.js';
+import { Leader, type LeaderPlan } from '../calls/leader.js';
+import { Parking } from '../calls/parking.js';
 import { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import { type AddressPlan, ClusterAddresses } from '../failover/cluster-addresses.js';
 import { type LeaseUsers, Releases } from '../lease/releases.js';
 import { Sessions } from '../session/sessions.js';
 import type { ShardServices } from '../shard-services.js';

@@ -12,7 +12,6 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Dial, formatEndpoint } from '../../wire/client/transport.js';
 import { SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
 import type { Call } from '../connection/call.js';
-import type { ClusterAddresses } from '../connection/cluster-addresses.js';
 import {
   type Connection,
   type ConnectionListener,
@@ -20,9 +19,10 @@ import {
   settleWith,
 } from '../connection/connection.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
-import type { Finding } from '../connection/search-findings.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError } from '../errors.js';
+import type { ClusterAddresses } from '../failover/cluster-addresses.js';
+import type { Finding } from '../failover/search-findings.js';
 import { NodeRotation } from './node-rotation.js';
 
 /** One page as the wire has it. */

@@ -6,14 +6,14 @@ import type { Handshake } from '../../wire/client/handshake.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { STREAM_STAGGER_MS } from '../bounds.js';
 import type { Connection, ConnectionListener } from '../connection/connection.js';
+import type { ClientContext } from '../context.js';
 import {
   NodeSearch,
   type SearchEnd,
   type SearchPlan,
   type SearchTarget,
-} from '../connection/node-search.js';
-import type { Finding, Findings } from '../connection/search-findings.js';
-import type { ClientContext } from '../context.js';
+} from '../failover/node-search.js';
+import type { Finding, Findings } from '../failover/search-findings.js';
 import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
 import { SILENT, StreamMonitor } from './stream-monitor.js';

@@ -1,9 +1,9 @@
 /** Opens the audit stream with a command's endpoints, timeout and stop signal. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { dialWith } from '../../client/connection/tcp.js';
 import { ClientContext } from '../../client/context.js';
+import { ClusterAddresses } from '../../client/failover/cluster-addresses.js';
 import { AuditPages } from '../../client/streams/audit-pages.js';
 import { SystemClock } from '../../client/time/clock.js';
 import type { ShardRecord } from '../../schema/shards/layout.js';

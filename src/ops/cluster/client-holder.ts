@@ -5,8 +5,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { SEEK_BACKOFF_MS_MAX } from '../../client/bounds.js';
+import { isOpen } from '../../client/calls/cleanup-queue.js';
 import { Client } from '../../client/client.js';
-import { isOpen } from '../../client/connection/cleanup-queue.js';
 import type { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { connect } from '../../client/index.js';

@@ -4,21 +4,21 @@
  * tracks safe deadlines, so it must not be used to hold a lease.
  */
 
-import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { type Connection, settleWith } from '../../client/connection/connection.js';
-import { LateAnswers } from '../../client/connection/late-answers.js';
-import {
-  NodeSearch,
-  type SearchPlan,
-  type SearchTarget,
-} from '../../client/connection/node-search.js';
 import { errorOf } from '../../client/connection/reply.js';
-import type { Finding } from '../../client/connection/search-findings.js';
 import { dialWith } from '../../client/connection/tcp.js';
 import { NO_ANSWER, WRONG_PROTOCOL } from '../../client/connection/unreachable.js';
 import { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { ClusterAddresses } from '../../client/failover/cluster-addresses.js';
+import { LateAnswers } from '../../client/failover/late-answers.js';
+import {
+  NodeSearch,
+  type SearchPlan,
+  type SearchTarget,
+} from '../../client/failover/node-search.js';
+import type { Finding } from '../../client/failover/search-findings.js';
 import { SystemClock } from '../../client/time/clock.js';
 import { TimeLeft } from '../../client/time/time-left.js';
 import { type Handshake, isLeader } from '../../wire/client/handshake.js';

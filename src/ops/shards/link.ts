@@ -1,10 +1,11 @@
 /** An operator's connection to one cluster. It follows that cluster's leader, and no redirect. */
-import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
+
+import { sendChange } from '../../client/calls/expiring-change.js';
+import { Leader } from '../../client/calls/leader.js';
 import { checkEndpoints } from '../../client/connection/endpoints.js';
-import { sendChange } from '../../client/connection/expiring-change.js';
-import { Leader } from '../../client/connection/leader.js';
 import { ClientContext } from '../../client/context.js';
 import { explainUnknown, isAboveLevel, isBadRequest } from '../../client/errors.js';
+import { ClusterAddresses } from '../../client/failover/cluster-addresses.js';
 import type { Clock } from '../../client/time/clock.js';
 import { TimeLeft } from '../../client/time/time-left.js';
 import type { ShardStatus } from '../../replica/read/shard-reads.js';

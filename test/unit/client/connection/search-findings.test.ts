@@ -1,7 +1,7 @@
 /** The error that a failed search reports. */
 import t from 'tap';
-import { Findings } from '../../../../src/client/connection/search-findings.js';
 import { ErrorCode, HoldfastError } from '../../../../src/client/errors.js';
+import { Findings } from '../../../../src/client/failover/search-findings.js';
 
 t.test('a refusal by the leader alone is named, and is not final', async (t) => {
   const findings = new Findings();

@@ -1,9 +1,9 @@
 /** A watch that is refused by one node goes on: it never ends in silence. */
 
 import t from 'tap';
-import { ClusterAddresses } from '../../../../src/client/connection/cluster-addresses.js';
 import { ClientContext } from '../../../../src/client/context.js';
 import { ErrorCode } from '../../../../src/client/errors.js';
+import { ClusterAddresses } from '../../../../src/client/failover/cluster-addresses.js';
 import { WatchStream } from '../../../../src/client/streams/watch.js';
 import { beginFrame, endFrame } from '../../../../src/wire/client/frame.js';
 import { encodeFields, encodeRefusal } from '../../../../src/wire/client/reply.js';

@@ -1,9 +1,10 @@
 /** Rejects a list of endpoints that leads to more than one cluster. */
+
+import { type OtherCluster, requireOneCluster } from '../connection/cluster-pin.js';
+import { Connection, type ConnectionListener } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import { badRequest } from '../errors.js';
 import { ignore } from '../mark-handled.js';
-import { type OtherCluster, requireOneCluster } from './cluster-pin.js';
-import { Connection, type ConnectionListener } from './connection.js';
 import type { Leader } from './leader.js';
 
 const LISTENER: ConnectionListener = {

@@ -21,9 +21,9 @@ import { HEAD_ROWS } from '../../schema/fields.js';
 import { CHANGE_AHEAD_MS, NOT_AFTER } from '../../schema/not-after.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import type { Call } from '../connection/call.js';
 import { ErrorCode, HoldfastError, isAboveLevel, isHoldfastError } from '../errors.js';
 import type { TimeLeft } from '../time/time-left.js';
-import type { Call } from './call.js';
 import type { Leader } from './leader.js';
 
 /** The position of the role of anonymous callers in an auth_enable. */

@@ -11,16 +11,16 @@ import {
   SEEK_BACKOFF_MS_MAX,
   SEEK_STAGGER_MS,
 } from '../bounds.js';
+import type { Call } from '../connection/call.js';
+import type { Connection, ConnectionListener } from '../connection/connection.js';
+import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError, isOtherCluster } from '../errors.js';
 import type { Timer } from '../time/clock.js';
-import type { Call } from './call.js';
-import type { Connection, ConnectionListener } from './connection.js';
 import { DirectPath } from './direct-path.js';
 import { LateAnswers } from './late-answers.js';
 import { LivenessMonitor } from './liveness.js';
 import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
-import { fullJitterMs } from './retry-budget.js';
 import type { Findings } from './search-findings.js';
 
 export const WENT_DIRECT = 'the leader is reached without a relay';

@@ -4,10 +4,10 @@
  */
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { type Binding, Call, type Carrier } from '../connection/call.js';
+import type { Connection } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError } from '../errors.js';
-import { type Binding, Call, type Carrier } from './call.js';
-import type { Connection } from './connection.js';
 
 /** Upper bound of the random pause before a failed attach is retried. */
 const ATTACH_BACKOFF_MS_MAX = 200;

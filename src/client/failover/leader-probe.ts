@@ -13,13 +13,13 @@ import {
   parseEndpoint,
   splitAddress,
 } from '../../wire/client/transport.js';
-import { MOVE_GRACE_MS, NEXT_WITNESS_MS, OTHER_PATH_AFTER_MS } from '../bounds.js';
+import { MOVE_GRACE_MS, NEXT_FOLLOWER_MS, OTHER_PATH_AFTER_MS } from '../bounds.js';
+import type { Connection } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import type { Timer } from '../time/clock.js';
 import { afterPatiently } from '../time/patient-timer.js';
-import type { Connection } from './connection.js';
+import { Followers } from './followers.js';
 import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
-import { Witnesses } from './witnesses.js';
 
 /** A probe calls at most one of these, after it has stopped. */
 export interface ProbeEnd {
@@ -31,7 +31,7 @@ export interface ProbeEnd {
 
 export class LeaderProbe {
   readonly #leader: Handshake;
-  readonly #witnesses: Witnesses;
+  readonly #followers: Followers;
   readonly #connections = new Set<Connection>();
   readonly #searches = new Set<NodeSearch>();
   readonly #timers: Timer[] = [];
@@ -45,8 +45,8 @@ export class LeaderProbe {
     private readonly end: ProbeEnd,
   ) {
     this.#leader = silent.node as Handshake;
-    this.#witnesses = new Witnesses(context, () => this.#review());
-    this.#addWitness();
+    this.#followers = new Followers(context, () => this.#review());
+    this.#addFollower();
     this.#after(OTHER_PATH_AFTER_MS, () => this.hurry(MOVE_GRACE_MS));
   }
 
@@ -57,20 +57,20 @@ export class LeaderProbe {
   }
 
   stop(): void {
-    this.#witnesses.stop();
+    this.#followers.stop();
     for (const timer of this.#timers) timer.cancel();
     for (const search of this.#searches) search.abandon();
     for (const connection of this.#connections) connection.close('the probe was over');
   }
 
-  get #witnessAddresses(): string[] {
+  get #followerAddresses(): string[] {
     return [...this.#connections].flatMap(({ isClosed, address }) => (isClosed ? [] : [address]));
   }
 
-  /** A witness may be cut off from the majority, so others follow it. */
-  #addWitness(): void {
+  /** A follower may be cut off from the majority, so further ones are added. */
+  #addFollower(): void {
     const { address, isRelayed } = this.silent;
-    const skipped = [...this.#witnessAddresses, leaderOf(this.#leader)?.address];
+    const skipped = [...this.#followerAddresses, leaderOf(this.#leader)?.address];
     // Any other address may be a load balancer.
     const isDirect = isAdvertised(this.#leader, address);
     if (isDirect) skipped.push(address);
@@ -78,8 +78,8 @@ export class LeaderProbe {
       .shuffled(isRelayed || !isDirect, address)
       .filter((endpoint) => !skipped.includes(formatEndpoint(endpoint)));
     this.#search({ wanted: 'any node', candidates }, (connection) => {
-      this.#after(NEXT_WITNESS_MS, () => this.#addWitness());
-      if (connection !== undefined) this.#witnesses.add(connection);
+      this.#after(NEXT_FOLLOWER_MS, () => this.#addFollower());
+      if (connection !== undefined) this.#followers.add(connection);
       this.#review();
     });
   }
@@ -89,7 +89,7 @@ export class LeaderProbe {
   }
 
   #review(): void {
-    const { leader, term } = this.#witnesses;
+    const { leader, term } = this.#followers;
     if (leader === undefined || !this.#isNewer(term)) return;
     this.stop();
     this.end.onReplaced(parseEndpoint(leader.address) ?? undefined);
@@ -98,7 +98,7 @@ export class LeaderProbe {
   /** The same address comes first, because a NAT may have dropped only this connection. */
   #seekPath(): void {
     this.#seeksPath = true;
-    const first = [this.silent.address, ...this.#witnessAddresses].map(splitAddress);
+    const first = [this.silent.address, ...this.#followerAddresses].map(splitAddress);
     const candidates = [...first, ...this.target.addresses.shuffled(true)];
     this.#search({ wanted: 'leader', candidates, relayAfterMs: 0 }, (connection) => {
       if (connection === undefined) this.#after(OTHER_PATH_AFTER_MS, () => this.#seekPath());

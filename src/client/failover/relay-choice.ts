@@ -1,10 +1,10 @@
 /** Decides when one search asks for a relay, and which of the followers that it has reached. */
 import { RELAY_AFTER_MS, SEEK_STAGGER_MS } from '../bounds.js';
+import type { Connection } from '../connection/connection.js';
 import type { Clock, Timer } from '../time/clock.js';
 import { afterPatiently } from '../time/patient-timer.js';
-import type { Connection } from './connection.js';
+import type { Followers } from './followers.js';
 import type { Findings } from './search-findings.js';
-import type { Witnesses } from './witnesses.js';
 
 export const NO_RELAY = Number.POSITIVE_INFINITY;
 
@@ -19,7 +19,7 @@ export class RelayChoice {
    */
   constructor(
     private readonly clock: Clock,
-    private readonly witnesses: Witnesses,
+    private readonly followers: Followers,
     private readonly findings: Findings,
     private readonly headStartMs: number,
     private readonly ask: (connection: Connection) => void,
@@ -32,18 +32,18 @@ export class RelayChoice {
   /** A follower that has become the leader answers a request for a relay itself. */
   plan(isNewLeader: boolean): void {
     if (this.headStartMs === NO_RELAY) return;
-    if (this.witnesses.hasLeader) this.tryNow();
+    if (this.followers.hasLeader) this.tryNow();
     else if (isNewLeader) this.#tryLater(this.headStartMs);
   }
 
   /** A leader that has refused this caller would refuse it over a relay too. */
   tryNow(): boolean {
-    const { witnesses } = this;
-    const { kind } = this.findings.at.get(witnesses.leader?.address ?? '') ?? {};
+    const { followers } = this;
+    const { kind } = this.findings.at.get(followers.leader?.address ?? '') ?? {};
     const isPointless =
-      kind === 'notice' || kind === 'refusal' || this.#reachedTerm >= witnesses.term;
+      kind === 'notice' || kind === 'refusal' || this.#reachedTerm >= followers.term;
     if (isPointless || this.headStartMs === NO_RELAY) return false;
-    const connection = witnesses.takeForRelay();
+    const connection = followers.takeForRelay();
     if (connection === undefined) return false;
     this.#tryLater(RELAY_AFTER_MS);
     this.ask(connection);

@@ -3,9 +3,9 @@
  * step counts from the one before, so a pause of this process is not taken for the leader's.
  */
 import { LATE_MS, PROBE_AFTER_MS, PROBE_JITTER_MS, QUIET_MS } from '../bounds.js';
+import type { Connection } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import { Alarm } from '../time/alarm.js';
-import type { Connection } from './connection.js';
 import { LeaderProbe, type ProbeEnd } from './leader-probe.js';
 import type { SearchTarget } from './node-search.js';
 

@@ -9,6 +9,7 @@ import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CLEANUP_TASKS_MAX, RETRY_BACKOFF_MS, RETRY_BACKOFF_MS_MAX } from '../bounds.js';
+import type { Binding } from '../connection/call.js';
 import type { ClientContext } from '../context.js';
 import {
   ErrorCode,
@@ -18,7 +19,6 @@ import {
   isRedirect,
 } from '../errors.js';
 import type { Timer } from '../time/clock.js';
-import type { Binding } from './call.js';
 import type { Leader } from './leader.js';
 
 export interface CleanupTask {

@@ -2,9 +2,9 @@
 import { isAdvertised, leaderOf } from '../../wire/client/handshake.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { DIRECT_RETRY_MS, DIRECT_RETRY_MS_MAX } from '../bounds.js';
+import type { Connection } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import type { Timer } from '../time/clock.js';
-import type { Connection } from './connection.js';
 import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
 import { NO_RELAY } from './relay-choice.js';
 

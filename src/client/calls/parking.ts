@@ -5,13 +5,13 @@
  */
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import type { Connection } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode } from '../errors.js';
+import { NodeSearch, type SearchTarget } from '../failover/node-search.js';
 import { ignore } from '../mark-handled.js';
 import { Deferred } from '../results.js';
 import { withinDeadline } from '../time/within-deadline.js';
-import type { Connection } from './connection.js';
-import { NodeSearch, type SearchTarget } from './node-search.js';
 
 /** A ticket waits at most this long for its session to be moved. */
 const PARK_MS_MAX = 2_000;

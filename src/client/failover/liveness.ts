@@ -11,11 +11,11 @@ import {
   SUSPECT_MS_MIN,
   SUSPECT_ROUND_TRIPS,
 } from '../bounds.js';
+import { Call } from '../connection/call.js';
+import type { Connection } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
-import { Call } from './call.js';
-import type { Connection } from './connection.js';
 import type { LateAnswers } from './late-answers.js';
 
 /** Monitors one connection from construction until stop(). */

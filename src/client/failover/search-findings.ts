@@ -1,9 +1,9 @@
 /** What a search has learned of each address, and the error that best explains its failure. */
 import type { Handshake } from '../../wire/client/handshake.js';
 import { adviceFor } from '../../wire/client/tls-faults.js';
+import { describeSilentNodes, REFUSED, type SilentNode } from '../connection/unreachable.js';
 import { ErrorCode, HoldfastError, isOtherCluster } from '../errors.js';
 import type { Cause } from '../outage-log.js';
-import { describeSilentNodes, REFUSED, type SilentNode } from './unreachable.js';
 
 /** Why the wanted node was not found at an address. */
 export type Finding = { readonly error: HoldfastError } & Reason;

@@ -10,24 +10,24 @@ import {
   type Member,
 } from '../../wire/client/handshake.js';
 import { ELECTION_POLL_MS, LIVENESS_SILENCE_MS } from '../bounds.js';
+import type { Connection } from '../connection/connection.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
-import type { Connection } from './connection.js';
 
-interface Witness {
+interface Follower {
   readonly connection: Connection;
   view: Leadership;
   /** The term in which it was last asked for a relay. */
   askedInTerm: number;
 }
 
-export class Witnesses {
-  /** The leader of the highest term in which any witness has named one. */
+export class Followers {
+  /** The leader of the highest term in which any follower has named one. */
   leader: Member | undefined;
   #term = -1;
   /** The one that was polled longest ago comes first. */
-  readonly #all = new Set<Witness>();
+  readonly #all = new Set<Follower>();
   #timer: Timer | undefined;
 
   /** @param onLeader is called when `leader` has changed, but not inside add() */
@@ -40,9 +40,9 @@ export class Witnesses {
     return this.#term;
   }
 
-  /** True if a witness has become the leader since its handshake. */
+  /** True if a follower has become the leader since its handshake. */
   get hasLeader(): boolean {
-    return this.#unasked().some((witness) => this.#leads(witness));
+    return this.#unasked().some((follower) => this.#leads(follower));
   }
 
   /** Ignores an older node. The caller keeps the connection. */
@@ -54,17 +54,17 @@ export class Witnesses {
     this.#timer ??= this.context.after(ELECTION_POLL_MS, () => this.#poll());
   }
 
-  /** The leader itself, or else a witness that follows it. Each is returned once in a term. */
+  /** The leader itself, or else one of its followers. Each is returned once in a term. */
   takeForRelay(): Connection | undefined {
     // One that owes an answer may have gone silent.
     const unasked = this.#unasked().sort(
       (one, other) => Number(one.connection.isWaiting) - Number(other.connection.isWaiting),
     );
-    const witness =
+    const follower =
       unasked.find((each) => this.#leads(each)) ??
       unasked.find(({ view }) => view.term === this.#term && view.leaderId !== 0);
-    if (witness !== undefined) witness.askedInTerm = this.#term;
-    return witness?.connection;
+    if (follower !== undefined) follower.askedInTerm = this.#term;
+    return follower?.connection;
   }
 
   stop(): void {
@@ -72,11 +72,11 @@ export class Witnesses {
     this.#all.clear();
   }
 
-  #leads({ connection }: Witness): boolean {
+  #leads({ connection }: Follower): boolean {
     return connection.node?.nodeId === this.leader?.nodeId;
   }
 
-  #unasked(): Witness[] {
+  #unasked(): Follower[] {
     return [...this.#all].filter((each) => isUsable(each) && each.askedInTerm < this.#term);
   }
 
@@ -89,20 +89,20 @@ export class Witnesses {
     return true;
   }
 
-  /** One request at a time to each, so a witness that has gone silent costs a single turn. */
+  /** One request at a time to each, so a follower that has gone silent costs a single turn. */
   #poll(): void {
     this.#timer = this.context.after(ELECTION_POLL_MS, () => this.#poll());
-    const witness = [...this.#all].find((each) => isUsable(each) && !each.connection.isWaiting);
-    if (witness === undefined) return;
-    this.#all.delete(witness);
-    this.#all.add(witness);
-    witness.connection.ask([CommandKind.Members], LIVENESS_SILENCE_MS).then((reply) => {
-      witness.view = decodeMembers(reply) ?? witness.view;
-      if (this.#all.has(witness) && this.#learn(witness.view)) this.onLeader();
+    const follower = [...this.#all].find((each) => isUsable(each) && !each.connection.isWaiting);
+    if (follower === undefined) return;
+    this.#all.delete(follower);
+    this.#all.add(follower);
+    follower.connection.ask([CommandKind.Members], LIVENESS_SILENCE_MS).then((reply) => {
+      follower.view = decodeMembers(reply) ?? follower.view;
+      if (this.#all.has(follower) && this.#learn(follower.view)) this.onLeader();
     }, ignore);
   }
 }
 
-function isUsable({ connection }: Witness): boolean {
+function isUsable({ connection }: Follower): boolean {
   return !connection.isClosed && !connection.isSwitching && !connection.isRelayed;
 }

@@ -12,9 +12,9 @@ import {
   HELLO_TIMEOUT_MS,
   HELLO_TIMEOUT_MS_MAX,
 } from '../bounds.js';
+import { ClusterPin } from '../connection/cluster-pin.js';
 import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import type { Clock } from '../time/clock.js';
-import { ClusterPin } from './cluster-pin.js';
 
 export interface AddressPlan {
   readonly endpoints: readonly Endpoint[];

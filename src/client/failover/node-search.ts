@@ -21,19 +21,24 @@ import {
   splitAddress,
 } from '../../wire/client/transport.js';
 import { ELECTION_POLL_MS, RELAY_AFTER_MS, SEEK_STAGGER_MS } from '../bounds.js';
+import type { Call } from '../connection/call.js';
+import {
+  Connection,
+  type ConnectionListener,
+  isSilence,
+  settleWith,
+} from '../connection/connection.js';
+import { errorOf } from '../connection/reply.js';
+import { NO_ANSWER, NO_HANDSHAKE_REPLY, WRONG_PROTOCOL } from '../connection/unreachable.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import { afterPatiently } from '../time/patient-timer.js';
 import { BalancerAsks, LEADER_ASKS, MEMBER_ASKS } from './balancer-asks.js';
-import type { Call } from './call.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
-import { Connection, type ConnectionListener, isSilence, settleWith } from './connection.js';
+import { Followers } from './followers.js';
 import { RelayChoice } from './relay-choice.js';
-import { errorOf } from './reply.js';
 import { type Finding, Findings } from './search-findings.js';
-import { NO_ANSWER, NO_HANDSHAKE_REPLY, WRONG_PROTOCOL } from './unreachable.js';
-import { Witnesses } from './witnesses.js';
 
 /** A healthy node completes the handshake within this time. */
 const SILENCE_MS_MIN = 500;
@@ -79,7 +84,7 @@ export class NodeSearch implements ConnectionListener {
   readonly #connections = new Map<Connection, boolean>();
   #unanswered = 0;
   readonly #balancerAsks: BalancerAsks;
-  readonly #witnesses: Witnesses;
+  readonly #followers: Followers;
   readonly #relays: RelayChoice;
   #statusTimer: Timer | undefined;
   #stagger: Timer | undefined;
@@ -96,11 +101,11 @@ export class NodeSearch implements ConnectionListener {
     this.#balancerAsks = new BalancerAsks(
       typeof plan.wanted === 'number' ? MEMBER_ASKS : LEADER_ASKS,
     );
-    this.#witnesses = new Witnesses(context, () => this.#onElected());
+    this.#followers = new Followers(context, () => this.#onElected());
     const { clock } = context;
     const { relayAfterMs = RELAY_AFTER_MS } = plan;
     const ask = (connection: Connection): void => this.#askForRelay(connection);
-    this.#relays = new RelayChoice(clock, this.#witnesses, this.#findings, relayAfterMs, ask);
+    this.#relays = new RelayChoice(clock, this.#followers, this.#findings, relayAfterMs, ask);
   }
 
   /** Must be called only once. */
@@ -241,9 +246,9 @@ export class NodeSearch implements ConnectionListener {
       if (endpoint !== null) this.#candidates.unshift(endpoint);
       this.#candidates.splice(1, 0, ...this.#againIfBalancer(connection, handshake));
     }
-    const { term } = this.#witnesses;
-    this.#witnesses.add(connection);
-    this.#relays.plan(this.#witnesses.term > term);
+    const { term } = this.#followers;
+    this.#followers.add(connection);
+    this.#relays.plan(this.#followers.term > term);
     this.#pass(connection, handshake, 'does not lead and knows no leader that answers');
   }
 
@@ -255,7 +260,7 @@ export class NodeSearch implements ConnectionListener {
 
   /** A follower has named a new leader since its handshake. */
   #onElected(): void {
-    const endpoint = parseEndpoint(this.#witnesses.leader?.address ?? '');
+    const endpoint = parseEndpoint(this.#followers.leader?.address ?? '');
     if (endpoint !== null) this.#candidates.unshift(endpoint);
     this.#relays.plan(true);
     this.#askNext();
@@ -376,7 +381,7 @@ export class NodeSearch implements ConnectionListener {
   /** Closes the search's connections, except `kept`. */
   #finish(kept: Connection | undefined): void {
     this.#isOver = true;
-    this.#witnesses.stop();
+    this.#followers.stop();
     this.#relays.stop();
     this.#statusTimer?.cancel();
     this.#stagger?.cancel();

@@ -5,8 +5,8 @@
  * first in, first out, up to WAITING_REQUESTS_MAX.
  */
 import { WAITING_REQUESTS_MAX } from '../bounds.js';
+import type { Call } from '../connection/call.js';
 import type { HoldfastError } from '../errors.js';
-import type { Call } from './call.js';
 
 export class WaitingCalls {
   #urgent: Call[] = [];

@@ -22,17 +22,17 @@ import {
   RETRY_BACKOFF_MS_MAX,
   WAITING_REQUESTS_MAX,
 } from '../bounds.js';
+import { type Binding, Call, type CallSpec, type Carrier } from '../connection/call.js';
+import type { Connection, ConnectionListener } from '../connection/connection.js';
+import { errorOf } from '../connection/reply.js';
+import { fullJitterMs, RetryBudget } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { clientClosed, ErrorCode, HoldfastError, withOutcome } from '../errors.js';
+import type { ClusterAddresses } from '../failover/cluster-addresses.js';
+import { LeaderTracker, WENT_DIRECT } from '../failover/leader-tracker.js';
+import type { SearchTarget } from '../failover/node-search.js';
 import type { Tracing } from '../tracing.js';
-import { type Binding, Call, type CallSpec, type Carrier } from './call.js';
 import { ChangeOrder } from './change-order.js';
-import type { ClusterAddresses } from './cluster-addresses.js';
-import type { Connection, ConnectionListener } from './connection.js';
-import { LeaderTracker, WENT_DIRECT } from './leader-tracker.js';
-import type { SearchTarget } from './node-search.js';
-import { errorOf } from './reply.js';
-import { fullJitterMs, RetryBudget } from './retry-budget.js';
 import { SessionAttacher } from './session-attacher.js';
 import { WaitingCalls } from './waiting-calls.js';
 
