@@ -30,7 +30,7 @@ t.test(
   async (t) => {
     t.strictSame(filesWith(/[[(]\s*CommandKind\.Hello\b/), ['wire/client/handshake.ts']);
     t.strictSame(filesWith(/\bhelloOperation\b/), [
-      'client/connection/connection.ts',
+      'client/connection/greeting.ts',
       'wire/client/handshake.ts',
       'wire/client/protocol-connection.ts',
     ]);

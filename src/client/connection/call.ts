@@ -12,7 +12,7 @@ import { LazyResult } from '../results.js';
 import type { Acknowledgement, Sequences } from '../session/sequences.js';
 import { Alarm } from '../time/alarm.js';
 import type { Instant } from '../time/clock.js';
-import { malformed } from './reply.js';
+import { errorOf, malformed } from './reply.js';
 import { type OwnRequest, type Sample, sampleOf } from './time-sample.js';
 
 /** The connection that a call was sent on. */
@@ -290,6 +290,13 @@ export class Call {
     this.fail(deadlineError(this));
     return Number.POSITIVE_INFINITY;
   }
+}
+
+/** Settles a call that is not logged and is not retried. */
+export function settleWith(call: Call, reply: Reply): void {
+  call.attemptAnswered(false);
+  if (reply.code === ErrorCode.Ok) call.settle(reply);
+  else call.fail(errorOf(reply, false));
 }
 
 function deadlineError(call: Call): HoldfastError {

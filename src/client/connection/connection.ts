@@ -6,7 +6,7 @@
  */
 
 import { CommandKind } from '../../schema/commands.js';
-import { decodeHandshake, type Handshake, helloOperation } from '../../wire/client/handshake.js';
+import type { Handshake } from '../../wire/client/handshake.js';
 import {
   BadFrame,
   type ConnectionOptions,
@@ -15,23 +15,15 @@ import {
 } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import {
-  HELLO_TIMEOUT_MS_MAX,
-  IDLE_MS,
-  LIVENESS_SILENCE_MS,
-  PATIENT_HELLO_MS_MAX,
-  WRITE_REQUESTS_MAX,
-} from '../bounds.js';
+import { IDLE_MS, LIVENESS_SILENCE_MS, WRITE_REQUESTS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { ignore } from '../mark-handled.js';
 import { atEndOfTurn, elapsedMs, type Instant } from '../time/clock.js';
-import { afterPatiently } from '../time/patient-timer.js';
 import { AnswerTimes } from './answer-times.js';
-import { Call } from './call.js';
-import { errorOf } from './reply.js';
-import { TokenRenewal } from './token-renewal.js';
-import { NO_ANSWER, reasonOf } from './unreachable.js';
+import { Call, settleWith } from './call.js';
+import { type Greeted, Greeting } from './greeting.js';
+import { reasonOf } from './unreachable.js';
 
 export interface ConnectionListener {
   onReply(connection: Connection, call: Call, reply: Reply): void;
@@ -41,23 +33,12 @@ export interface ConnectionListener {
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void;
 }
 
-export class Connection {
+export class Connection implements Greeted {
   /** Keys of the sessions that are attached to this connection. */
   readonly attached = new Set<string>();
-  /**
-   * Resolves with null when the node's reply is malformed. Rejects like a call when Hello is
-   * rejected, times out or is lost.
-   */
-  readonly handshake: Promise<Handshake | null>;
-  /** True once the node has accepted or rejected Hello. */
-  hasReplied = false;
+  readonly greeting: Greeting;
   /** Empty until the connection has ended. */
   endReason = '';
-  /** The node that answers, once it has accepted Hello. Over a relay, that is the leader. */
-  node: Handshake | null = null;
-  isRelayed = false;
-  /** True during relay(). Nothing else may be sent then. */
-  isSwitching = false;
   /** Called when requests are written. */
   onWritten: ((nowMs: number) => void) | undefined;
   /** Called after bytes have arrived. */
@@ -67,17 +48,10 @@ export class Connection {
 
   readonly #context: ClientContext;
   readonly #protocol: ProtocolConnection<Call>;
-  /** Supplies the deadline and the errors of the handshake. It is never sent. */
-  readonly #hello: Call;
-  #renewal: TokenRenewal | undefined;
   /** The connection's own calls. The listener never sees them. */
   readonly #own = new Set<Call>();
   /** The waits and watches that the node has accepted. */
   readonly #queued = new Set<Call>();
-  readonly #clientName: string;
-  #credential: Uint8Array | undefined;
-  readonly #sources: { isRefused: boolean }[] = [];
-  #hasStandIn = false;
   #batch: Call[] = [];
   readonly #times: AnswerTimes;
   /** When the first call was sent that the bytes being read have answered. */
@@ -97,32 +71,16 @@ export class Connection {
   ) {
     const { clock, counters } = context;
     this.#context = context;
-    this.#clientName = options.clientName;
     this.#writtenAt = clock.read();
     this.#provenAt = this.#writtenAt;
     const dialledAtMs = this.#writtenAt.awakeMs;
     this.#times = new AnswerTimes(dialledAtMs);
-    const onCredential = (source: { isRefused: boolean }, isStandIn: boolean): void => {
-      this.#sources.push(source);
-      this.#hasStandIn ||= isStandIn;
-    };
-    const reporting: ConnectionOptions = {
-      ...options,
-      dial: (to, events) => {
-        const onOpen: typeof events.onOpen = (credential, source) => {
-          this.#credential = credential;
-          events.onOpen(credential, source);
-        };
-        return options.dial(to, { ...events, onOpen, onCredential });
-      },
-    };
-    this.#protocol = new ProtocolConnection<Call>(reporting, {
-      onHandshake: (reply, decoded) => {
-        this.hasReplied = true;
+    this.greeting = new Greeting(context, options, this, isPatient);
+    const greeted = { ...options, dial: this.greeting.dial };
+    this.#protocol = new ProtocolConnection<Call>(greeted, {
+      onHandshake: (reply, node) => {
         this.#times.onHandshake(clock.nowMs() - dialledAtMs);
-        this.node = decoded;
-        this.#startRenewal(decoded?.expiresInMs);
-        this.#settleHello(reply);
+        this.greeting.onHandshake(reply, node);
       },
       onReply: (call, reply) => {
         // The time that an acquire has spent in a lock's queue says nothing about the connection.
@@ -154,12 +112,14 @@ export class Connection {
         this.#end(reasonOf(error));
       },
     });
-    const deadlineMs = isPatient ? PATIENT_HELLO_MS_MAX : options.handshakeMs;
-    this.#hello = new Call(context, { operation: [], deadlineMs, isLogged: false });
-    this.handshake = this.#hello.result.then(() => this.node);
-    if (!isPatient) return;
-    const timer = afterPatiently(clock, options.handshakeMs, () => this.timeOutHello());
-    this.#hello.result.then(timer.cancel, timer.cancel);
+  }
+
+  get handshake(): Promise<Handshake | null> {
+    return this.greeting.handshake;
+  }
+
+  get node(): Handshake | null {
+    return this.greeting.node;
   }
 
   get address(): string {
@@ -248,40 +208,12 @@ export class Connection {
     return call.result;
   }
 
-  timeOutHello(): void {
-    this.#hello.fail(new HoldfastError(ErrorCode.DeadlinePassed, { retryable: true }));
+  afterAsks(): Promise<unknown> {
+    return Promise.allSettled([...this.#own].map(({ result }) => result));
   }
 
   ping(): void {
     this.ask([CommandKind.Ping], LIVENESS_SILENCE_MS).catch(ignore);
-  }
-
-  /**
-   * Asks the node to pass this connection on to the leader, and then greets that one. Resolves with
-   * false if the node refuses. After a rejection, nobody knows which node is at the other end.
-   */
-  async relay(deadlineMs: number): Promise<boolean> {
-    this.isSwitching = true;
-    const silence = this.#context.after(deadlineMs, () => this.close(NO_ANSWER));
-    await Promise.allSettled([...this.#own].map(({ result }) => result));
-    silence.cancel();
-    const isAccepted = await this.ask([CommandKind.Relay], deadlineMs).then(
-      () => true,
-      (error: HoldfastError) => {
-        if (this.isClosed || error.number === ErrorCode.DeadlinePassed) throw error;
-        return false;
-      },
-    );
-    if (isAccepted) {
-      this.#renewal?.stop();
-      const hello = helloOperation(this.#clientName, this.#renewal?.accepted ?? this.#credential);
-      const leader = decodeHandshake(await this.ask(hello, deadlineMs));
-      this.isRelayed = leader?.nodeId !== this.node?.nodeId;
-      this.node = leader;
-      if (!this.isClosed) this.#startRenewal(leader?.expiresInMs);
-    }
-    this.isSwitching = false;
-    return isAccepted;
   }
 
   /** Stops waiting for the reply to `call`. */
@@ -308,32 +240,6 @@ export class Connection {
     if (this.isClosed) return;
     this.#protocol.close();
     this.#end(reason);
-  }
-
-  /** The refusal of an earlier credential is not final, because the present one may be valid. */
-  #settleHello(reply: Reply): void {
-    const isRefused = reply.code === ErrorCode.Unauthenticated;
-    for (const source of this.#sources) source.isRefused = isRefused;
-    if (!isRefused || !this.#hasStandIn) {
-      settleWith(this.#hello, reply);
-      return;
-    }
-    const message = `${this.address} refused the last credentials, and no new ones have come`;
-    this.#hello.fail(new HoldfastError(ErrorCode.NoQuorum, { message }));
-  }
-
-  #startRenewal(expiresInMs: number | undefined): void {
-    const source = this.#protocol.tokenSource;
-    if (source === undefined || expiresInMs === undefined) return;
-    let renewing: Promise<Reply> | undefined;
-    this.#renewal = new TokenRenewal(this.#context, source, (operation) => {
-      if (this.isSwitching) return Promise.reject(new HoldfastError(ErrorCode.NotLeader));
-      renewing ??= this.ask(operation, HELLO_TIMEOUT_MS_MAX).finally(() => {
-        renewing = undefined;
-      });
-      return renewing;
-    });
-    this.#renewal.start(expiresInMs);
   }
 
   #settleOwn(call: Call, reply: Reply): void {
@@ -378,8 +284,7 @@ export class Connection {
     this.#batch = [];
     // A connection that never opened has sent nothing, so no outcome is in doubt.
     const error = this.#endError(this.wasOpen ? ErrorCode.UnknownOutcome : ErrorCode.NoQuorum);
-    this.#hello.fail(error);
-    this.#renewal?.stop();
+    this.greeting.onEnd(error);
     for (const call of this.#own) call.fail(error);
     this.listener.onClosed(this, this.takeUnanswered(), error);
   }
@@ -389,13 +294,6 @@ export class Connection {
     const message = `connection to ${this.address} ${what}: ${this.endReason}`;
     return new HoldfastError(number, { message, retryable: true });
   }
-}
-
-/** Settles a call that is not logged and is not retried. */
-export function settleWith(call: Call, reply: Reply): void {
-  call.attemptAnswered(false);
-  if (reply.code === ErrorCode.Ok) call.settle(reply);
-  else call.fail(errorOf(reply, false));
 }
 
 /** True for the error of a call that nobody answered. */

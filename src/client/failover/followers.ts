@@ -104,5 +104,5 @@ export class Followers {
 }
 
 function isUsable({ connection }: Follower): boolean {
-  return !connection.isClosed && !connection.isSwitching && !connection.isRelayed;
+  return !connection.isClosed && !connection.greeting.isSwitching && !connection.greeting.isRelayed;
 }

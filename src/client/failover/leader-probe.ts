@@ -69,13 +69,13 @@ export class LeaderProbe {
 
   /** A follower may be cut off from the majority, so further ones are added. */
   #addFollower(): void {
-    const { address, isRelayed } = this.silent;
+    const { address, greeting } = this.silent;
     const skipped = [...this.#followerAddresses, leaderOf(this.#leader)?.address];
     // Any other address may be a load balancer.
     const isDirect = isAdvertised(this.#leader, address);
     if (isDirect) skipped.push(address);
     const candidates = this.target.addresses
-      .shuffled(isRelayed || !isDirect, address)
+      .shuffled(greeting.isRelayed || !isDirect, address)
       .filter((endpoint) => !skipped.includes(formatEndpoint(endpoint)));
     this.#search({ wanted: 'any node', candidates }, (connection) => {
       this.#after(NEXT_FOLLOWER_MS, () => this.#addFollower());

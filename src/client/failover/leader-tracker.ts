@@ -141,13 +141,13 @@ export class LeaderTracker {
     this.#stopWatching();
     connection.listener = this.#events.listener;
     this.leader = connection;
-    this.#expectsRelay = connection.isRelayed || target.addresses.isOutside;
+    this.#expectsRelay = connection.greeting.isRelayed || target.addresses.isOutside;
     const late = LateAnswers.watch(context, target, connection, {
       onReplaced: (hint) => this.#leaveSilent(connection, () => this.demote(connection, hint)),
       onOtherPath: (other) => this.#leaveSilent(connection, () => this.#adopt(other)),
     });
     this.liveness = new LivenessMonitor(context, connection, late);
-    if (connection.isRelayed) {
+    if (connection.greeting.isRelayed) {
       this.#directPath = new DirectPath(context, target, connection, (direct) => {
         this.#adopt(direct);
         connection.close(WENT_DIRECT);

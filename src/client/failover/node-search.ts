@@ -21,13 +21,8 @@ import {
   splitAddress,
 } from '../../wire/client/transport.js';
 import { ELECTION_POLL_MS, RELAY_AFTER_MS, SEEK_STAGGER_MS } from '../bounds.js';
-import type { Call } from '../connection/call.js';
-import {
-  Connection,
-  type ConnectionListener,
-  isSilence,
-  settleWith,
-} from '../connection/connection.js';
+import { type Call, settleWith } from '../connection/call.js';
+import { Connection, type ConnectionListener, isSilence } from '../connection/connection.js';
 import { errorOf } from '../connection/reply.js';
 import { NO_ANSWER, NO_HANDSHAKE_REPLY, WRONG_PROTOCOL } from '../connection/unreachable.js';
 import type { ClientContext } from '../context.js';
@@ -121,7 +116,7 @@ export class NodeSearch implements ConnectionListener {
   /** Ends the open attempts as their timeouts would, and makes no further ones. */
   timeOut(): void {
     this.#candidates.length = 0;
-    for (const connection of this.#connections.keys()) connection.timeOutHello();
+    for (const connection of this.#connections.keys()) connection.greeting.timeOut();
   }
 
   onReply(_connection: Connection, call: Call, reply: Reply): void {
@@ -270,7 +265,7 @@ export class NodeSearch implements ConnectionListener {
     const { clock } = this.#context;
     const askedAtMs = clock.nowMs();
     this.#unanswered += 1;
-    connection.relay(this.#handshakeMs).then(
+    connection.greeting.relay(this.#handshakeMs).then(
       (isAccepted) => {
         if (isAccepted) this.#onHandshake(connection, connection.node, clock.nowMs() - askedAtMs);
         else this.#onRelayRefused();
@@ -396,8 +391,8 @@ export class NodeSearch implements ConnectionListener {
 
 /** Why Hello was not answered; undefined if it was. */
 function silenceOf(connection: Connection, handshakeMs: number): string | undefined {
-  const { hasReplied, wasOpen, endReason } = connection;
-  if (hasReplied) return undefined;
+  const { greeting, wasOpen, endReason } = connection;
+  if (greeting.hasReplied) return undefined;
   if (endReason !== '') return wasOpen ? WRONG_PROTOCOL : endReason;
   return wasOpen && handshakeMs >= SILENCE_MS_MIN ? NO_HANDSHAKE_REPLY : NO_ANSWER;
 }

@@ -1,9 +1,11 @@
 /** Reads the first shard map of a client, from endpoints that may belong to any of the shards. */
+
 import type { Layout } from '../../schema/shards/layout.js';
 import { readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { Connection, type ConnectionListener, settleWith } from '../connection/connection.js';
+import { settleWith } from '../connection/call.js';
+import { Connection, type ConnectionListener } from '../connection/connection.js';
 import { malformed } from '../connection/reply.js';
 import { badRequest } from '../errors.js';
 import type { AddressPlan } from '../failover/cluster-addresses.js';

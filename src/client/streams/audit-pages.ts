@@ -11,13 +11,8 @@ import { isLeader } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Dial, formatEndpoint } from '../../wire/client/transport.js';
 import { SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
-import type { Call } from '../connection/call.js';
-import {
-  type Connection,
-  type ConnectionListener,
-  isSilence,
-  settleWith,
-} from '../connection/connection.js';
+import { type Call, settleWith } from '../connection/call.js';
+import { type Connection, type ConnectionListener, isSilence } from '../connection/connection.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError } from '../errors.js';

@@ -4,8 +4,9 @@
  * tracks safe deadlines, so it must not be used to hold a lease.
  */
 
+import { settleWith } from '../../client/connection/call.js';
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
-import { type Connection, settleWith } from '../../client/connection/connection.js';
+import type { Connection } from '../../client/connection/connection.js';
 import { errorOf } from '../../client/connection/reply.js';
 import { dialWith } from '../../client/connection/tcp.js';
 import { NO_ANSWER, WRONG_PROTOCOL } from '../../client/connection/unreachable.js';

@@ -15,13 +15,7 @@ import { decodeHandshake, type Handshake, helloOperation } from './handshake.js'
 import { HELLO_CORRELATION, PendingRequests, type ReplyHandler } from './pending-requests.js';
 import { decodeReplies, type Reply } from './reply-decoder.js';
 import { encodeRequest } from './request.js';
-import {
-  type Dial,
-  type Endpoint,
-  formatEndpoint,
-  type TokenSource,
-  type Transport,
-} from './transport.js';
+import { type Dial, type Endpoint, formatEndpoint, type Transport } from './transport.js';
 
 /** A node answers only whole frames, so on a slow link a large one would look like silence. */
 const FRAME_BYTES = 16 * 1_024;
@@ -66,7 +60,6 @@ export class ProtocolConnection<Request> {
   /** Stays true after the connection has ended. */
   wasOpen = false;
   isClosed = false;
-  tokenSource: TokenSource | undefined;
   private hello: 'pending' | 'accepted' | 'rejected' = 'pending';
   private isBlocked = false;
   private readonly transport: Transport;
@@ -84,10 +77,7 @@ export class ProtocolConnection<Request> {
   ) {
     this.address = formatEndpoint(options.endpoint);
     this.transport = options.dial(options.endpoint, {
-      onOpen: (credential, source) => {
-        this.tokenSource = source;
-        this.sendHello(options, credential);
-      },
+      onOpen: (credential) => this.sendHello(options, credential),
       onBytes: (bytes) => this.onBytes(bytes),
       onDrain: () => {
         this.isBlocked = false;
