@@ -148,7 +148,7 @@ export class Leader implements ConnectionListener {
    * connection is given up if it stays silent for `silentMs`.
    */
   suspect(silentMs: number): void {
-    this.#tracker.liveness?.suspect(silentMs);
+    this.#tracker.silence?.suspect(silentMs);
   }
 
   /** Fails every call and closes every connection. */

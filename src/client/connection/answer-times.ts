@@ -14,13 +14,15 @@ export class AnswerTimes {
 
   constructor(public heardAtMs: number) {}
 
+  /** What a slow link adds to the time within which a ping is answered. */
   get slackMs(): number {
     return Math.min(SUSPECT_ROUND_TRIPS * this.pathMs, SLACK_MS_MAX);
   }
 
-  /** When an answer counts as late. Pings after every request would add to a leader's overload. */
-  get lateAfterMs(): number {
-    return Math.min(Math.max(LATE_MS, 2 * this.#usualMs), LATE_MS_MAX);
+  /** When an answer that is owed is late. Pings after every request would add to an overload. */
+  get lateAtMs(): number {
+    const afterMs = Math.min(Math.max(LATE_MS, 2 * this.#usualMs), LATE_MS_MAX);
+    return Math.max(this.heardAtMs, this.waitingSinceMs) + afterMs;
   }
 
   onHandshake(tookMs: number): void {

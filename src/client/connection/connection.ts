@@ -15,7 +15,7 @@ import {
 } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { IDLE_MS, LIVENESS_SILENCE_MS, WRITE_REQUESTS_MAX } from '../bounds.js';
+import { IDLE_MS, WRITE_REQUESTS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { ignore } from '../mark-handled.js';
@@ -33,18 +33,23 @@ export interface ConnectionListener {
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void;
 }
 
+/** Is told what it needs to notice a silent node. */
+export interface TrafficWatcher {
+  onWritten(nowMs: number): void;
+  /** Called after bytes have arrived. */
+  onHeard(): void;
+  /** `leftMs` is the time left to the program's most urgent call that ends an idle period. */
+  onIdleEnd(leftMs: number): void;
+}
+
 export class Connection implements Greeted {
   /** Keys of the sessions that are attached to this connection. */
   readonly attached = new Set<string>();
   readonly greeting: Greeting;
   /** Empty until the connection has ended. */
   endReason = '';
-  /** Called when requests are written. */
-  onWritten: ((nowMs: number) => void) | undefined;
-  /** Called after bytes have arrived. */
-  onHeard: (() => void) | undefined;
-  /** Called with the time left to the program's most urgent call that ends an idle period. */
-  onIdleEnd: ((leftMs: number) => void) | undefined;
+  watcher: TrafficWatcher | undefined;
+  readonly times: AnswerTimes;
 
   readonly #context: ClientContext;
   readonly #protocol: ProtocolConnection<Call>;
@@ -53,7 +58,6 @@ export class Connection implements Greeted {
   /** The waits and watches that the node has accepted. */
   readonly #queued = new Set<Call>();
   #batch: Call[] = [];
-  readonly #times: AnswerTimes;
   /** When the first call was sent that the bytes being read have answered. */
   #answeredSentAt: Instant | undefined;
   /** The latest write, and the latest one after which bytes have arrived. */
@@ -74,12 +78,12 @@ export class Connection implements Greeted {
     this.#writtenAt = clock.read();
     this.#provenAt = this.#writtenAt;
     const dialledAtMs = this.#writtenAt.awakeMs;
-    this.#times = new AnswerTimes(dialledAtMs);
+    this.times = new AnswerTimes(dialledAtMs);
     this.greeting = new Greeting(context, options, this, isPatient);
     const greeted = { ...options, dial: this.greeting.dial };
     this.#protocol = new ProtocolConnection<Call>(greeted, {
       onHandshake: (reply, node) => {
-        this.#times.onHandshake(clock.nowMs() - dialledAtMs);
+        this.times.onHandshake(clock.nowMs() - dialledAtMs);
         this.greeting.onHandshake(reply, node);
       },
       onReply: (call, reply) => {
@@ -99,12 +103,12 @@ export class Connection implements Greeted {
         counters.lateReplies += 1;
       },
       onReceived: () => {
-        this.#times.heardAtMs = clock.nowMs();
+        this.times.heardAtMs = clock.nowMs();
         this.#isAnswerDue = false;
         this.#provenAt = this.#writtenAt;
-        if (this.#answeredSentAt) this.#times.onAnswer(this.#answeredSentAt.awakeMs);
+        if (this.#answeredSentAt) this.times.onAnswer(this.#answeredSentAt.awakeMs);
         this.#answeredSentAt = undefined;
-        this.onHeard?.();
+        this.watcher?.onHeard();
       },
       onWritable: () => this.#flush(),
       onClose: (error) => {
@@ -150,24 +154,9 @@ export class Connection implements Greeted {
     return this.#isAnswerDue || this.unanswered > this.#queued.size;
   }
 
-  get roundTripMs(): number {
-    return this.#times.roundTripMs;
-  }
-
-  /** What a slow link adds to the time within which a ping is answered. */
-  get slackMs(): number {
-    return this.#times.slackMs;
-  }
-
-  /** For how much longer the node may stay silent before the answer that it owes is late. */
-  untilLateMs(): number {
-    const waitedMs = this.#context.clock.nowMs() - this.#times.waitingSinceMs;
-    return this.#times.lateAfterMs - Math.min(this.silentMs(), waitedMs);
-  }
-
   /** Time since the last byte arrived, not counting time when the connection was idle. */
   silentMs(): number {
-    return this.#context.clock.nowMs() - this.#times.heardAtMs;
+    return this.#context.clock.nowMs() - this.times.heardAtMs;
   }
 
   send(call: Call): void {
@@ -212,8 +201,9 @@ export class Connection implements Greeted {
     return Promise.allSettled([...this.#own].map(({ result }) => result));
   }
 
-  ping(): void {
-    this.ask([CommandKind.Ping], LIVENESS_SILENCE_MS).catch(ignore);
+  /** Resolves when the ping is answered or has failed. */
+  ping(deadlineMs: number): Promise<unknown> {
+    return this.ask([CommandKind.Ping], deadlineMs).catch(ignore);
   }
 
   /** Stops waiting for the reply to `call`. */
@@ -243,7 +233,7 @@ export class Connection implements Greeted {
   }
 
   #settleOwn(call: Call, reply: Reply): void {
-    this.#times.pathMs = this.#context.clock.nowMs() - (call.lastSentAt?.awakeMs ?? 0);
+    this.times.pathMs = this.#context.clock.nowMs() - (call.lastSentAt?.awakeMs ?? 0);
     settleWith(call, reply);
   }
 
@@ -254,10 +244,10 @@ export class Connection implements Greeted {
     this.#batch = [];
     const sentAt = this.#context.clock.read();
     const wasIdle = protocol.pending.size === batch.length && !this.#isAnswerDue;
-    if (wasIdle) this.#times.heardAtMs = sentAt.awakeMs;
+    if (wasIdle) this.times.heardAtMs = sentAt.awakeMs;
     const wasWaiting = this.#isAnswerDue || this.unanswered - this.#queued.size > batch.length;
-    if (!wasWaiting) this.#times.waitingSinceMs = sentAt.awakeMs;
-    this.onWritten?.(sentAt.awakeMs);
+    if (!wasWaiting) this.times.waitingSinceMs = sentAt.awakeMs;
+    this.watcher?.onWritten(sentAt.awakeMs);
     for (const call of batch) {
       if (call.isSettled || call.connection !== this) continue;
       const deadlineMs = clampDeadline(call.remainingMs(sentAt.awakeMs));
@@ -276,7 +266,7 @@ export class Connection implements Greeted {
       const isOwn = call.spec.isOwnWork === true || call.spec.isPinned === true;
       if (!isOwn && !call.isSettled) leftMs = Math.min(leftMs, call.remainingMs());
     }
-    if (Number.isFinite(leftMs)) this.onIdleEnd?.(leftMs);
+    if (Number.isFinite(leftMs)) this.watcher?.onIdleEnd(leftMs);
   }
 
   #end(reason: string): void {

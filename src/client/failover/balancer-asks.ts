@@ -2,8 +2,8 @@
  * An address that no member advertises may be a load balancer, whose next connection may reach the
  * wanted node. This bounds how often one search dials such an address again.
  */
-import { type Handshake, isAdvertised } from '../../wire/client/handshake.js';
 import { BALANCER_ASKS_MAX } from '../bounds.js';
+import type { ClusterAddresses } from './cluster-addresses.js';
 
 /**
  * In all, and until one node has answered this often. A failed search for the leader is repeated,
@@ -21,7 +21,15 @@ export class BalancerAsks {
   /** By address and node id. */
   readonly #answers = new Map<string, number>();
 
-  constructor(private readonly max: typeof LEADER_ASKS) {}
+  constructor(
+    private readonly addresses: ClusterAddresses,
+    private readonly max: typeof LEADER_ASKS,
+  ) {}
+
+  /** True if a silent attempt is worth another beside it. Inside, the members' addresses are. */
+  isWatched(address: string): boolean {
+    return this.addresses.isOutside && this.#mayBalance(address);
+  }
 
   /** Counts a silent attempt. True if another may be made beside it. */
   tryBeside(): boolean {
@@ -30,13 +38,17 @@ export class BalancerAsks {
   }
 
   /** Counts an answer of the wrong node. True if its address is worth another attempt. */
-  tryAgain(address: string, handshake: Handshake): boolean {
-    if (isAdvertised(handshake, address) || this.#count === this.max.inAll) return false;
-    const seen = `${address} ${handshake.nodeId}`;
+  tryAgain(address: string, nodeId: number): boolean {
+    if (!this.#mayBalance(address) || this.#count === this.max.inAll) return false;
+    const seen = `${address} ${nodeId}`;
     const repeats = (this.#answers.get(seen) ?? 0) + 1;
     this.#answers.set(seen, repeats);
     if (repeats === this.max.ofOneNode) return false;
     this.#count += 1;
     return true;
+  }
+
+  #mayBalance(address: string): boolean {
+    return this.addresses.isTrusted(address) && !this.addresses.isAdvertised(address);
   }
 }

@@ -195,6 +195,11 @@ export class ClusterAddresses {
     return this.#failures.get(formatEndpoint(endpoint))?.foreign;
   }
 
+  /** True if the latest handshake lists this address as a member's. */
+  isAdvertised(address: string): boolean {
+    return this.#advertised.includes(address);
+  }
+
   /** True when the user gave this address, or a node has answered there. */
   isTrusted(address: string): boolean {
     return this.#given.has(address) || this.#reached.has(address);

@@ -103,7 +103,7 @@ export class LeaderProbe {
     this.#search({ wanted: 'leader', candidates, relayAfterMs: 0 }, (connection) => {
       if (connection === undefined) this.#after(OTHER_PATH_AFTER_MS, () => this.#seekPath());
       else if (this.#isNewer(connection.node?.term)) this.#move(connection);
-      else this.#after(this.#graceMs + this.silent.slackMs, () => this.#move(connection));
+      else this.#after(this.#graceMs + this.silent.times.slackMs, () => this.#move(connection));
     });
   }
 

@@ -18,10 +18,9 @@ import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError, isOtherCluster } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import { DirectPath } from './direct-path.js';
-import { LateAnswers } from './late-answers.js';
-import { LivenessMonitor } from './liveness.js';
 import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
 import type { Findings } from './search-findings.js';
+import { SilenceWatch } from './silence-watch.js';
 
 export const WENT_DIRECT = 'the leader is reached without a relay';
 
@@ -37,7 +36,7 @@ export interface TrackerEvents {
 
 export class LeaderTracker {
   leader: Connection | undefined;
-  liveness: LivenessMonitor | undefined;
+  silence: SilenceWatch | undefined;
   follower: Connection | undefined;
   /** Set after NO_QUORUM: the next search accepts only a leader that is serving. */
   mustServe = false;
@@ -142,11 +141,11 @@ export class LeaderTracker {
     connection.listener = this.#events.listener;
     this.leader = connection;
     this.#expectsRelay = connection.greeting.isRelayed || target.addresses.isOutside;
-    const late = LateAnswers.watch(context, target, connection, {
+    this.silence = new SilenceWatch(context, target, connection, {
       onReplaced: (hint) => this.#leaveSilent(connection, () => this.demote(connection, hint)),
       onOtherPath: (other) => this.#leaveSilent(connection, () => this.#adopt(other)),
+      onTimeout: () => this.#closeSilent(connection),
     });
-    this.liveness = new LivenessMonitor(context, connection, late);
     if (connection.greeting.isRelayed) {
       this.#directPath = new DirectPath(context, target, connection, (direct) => {
         this.#adopt(direct);
@@ -157,17 +156,21 @@ export class LeaderTracker {
   }
 
   #leaveSilent(connection: Connection, move: () => void): void {
-    this.#context.counters.connectionsSilent += 1;
     this.#silentAddress = connection.address;
     this.attempts = 0;
     move();
+    this.#closeSilent(connection);
+  }
+
+  #closeSilent(connection: Connection): void {
+    this.#context.counters.connectionsSilent += 1;
     connection.close(`silent for ${Math.round(connection.silentMs())} ms`);
   }
 
   #stopWatching(): void {
-    this.liveness?.stop();
+    this.silence?.stop();
     this.#directPath?.stop();
-    this.liveness = undefined;
+    this.silence = undefined;
     this.#directPath = undefined;
   }
 

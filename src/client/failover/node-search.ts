@@ -94,6 +94,7 @@ export class NodeSearch implements ConnectionListener {
     this.#end = end;
     this.#candidates = [...plan.candidates];
     this.#balancerAsks = new BalancerAsks(
+      plan.addresses,
       typeof plan.wanted === 'number' ? MEMBER_ASKS : LEADER_ASKS,
     );
     this.#followers = new Followers(context, () => this.#onElected());
@@ -185,8 +186,7 @@ export class NodeSearch implements ConnectionListener {
 
   #watchBalancer(endpoint: Endpoint, connection: Connection): void {
     const { addresses, handshakeMs } = this.#plan;
-    const mayBalance = addresses.isOutside && addresses.isTrusted(connection.address);
-    if (!mayBalance || handshakeMs !== undefined) return;
+    if (!this.#balancerAsks.isWatched(connection.address) || handshakeMs !== undefined) return;
     const timer = afterPatiently(this.#context.clock, addresses.helloMs / 4, () => {
       if (!this.#isOver && this.#balancerAsks.tryBeside()) this.#ask(endpoint);
     });
@@ -248,7 +248,7 @@ export class NodeSearch implements ConnectionListener {
   }
 
   #againIfBalancer({ address }: Connection, handshake: Handshake): Endpoint[] {
-    if (!this.#balancerAsks.tryAgain(address, handshake)) return [];
+    if (!this.#balancerAsks.tryAgain(address, handshake.nodeId)) return [];
     this.#asked.delete(address);
     return [splitAddress(address)];
   }

@@ -59,7 +59,7 @@ export class StreamMonitor {
       if (connection.silentMs() < STREAM_ANSWER_MS) this.#awaitQuiet(connection);
       else connection.close(SILENT);
     };
-    this.#after(STREAM_ANSWER_MS + connection.slackMs, () => this.#after(READ_MS, judge));
+    this.#after(STREAM_ANSWER_MS + connection.times.slackMs, () => this.#after(READ_MS, judge));
     connection.ask([CommandKind.Members], LIVENESS_SILENCE_MS).then(
       (reply) => this.#onLeader(connection, decodeMembers(reply)?.leaderId),
       () => connection.isAnswerDue || this.#onLeader(connection, undefined),

@@ -13,13 +13,13 @@ import { NO_ANSWER, WRONG_PROTOCOL } from '../../client/connection/unreachable.j
 import { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { ClusterAddresses } from '../../client/failover/cluster-addresses.js';
-import { LateAnswers } from '../../client/failover/late-answers.js';
 import {
   NodeSearch,
   type SearchPlan,
   type SearchTarget,
 } from '../../client/failover/node-search.js';
 import type { Finding } from '../../client/failover/search-findings.js';
+import { SilenceWatch } from '../../client/failover/silence-watch.js';
 import { SystemClock } from '../../client/time/clock.js';
 import { TimeLeft } from '../../client/time/time-left.js';
 import { type Handshake, isLeader } from '../../wire/client/handshake.js';
@@ -58,7 +58,7 @@ export interface MemberAddress {
 export class NodeCall {
   readonly endpoint: Endpoint;
   private readonly timer: NodeJS.Timeout;
-  private late: LateAnswers | undefined;
+  private silence: SilenceWatch | undefined;
   private ended: HoldfastError | undefined;
 
   private constructor(
@@ -79,7 +79,7 @@ export class NodeCall {
       },
       onClosed: ({ address, endReason }, calls) => {
         clearTimeout(this.timer);
-        this.late?.stop();
+        this.silence?.stop();
         const message = `${address}: ${endReason}`;
         this.ended ??= new HoldfastError(ErrorCode.NoQuorum, { message });
         for (const call of calls) call.fail(this.ended);
@@ -90,7 +90,7 @@ export class NodeCall {
   /** Ends the call early if its leader is silent and a retry would fare better. */
   private watch(context: ClientContext, target: SearchTarget): void {
     const { connection } = this;
-    this.late = LateAnswers.watch(context, target, connection, {
+    this.silence = new SilenceWatch(context, target, connection, {
       onReplaced: () => connection.close(NO_ANSWER),
       onOtherPath: (other) => {
         other.close('the command connects again');
