@@ -82,6 +82,11 @@ export function isNarrowing([key, value]: Write): boolean {
   }
 }
 
+/** True if the write removes a record that other facts can refer to. */
+export function isRemoval([key, value]: Write): boolean {
+  return value === null && ['principal', 'role', 'issuer'].includes(kindOf(key));
+}
+
 function rolesIn(name: FactValue | undefined): string[] {
   return name === ADMIN_ROLE ? [] : [`role/${name}`];
 }

@@ -20,11 +20,12 @@ import type { MachineState, Sender } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { badRequestReason } from '../queries/bad-request-reason.js';
 import { authorityOf } from './authority.js';
-import { isNarrowing, kindOf, partsOf, type Write, writesBetween } from './facts.js';
+import { isNarrowing, isRemoval, kindOf, partsOf, type Write, writesBetween } from './facts.js';
 import { originOf, type SharedChange, union, type Vector } from './journal.js';
 import { areForeign, isSkippedCopy } from './late-copies.js';
 import { disabledKey, observe } from './read-facts.js';
 import { CHANGE_PART_BYTES, type PendingRecord } from './records.js';
+import type { Request } from './requests.js';
 import {
   addToJournal,
   isShared,
@@ -109,13 +110,31 @@ function isAbsent(state: MachineState, command: Command, { code, blob }: Outcome
   return badRequestReason(state, command, byteText(blob, 0, blob.length)) === ErrorReason.Absent;
 }
 
-/** Until the shard has caught up, it only remembers the narrowings that are still in effect. */
-function notePending(state: MachineState, writes: readonly Write[]): void {
+/**
+ * Until the shard has caught up, it only remembers the narrowings that are still in effect. From
+ * feature level 12, a removal stays although its name is used again (start.ts). A recovery is the
+ * exception, because the operator would lose the administrator that it creates.
+ */
+function notePending(
+  state: MachineState,
+  command: Command,
+  { request, principal }: Request,
+  writes: readonly Write[],
+): void {
   const { access } = state;
+  const keepsRemovals =
+    state.featureLevel >= FEATURE_LEVEL_REMOVALS && command.principal !== PRINCIPAL_CLUSTER;
   for (const write of writes) {
+    const known = access.get('pending', write[0]);
+    if (keepsRemovals && !isNarrowing(write) && known && isRemoval(known.write)) continue;
     // A narrowing from the backup must keep its date, or it would discard nothing (start.ts).
-    const of = (isSyncV2(state) && access.get('pending', write[0])?.of) || null;
-    const record: PendingRecord = { write, of, ...(of !== null && { isRepeated: true }) };
+    const of = (isSyncV2(state) && known?.of) || null;
+    const record: PendingRecord = {
+      write,
+      of,
+      ...(of !== null && { isRepeated: true }),
+      ...(keepsRemovals && isRemoval(write) && { by: { request, principal } }),
+    };
     access.put('pending', write[0], isNarrowing(write) ? record : undefined);
   }
 }
@@ -182,7 +201,7 @@ function runRecorded(rule: Handler, state: MachineState, command: Command, outco
   const writes = made.length > 0 ? made : restatedWrites(command, outcome);
   if (writes === null || !takesPart(state)) return;
   if (isOn) addOwnChange(state, { ...heading, authority }, writes);
-  else notePending(state, writes);
+  else notePending(state, command, heading, writes);
 }
 
 /** Wraps the rule of a change of the configuration. Without shards it adds nothing. */

@@ -153,6 +153,8 @@ export interface PendingRecord {
   readonly of: Vector | null;
   /** From feature level 11: it is from a backup, and was made again during the start. */
   readonly isRepeated?: true;
+  /** From feature level 12: the request of a removal that was made during the start. */
+  readonly by?: Pick<SharedChange, 'request' | 'principal'>;
 }
 
 /** The digest of a request, and when or after how many ms it may be forgotten. */

@@ -17,6 +17,10 @@
  *   3. s1 is restored, gets main's configuration, and catches up. It now has B.
  *   4. It revokes A again. As a change of today, that would have seen B, and B would stay. So the
  *      change claims to have seen only what the backup had, and the merge discards B.
+ *
+ * From feature level 12, a removal is passed on even if the name was used again. The creation is a
+ * grant, so it is lost. Otherwise the other shards would keep the old record, and its tokens would
+ * get the new one's roles here. If they have had the same request, they have removed it themselves.
  */
 import { assert } from '../../../collections/assert.js';
 import { FEATURE_LEVEL_REMOVALS, liveShards } from '../../../schema/shards/layout.js';
@@ -24,11 +28,13 @@ import type { AccessTable } from '../access/access-table.js';
 import type { Job, Steps } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import { applyJournal, store } from './apply-journal.js';
-import { type Facts, isNarrowing, isSameValue, type Write } from './facts.js';
+import { type Facts, isNarrowing, isRemoval, isSameValue, parentsOf, type Write } from './facts.js';
 import { covers, idOf, intersection, numberOf, sizeOf, union, type Vector } from './journal.js';
 import { merge } from './merge.js';
 import { addOwnChange, commonLevel, markRevocations } from './own-changes.js';
-import { FIRST_SYNC_RECORD, STORED_AT_ONCE_MAX } from './records.js';
+import { recordFacts, settingFacts } from './read-facts.js';
+import { FIRST_SYNC_RECORD, type PendingRecord, STORED_AT_ONCE_MAX } from './records.js';
+import { isRemembered } from './requests.js';
 import { isAbreast, isSyncV2, journalOf, peerOf, putSync, syncOf } from './sync-state.js';
 
 const HEADING = { content: '', authority: {}, principal: 'cluster', isSentOnce: true };
@@ -50,20 +56,37 @@ function continueNewestBackup(state: MachineState): void {
   putSync(access, { seen: union(own.seen, newest), settled: union(own.settled, newest) });
 }
 
+/** Storing the removal of a role or an issuer leaves the anonymous role and the bindings. */
+function references(state: MachineState, removed: Facts): Facts {
+  const { access } = state;
+  const bindings = [...access.all('binding')].flatMap((each) => recordFacts('binding', ...each));
+  const orphans = [...settingFacts(state), ...bindings].filter(([key, value]) =>
+    parentsOf([key, value, null]).some((parent) => removed.has(parent)),
+  );
+  return new Map(orphans.map(([key]) => [key, null]));
+}
+
+/** Stores narrowings. Returns the further writes that this has caused. */
+function* storeNarrowings(state: MachineState, given: readonly Write[]): Steps<Write[]> {
+  const facts: Facts = new Map(given.map(([key, value]) => [key, value]));
+  const hasLevel = state.featureLevel >= FEATURE_LEVEL_REMOVALS;
+  const all = [...facts, ...(hasLevel ? references(state, facts) : [])];
+  // The removal of a principal also ends what it has been given since.
+  const implied: Write[] = [];
+  const partSize = isSyncV2(state) ? STORED_AT_ONCE_MAX : all.length;
+  for (let at = 0; at < all.length; at += partSize) {
+    const part: Facts = new Map(all.slice(at, at + partSize));
+    for (const write of store(state, part)) if (!facts.has(write[0])) implied.push(write);
+    yield;
+  }
+  return implied;
+}
+
 /** `knew` are the changes that the narrowings come after. They are concurrent with all others. */
 function* passOn(state: MachineState, given: Write[], knew: Vector): Job {
   if (given.length === 0) return;
   assert(given.every(isNarrowing), 'exchange: a shard that starts passes on only narrowings');
-  const facts: Facts = new Map(given.map(([key, value]) => [key, value]));
-  // The removal of a principal also ends what it has been given since.
-  const implied: Write[] = [];
-  const partSize = isSyncV2(state) ? STORED_AT_ONCE_MAX : given.length;
-  for (let at = 0; at < given.length; at += partSize) {
-    const part: Facts = new Map(given.slice(at, at + partSize).map(([key, value]) => [key, value]));
-    for (const write of store(state, part)) if (!facts.has(write[0])) implied.push(write);
-    yield;
-  }
-  const writes = [...given, ...implied];
+  const writes = [...given, ...(yield* storeNarrowings(state, given))];
   for (const write of writes) {
     markRevocations(state, [write]);
     yield;
@@ -74,6 +97,13 @@ function* passOn(state: MachineState, given: Write[], knew: Vector): Job {
   yield* applyJournal(state);
 }
 
+/** True for a narrowing that was made during the start, unless it has reached another shard too. */
+function isOnlyHere(state: MachineState, { of, isRepeated, by }: PendingRecord): boolean {
+  if (of !== null && !isRepeated) return false;
+  if (by === undefined) return true;
+  return !isRemembered(state, by) && state.access.requests.changesOf(by.request).length === 0;
+}
+
 /**
  * Ends the start, and passes on the narrowings that the others may lack. Returns true if the
  * configuration may have changed.
@@ -82,9 +112,13 @@ export function* turnOn(state: MachineState): Steps<boolean> {
   const { access } = state;
   assert(!syncOf(access).isOn && isAbreast(state), 'exchange: it begins once, after catching up');
   continueNewestBackup(state);
+  const pending = [...access.all('pending')].sort(([a], [b]) => (a < b ? -1 : 1));
+  const made = pending.filter(([, each]) => isOnlyHere(state, each)).map(([, each]) => each);
+  // A record that has taken a removed one's name goes first, so it never has that one's tokens.
+  const removals = made.flatMap(({ write, by }) => (by ? [write] : []));
+  const undone = removals.length > 0 ? yield* storeNarrowings(state, removals) : [];
   const hasChanged = yield* applyJournal(state);
   const { seen, settled, restored } = syncOf(access);
-  const pending = [...access.all('pending')].sort(([a], [b]) => (a < b ? -1 : 1));
   for (const [key] of pending) {
     access.put('pending', key, undefined);
     yield;
@@ -92,9 +126,8 @@ export function* turnOn(state: MachineState): Steps<boolean> {
   putSync(access, { isOn: true, restored: {} });
   const saved = pending.flatMap(([, { write, of }]) => (of && !covers(seen, of) ? [write] : []));
   yield* passOn(state, saved, union(settled, intersection(seen, restored)));
-  const recent = pending.flatMap(([, { write, of, isRepeated }]) =>
-    of === null || isRepeated ? [write] : [],
-  );
+  const recent = made.map(({ write }) => write);
+  recent.push(...undone.filter(([key]) => !recent.some(([each]) => each === key)));
   yield* passOn(state, recent, syncOf(access).seen);
   return hasChanged || saved.length + recent.length > 0;
 }
@@ -114,7 +147,9 @@ export function restartSync(access: AccessTable): void {
   const { facts } = merge(journal);
   for (const change of journal) {
     for (const write of change.writes) {
-      if (!isNarrowing(write) || !isSameValue(write[1], facts.get(write[0]) ?? null)) continue;
+      const isInEffect = isNarrowing(write) && isSameValue(write[1], facts.get(write[0]) ?? null);
+      const outlastsName = isRemoval(write) && (change.level ?? 0) >= FEATURE_LEVEL_REMOVALS;
+      if (!isInEffect && !outlastsName) continue;
       access.put('pending', write[0], { write, of: { [change.origin]: numberOf(change) } });
     }
     access.put('change', idOf(change), undefined);

@@ -2,8 +2,8 @@
 import t from 'tap';
 import { newToken, tokenIdOf } from '../../../../src/net/bearer-token.js';
 import { Commands } from '../../../../src/schema/commands.js';
-import { linked } from './linked-shards.js';
-import { REMOVALS, reviveGrants } from './revived-grants.js';
+import { linked, type Shard, secure } from './linked-shards.js';
+import { REMOVALS, type Request, reviveGrants } from './revived-grants.js';
 
 for (const [name, removal] of Object.entries(REMOVALS)) {
   t.test(`a removed ${name} gets no grant back that was discarded at the time`, async (t) => {
@@ -77,3 +77,66 @@ t.test('a removal discards what a role authorised, even by a rule out of effect'
   shards.pass();
   t.strictSame([main.accepts(token), s1.accepts(token)], [false, false]);
 });
+
+for (const [name, { create, grants, remove }] of Object.entries(REMOVALS)) {
+  const created = (shard: Shard): void => {
+    shard.change(Commands.PrincipalSet, { subject: 'eve' });
+    shard.change(...(create as Request));
+  };
+  const granted = (shard: Shard): void => {
+    for (const grant of grants) shard.change(...(grant as Request));
+  };
+  /** The configuration of a shard that has run these steps by itself. */
+  const configAfter = (...steps: ((shard: Shard) => unknown)[]): string[] => {
+    const { main } = linked();
+    for (const step of steps) step(main);
+    return main.config;
+  };
+  const removed = (shard: Shard) => shard.request('remove', ...(remove as Request));
+  const createdAgain = (shard: Shard) => shard.request('again', ...(create as Request));
+
+  t.test(`a starting shard passes on a ${name}'s removal, also after a creation`, async (t) => {
+    for (const isBroadcast of [false, true]) {
+      const { shards, main } = linked(3);
+      created(main);
+      shards.pass(70_000);
+      const [, s1, s2] = shards.restore({ 1: shards.all[1]!.backUp() }, (shard) => {
+        secure(shard);
+        created(shard);
+      });
+      s2!.isCut = true;
+      granted(s2!);
+      for (const step of [removed, createdAgain]) {
+        for (const shard of isBroadcast ? [s1!, main] : [s1!]) step(shard);
+      }
+      s2!.isCut = false;
+      shards.pass(70_000);
+      // Another shard must have a creation too, because a starting one passes on no grant.
+      const steps = [created, removed, ...(isBroadcast ? [createdAgain] : [])];
+      const expected = configAfter(...steps);
+      for (const { config } of shards.all) t.strictSame(config, expected);
+    }
+  });
+
+  t.test(`a ${name}'s removal that only a backup has ends all references`, async (t) => {
+    for (const isCreatedAgain of [false, true]) {
+      const { shards, main, s1 } = linked();
+      created(main);
+      shards.pass();
+      s1.isCut = true;
+      removed(s1);
+      if (isCreatedAgain) createdAgain(s1);
+      // Main has seen more changes, so its backup gives the configuration.
+      const busy = (shard: Shard): void => {
+        for (const subject of 'abc') shard.change(Commands.PrincipalSet, { subject });
+      };
+      for (const step of [granted, busy]) step(main);
+      shards.restore({ 0: main.backUp(), 1: s1.backUp() }, (shard) => {
+        for (const step of [secure, created, granted, busy]) step(shard);
+      });
+      shards.pass(70_000);
+      const expected = configAfter(created, busy, removed);
+      for (const { config } of shards.all) t.strictSame(config, expected);
+    }
+  });
+}

@@ -5,7 +5,7 @@ import type { CommandRow } from '../../../../src/schema/define.js';
 import { ISSUER } from '../../core/locks/sync/changes.js';
 import { linked, type Shard, secure } from './linked-shards.js';
 
-type Request = readonly [command: CommandRow, fields: object];
+export type Request = readonly [command: CommandRow, fields: object];
 
 export interface Removal {
   /** It creates the record, at first and again after the removal. */
