@@ -30,7 +30,7 @@ import { CHANGE_CONFIRM_MS, CHANGE_SETTLE_MS, PROMOTE_BEHIND_ENTRIES_MAX } from 
 import { explainRefusal, judgeChange } from './change-safety.js';
 import type { MembersContext, WaitingChange } from './context.js';
 import { levelOfAll, refuseCommand } from './feature-level.js';
-import { heardMembers } from './heard-members.js';
+import { type HeardMember, heardMembers } from './heard-members.js';
 import { transferLeadership } from './leader-transfer.js';
 
 const RETRY_MS = 200;
@@ -82,6 +82,28 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
 }
 
 /** Proposes an entry that the remaining voters must store, unless the log is full of such. */
+function proposeProbe(state: MembersContext): number {
+  if (!isLogBehind(state)) proposeLevel(state, state.loggedLevel);
+  state.options.turn.soon();
+  return state.raft.lastIndex;
+}
+
+function slowIdsOf(heard: readonly HeardMember[]): number[] {
+  return heard.flatMap(({ nodeId, counters }) => (counters['disk_slow'] ? [nodeId] : []));
+}
+
+/** A disk that has become slow since it stored the entry may hang, so it must store another. */
+function renewed(
+  state: MembersContext,
+  waiting: WaitingChange,
+  heard: readonly HeardMember[],
+): WaitingChange {
+  const others = heard.filter(({ nodeId }) => !waiting.slowIds.includes(nodeId));
+  const isStale = slowIdsOf(others.filter((each) => each.storedIndex >= waiting.index)).length > 0;
+  const index = isStale ? proposeProbe(state) : waiting.index;
+  return { ...waiting, index, slowIds: [...waiting.slowIds, ...slowIdsOf(others)] };
+}
+
 function probe(state: MembersContext, caller: PendingRead): WaitingChange {
   const { raft, options, overdueChange: earlier } = state;
   const nowUs = options.clock.nowUs();
@@ -89,9 +111,8 @@ function probe(state: MembersContext, caller: PendingRead): WaitingChange {
   state.overdueChange = null;
   const isPrompt = earlier?.term === raft.term && nowUs - earlier.answerUs < RESUME_US_MAX;
   if (isPrompt && isSameChange(earlier.caller, caller)) return { ...earlier, caller, answerUs };
-  if (!isLogBehind(state)) proposeLevel(state, state.loggedLevel);
-  options.turn.soon();
-  return { caller, term: raft.term, index: raft.lastIndex, sinceUs: nowUs, answerUs };
+  const index = proposeProbe(state);
+  return { caller, term: raft.term, index, slowIds: [], sinceUs: nowUs, answerUs };
 }
 
 function isSameChange({ query: left }: PendingRead, { query: right }: PendingRead): boolean {
@@ -119,12 +140,13 @@ function weaknessOf(
   }
   const heard = heardMembers(state);
   const change = { action, nodeId, before: raft.members.voters, after: next.voters };
-  if (judgeChange(heard, change, 0) === 'unsafe') return explainRefusal(heard, change, 0);
-  const waiting = waited?.term === raft.term ? waited : probe(state, caller);
-  const verdict = judgeChange(heard, change, waiting.index);
+  if (judgeChange(heard, change, 0, false) === 'unsafe') return explainRefusal(heard, change, 0);
+  const waiting = renewed(state, waited?.term === raft.term ? waited : probe(state, caller), heard);
+  const nowUs = options.clock.nowUs();
+  const hasWaited = nowUs - waiting.sinceUs >= CHANGE_SETTLE_MS * US_PER_MS;
+  const verdict = judgeChange(heard, change, waiting.index, hasWaited);
   if (verdict === 'safe') return '';
   const limitUs = (verdict === 'unsettled' ? CHANGE_SETTLE_MS : CHANGE_CONFIRM_MS) * US_PER_MS;
-  const nowUs = options.clock.nowUs();
   if (nowUs - waiting.sinceUs >= limitUs) return explainRefusal(heard, change, waiting.index);
   if (nowUs < waiting.answerUs) state.waitingChange = waiting;
   else {

@@ -30,17 +30,21 @@ function among<Node extends NodeCounters>(nodes: readonly Node[], ids: readonly 
   return nodes.filter(({ nodeId }) => ids.includes(nodeId));
 }
 
-/** A repair takes nothing away: it removes a node that is no help, or promotes a sound one. */
-function isRepair(heard: readonly NodeCounters[], change: Change): boolean {
+/**
+ * A repair takes nothing away: it removes a node that is no help, or promotes a sound one. One short
+ * stall does not make a voter dispensable, and a leader that has just stepped down is behind too.
+ *
+ * @param hasWaited true once the request has waited for CHANGE_SETTLE_MS
+ */
+function isRepair(heard: readonly NodeCounters[], change: Change, hasWaited: boolean): boolean {
   const { action, nodeId, before, after } = change;
   const [node] = among(heard, [nodeId]);
-  const isSound = node !== undefined && impairmentOf(node) === undefined;
   if (action === MembersAction.Removed) {
     if (node === undefined || !before.includes(nodeId)) return true;
-    // One short stall does not make a voter dispensable.
-    const { disk_slow, disk_lasting, disk_low, lost_entries } = node.counters;
-    return !isSound && !(disk_slow && !disk_lasting && !disk_low && !lost_entries);
+    const { stalled, disk_slow, disk_lasting, disk_low, lost_entries } = node.counters;
+    return Boolean(disk_low || lost_entries || (disk_slow ? disk_lasting : stalled && hasWaited));
   }
+  const isSound = node !== undefined && impairmentOf(node) === undefined;
   const links = brokenLinks(among(heard, after));
   return isSound && !links.some(({ from, to }) => from === nodeId || to === nodeId);
 }
@@ -57,6 +61,11 @@ function settled({ nodeId, counters }: NodeCounters): NodeCounters {
   return { nodeId, counters: { lost_entries, disk_slow, disk_lasting, disk_low } };
 }
 
+/** A node as it will be if its present impairment lasts. */
+function lasting({ nodeId, counters }: NodeCounters): NodeCounters {
+  return { nodeId, counters: { ...counters, disk_lasting: 1 } };
+}
+
 /**
  * `unsettled`: the voters have stored the entry, but one is behind or lacks a link.
  * `unconfirmed`: too few have stored it yet.
@@ -65,12 +74,13 @@ export function judgeChange(
   heard: readonly HeardMember[],
   change: Change,
   probeIndex: number,
+  hasWaited: boolean,
 ): 'safe' | 'unsettled' | 'unconfirmed' | 'unsafe' {
-  const repairs = isRepair(heard, change);
+  const repairs = isRepair(heard, change, hasWaited);
   const confirmed = heard.filter(({ storedIndex }) => storedIndex >= probeIndex);
   if (carriesOn(confirmed, change, repairs)) return 'safe';
   const hoped = heard.map(settled);
-  const mayRepair = repairs || isRepair(hoped, change);
+  const mayRepair = isRepair(hoped, change, true) || isRepair(heard.map(lasting), change, true);
   if (!carriesOn(hoped, change, mayRepair)) return 'unsafe';
   return carriesOn(confirmed.map(settled), change, mayRepair) ? 'unsettled' : 'unconfirmed';
 }

@@ -10,7 +10,9 @@ export interface WaitingChange {
   readonly caller: PendingRead;
   readonly term: number;
   readonly index: number;
-  /** When that entry was proposed. */
+  /** The voters whose disks are known to be slow since then. */
+  readonly slowIds: readonly number[];
+  /** When the first such entry was proposed. */
   readonly sinceUs: number;
   /** When this attempt must have its answer. */
   readonly answerUs: number;

@@ -96,6 +96,37 @@ t.test('beside a low disk, one stall does not make a voter dispensable', async (
   t.equal(site.change(MembersAction.Removed, first)?.[1], OutcomeCode.Conflict);
 });
 
+t.test('beside a low disk, a leader that has just stepped down is not dispensable', async (t) => {
+  const { site, leader, first, second } = three(t);
+  leader.disk.fsyncUs = [400_000, 400_000];
+  site.impair(second, 'low');
+  site.pass(2);
+  t.equal(site.change(MembersAction.Removed, leader)?.[1], OutcomeCode.Conflict);
+  t.ok([first, second].includes(site.leader) && site.grants());
+});
+
+t.test('beside a low disk, a voter is removed whose disk has just begun to hang', async (t) => {
+  const { site, first, second } = three(t);
+  site.impair(second, 'low');
+  site.impair(first, 'hung');
+  site.pass(3);
+  t.equal(site.change(MembersAction.Removed, first)?.[1], OutcomeCode.Ok);
+});
+
+t.test('a voter whose disk hangs after it has confirmed a change no longer counts', async (t) => {
+  const site = new Impaired(1, 5, true);
+  t.teardown(() => site.cluster.close());
+  const [hung, stalled, down, low] = site.followers;
+  site.impair(down!, 'down');
+  site.impair(low!, 'low');
+  site.pass(3);
+  site.impair(stalled!, 'hung');
+  site.world.after(9_000_000, () => Object.assign(stalled!.disk, { isHeld: false }));
+  site.world.after(500_000, () => site.impair(hung!, 'hung'));
+  t.equal(site.change(MembersAction.Removed, low!)?.[1], OutcomeCode.Conflict);
+  t.ok(site.grants(20));
+});
+
 t.test('space counts for as long as the leader grants', async (t) => {
   const { site, leader, first, second } = three(t);
   site.impair(first, 'low');
