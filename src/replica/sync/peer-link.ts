@@ -35,8 +35,8 @@ export interface Findings {
 }
 
 const ONE_WAY = 'it cannot reach this shard, or has not tried yet';
-/** These take about three seconds, in which the other shard should have learnt a new key. */
-const EMPTY_ANSWERS_MAX = 10;
+/** In this time the other shard should have learnt a new key. */
+const EMPTY_MS_MAX = 3_000;
 
 /** Every node must be able to decode the operation, whatever a name contains. */
 export function summary(text: string): string {
@@ -62,8 +62,8 @@ export class PeerLink {
   private requestPage = 0;
   /** The failures since the last answer, up to one for each address. */
   private failures: LinkFailure[] = [];
-  /** The answers without content since the last one with it. */
-  private emptyAnswers = 0;
+  /** Since when the answers have had no content; Infinity if the last one had. */
+  private emptySinceMs = Number.POSITIVE_INFINITY;
   private readonly comparison = new Comparison();
 
   /** This shard has a new change, so the other one's report is wanted soon. */
@@ -104,7 +104,7 @@ export class PeerLink {
     const findings =
       'contact' in result
         ? this.onFailure(shard, known, result)
-        : this.onAnswer(state, known, result);
+        : this.onAnswer(state, known, result, nowMs);
     const { operations, report } = findings;
     const hasMore = operations.length > 0 || report.settled || report.revoked || report.requests;
     const isNews = hasMore || JSON.stringify(report.peer) !== JSON.stringify(known);
@@ -129,13 +129,18 @@ export class PeerLink {
     return { operations: [], report: { peer } };
   }
 
-  private onAnswer(state: ReadContext, known: PeerReport, answer: ExchangeAnswer): Findings {
+  private onAnswer(
+    state: ReadContext,
+    known: PeerReport,
+    answer: ExchangeAnswer,
+    nowMs: number,
+  ): Findings {
     const { key, content, level = 0 } = answer;
     this.failures = [];
     // A follower that is a moment behind must not bring back the key of an earlier level.
     const login = level >= (known.level ?? 0) && { key, ...(level > 0 && { level }) };
-    this.emptyAnswers = content === null ? this.emptyAnswers + 1 : 0;
-    const fault = known.state && this.emptyAnswers < EMPTY_ANSWERS_MAX ? '' : ONE_WAY;
+    this.emptySinceMs = content ? Number.POSITIVE_INFINITY : Math.min(this.emptySinceMs, nowMs);
+    const fault = known.state && nowMs - this.emptySinceMs < EMPTY_MS_MAX ? '' : ONE_WAY;
     const peer: PeerReport = { ...known, contact: 'ok', fault, ...login };
     if (content === null) return { operations: [], report: { peer } };
     if (!content.requests) return this.onContent(state, peer, content);

@@ -96,7 +96,13 @@ async function revokeAcross(
         Library.isHoldfastError(error, 'UNAUTHENTICATED') ? false : Promise.reject(error),
     );
   await waitFor(`the token at ${to}`, isAccepted, PATIENCE_MS);
-  await admin.shard(from).auth.revokeToken(id, WHY);
+  // While a new leader's key spreads, a released node may say that the change is still on its way.
+  await admin
+    .shard(from)
+    .auth.revokeToken(id, WHY)
+    .catch((error: Library.HoldfastError) => {
+      if (error.details?.madeAtRevision === undefined) throw error;
+    });
   await waitFor(`the revocation at ${to}`, async () => !(await isAccepted()), PATIENCE_MS);
 }
 

@@ -132,3 +132,14 @@ t.test('without TLS, a new leader that the other shard cannot reach says so', as
   shards.pass();
   t.match(s1.replica.syncStatus().peers[0]?.fault, /cannot reach this shard/);
 });
+
+t.test('a stream of changes does not shorten the time in which a key may spread', async (t) => {
+  const { shards, s1 } = linked();
+  s1.address = 'unreachable:1';
+  s1.restart();
+  for (let count = 0; count < 30; count += 1) {
+    s1.change(Commands.PrincipalSet, { subject: `worker-${count}` });
+    shards.pass(50);
+  }
+  t.equal(s1.replica.syncStatus().peers[0]?.fault, null);
+});
