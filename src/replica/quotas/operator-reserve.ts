@@ -27,18 +27,23 @@ export function isOperating({ verb, number }: CommandRow, identity: Identity): b
   return (isNeeded || verb === 'settings' || verb === 'auth') && isOperator(identity);
 }
 
+/**
+ * How many connections this caller may have beyond the bound of that account. Without
+ * authentication every caller is an operator. The reserve then applies only to a quota that admits
+ * nobody, and only to callers on the node's own machine.
+ */
+export function reserveOf({ identity, origin }: Connection, { quota }: Account): number {
+  const isLastResort = quota.connections === 0 && OWN_MACHINE.includes(origin.address);
+  const hasReserve = identity.kind === 'open' ? isLastResort : isOperator(identity);
+  return hasReserve ? OPERATOR_CONNECTIONS_RESERVE : 0;
+}
+
 /** The connections that were admitted beyond a quota. */
 export class ConnectionReserve {
   private readonly admitted = new Set<Connection>();
 
-  /**
-   * Without authentication every caller is an operator. The reserve then applies only to a quota
-   * that admits nobody, and only to callers on the node's own machine.
-   */
   tryAdmit(connection: Connection, full: Account): boolean {
-    const { identity, origin } = connection;
-    const isLastResort = full.quota.connections === 0 && OWN_MACHINE.includes(origin.address);
-    if (!(identity.kind === 'open' ? isLastResort : isOperator(identity))) return false;
+    if (reserveOf(connection, full) === 0) return false;
     const { admitted } = this;
     for (const each of admitted)
       if (each.closed || !isOperator(each.identity)) admitted.delete(each);

@@ -10,6 +10,7 @@ import type { Relay } from '../connections/relay-table.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../connections/replies.js';
 import { RELAYS_MAX } from '../limits.js';
 import { RETRY_LIMIT_MS, replyLimit } from '../quotas/node-quotas.js';
+import { reserveOf } from '../quotas/operator-reserve.js';
 import { isBeyondShare } from '../quotas/share.js';
 import type { ReadContext } from './context.js';
 
@@ -25,9 +26,10 @@ function obstacleOf({ watches }: ReadContext, connection: Connection): string | 
 }
 
 /** The leader counts a caller only after its hello, so a silent one must be bounded here. */
-function fullAccountOf({ relays }: ReadContext, { accounts }: Connection): string | undefined {
-  return accounts.find(({ key, quota, hasShare }) => {
-    const own = relays.countOf(key);
+function fullAccountOf({ relays }: ReadContext, connection: Connection): string | undefined {
+  return connection.accounts.find((account) => {
+    const { key, quota, hasShare } = account;
+    const own = relays.countOf(key) - reserveOf(connection, account);
     if (quota.connections !== undefined && own >= quota.connections) return true;
     return hasShare && isBeyondShare(own, relays.all.size, RELAYS_MAX);
   })?.key;
@@ -71,9 +73,11 @@ export function expireRelays(state: ReadContext, nowUs: number): void {
   }
 }
 
+/** A follower that only misses its leader keeps the relays, since that one may just be busy. */
 function followLeader(state: ReadContext): void {
   const { raft, relays } = state;
-  if (raft.leaderId === relays.leaderId && raft.term === relays.term) return;
+  const isSameLeader = raft.leaderId === relays.leaderId || raft.leaderId === 0;
+  if (isSameLeader && raft.term === relays.term) return;
   relays.leaderId = raft.leaderId;
   relays.term = raft.term;
   for (const relay of [...relays.all.values()]) end(state, relay);
