@@ -9,6 +9,7 @@
 import type { Socket } from 'node:net';
 import { assert } from '../collections/assert.js';
 import type { ByteSocket } from './byte-socket.js';
+import { closeSoon } from './close-queue.js';
 import { isLoopback } from './dial.js';
 import { LateFarewells } from './late-farewells.js';
 import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
@@ -211,6 +212,13 @@ export class Acceptor implements OpenPort {
       }
       this.drop(socket, 'certificate_revoked');
     }
+  }
+
+  /** Closes the relays of a follower that has stopped answering, which cannot close them itself. */
+  closeRelaysOf(nodeId: number): void {
+    const isOurs = (socket: ByteSocket): boolean => originOf(socket).followerId === nodeId;
+    for (const socket of [...this.accepted.keys()].filter(isOurs))
+      closeSoon(() => socket.destroy());
   }
 
   private isDistrusted(socket: ByteSocket): boolean {

@@ -13,6 +13,8 @@ export interface SocketOrigin extends Origin {
   readonly chain?: ChainSummary;
   /** Of a relay: the member that vouches for all of the above. */
   readonly follower?: SocketOrigin;
+  /** That member's id, which in plain text no certificate names. */
+  readonly followerId?: number;
 }
 
 const origins = new WeakMap<ByteSocket, SocketOrigin>();

@@ -126,6 +126,10 @@ export class TcpServer {
     this.acceptor.adopt(socket);
   }
 
+  closeRelaysOf(nodeId: number): void {
+    this.acceptor.closeRelaysOf(nodeId);
+  }
+
   private open(socket: ByteSocket): void {
     this.lastId += 1;
     const { handlers, principal } = this.options;

@@ -181,6 +181,7 @@ export class Node {
       storage: () => this.security.storage,
       hearsLeader: () => whyNotServing(this.replica.health()) === '',
       onMessage: (message) => this.onMessage(message),
+      onPeerState: (nodeId, isUp) => isUp || this.clients.closeRelaysOf(nodeId),
       onNewerMembers: (reported) => this.replica.learnMembers(reported),
       onRemoved,
     });
@@ -289,6 +290,7 @@ export class Node {
       scrub: this.disk.scrub,
       zones: this.peers.zones,
       unreachedVoters: () => this.peers.unreachedVoters,
+      silentMembers: () => this.peers.links.silentMembers,
       memberPoll: new MemberPoll(this.replica, this.peers.forwarding),
       assets: dashboardAssets(options.dashboardAdmin),
     });

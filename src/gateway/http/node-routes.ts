@@ -42,6 +42,7 @@ export interface NodeRoutesOptions {
   readonly zones: ZoneSource;
   /** The other voters whose peer port this node cannot reach. */
   readonly unreachedVoters?: () => readonly number[];
+  readonly silentMembers?: () => readonly number[];
   readonly memberPoll: MemberPoll;
 }
 
@@ -141,7 +142,10 @@ export class NodeRoutes {
     // Terms and node ids can be compared only within one shard.
     const election = { term: replica.term, shard_number: shards().self };
     const body = { ready, node, role, leader_id: leaderId, age_ms: ageMs, reason, ...election };
-    const links = { unreached_voters: this.options.unreachedVoters?.() ?? [] };
+    const links = {
+      unreached_voters: this.options.unreachedVoters?.() ?? [],
+      silent_followers: this.options.silentMembers?.().filter((id) => id !== leaderId) ?? [],
+    };
     answerJson(call, this.nodeInfo(), ready ? 200 : 503, {
       ...body,
       ...links,

@@ -29,9 +29,11 @@ import {
   PEER_BACKOFF_MS_MAX,
   PEER_BACKOFF_MS_MIN,
   PEER_HANDSHAKE_MS_MAX,
+  PEER_LATE_MS,
   PEER_OUT_BYTES_MAX,
   PEER_PROBE_MS,
   PEER_PROBES_LOST_MAX,
+  PEER_SILENT_MS_MAX,
 } from '../limits.js';
 import { AddressSearch, type SearchPlan } from './address-search.js';
 import { MemberProcess, type Standing } from './member-process.js';
@@ -82,6 +84,7 @@ export class PeerDialer implements PeerSocketOwner {
   private redialTimer: NodeJS.Timeout | null = null;
   private handshakeTimer: NodeJS.Timeout | null = null;
   private probesLost = 0;
+  private lostAtMs = Number.NEGATIVE_INFINITY;
   private roundTrips = new RoundTrips();
   /** The feature level that the peer announced last. */
   private announced = 0;
@@ -114,6 +117,13 @@ export class PeerDialer implements PeerSocketOwner {
   /** Only while `isLinked`. */
   get roundTripMs(): number {
     return this.roundTrips.recentMs;
+  }
+
+  /** True if the peer has stopped answering, but not long ago. */
+  get isNewlySilent(): boolean {
+    const nowMs = performance.now();
+    if (this.isUp) return nowMs - this.roundTrips.dueAtMs > PEER_LATE_MS;
+    return nowMs - this.lostAtMs < PEER_SILENT_MS_MAX;
   }
 
   /** A host name is resolved at each dial. */
@@ -259,6 +269,7 @@ export class PeerDialer implements PeerSocketOwner {
     this.roundTrips = new RoundTrips();
     if (this.isUp) {
       this.isUp = false;
+      this.lostAtMs = performance.now();
       this.owner.onLink(this.member.nodeId, false);
     }
     if (this.isClosed) return;

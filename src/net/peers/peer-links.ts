@@ -191,6 +191,11 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     return !isCalling && this.dialerOf.get(nodeId)?.seemsDown === true;
   }
 
+  /** The members that have stopped answering, but not long ago. */
+  get silentMembers(): number[] {
+    return this.dialers.filter((each) => each.isNewlySilent).map(({ member }) => member.nodeId);
+  }
+
   /** The other members whose link is down or in plain text. */
   get insecureMembers(): number[] {
     const ids = this.others.map(({ nodeId }) => nodeId);

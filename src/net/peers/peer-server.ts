@@ -256,7 +256,7 @@ export class PeerServer implements InboundPeerOwner {
     if (reply.verdict !== PeerVerdict.Welcome) return false;
     // It was accepted as a member, which could as well send entries.
     const member = { ...peer.access.origin, isMember: true };
-    const origin = caller === undefined ? member : relayedOrigin(caller, member);
+    const origin = caller === undefined ? member : relayedOrigin(caller, member, hello.nodeId);
     if (origin === null) return peer.isRefused(RELAY_NEEDS_TLS);
     encodePeerHelloReply(peer.link.out, reply, checksum);
     peer.link.flush();

@@ -17,6 +17,11 @@ export class RoundTrips {
     return Math.min(...this.samplesMs);
   }
 
+  /** When the answer to the oldest unanswered hello was due; Infinity if there is none. */
+  get dueAtMs(): number {
+    return (this.sentAtMs[0] ?? Number.POSITIVE_INFINITY) + this.recentMs;
+  }
+
   onSent(nowMs: number): void {
     this.sentAtMs.push(nowMs);
   }

@@ -10,7 +10,11 @@ import type { RelayedCaller } from '../../wire/peer/relay-hello.js';
 import type { SocketOrigin } from '../socket-origin.js';
 
 /** Null if the caller uses TLS and the follower's link does not, which would expose its token. */
-export function relayedOrigin(caller: RelayedCaller, follower: SocketOrigin): SocketOrigin | null {
+export function relayedOrigin(
+  caller: RelayedCaller,
+  follower: SocketOrigin,
+  followerId: number,
+): SocketOrigin | null {
   if (caller.isTls && !follower.isTls) return null;
-  return { ...caller, isMember: false, nodeId: 0, isRelayed: true, follower };
+  return { ...caller, isMember: false, nodeId: 0, isRelayed: true, follower, followerId };
 }

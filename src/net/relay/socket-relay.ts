@@ -5,6 +5,7 @@
 import { assert } from '../../collections/assert.js';
 import type { RelayEvents, RelayLink } from '../../replica/ports.js';
 import type { ByteSocket } from '../byte-socket.js';
+import { closeSoon } from '../close-queue.js';
 import { CLOSE_LINGER_MS, UNREAD_MS_MAX } from '../limits.js';
 import { originOf, type SocketOrigin } from '../socket-origin.js';
 
@@ -59,15 +60,18 @@ export class SocketRelay implements RelayLink {
     this.isEnded = true;
     this.dialling.abort();
     for (const timer of this.pauses.values()) clearTimeout(timer);
-    if (this.leader === null) return;
-    finish(this.leader);
-    if (this.isStarted) finish(this.client);
+    const { client, leader, isStarted } = this;
+    if (leader === null) return;
+    closeSoon(() => {
+      finish(leader);
+      if (isStarted) finish(client);
+    });
   }
 
   private copy(from: ByteSocket, to: ByteSocket): void {
     const close = (): void => this.close();
     from.on('data', (chunk: Uint8Array) => {
-      if (!to.writable || to.write(chunk) || this.pauses.has(from)) return;
+      if (this.isEnded || !to.writable || to.write(chunk) || this.pauses.has(from)) return;
       from.pause();
       this.pauses.set(from, setTimeout(close, UNREAD_MS_MAX));
     });

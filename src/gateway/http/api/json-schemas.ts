@@ -229,6 +229,10 @@ const STRUCTURED: Properties = {
         ...listOf(COUNT),
         description: 'the ids of the voters whose peer port this node cannot reach',
       },
+      silent_followers: {
+        ...listOf(COUNT),
+        description: 'the ids of the followers that have just stopped answering this node',
+      },
       impairment: {
         ...nullable(TEXT),
         description: `why this node does not count: ${Object.keys(IMPAIRMENTS).join(', ')}`,
@@ -238,7 +242,7 @@ const STRUCTURED: Properties = {
         description: 'at a serving leader, the ids of each majority that could carry on alone',
       },
     },
-    ['term', 'shard_number', 'unreached_voters', 'impairment', 'quorums'],
+    ['term', 'shard_number', 'unreached_voters', 'silent_followers', 'impairment', 'quorums'],
   ),
   Error: ERROR,
 };
