@@ -44,6 +44,8 @@ export const CONNECTIONS_MAX = 10_000;
 export const RELAYS_MAX = 2_048;
 /** Relays that are connecting to the leader's peer port at once. Full: the next one waits. */
 export const RELAY_DIALS_MAX = 24;
+/** A client pings a late leader every 150 ms, so a connection that is silent for longer is dead. */
+export const REPLACED_SILENCE_MS = 450;
 /** When an operation has waited this long for its commit, the leader admits less new work. */
 export const SHED_WAIT_MS = 1_000;
 /** How often it adjusts the number of undecided operations that it allows. */

@@ -107,6 +107,9 @@ export const QUERY_COMMANDS = {
       optional('caller_address', 'text', 'members only: the forwarded caller’s IP address', {
         max: 64,
       }),
+      optional('replaces', 'text', 'the `connection_key` of a connection that has gone silent', {
+        max: 64,
+      }),
     ],
     replyFields: [
       needed('version', 'uint', 'the protocol version of this connection'),
@@ -120,6 +123,7 @@ export const QUERY_COMMANDS = {
       optional('expires_in_ms', 'uint', 'when the token ends this connection, unless renewed'),
       optional('shard', 'uint', 'the number of this shard; nil if no shard was ever added'),
       TERM,
+      optional('connection_key', 'text', 'for `replaces`; nil below feature level 12'),
     ],
   },
   Ping: {

@@ -37,6 +37,10 @@ export class Connection {
   clientName: Uint8Array = NO_NAME;
   /** A sequence number from 1, across all ports; assigned when the connection opens. */
   number = 0;
+  /** Its `connection_key`; '' until a hello was answered with one. */
+  key = '';
+  /** When its last frame arrived, in ClockPort µs. */
+  heardAtUs = 0;
   /** True while the connection is in the replica's list of those to flush this turn. */
   dirty = false;
   /** Requests received and not decided. */

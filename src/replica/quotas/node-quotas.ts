@@ -7,6 +7,7 @@ import { MIB } from '../../collections/units.js';
 import type { QuotaRecord, QuotaScope } from '../../core/locks/access/records.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import type { Origin } from '../base/origin.js';
+import type { Account } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { replyRefusal } from '../connections/replies.js';
 import {
@@ -131,18 +132,26 @@ export function failedLoginRetryMs(state: QuotaContext, { address, isMember }: O
   return chargeRequest(state, `logins:${address}`, rate);
 }
 
-/** Replies and returns true if the connection, which is counted already, is one too many. */
+/** The account for which the connection, which is counted already, is one too many. */
+export function fullOfConnections(
+  state: QuotaContext,
+  connection: Connection,
+): Account | undefined {
+  if (connection.id === 0 || connection.origin.isMember) return undefined;
+  const others = state.accounts.sockets - 1;
+  return connection.accounts.find(({ quota, hasShare, sockets }) => {
+    if (quota.connections !== undefined) return sockets > quota.connections;
+    return hasShare && isBeyondShare(sockets - 1, others, CONNECTIONS_MAX);
+  });
+}
+
+/** Replies and returns true if the connection is one too many, and the reserve has no room. */
 export function refuseConnection(
   state: QuotaContext,
   connection: Connection,
   correlation: number,
 ): boolean {
-  if (connection.id === 0 || connection.origin.isMember) return false;
-  const others = state.accounts.sockets - 1;
-  const full = connection.accounts.find(({ quota, hasShare, sockets }) => {
-    if (quota.connections !== undefined) return sockets > quota.connections;
-    return hasShare && isBeyondShare(sockets - 1, others, CONNECTIONS_MAX);
-  });
+  const full = fullOfConnections(state, connection);
   if (full === undefined || state.accounts.reserve.tryAdmit(connection, full)) return false;
   replyLimit(state, connection, correlation, { field: 'connections', key: full.key });
   return true;

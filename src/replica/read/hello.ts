@@ -23,6 +23,7 @@ import { finishReply, replyRefusal } from '../connections/replies.js';
 import { refuseConnection } from '../quotas/node-quotas.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
+import { keyOf, replacedBy } from './replaced-connection.js';
 import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
@@ -44,7 +45,7 @@ function credentialOf(state: ReadContext, { connection, query }: PendingRead): C
   };
 }
 
-/** Closes a connection whose hello has been refused. */
+/** Closes a connection whose hello has been refused, or that another one replaces. */
 function dismiss(state: ReadContext, connection: Connection): void {
   state.watches.removeAll(connection);
   bind(state, connection, NOBODY);
@@ -125,6 +126,8 @@ function logIn(state: ReadContext, read: PendingRead, credential: Credential): v
   state.watches.removeAll(connection);
   bind(state, connection, identity);
   completeCount(state, connection, 'connections');
+  const replaced = replacedBy(state, read);
+  if (replaced !== undefined) dismiss(state, replaced);
   if (refuseConnection(state, connection, correlation)) {
     dismiss(state, connection);
     return;
@@ -145,6 +148,7 @@ function welcome(state: ReadContext, { connection, correlation }: PendingRead): 
     nodeId: options.nodeId,
     leaderId: raft.leaderId,
     term: raft.term,
+    connectionKey: keyOf(state, connection),
     shardCount: Math.max(1, liveShards(shards).length),
     shard: shards.isSharded ? shards.self : undefined,
     clusterId: options.clusterId,

@@ -54,6 +54,7 @@ export function admitFrame(
 ): boolean {
   const { frame } = state;
   const nowUs = state.options.clock.nowUs();
+  connection.heardAtUs = nowUs;
   beatIfBusy(state, nowUs);
   followAccess(state);
   reviewConnection(state, connection);

@@ -35,18 +35,29 @@ export interface Handshake {
   readonly shard?: number;
   /** The node's Raft term. An older node has none, and cannot relay. */
   readonly term?: number;
+  /** A later hello can give it as `replaces`. Absent below feature level 12. */
+  readonly connectionKey?: string;
 }
 
 /** Who leads, according to one node. */
 export type Leadership = Pick<Handshake, 'leaderId' | 'members' | 'term'>;
 
-export function helloOperation(clientName: string, credential?: Uint8Array): PackValue[] {
-  return [CommandKind.Hello, VERSION_WITH_SHARDS, clientName, credential ?? null];
+/** The fields between `credential` and `replaces`. */
+const UNUSED_FIELDS = [null, null, null, null, null];
+
+export function helloOperation(
+  clientName: string,
+  credential?: Uint8Array,
+  replaces?: string,
+): PackValue[] {
+  const hello = [CommandKind.Hello, VERSION_WITH_SHARDS, clientName, credential ?? null];
+  return replaces === undefined ? hello : [...hello, ...UNUSED_FIELDS, replaces];
 }
 
 /** Decodes a successful reply to Hello. Returns null when a field has the wrong type. */
 export function decodeHandshake({ fields }: Reply): Handshake | null {
-  const [version, featureLevel, nodeId, leaderId, , id, , rows, expiresInMs, shard, term] = fields;
+  const [version, featureLevel, nodeId, leaderId, , id, , rows, ...later] = fields;
+  const [expiresInMs, shard, term, connectionKey] = later;
   if (!isCount(version) || !isCount(featureLevel) || !isCount(nodeId) || !isCount(leaderId)) {
     return null;
   }
@@ -56,7 +67,8 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
   if (members.length < rows.length) return null;
   const expiry = isCount(expiresInMs) && { expiresInMs };
   const placement = isCount(shard) && { shard };
-  const known = { ...expiry, ...placement, ...(isCount(term) && { term }) };
+  const key = typeof connectionKey === 'string' && { connectionKey };
+  const known = { ...expiry, ...placement, ...key, ...(isCount(term) && { term }) };
   return { version, featureLevel, nodeId, leaderId, clusterId, members, ...known };
 }
 

@@ -24,6 +24,8 @@ export interface ConnectionOptions {
   readonly dial: Dial;
   readonly endpoint: Endpoint;
   readonly clientName: string;
+  /** The key of a silent connection, which the node may close to admit this one. */
+  readonly replaces?: string | undefined;
   /** Replaces the Hello that is built from the name. */
   readonly hello?: readonly PackValue[];
   /** The deadline of Hello. The owner enforces it. */
@@ -140,7 +142,7 @@ export class ProtocolConnection<Request> {
     this.wasOpen = true;
     const out = new OutBuffer();
     const position = beginFrame(out);
-    const hello = options.hello ?? helloOperation(options.clientName, credential);
+    const hello = options.hello ?? helloOperation(options.clientName, credential, options.replaces);
     encodeRequest(out, HELLO_CORRELATION, clampDeadline(options.handshakeMs), hello);
     endFrame(out, position, 1);
     this.isBlocked = !this.transport.write(out.take());

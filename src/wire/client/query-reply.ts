@@ -31,6 +31,7 @@ export interface HelloReply {
   /** 0 when this node knows no leader. */
   readonly leaderId: number;
   readonly term: number;
+  readonly connectionKey?: string | undefined;
   readonly shardCount: number;
   readonly shard?: number | undefined;
   /** 16 bytes. */
@@ -68,6 +69,7 @@ export function encodeHello(out: OutBuffer, correlation: number, hello: HelloRep
     hello.expiresInMs ?? null,
     hello.shard ?? null,
     hello.term,
+    hello.connectionKey ?? null,
   ]);
 }
 
