@@ -29,7 +29,7 @@ import { fullJitterMs, RetryBudget } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { clientClosed, ErrorCode, HoldfastError, withOutcome } from '../errors.js';
 import type { ClusterAddresses } from '../failover/cluster-addresses.js';
-import { LeaderTracker, WENT_DIRECT } from '../failover/leader-tracker.js';
+import { LeaderTracker, NOT_NEEDED } from '../failover/leader-tracker.js';
 import type { SearchTarget } from '../failover/node-search.js';
 import type { Tracing } from '../tracing.js';
 import { ChangeOrder } from './change-order.js';
@@ -199,7 +199,7 @@ export class Leader implements ConnectionListener {
 
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
     if (connection === this.#tracker.follower) this.#tracker.follower = undefined;
-    if (!this.#isClosed && connection.endReason !== WENT_DIRECT)
+    if (!this.#isClosed && connection.endReason !== NOT_NEEDED)
       this.#context.counters.connectionsLost += 1;
     this.#tracker.demote(connection);
     for (const call of calls) {

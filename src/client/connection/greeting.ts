@@ -104,30 +104,30 @@ export class Greeting {
 
   /**
    * Asks the node to pass this connection on to the leader, and then greets that one. Resolves with
-   * false if the node refuses. After a rejection, nobody knows which node is at the other end.
+   * the node's refusal, if any. After a rejection, nobody knows which node is at the other end.
    */
-  async relay(deadlineMs: number): Promise<boolean> {
+  async relay(deadlineMs: number): Promise<HoldfastError | undefined> {
     const { connection } = this;
     this.isSwitching = true;
     const silence = this.context.after(deadlineMs, () => connection.close(NO_ANSWER));
     await connection.afterAsks();
     silence.cancel();
-    const isAccepted = await connection.ask([CommandKind.Relay], deadlineMs).then(
-      () => true,
+    const refusal = await connection.ask([CommandKind.Relay], deadlineMs).then(
+      () => undefined,
       (error: HoldfastError) => {
         if (connection.isClosed || error.number === ErrorCode.DeadlinePassed) throw error;
-        return false;
+        return error;
       },
     );
-    if (isAccepted) await this.#greetLeader(deadlineMs);
+    if (refusal === undefined) await this.#greetLeader(deadlineMs);
     this.isSwitching = false;
-    return isAccepted;
+    return refusal;
   }
 
   async #greetLeader(deadlineMs: number): Promise<void> {
     this.#renewal?.stop();
     const credential = this.#renewal?.accepted ?? this.#credential;
-    const hello = helloOperation(this.options.clientName, credential);
+    const hello = helloOperation(this.options.clientName, credential, this.options.replaces);
     const leader = decodeHandshake(await this.connection.ask(hello, deadlineMs));
     this.isRelayed = leader?.nodeId !== this.node?.nodeId;
     this.node = leader;

@@ -64,6 +64,8 @@ export class ClusterAddresses {
   #all: ReadonlyMap<string, Endpoint>;
   /** Addresses at which a node of this cluster has answered. */
   readonly #reached = new Set<string>();
+  /** The node that has answered last at each address. 0 once several have. */
+  readonly #nodeIds = new Map<string, number>();
   readonly #failures = new Map<string, Failure>();
   #advertised: readonly string[] = [];
   #helloMs = HELLO_TIMEOUT_MS;
@@ -193,6 +195,16 @@ export class ClusterAddresses {
 
   strangerAt(endpoint: Endpoint): Stranger | undefined {
     return this.#failures.get(formatEndpoint(endpoint))?.foreign;
+  }
+
+  /** Records the node that a new connection has reached, before any relay. */
+  onAnswer(address: string, nodeId: number): void {
+    const isSame = (this.#nodeIds.get(address) ?? nodeId) === nodeId;
+    this.#nodeIds.set(address, isSame ? nodeId : 0);
+  }
+
+  isBalanced(address: string): boolean {
+    return this.#nodeIds.get(address) === 0;
   }
 
   /** True if the latest handshake lists this address as a member's. */

@@ -40,19 +40,23 @@ export class DirectPath {
     this.#timer = this.context.after(pauseMs, () => this.#seek());
   }
 
-  /** An endpoint that no member advertises may be another address of the leader. */
+  /**
+   * An endpoint that no member advertises may be another address of the leader. So may the
+   * relay's own address, if several nodes have answered there.
+   */
   #seek(): void {
     const { node, address: current } = this.relayed;
     const candidates = this.target.addresses.all.filter((endpoint) => {
       const address = formatEndpoint(endpoint);
       const mayLead = address === leaderOf(node)?.address || !isAdvertised(node, address);
-      return mayLead && address !== current;
+      return mayLead && (address !== current || this.target.addresses.isBalanced(address));
     });
     const plan: SearchPlan = {
       ...this.target,
       wanted: 'leader',
       candidates,
       relayAfterMs: NO_RELAY,
+      asksOnce: this.target.addresses.isBalanced(current),
     };
     this.#search = new NodeSearch(this.context, plan, {
       onFound: (connection) => this.#moveWhenCalm(connection, CALM_CHECKS_MAX),

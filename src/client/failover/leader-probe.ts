@@ -6,7 +6,7 @@
  * that. For example, a leader stalls for a second and keeps its term. When it goes on, it answers
  * the new connection and the old one together. The owner then stops the probe, and nothing moves.
  */
-import { type Handshake, isAdvertised, leaderOf } from '../../wire/client/handshake.js';
+import { type Handshake, isAdvertised, isLeader, leaderOf } from '../../wire/client/handshake.js';
 import {
   type Endpoint,
   formatEndpoint,
@@ -37,6 +37,7 @@ export class LeaderProbe {
   readonly #timers: Timer[] = [];
   #graceMs = MOVE_GRACE_MS;
   #seeksPath = false;
+  #isCrowded = false;
 
   constructor(
     private readonly context: ClientContext,
@@ -69,6 +70,7 @@ export class LeaderProbe {
 
   /** A follower may be cut off from the majority, so further ones are added. */
   #addFollower(): void {
+    if (this.#isCrowded) return;
     const { address, greeting } = this.silent;
     const skipped = [...this.#followerAddresses, leaderOf(this.#leader)?.address];
     // Any other address may be a load balancer.
@@ -82,6 +84,15 @@ export class LeaderProbe {
       if (connection !== undefined) this.#followers.add(connection);
       this.#review();
     });
+  }
+
+  /** The search for a path asks the followers too, so under a quota it gets their places. */
+  #makeRoom(): void {
+    if (!this.#seeksPath) return;
+    this.#isCrowded = true;
+    for (const connection of this.#connections) {
+      if (!isLeader(connection.node)) connection.close('its node has too many connections');
+    }
   }
 
   #isNewer(term: number | undefined): boolean {
@@ -100,7 +111,8 @@ export class LeaderProbe {
     this.#seeksPath = true;
     const first = [this.silent.address, ...this.#followerAddresses].map(splitAddress);
     const candidates = [...first, ...this.target.addresses.shuffled(true)];
-    this.#search({ wanted: 'leader', candidates, relayAfterMs: 0 }, (connection) => {
+    const replaces = this.#leader.connectionKey;
+    this.#search({ wanted: 'leader', candidates, relayAfterMs: 0, replaces }, (connection) => {
       if (connection === undefined) this.#after(OTHER_PATH_AFTER_MS, () => this.#seekPath());
       else if (this.#isNewer(connection.node?.term)) this.#move(connection);
       else this.#after(this.#graceMs + this.silent.times.slackMs, () => this.#move(connection));
@@ -135,6 +147,7 @@ export class LeaderProbe {
           other?.close('it does not lead');
           then(undefined);
         },
+        onCrowded: () => this.#makeRoom(),
       },
     );
     this.#searches.add(search);

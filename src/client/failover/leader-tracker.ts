@@ -22,7 +22,8 @@ import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js
 import type { Findings } from './search-findings.js';
 import { SilenceWatch } from './silence-watch.js';
 
-export const WENT_DIRECT = 'the leader is reached without a relay';
+/** The reason for closing a connection that has not failed. */
+export const NOT_NEEDED = 'another connection takes its place';
 
 export interface TrackerEvents {
   /** Receives the events of the connections to the leader and the follower. */
@@ -54,6 +55,8 @@ export class LeaderTracker {
   /** True if the next leader's own address is probably out of reach, as the last one's was. */
   #expectsRelay = false;
   #silentAddress: string | undefined;
+  /** Of the last connection that was closed for its silence. Its node may not know of that. */
+  #silentKey: string | undefined;
   #isClosed = false;
 
   constructor(context: ClientContext, target: SearchTarget, events: TrackerEvents) {
@@ -68,7 +71,13 @@ export class LeaderTracker {
     const wanted = this.mustServe ? 'serving leader' : 'leader';
     const relayAfterMs = this.#expectsRelay ? SEEK_STAGGER_MS : RELAY_AFTER_MS;
     const candidates = this.#candidates();
-    const plan: SearchPlan = { ...this.#target, wanted, candidates, relayAfterMs };
+    const plan: SearchPlan = {
+      ...this.#target,
+      wanted,
+      candidates,
+      relayAfterMs,
+      replaces: this.#silentKey,
+    };
     this.#hint = undefined;
     this.#search = new NodeSearch(this.#context, plan, {
       onFound: (connection, handshake) => {
@@ -86,6 +95,7 @@ export class LeaderTracker {
         const replaced = follower === undefined ? this.#target.addresses.foreignError : undefined;
         this.#events.onSearchFailed(replaced ?? this.#errorOf(findings, cause.message), follower);
       },
+      onCrowded: () => this.follower?.close(NOT_NEEDED),
     });
     this.#search.start();
   }
@@ -140,16 +150,22 @@ export class LeaderTracker {
     this.#stopWatching();
     connection.listener = this.#events.listener;
     this.leader = connection;
+    this.#silentKey = undefined;
+    // It would count against the client's quotas.
+    this.follower?.close(NOT_NEEDED);
     this.#expectsRelay = connection.greeting.isRelayed || target.addresses.isOutside;
     this.silence = new SilenceWatch(context, target, connection, {
       onReplaced: (hint) => this.#leaveSilent(connection, () => this.demote(connection, hint)),
       onOtherPath: (other) => this.#leaveSilent(connection, () => this.#adopt(other)),
-      onTimeout: () => this.#closeSilent(connection),
+      onTimeout: () => {
+        this.#silentKey = connection.node?.connectionKey;
+        this.#closeSilent(connection);
+      },
     });
     if (connection.greeting.isRelayed) {
       this.#directPath = new DirectPath(context, target, connection, (direct) => {
         this.#adopt(direct);
-        connection.close(WENT_DIRECT);
+        connection.close(NOT_NEEDED);
       });
     }
     this.#events.onFound(connection, unanswered);

@@ -60,6 +60,10 @@ export interface SearchPlan extends SearchTarget {
   readonly handshakeMs?: () => number;
   /** The head start of the leader's own address. Default RELAY_AFTER_MS; it may be NO_RELAY. */
   readonly relayAfterMs?: number;
+  /** The key of the silent connection that the wanted one replaces. */
+  readonly replaces?: string | undefined;
+  /** Makes the search dial an address that may be a load balancer only once. */
+  readonly asksOnce?: boolean;
 }
 
 /** The callee takes over the connection that it is given. */
@@ -67,6 +71,8 @@ export interface SearchEnd {
   onFound(connection: Connection, handshake: Handshake): void;
   /** `other` is a connection to another node of the cluster, if any answered. */
   onFailed(findings: Findings, other: Connection | undefined): void;
+  /** A node has too many connections. The callee should close those that it can spare. */
+  onCrowded?(): void;
 }
 
 export class NodeSearch implements ConnectionListener {
@@ -83,6 +89,8 @@ export class NodeSearch implements ConnectionListener {
   readonly #relays: RelayChoice;
   #statusTimer: Timer | undefined;
   #stagger: Timer | undefined;
+  readonly #crowded = new Set<string>();
+  #crowdTimer: Timer | undefined;
   #isOver = false;
   #hasTimedOut = false;
   #wasBusy = false;
@@ -127,6 +135,7 @@ export class NodeSearch implements ConnectionListener {
   onNotice(connection: Connection, reply: Reply): void {
     this.#findings.add(connection.address, { kind: 'notice', error: errorOf(reply, false) });
     connection.close(NOTICE);
+    if (reply.code === ErrorCode.Overloaded) this.#onCrowded(connection.address);
   }
 
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
@@ -163,11 +172,11 @@ export class NodeSearch implements ConnectionListener {
   }
 
   #ask(endpoint: Endpoint): void {
-    const { clientName } = this.#plan;
+    const { clientName, replaces } = this.#plan;
     const onOtherAddresses = (ips: readonly string[]): void => this.#add(endpoint, ips);
     const dial: Dial = (to, events) => this.#plan.dial(to, { ...events, onOtherAddresses });
     const handshakeMs = this.#handshakeMs;
-    const options = { dial, endpoint, clientName, handshakeMs };
+    const options = { dial, endpoint, clientName, handshakeMs, replaces };
     const isPatient = this.#plan.handshakeMs === undefined;
     const connection = new Connection(this.#context, options, this, isPatient);
     const { clock } = this.#context;
@@ -214,7 +223,8 @@ export class NodeSearch implements ConnectionListener {
       this.#askNext();
       return;
     }
-    const { wanted } = this.#plan;
+    const { wanted, addresses } = this.#plan;
+    if (!connection.greeting.isRelayed) addresses.onAnswer(connection.address, handshake.nodeId);
     if (wanted === 'any node' || wanted === handshake.nodeId) {
       this.#find(connection, handshake);
       return;
@@ -248,7 +258,7 @@ export class NodeSearch implements ConnectionListener {
   }
 
   #againIfBalancer({ address }: Connection, handshake: Handshake): Endpoint[] {
-    if (!this.#balancerAsks.tryAgain(address, handshake.nodeId)) return [];
+    if (this.#plan.asksOnce || !this.#balancerAsks.tryAgain(address, handshake.nodeId)) return [];
     this.#asked.delete(address);
     return [splitAddress(address)];
   }
@@ -266,16 +276,21 @@ export class NodeSearch implements ConnectionListener {
     const askedAtMs = clock.nowMs();
     this.#unanswered += 1;
     connection.greeting.relay(this.#handshakeMs).then(
-      (isAccepted) => {
-        if (isAccepted) this.#onHandshake(connection, connection.node, clock.nowMs() - askedAtMs);
-        else this.#onRelayRefused();
+      (refusal) => {
+        if (refusal !== undefined) this.#onRelayRefused(connection, refusal);
+        else this.#onHandshake(connection, connection.node, clock.nowMs() - askedAtMs);
       },
       (error: unknown) => this.#onError(connection, error, NO_ANSWER),
     );
   }
 
-  #onRelayRefused(): void {
+  #onRelayRefused(connection: Connection, refusal: HoldfastError): void {
     if (this.#isOver) return;
+    this.#findings.addRelayRefusal(connection.address, refusal);
+    if (isCrowded(refusal)) {
+      connection.close('its node relays no more');
+      this.#onCrowded(connection.address);
+    }
     this.#unanswered -= 1;
     if (!this.#relays.tryNow()) this.#askNext();
   }
@@ -351,8 +366,22 @@ export class NodeSearch implements ConnectionListener {
       this.#findings.add(address, finding);
     }
     connection.close('hello was not answered');
+    if (isCrowded(error)) this.#onCrowded(address);
     this.#unanswered -= 1;
     this.#askNext();
+  }
+
+  /** Clients that move at once take turns at a spare place, so the node is soon asked again. */
+  #onCrowded(address: string): void {
+    if (this.#isOver) return;
+    this.#end.onCrowded?.();
+    this.#crowded.add(address);
+    const pauseMs = SEEK_STAGGER_MS * (0.5 + this.#context.clock.random());
+    this.#crowdTimer ??= this.#context.after(pauseMs, () => {
+      this.#crowdTimer = undefined;
+      for (const each of this.#crowded) this.#ask(splitAddress(each));
+      this.#crowded.clear();
+    });
   }
 
   #withDnsFault({ address, wasOpen }: Connection, reason: string): string {
@@ -379,6 +408,7 @@ export class NodeSearch implements ConnectionListener {
     this.#followers.stop();
     this.#relays.stop();
     this.#statusTimer?.cancel();
+    this.#crowdTimer?.cancel();
     this.#stagger?.cancel();
     this.#stagger = undefined;
     const connections = [...this.#connections.keys()];
@@ -395,6 +425,10 @@ function silenceOf(connection: Connection, handshakeMs: number): string | undefi
   if (greeting.hasReplied) return undefined;
   if (endReason !== '') return wasOpen ? WRONG_PROTOCOL : endReason;
   return wasOpen && handshakeMs >= SILENCE_MS_MIN ? NO_HANDSHAKE_REPLY : NO_ANSWER;
+}
+
+function isCrowded({ number, details }: HoldfastError): boolean {
+  return number === ErrorCode.Limit && details.field === 'connections';
 }
 
 function isDenied(error: unknown): boolean {

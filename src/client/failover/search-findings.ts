@@ -47,6 +47,16 @@ export class Findings {
     this.#note(new HoldfastError(ErrorCode.NoQuorum, { message }));
   }
 
+  /** A follower that knows a leader has not relayed the connection. That says more than "no leader". */
+  addRelayRefusal(address: string, refusal: HoldfastError): void {
+    const finding = this.at.get(address);
+    if (finding?.kind !== 'other' || refusal.number === ErrorCode.NoQuorum) return;
+    const isRedirect = refusal.number === ErrorCode.NotLeader;
+    const why = isRedirect ? 'the leader accepts no relay from it' : refusal.message;
+    const message = `${address} does not lead, and has refused a relay to the leader: ${why}`;
+    this.add(address, { ...finding, error: new HoldfastError(ErrorCode.NoQuorum, { message }) });
+  }
+
   /**
    * UNAUTHENTICATED if all nodes that replied say so. If none replied, the error lists the silent
    * nodes. TLS faults are final only before the first contact, when the options must be wrong.
