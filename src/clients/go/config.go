@@ -256,7 +256,7 @@ func readText(file string) ([]byte, error) {
 	return bytes.ReplaceAll(content, []byte("\ufeff"), nil), err
 }
 
-func indexOf(list []string, text string) int {
+func indexOf[T comparable](list []T, text T) int {
 	for at, each := range list {
 		if each == text {
 			return at

@@ -259,15 +259,16 @@ func (m *monitor) onStatusLocked(from *target, s status) {
 	}
 }
 
-// resendLocked cuts short the late requests from before an election. The node or its load balancer
-// may have passed them on to the former leader.
+// resendLocked cuts short the late requests that may have been passed on to a former leader, or by
+// a load balancer to a silent follower.
 func (m *monitor) resendLocked(p *peer, s status) {
 	if !s.isReady || s.node.shard != p.node.shard {
 		return
 	}
 	p.term, p.leads = s.term, (s.node == p.node && s.leads) || (p.leads && s.term == p.term)
+	mayBeAstray := p.target.isBalanced && len(s.silent) > 0
 	for a := range m.attempts {
-		if a.peer == p && !a.isIdle && a.term < s.term && s.askedAt-a.since >= m.late {
+		if a.peer == p && !a.isIdle && (a.term < s.term || mayBeAstray) && s.askedAt-a.since >= m.late {
 			m.cutLocked(a, p.target)
 		}
 	}

@@ -125,6 +125,8 @@ func (m *monitor) expect(r *request, p *peer) {
 	a.isIdle = r.stream != nil || (r.blocks && p != nil)
 	if p == nil {
 		p = m.targetLocked(r.endpoint, "").peer(nodeID{})
+	} else if r.stream != nil {
+		p = r.answeringPeer(p)
 	}
 	a.peer, a.term, a.since = p, p.term, now()
 	// A batch can outlast Close, and must not start the goroutine again.
@@ -185,6 +187,17 @@ func (m *monitor) onMessage(a *attempt) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	a.peer.heardAt = now()
+}
+
+// answeringPeer is not the connection's own peer if a load balancer chooses one for each request.
+func (r *request) answeringPeer(p *peer) *peer {
+	number := numberIn(r.header, "Holdfast-Node")
+	if number == 0 || number == p.node.number || r.answeringShard(p) != p.node.shard {
+		return p
+	}
+	other := p.target.peer(nodeID{p.node.shard, number})
+	other.term, other.leads = p.term, numberIn(r.header, "Holdfast-Leader") == number
+	return other
 }
 
 func (r *request) answeringShard(p *peer) string {

@@ -22,14 +22,16 @@ type status struct {
 	term           int64
 	isReady, leads bool
 	age            time.Duration // The node was level with the leader this long ago.
+	silent         []int64       // These followers have just stopped answering the node.
 }
 
 type readiness struct {
 	Ready       bool
 	Node, Term  int64
-	LeaderID    int64 `json:"leader_id"`
-	AgeMs       int64 `json:"age_ms"`
-	ShardNumber int   `json:"shard_number"`
+	LeaderID    int64   `json:"leader_id"`
+	AgeMs       int64   `json:"age_ms"`
+	ShardNumber int     `json:"shard_number"`
+	Silent      []int64 `json:"silent_followers"`
 }
 
 // pingLocked starts a ping, whose answer goes to all probes and routes.
@@ -55,7 +57,7 @@ func (m *monitor) pingLocked(t *target) {
 		t.spare = conn
 		m.onStatusLocked(t, status{
 			askedAt: askedAt, node: nodeID{m.shardNames[found.ShardNumber], found.Node},
-			term: found.Term, age: fromMs(found.AgeMs),
+			term: found.Term, age: fromMs(found.AgeMs), silent: found.Silent,
 			isReady: found.Ready && found.Term > 0, leads: found.Node == found.LeaderID,
 		})
 	}()

@@ -39,28 +39,43 @@ func (p *peer) slack() time.Duration { return lesser(3*p.roundTrip, slackMax) }
 // judge takes the answer to a ping of any target, which has arrived at the given time.
 func (p *probe) judge(from *target, s status, at instant) verdict {
 	peer := p.peer
-	isDirect, isConnected := from == peer.target, peer.node.number != 0
-	isElected := s.node.shard == peer.node.shard && s.term > peer.term
-	// Where the other node is slow to answer, this one may be too.
-	slack := greater(peer.slack(), 2*(at-s.askedAt))
-	switch {
-	case isDirect && s.term == 0:
+	isDirect := from == peer.target
+	if isDirect && s.term == 0 {
 		return stay
-	case isDirect && (!from.isBalanced || s.node == peer.node):
+	}
+	if isDirect && (!from.isBalanced || s.node == peer.node) {
 		if s.isReady {
 			return stay
 		}
 		p.isUnready, p.askOthersAt = true, lesser(p.askOthersAt, at)
+	}
+	if !s.isReady || s.askedAt < p.began {
 		return undecided
-	case !s.isReady || s.askedAt < p.began:
-		return undecided
-	case isDirect && isConnected && from.pings == 0 && !p.isUnready && !(isElected && peer.leads):
-		return stay // A load balancer has chosen another node, which says nothing about this one.
-	case isElected && isConnected && !p.isUnready:
-		return leave // A peer that answers would be about to hear of the election too.
+	}
+	// A peer that answers is about to hear of an election too.
+	if !p.isUnready && peer.node.number != 0 {
+		isOwnShard := s.node.shard == peer.node.shard
+		isElected := isOwnShard && s.term > peer.term
+		switch {
+		case isDirect && isOwnShard && indexOf(s.silent, peer.node.number) >= 0:
+			return leave // A load balancer may never choose the peer for a ping.
+		case isDirect && from.pings == 0 && !(isElected && peer.leads):
+			return stay // It has chosen another node, which proves nothing.
+		case isElected:
+			return leave
+		}
+	}
+	return p.judgeDelay(s, at)
+}
+
+// judgeDelay takes the answer of another node that follows the same leader.
+func (p *probe) judgeDelay(s status, at instant) verdict {
+	took := at - s.askedAt // Where the other node is slow to answer, this one may be too.
+	slack := greater(p.peer.slack(), 2*took)
+	switch {
 	case s.askedAt-s.age < greater(p.began, p.confirmedAt):
 		return undecided // The leader may be silent for everyone.
-	case !isConnected && at-s.askedAt <= s.askedAt-p.began:
+	case p.peer.node.number == 0 && took <= s.askedAt-p.began:
 		return leave // The request has not been sent, so nothing is lost.
 	case p.confirmedAt > 0 && s.askedAt >= p.confirmedAt+lastChanceTime+slack:
 		return leave

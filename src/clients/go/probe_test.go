@@ -1,75 +1,60 @@
 package holdfast
 
 import (
+	"encoding/json"
+	"os"
 	"testing"
 	"time"
 )
 
-// A probe of node 1, which has led in term 5, begins at 1,000 ms.
+type probeCase struct {
+	Name, Want            string
+	Balanced, Unconnected bool
+	Pings                 int
+	RoundTripMs           int64 `json:"round_trip_ms"`
+	Answers               []struct {
+		AtMs       int64 `json:"at_ms"`
+		AgeMs      int64 `json:"age_ms"`
+		Node, Term int64
+		Shard      string
+		Unready    bool
+		Silent     []int64
+	}
+}
+
 func TestTheVerdictsOfAProbe(t *testing.T) {
-	says := func(askedMs, node, term, ageMs int64) status {
-		return status{
-			askedAt: fromMs(askedMs), node: nodeID{mainShard, node}, term: term,
-			isReady: term > 0 && ageMs >= 0, age: fromMs(ageMs),
-		}
+	var file struct{ Cases []probeCase }
+	text, _ := os.ReadFile("testdata/probe-cases.json")
+	if err := json.Unmarshal(text, &file); err != nil || len(file.Cases) == 0 {
+		t.Fatal("there are no cases:", err)
 	}
-	ofOtherShard := says(1100, 2, 9, 0)
-	ofOtherShard.node.shard = "eu"
-	inTouch := []status{says(1100, 2, 5, 0), says(1400, 2, 5, 0), says(1600, 2, 5, 0)}
-	balanced := func(pings int) func(*peer) {
-		return func(p *peer) { p.target.isBalanced, p.target.pings = true, pings }
-	}
-	for name, c := range map[string]struct {
-		answers []status
-		want    verdict
-		change  func(*peer)
-	}{
-		"a higher term":             {[]status{says(1100, 2, 6, 0)}, leave, nil},
-		"a term without a leader":   {[]status{says(1100, 2, 6, -1)}, undecided, nil},
-		"the term of another shard": {[]status{ofOtherShard}, undecided, nil},
-		"a lost route":              {inTouch, leave, nil},
-		"an answer at the last":     {append(inTouch[:2:2], says(1000, 1, 5, 0)), stay, nil},
-		"a stalled leader": {
-			[]status{says(1400, 2, 5, 800), says(1900, 2, 5, 1300)}, undecided, nil,
-		},
-		"a pause of this process": {[]status{says(60_000, 2, 5, 0)}, undecided, nil},
-		"older nodes": {
-			[]status{says(1400, 2, 0, 0), says(9000, 2, 0, 0)}, undecided, nil,
-		},
-		"a proxy's page": {[]status{says(1000, 1, 0, 0)}, stay, nil},
-		"a node that is cut off": {
-			[]status{says(1000, 1, 5, -1), says(1010, 2, 5, 0), says(1210, 2, 5, 0)}, leave, nil,
-		},
-		"a node that hears of an election last": {
-			[]status{says(1000, 1, 5, -1), says(1010, 2, 6, 0), says(1060, 1, 6, 0)}, stay, nil,
-		},
-		"a slow link": {
-			inTouch, undecided, func(p *peer) { p.roundTrip = 70 * time.Millisecond },
-		},
-		"no connection yet": {
-			inTouch[:1], leave, func(p *peer) { p.node = nodeID{} },
-		},
-		"a balancer that answers every ping": {inTouch[:1], stay, balanced(0)},
-		"a balancer at which a ping hangs":   {inTouch, leave, balanced(1)},
-		"a balancer after an election":       {[]status{says(1000, 2, 6, 0)}, leave, balanced(0)},
-	} {
-		own := &peer{target: &target{}, node: nodeID{mainShard, 1}, term: 5, leads: true}
-		if c.change != nil {
-			c.change(own)
+	names := map[verdict]string{undecided: "undecided", stay: "stay", leave: "leave"}
+	for _, c := range file.Cases {
+		own := &peer{node: nodeID{mainShard, 1}, term: 5, leads: true}
+		own.target = &target{isBalanced: c.Balanced, pings: c.Pings}
+		own.roundTrip = fromMs(c.RoundTripMs)
+		if c.Unconnected {
+			own.node = nodeID{}
 		}
 		p, got := probe{peer: own, began: time.Second}, undecided
-		for _, s := range c.answers {
+		for _, a := range c.Answers {
 			from := &target{}
-			if s.node.number == 1 || own.target.isBalanced {
+			if a.Node == 1 || c.Balanced {
 				from = own.target
 			}
-			if got != undecided {
-				t.Error(name, "was decided too early")
+			if a.Shard == "" {
+				a.Shard = mainShard
 			}
-			got = p.judge(from, s, s.askedAt)
+			if got != undecided {
+				t.Error(c.Name, "was decided too early")
+			}
+			got = p.judge(from, status{
+				askedAt: fromMs(a.AtMs), node: nodeID{a.Shard, a.Node}, term: a.Term,
+				isReady: a.Term > 0 && !a.Unready, age: fromMs(a.AgeMs), silent: a.Silent,
+			}, fromMs(a.AtMs))
 		}
-		if got != c.want {
-			t.Error(name, "has the verdict", got)
+		if names[got] != c.Want {
+			t.Error(c.Name, "has the verdict", names[got])
 		}
 	}
 }

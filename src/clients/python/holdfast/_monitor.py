@@ -198,15 +198,16 @@ class Monitor:
             route.on_leader(source.endpoint)
 
     def _resend(self, peer: Peer, status: Status) -> None:
-        """Cut short the late requests that may have been passed on to a former leader."""
+        """Cut short the late requests that may be with a former leader or a silent follower."""
         if not status.is_ready or status.node.shard != peer.node.shard:
             return
         still_leads = peer.leads and status.term == peer.term
         peer.term = status.term
         peer.leads = still_leads or (status.leads and status.node == peer.node)
+        may_be_astray = peer.target.is_balanced and bool(status.silent)
         for attempt in self._peers.attempts.copy():
             is_late = not attempt.is_idle and status.asked_at - attempt.since >= LATE_S
-            if attempt.peer is peer and is_late and attempt.term < status.term:
+            if attempt.peer is peer and is_late and (attempt.term < status.term or may_be_astray):
                 attempt.moves_to = peer.target.endpoint
 
     def _leave(self, peer: Peer, to: Target) -> None:

@@ -101,6 +101,15 @@ class Peer:
         """Return the shard whose node, leader and term the headers name."""
         return headers.get("holdfast-shard", self.node.shard)
 
+    def answering_peer(self, headers: Mapping[str, str]) -> "Peer":
+        """That is another one if a load balancer chooses a node for each request."""
+        number = number_in(headers, "holdfast-node")
+        if number in (0, self.node.number) or self.answering_shard(headers) != self.node.shard:
+            return self
+        other = self.target.peer(Node(self.node.shard, number))
+        other.term, other.leads = self.term, number_in(headers, "holdfast-leader") == number
+        return other
+
     def on_answer(self, headers: Mapping[str, str], sent_at: float) -> None:
         now, term = _clock.now(), number_in(headers, "holdfast-term")
         self.round_trip = min(self.round_trip or math.inf, now - sent_at)

@@ -108,4 +108,5 @@ class Pings:
         node = Node(self._peers.shard_names.get(body["shard_number"], ""), int(body["node"]))
         leads = body["leader_id"] == node.number
         age = 0 if leads else body["age_ms"] / 1000  # A leader's age is that of its last commit.
-        return Status(asked_at, node, int(body["term"]), body["ready"], leads, age)
+        silent = tuple(body.get("silent_followers", ()))
+        return Status(asked_at, node, int(body["term"]), body["ready"], leads, age, silent)

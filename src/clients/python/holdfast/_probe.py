@@ -28,6 +28,8 @@ class Status(NamedTuple):
     leads: bool = False
     age: float = 0
     """The node was level with the leader this long ago."""
+    silent: tuple[int, ...] = ()
+    """These followers have just stopped answering the node."""
 
 
 @dataclass
@@ -57,9 +59,12 @@ class Probe:
             return "undecided"
         # A peer that answers is about to hear of an election too.
         if not self.is_unready and peer.node != NO_NODE:
-            is_elected = status.node.shard == peer.node.shard and status.term > peer.term
+            is_own_shard = status.node.shard == peer.node.shard
+            is_elected = is_own_shard and status.term > peer.term
+            if is_direct and is_own_shard and peer.node.number in status.silent:
+                return "leave"  # A load balancer may never choose the peer for a ping.
             if is_direct and not source.pings and not (is_elected and peer.leads):
-                return "stay"  # A load balancer has chosen another node, which proves nothing.
+                return "stay"  # It has chosen another node, which proves nothing.
             if is_elected:
                 return "leave"
         return "leave" if self._is_left_behind(status, now) else "undecided"

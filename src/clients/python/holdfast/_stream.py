@@ -27,7 +27,8 @@ def read_events(
     with reply.sock, stream, listening(lambda: shut_down(reply.sock), scope.signals):
         try:
             reply.sock.settimeout(silence)
-            transport.peers.expect(attempt, attempt.peer, reply.sock, True)
+            peer = attempt.peer.answering_peer(reply.headers)
+            transport.peers.expect(attempt, peer, reply.sock, True)
             kind = ""
             while True:
                 line = _read_line(scope, stream, silence)
