@@ -39,8 +39,8 @@ const SESSION_LEASE = [
 /** The fields that the client sends, and those that it reads. `a:B` is a row, and `a:B*` a list. */
 const COMMANDS: Partial<Record<keyof typeof Commands, readonly [sent: string, read?: string]>> = {
   Hello: [
-    'version_max client_name credential renews',
-    'node_id leader_id cluster_id members:MemberRow* expires_in_ms shard term',
+    'version_max client_name credential renews replaces',
+    'node_id leader_id cluster_id members:MemberRow* expires_in_ms shard term connection_key',
   ],
   Ping: [''],
   Members: ['', 'leader_id members:MemberRow* term'],

@@ -242,7 +242,7 @@ final class Connection {
   }
 
   private void logInAgain() {
-    Object[] hello = Wire.hello(dialer.clientName, dialer.credentials.nextToken(), true);
+    Object[] hello = Wire.hello(dialer.clientName, dialer.credentials.nextToken(), true, null);
     Call call =
         new Call(
             hello,

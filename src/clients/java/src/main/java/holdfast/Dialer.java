@@ -45,6 +45,9 @@ final class Dialer {
     }
   }
 
+  /** What a hello presents. Either may be null. */
+  private record Login(String token, String replaces) {}
+
   final Credentials credentials;
   final HostNames names;
   final String clientName;
@@ -62,15 +65,18 @@ final class Dialer {
     this.clientName = clientName;
   }
 
-  /** Adds its sockets to {@code group}, whose close ends the attempt and closes the link. */
-  Link dial(Address address, int timeoutMs, Sockets group) throws Fault {
+  /**
+   * Adds its sockets to {@code group}, whose close ends the attempt and closes the link. {@code
+   * replaces} is the key of a silent connection, or null.
+   */
+  Link dial(Address address, int timeoutMs, Sockets group, String replaces) throws Fault {
     try {
       String token = credentials.token();
       SSLContext tls = credentials.tls();
       AddressRace.Opener opener =
           (socket, ip) -> {
             group.add(socket);
-            return open(socket, address, ip, timeoutMs, token, tls);
+            return open(socket, address, ip, timeoutMs, new Login(token, replaces), tls);
           };
       return new AddressRace(threads, opener).run(names.resolve(address.host()));
     } catch (IOException | InterruptedException | RuntimeException e) {
@@ -90,11 +96,11 @@ final class Dialer {
   }
 
   /** Asks a follower to relay the link, and says hello to the leader. A fault closes the link. */
-  Link relay(Link link, int timeoutMs) throws Fault {
+  Link relay(Link link, int timeoutMs, String replaces) throws Fault {
     try {
       String token = credentials.token();
       query(link, Wire.relay(), timeoutMs);
-      Row hello = greet(link.channel(), token, timeoutMs);
+      Row hello = greet(link.channel(), new Login(token, replaces), timeoutMs);
       // A node that has become the leader meanwhile answers the hello itself.
       boolean isRelayed = hello.number(HelloReply.NODE_ID) != link.nodeId();
       return new Link(link.address(), link.channel(), hello, View.ofHello(hello), isRelayed);
@@ -110,12 +116,12 @@ final class Dialer {
   }
 
   private Link open(
-      Socket socket, Address address, InetAddress ip, int timeoutMs, String token, SSLContext tls)
+      Socket socket, Address address, InetAddress ip, int timeoutMs, Login login, SSLContext tls)
       throws Fault {
     Link link = null;
     opening.add(socket);
     try {
-      boolean isExposed = token != null && tls == null && !ip.isLoopbackAddress();
+      boolean isExposed = login.token != null && tls == null && !ip.isLoopbackAddress();
       if (isExposed && !credentials.allowsPlaintextToken) {
         String advice = "the token would be sent in plain text; use TLS, or allowPlaintextToken";
         throw new Fault(Kind.REFUSED, "BAD_REQUEST", advice);
@@ -124,7 +130,7 @@ final class Dialer {
       socket.setTcpNoDelay(true);
       socket.setSoTimeout(timeoutMs);
       var channel = new Channel(socket, tls == null ? socket : secured(socket, address, tls));
-      Row hello = greet(channel, token, timeoutMs);
+      Row hello = greet(channel, login, timeoutMs);
       link = new Link(address, channel, hello, View.ofHello(hello), false);
       return link;
     } catch (IOException e) {
@@ -158,8 +164,8 @@ final class Dialer {
     return top;
   }
 
-  private Row greet(Channel channel, String token, int timeoutMs) throws IOException, Fault {
-    Row reply = channel.ask(Wire.hello(clientName, token, false), timeoutMs);
+  private Row greet(Channel channel, Login login, int timeoutMs) throws IOException, Fault {
+    Row reply = channel.ask(Wire.hello(clientName, login.token, false, login.replaces), timeoutMs);
     String fault = ReplyCheck.faultOf(Schema.HelloRequest.COMMAND, reply);
     if (fault != null) {
       throw new Fault(Kind.REFUSED, fault);
@@ -170,7 +176,7 @@ final class Dialer {
     if (error.reason().equals("tls_required")) {
       throw new Fault(Kind.REFUSED, "it accepts only TLS; give caFile or HOLDFAST_TLS_CA");
     } else if (error.is("UNAUTHENTICATED")) {
-      String which = token == null ? "no token is configured" : "the token was refused";
+      String which = login.token == null ? "no token is configured" : "the token was refused";
       throw new Fault(Kind.REFUSED, error.code(), error.getMessage() + "; " + which);
     }
     throw new Fault(Kind.PASSING, error.getMessage());

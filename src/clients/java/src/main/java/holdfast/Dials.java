@@ -21,6 +21,9 @@ final class Dials {
   /** How long an attempt waits for each answer. */
   int timeoutMs = Dialer.TIMEOUT_MS;
 
+  /** The key of a silent connection, which a node may close to admit a new one; or null. */
+  volatile String replaces;
+
   Dials(Scheduler scheduler, Dialer dialer) {
     this.scheduler = scheduler;
     this.dialer = dialer;
@@ -28,7 +31,7 @@ final class Dials {
 
   void dial(Address address, Consumer<Link> onLink, Consumer<Fault> onFault) {
     int limitMs = timeoutMs;
-    start(() -> dialer.dial(address, limitMs, sockets), onLink, onFault);
+    start(() -> dialer.dial(address, limitMs, sockets, replaces), onLink, onFault);
   }
 
   /** Asks the node again who leads. A fault closes the link. */
@@ -40,7 +43,7 @@ final class Dials {
   /** Turns a link to a follower into one to its leader. A fault closes the link. */
   void relay(Link link, Consumer<Link> onLink, Consumer<Fault> onFault) {
     int limitMs = timeoutMs;
-    start(() -> dialer.relay(link, limitMs), onLink, onFault);
+    start(() -> dialer.relay(link, limitMs, replaces), onLink, onFault);
   }
 
   void after(long delay, Runnable task) {

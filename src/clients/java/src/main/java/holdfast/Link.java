@@ -27,6 +27,11 @@ record Link(Address address, Channel channel, Row hello, View view, boolean isRe
     return view.hasTerm() && view.knowsLeader() && !isLeader();
   }
 
+  /** Null if the node has given none. */
+  String key() {
+    return hello.has(HelloReply.CONNECTION_KEY) ? hello.text(HelloReply.CONNECTION_KEY) : null;
+  }
+
   boolean hasShards() {
     return hello.has(HelloReply.SHARD);
   }

@@ -7,7 +7,6 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.stream.Stream;
 
 /** The addresses of one shard's nodes, and what the client has last found at each. */
 final class Nodes {
@@ -20,6 +19,9 @@ final class Nodes {
 
   /** The node that has answered last at an address. */
   private final Map<Address, Long> ids = new HashMap<>();
+
+  /** The addresses at which several nodes have answered. */
+  private final Set<Address> balanced = new HashSet<>();
 
   /** The addresses that have not answered since they were last asked. */
   private final Set<Address> unanswered = new HashSet<>();
@@ -42,6 +44,7 @@ final class Nodes {
   void learnMembers(View view) {
     members = view.addresses();
     ids.keySet().retainAll(all());
+    balanced.retainAll(all());
     unanswered.retainAll(all());
   }
 
@@ -51,9 +54,12 @@ final class Nodes {
 
   void onAnswer(Link link) {
     unanswered.remove(link.address());
-    if (!link.isRelayed()) {
-      ids.put(link.address(), link.nodeId());
+    if (link.isRelayed()) {
+      return;
+    } else if (isOtherNode(link.address(), link.nodeId())) {
+      balanced.add(link.address());
     }
+    ids.put(link.address(), link.nodeId());
   }
 
   Set<Address> all() {
@@ -77,12 +83,12 @@ final class Nodes {
 
   /** Whether it is an address that no member advertises, such as a tunnel or a load balancer. */
   boolean isAlias(Address address) {
-    return !members.isEmpty() && !members.contains(address) && !listed.contains(address);
+    return !members.isEmpty() && !members.contains(address);
   }
 
-  /** Whether nodes have answered at this alias, and at no other address. */
-  boolean isOnlyRoute(Address address) {
-    return isAlias(address) && ids.keySet().equals(Set.of(address));
+  /** Whether nodes have answered only at aliases. */
+  boolean isOutside() {
+    return !ids.isEmpty() && ids.keySet().stream().allMatch(this::isAlias);
   }
 
   boolean isOtherNode(Address address, long nodeId) {
@@ -93,8 +99,9 @@ final class Nodes {
   Set<Address> routesToLeader(View view) {
     Set<Address> routes = new LinkedHashSet<>();
     view.leaderAddress().ifPresent(routes::add);
-    Stream.concat(given.stream(), guesses.stream())
-        .filter(each -> isAlias(each) && !isOtherNode(each, view.leaderId()))
+    all().stream()
+        .filter(this::isAlias)
+        .filter(each -> balanced.contains(each) || !isOtherNode(each, view.leaderId()))
         .forEach(routes::add);
     return routes;
   }

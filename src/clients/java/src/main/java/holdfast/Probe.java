@@ -3,8 +3,6 @@ package holdfast;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
-import java.util.Map;
 import java.util.Set;
 
 /**
@@ -39,8 +37,8 @@ final class Probe {
   private final Set<Address> dialingLeader = new HashSet<>();
   private final Set<Long> relayingIds = new HashSet<>();
 
-  /** The nodes that are being polled, by id. The one that was last asked for a relay is last. */
-  private final Map<Long, Link> followers = new LinkedHashMap<>();
+  /** The nodes that are being polled, by id. */
+  private final Set<Long> followers = new HashSet<>();
 
   /** A link on which the same leader has answered, or null. */
   private Link replacement;
@@ -58,6 +56,7 @@ final class Probe {
     this.dials = dials;
     silent = connection.link;
     stretch = connection.stretch();
+    dials.replaces = silent.key();
   }
 
   void start() {
@@ -97,10 +96,12 @@ final class Probe {
     dials.after(
         WIDEN_INTERVAL + 3 * stretch,
         () -> {
-          if (dialsLeft > 0 && wantsFollowers() && shard.nodes.isOnlyRoute(silent.address())) {
+          if ((dialsLeft > 0 || followers.isEmpty())
+              && wantsFollowers()
+              && shard.nodes.isOutside()) {
             dials.dial(silent.address(), this::onLink, fault -> {});
-            redialBalancer(dialsLeft - 1);
           }
+          redialBalancer(dialsLeft - 1);
         });
   }
 
@@ -111,7 +112,7 @@ final class Probe {
   private void onLink(Link link) {
     if (tryConclude(link)) {
       return;
-    } else if (link.isRelayed() || followers.putIfAbsent(link.nodeId(), link) != null) {
+    } else if (link.isRelayed() || !followers.add(link.nodeId())) {
       link.close();
     } else {
       poll(link);
@@ -119,18 +120,22 @@ final class Probe {
   }
 
   private void poll(Link link) {
-    if (isRelayDue) {
-      tryRelay();
+    if (tryRelay(link)) {
+      return;
     }
     dials.after(
-        POLL_INTERVAL, () -> dials.refresh(link, this::onPolled, fault -> onPollFailed(link)));
+        POLL_INTERVAL,
+        () -> {
+          if (!tryRelay(link)) {
+            dials.refresh(link, this::onPolled, fault -> onPollFailed(link));
+          }
+        });
   }
 
   private void onPolled(Link link) {
     if (tryConclude(link)) {
       followers.remove(link.nodeId());
     } else {
-      followers.put(link.nodeId(), link);
       poll(link);
     }
   }
@@ -197,7 +202,7 @@ final class Probe {
   private void tryRoutes() {
     if (replacement == null) {
       shard.nodes.routesToLeader(silent.view()).forEach(this::dialLeader);
-      dials.after(STAGGER, this::tryRelay);
+      dials.after(STAGGER, () -> isRelayDue = true);
       dials.after(ROUTE_INTERVAL + stretch, this::tryRoutes);
     } else if (!isTryingRoutes) {
       moveAfterGrace();
@@ -208,34 +213,33 @@ final class Probe {
     }
   }
 
+  /** A load balancer may choose another node for the next attempt. */
   private void dialLeader(Address address) {
-    if (dialingLeader.add(address)) {
-      dials.dial(address, this::onLink, fault -> dialingLeader.remove(address));
+    if (dialingLeader.add(address) || shard.nodes.isAlias(address)) {
+      dials.dial(
+          address,
+          link -> {
+            dialingLeader.remove(address);
+            onLink(link);
+          },
+          fault -> dialingLeader.remove(address));
     }
   }
 
-  /** The relay gets a connection of its own, so that the polls go on while the follower dials. */
-  private void tryRelay() {
-    Link follower =
-        followers.values().stream()
-            .filter(each -> each.canRelay() && !relayingIds.contains(each.nodeId()))
-            .findFirst()
-            .orElse(null);
-    isRelayDue = follower == null;
-    if (follower == null || replacement != null) {
-      return;
+  /**
+   * The relay takes the link that has answered, because a load balancer may lead a new one to the
+   * silent node. The polls go on over a new link, while the follower dials.
+   */
+  private boolean tryRelay(Link link) {
+    long id = link.nodeId();
+    if (!isRelayDue || replacement != null || !link.canRelay() || !relayingIds.add(id)) {
+      return false;
     }
-    long id = follower.nodeId();
-    followers.put(id, followers.remove(id));
-    relayingIds.add(id);
-    dials.dial(
-        follower.address(),
-        link -> {
-          if (!tryConclude(link)) {
-            dials.relay(link, this::onLink, fault -> relayingIds.remove(id));
-          }
-        },
-        fault -> relayingIds.remove(id));
+    isRelayDue = false;
+    followers.remove(id);
+    dials.relay(link, this::onLink, fault -> relayingIds.remove(id));
+    dials.dial(link.address(), this::onLink, fault -> unasked.add(link.address()));
+    return true;
   }
 
   private void leaveAmongOlderNodes() {

@@ -26,10 +26,10 @@ final class RelaySearch {
   /** Why the newest request for a relay has failed, or null. */
   String failure;
 
-  RelaySearch(Search search, Dials dials, boolean wasRelayed) {
+  RelaySearch(Search search, Dials dials, boolean isOutside) {
     this.search = search;
     this.dials = dials;
-    patience = wasRelayed ? CHECK_INTERVAL : PATIENCE;
+    patience = isOutside ? CHECK_INTERVAL : PATIENCE;
   }
 
   /** Keeps or closes a link to a node that does not lead. */

@@ -18,11 +18,12 @@ final class Schema {
 
   static final class HelloRequest {
     static final int COMMAND = 1;
-    static final int LENGTH = 7;
+    static final int LENGTH = 10;
     static final int VERSION_MAX = 1;
     static final int CLIENT_NAME = 2;
     static final int CREDENTIAL = 3;
     static final int RENEWS = 6;
+    static final int REPLACES = 9;
   }
 
   static final class PingRequest {
@@ -164,8 +165,10 @@ final class Schema {
         Field.optional(13, "shard", ValueType.NUMBER);
     static final Field TERM =
         Field.optional(14, "term", ValueType.NUMBER);
+    static final Field CONNECTION_KEY =
+        Field.optional(15, "connection_key", ValueType.TEXT);
     static final List<Field> ALL =
-        List.of(NODE_ID, LEADER_ID, CLUSTER_ID, MEMBERS, EXPIRES_IN_MS, SHARD, TERM);
+        List.of(NODE_ID, LEADER_ID, CLUSTER_ID, MEMBERS, EXPIRES_IN_MS, SHARD, TERM, CONNECTION_KEY);
   }
 
   static final class MembersReply {

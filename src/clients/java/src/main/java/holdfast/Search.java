@@ -74,13 +74,18 @@ final class Search {
     }
   }
 
-  /** Ends all attempts. {@code isRelayed} makes the next search ask for a relay sooner. */
-  void stop(boolean isRelayed) {
+  /** The node may still count this link, which was closed for its silence. */
+  void replace(Link silent) {
+    dials.replaces = silent.key();
+  }
+
+  /** Ends all attempts. {@code isOutside} makes the next search ask for a relay sooner. */
+  void stop(boolean isOutside) {
     pause();
     dials.close();
     dialing.clear();
     dials = new Dials(scheduler, dialer);
-    relays = new RelaySearch(this, dials, isRelayed);
+    relays = new RelaySearch(this, dials, isOutside);
   }
 
   /** Open attempts go on, because on a slow link they may serve the next call. */

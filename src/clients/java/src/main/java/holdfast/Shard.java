@@ -145,10 +145,10 @@ final class Shard {
 
   void onLeader(Link link) {
     scheduler.assertLocked();
-    search.stop(link.isRelayed());
     dialer.wasAccepted = true;
     nodes.learnMembers(link.view());
     nodes.onAnswer(link);
+    search.stop(link.isRelayed() || nodes.isOutside());
     Connection connection = new Connection(scheduler, this, dialer, link);
     leader = connection;
     clusterId = link.clusterId();
@@ -179,6 +179,7 @@ final class Shard {
   void onSilence(Connection connection) {
     silences++;
     nodes.onAsked(connection.address());
+    search.replace(connection.link);
     leave(connection, "it has stopped answering", null);
   }
 

@@ -49,12 +49,13 @@ final class Wire {
     return value ? true : null;
   }
 
-  static Object[] hello(String clientName, String token, boolean renews) {
+  static Object[] hello(String clientName, String token, boolean renews, String replaces) {
     return new Operation(HelloRequest.COMMAND, HelloRequest.LENGTH)
         .with(HelloRequest.VERSION_MAX, VERSION)
         .with(HelloRequest.CLIENT_NAME, clientName)
         .with(HelloRequest.CREDENTIAL, token)
         .with(HelloRequest.RENEWS, given(renews))
+        .with(HelloRequest.REPLACES, replaces)
         .values;
   }
 

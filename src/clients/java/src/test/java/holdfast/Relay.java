@@ -20,11 +20,15 @@ final class Relay implements AutoCloseable {
 
   volatile boolean losesReplies;
 
+  /** The address from which it dials the node; null for the default. */
+  volatile InetAddress source;
+
   /** Changes the body of each frame from the node. */
   volatile UnaryOperator<byte[]> edit = body -> body;
 
   private final ServerSocket server = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
   private final List<Socket> sockets = new CopyOnWriteArrayList<>();
+  private final List<Socket> dropped = new CopyOnWriteArrayList<>();
   private volatile Address node = Address.parse(Site.NODE).orElseThrow();
   private volatile boolean isCut;
 
@@ -49,6 +53,11 @@ final class Relay implements AutoCloseable {
     for (Socket socket : sockets) {
       socket.close();
     }
+  }
+
+  /** As a NAT does: nothing more passes, not even a close. */
+  void dropOpenConnections() {
+    dropped.addAll(sockets);
   }
 
   /** Another node takes the address. */
@@ -80,7 +89,7 @@ final class Relay implements AutoCloseable {
   private Void accept() throws IOException {
     while (true) {
       Socket from = server.accept();
-      Socket to = new Socket(node.host(), node.port());
+      Socket to = new Socket(node.host(), node.port(), source, 0);
       connections.incrementAndGet();
       sockets.addAll(List.of(from, to));
       Site.inThread(() -> pass(from, to, false));
@@ -89,8 +98,7 @@ final class Relay implements AutoCloseable {
   }
 
   private Void pass(Socket from, Socket to, boolean isReply) throws IOException {
-    try (from;
-        to) {
+    try {
       to.setTcpNoDelay(true);
       var in = new DataInputStream(from.getInputStream());
       int frames = 0;
@@ -99,10 +107,15 @@ final class Relay implements AutoCloseable {
           used.incrementAndGet();
         }
         byte[] passed = isReply ? edit.apply(body) : body;
-        if (!(isReply && losesReplies)) {
+        if (!(isReply && losesReplies) && !dropped.contains(to)) {
           var frame = ByteBuffer.allocate(4 + passed.length).putInt(passed.length).put(passed);
           to.getOutputStream().write(frame.array());
         }
+      }
+    } finally {
+      if (!dropped.contains(to)) {
+        from.close();
+        to.close();
       }
     }
     return null;

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 class RouteTest extends Site {
   private static final byte NIL = (byte) 0xc0;
 
-  // The positions of two fields in a reply to hello, counted from its end.
+  // The positions of two fields in a reply to hello, counted from its key.
   private static final int EXPIRES_IN_MS = 3;
   private static final int TERM = 1;
 
@@ -67,8 +67,11 @@ class RouteTest extends Site {
 
   private static UnaryOperator<byte[]> inHello(int fromEnd, byte value) {
     return body -> {
-      int end = body.length;
-      // Only that reply ends with a member's role, two nils and a term.
+      int end = body.length - 1;
+      while (end > 0 && body[end] >= '.' && body[end] <= '9') {
+        end--;
+      }
+      // Only that reply ends with a member's role, two nils, a term and a key.
       if (end > 60 && body[end - 3] == NIL && body[end - 2] == NIL && body[end - 1] > 0) {
         body[end - fromEnd] = value;
       }
@@ -102,6 +105,18 @@ class RouteTest extends Site {
   void aProbeReplacesADeadConnectionToTheOnlyNodeInReach() throws Exception {
     assertFalse(probe(connect(toLeader.builder())).isRelayed());
     assertTrue(probe(connect(toFollower.builder())).isRelayed());
+  }
+
+  @Test
+  void aConnectionThatHasGoneSilentMakesRoomUnderAQuota() throws Exception {
+    Relay route = keep(new Relay());
+    route.source = InetAddress.getByAddress(new byte[] {127, 0, 0, 77});
+    holdfast(NODE, "quota", "set", "address", "127.0.0.77", "--connections", "1");
+    HoldfastClient own = connect(route.builder());
+    Lease lease = own.acquire(name, LONG);
+    route.dropOpenConnections();
+    lease.verify();
+    assertTrue(route.connections.get() > 1);
   }
 
   @Test
@@ -150,7 +165,7 @@ class RouteTest extends Site {
     var names = new HostNames(scheduler.threads, host -> ips);
     var none = new Credentials(scheduler, null, null, null, false, false);
     Dialer dialer = new Dialer(scheduler.threads, none, names, "test");
-    Link link = dialer.dial(address, 600_000, new Sockets());
+    Link link = dialer.dial(address, 600_000, new Sockets(), null);
     link.close();
     assertTrue(link.isLeader());
   }
