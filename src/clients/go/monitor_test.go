@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -45,6 +46,11 @@ func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	m.pings.Add(1)
 	found := readiness{Ready: !m.isCutOff.Load(), Node: m.number, Term: leader, LeaderID: leader}
+	for _, each := range m.cluster.members {
+		if each.isSilent.Load() && each.number != leader {
+			found.Silent = append(found.Silent, each.number)
+		}
+	}
 	_ = json.NewEncoder(w).Encode(found)
 }
 
@@ -219,6 +225,51 @@ func TestACallFollowsAnElectionBehindALoadBalancer(t *testing.T) {
 	cluster.leader.Store(2)
 	hasten(client)
 	take(t, client, "late")
+}
+
+func TestACallAndAWatchLeaveAFollowerThatABalancerNoLongerChooses(t *testing.T) {
+	cluster := startCluster(t)
+	var turns, strays atomic.Int64
+	balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		chosen := cluster.members[turns.Add(1)%2]
+		isStray := strings.Contains(r.URL.Path, "/late/") || strings.HasSuffix(r.URL.Path, "/watch")
+		if isStray && strays.Add(1) <= 2 {
+			chosen = cluster.members[2]
+		}
+		chosen.ServeHTTP(w, r)
+	}))
+	t.Cleanup(balancer.Close)
+	cluster.endpoints = []string{balancer.URL}
+	client, m := cluster.connect(t), cluster.members
+	watcher, err := client.Watch(background, "a", WatchOptions{})
+	wantError(t, err, nil)
+	defer watcher.Close()
+	go func() {
+		for err := error(nil); err == nil; {
+			_, err = watcher.Next()
+		}
+	}()
+	m[2].isSilent.Store(true)
+	hasten(client)
+	take(t, client, "late")
+	waitFor(t, "another watch", func() bool { return m[0].saw("/watch")+m[1].saw("/watch") > 0 })
+}
+
+func TestNoConnectionToAFormerLeaderIsKept(t *testing.T) {
+	cluster := startCluster(t)
+	client := cluster.connect(t)
+	cluster.leader.Store(2)
+	waitFor(t, "a call at the leader", func() bool {
+		take(t, client, "next"+newKey())
+		return cluster.members[1].saw("/next") > 0
+	})
+	client.pool.mu.Lock()
+	defer client.pool.mu.Unlock()
+	for _, each := range client.pool.idle {
+		if each.endpoint != cluster.endpoints[1] {
+			t.Error("a connection is kept to", each.endpoint)
+		}
+	}
 }
 
 func TestABatchThatOutlastsCloseStartsNoMonitor(t *testing.T) {

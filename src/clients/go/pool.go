@@ -98,6 +98,21 @@ func (p *pool) dropIdle() {
 	p.trimLocked(0)
 }
 
+// dropOthers closes the idle connections to these endpoints, except to one of them.
+func (p *pool) dropOthers(endpoints []string, except string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	kept := p.idle[:0]
+	for _, c := range p.idle {
+		if c.endpoint == except || indexOf(endpoints, c.endpoint) < 0 {
+			kept = append(kept, c)
+		} else {
+			c.CloseIdleConnections()
+		}
+	}
+	p.idle = kept
+}
+
 func (p *pool) trimLocked(keep int) {
 	for ; len(p.idle) > greater(keep, 0); p.idle = p.idle[1:] {
 		p.idle[0].CloseIdleConnections()

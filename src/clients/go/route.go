@@ -26,7 +26,8 @@ type route struct {
 	wasLeft     map[int]bool // These were left before their timeout, and so may only be slow.
 	leader      string
 	followers   map[int]bool
-	isDirect    bool // The preferred endpoint has answered as the leader.
+	isDirect    bool   // The preferred endpoint has answered as the leader.
+	leaderAt    string // A leader has served a call at this endpoint last.
 	seekTerm    int64
 	seekAt      instant
 	seekTime    time.Duration
@@ -88,6 +89,15 @@ func (r *route) onLeader(endpoint string) {
 	if at := indexOf(r.endpoints, endpoint); at >= 0 {
 		r.preferred, r.isDirect = at, true
 	}
+}
+
+// isNewLeader notes where a leader has served a call. It says whether that was elsewhere before.
+func (r *route) isNewLeader(endpoint string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isNew := r.leaderAt != endpoint
+	r.leaderAt = endpoint
+	return isNew
 }
 
 // onServed keeps an endpoint that works, unless the leader's has been found meanwhile.

@@ -201,6 +201,10 @@ func (t *transport) onReply(route *route, at int, r *request) {
 		route.onServed(at)
 	case node == leader && r.peer.node.shard == r.shard:
 		route.onLeader(r.endpoint)
+		if route.isNewLeader(r.endpoint) {
+			t.pool.dropOthers(route.endpoints, r.endpoint)
+			t.blocking.dropOthers(route.endpoints, r.endpoint)
+		}
 	case route.onForwarded(at, numberIn(r.header, "Holdfast-Term")) && t.closed.Err() == nil:
 		t.monitor.seek(route, nodeID{r.shard, numberIn(r.header, "Holdfast-Leader")})
 	}

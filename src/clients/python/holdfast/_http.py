@@ -122,6 +122,13 @@ class Connections:
         while self._idle and len(self._idle) > keep:
             self._idle.pop(0).connection.close()
 
+    @exclusive
+    def drop_idle_at(self, endpoints: set[Endpoint]) -> None:
+        for each in [each for each in self._idle if each.endpoint in endpoints]:
+            if each in self._idle:  # A signal handler may have taken it.
+                self._idle.remove(each)
+                each.connection.close()
+
     def adopt(self, endpoint: Endpoint, connection: Connection) -> None:
         """Add an idle connection. Its first call checks it."""
         self._idle.append(_Idle(endpoint, connection.tls, _clock.now(), connection))

@@ -19,6 +19,8 @@ class Route:
         self.preferred = endpoints[0]
         self.passed_over: set[Endpoint] = set()
         """These were left before their timeout, and so may only be slow."""
+        self.leader_at: Endpoint | None = None
+        """A leader has served a call at this endpoint last."""
         self._failed_at: dict[Endpoint, float] = {}
         self._leader = ""
         self._followers: set[Endpoint] = set()

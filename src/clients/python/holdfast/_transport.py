@@ -170,6 +170,10 @@ class Transport:
             route.on_served(reply.endpoint)
         elif node == leader and peer.node.shard == request.shard:
             route.on_leader(reply.endpoint)
+            if route.leader_at != reply.endpoint:
+                route.leader_at = reply.endpoint
+                for pool in (self.connections, self._blocking):
+                    pool.drop_idle_at(set(route.endpoints) - {reply.endpoint})
         elif route.on_forwarded(reply.endpoint, number_in(headers, "holdfast-term")):
             self._monitor.seek(route, Node(request.shard, number_in(headers, "holdfast-leader")))
 

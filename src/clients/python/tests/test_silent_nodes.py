@@ -41,6 +41,7 @@ class SilentNodes(NodeTest):
 
     def readiness(self, number):
         election = {"leader_id": self.leader, "term": self.leader, "shard_number": 0}
+        election["silent_followers"] = sorted(self.silent - {self.leader})
         return {"ready": number not in self.cut_off, "node": number, "age_ms": 0} | election
 
     def set_limit(self, name, seconds):
@@ -128,6 +129,33 @@ class SilentNodes(NodeTest):
         self.client.acquire("late")
         self.assertTrue(self.nodes[1].saw("/v1/shards"), "the connection was not checked")
         self.over.set()
+
+    def test_a_call_and_a_watch_leave_a_follower_that_a_balancer_no_longer_chooses(self):
+        balancer, turns = self.nodes[0], itertools.cycle((1, 2))
+
+        def identity():
+            is_stray = len(balancer.saw("watch")) == 1 and not self.silent
+            return self.identity(3 if is_stray else next(turns))
+
+        balancer.identity = identity
+        balancer.scripts["/readyz"] = lambda: self.readiness(next(turns))
+        self.connect(balancer.url)
+        watch = self.enterContext(self.client.watch("a"))
+        self.silent = {3}
+        threading.Thread(target=list, args=(watch,), daemon=True).start()
+        self.hasten()
+        wait_for(lambda: len(balancer.saw("watch")) > 1)
+        balancer.scripts["/late/"] = lambda: wait_for(lambda: len(balancer.saw("/late/")) > 1)
+        self.client.acquire("late")
+        self.assertGreater(len(balancer.saw("/late/")), 1)
+
+    def test_no_connection_to_a_former_leader_is_kept(self):
+        self.connect(self.urls)
+        self.leader = 2
+        names = (f"next{each}" for each in itertools.count())
+        wait_for(lambda: self.client.acquire(next(names)) and self.nodes[1].saw("/next"))
+        idle = self.client._core.transport.connections._idle
+        self.assertEqual({each.endpoint.port for each in idle}, {self.nodes[1].server_port})
 
     def test_a_close_gets_past_a_silent_node_and_ends_all_threads(self):
         self.set_limit("cleanup.CLOSE_S", HOUR_S)
