@@ -67,6 +67,7 @@ Options:
 ${sceneLines().join('\n')}
   --clients LIST    for network (all): ${HOLDFAST_CLIENTS.join(', ')}, or holdfast for these;
                     etcd, and etcd-fast, which has Holdfast's timers
+  --arrangements L  for network (plain): plain, haproxy, quota, or all
   --json FILE       the report as JSON; with -, on the standard output instead of the text
   --hgrm FILE       the whole latency distribution
   --html FILE       where the page is written (also --plot)

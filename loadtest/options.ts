@@ -151,6 +151,7 @@ const WORDS = {
   systems: { type: 'string' },
   scenes: { type: 'string' },
   clients: { type: 'string' },
+  arrangements: { type: 'string' },
   html: { type: 'string' },
   json: { type: 'string' },
   hgrm: { type: 'string' },
@@ -235,6 +236,7 @@ function checkNetworkFlags(values: Values): void {
   refuse('transport', isNetwork && values.transport === 'websocket', 'network takes tcp or tls');
   refuse('scenes', !isNetwork, 'only for the profile network');
   refuse('clients', !isNetwork, 'only for the profile network');
+  refuse('arrangements', !isNetwork, 'only for the profile network');
   refuse('hgrm', isNetwork, 'network has no single latency distribution');
   const isTransport = TRANSPORTS.some((each) => each === values.transport);
   refuse('transport', !isTransport, `one of ${TRANSPORTS.join(', ')}`);
@@ -344,6 +346,7 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('systems', options.systems?.text ?? null),
     ...flag('scenes', options.network?.scenes.join() ?? null, parsePlan({}, false).scenes.join()),
     ...flag('clients', options.network?.clients.join() ?? null),
+    ...flag('arrangements', options.network?.arrangements.join() ?? null, 'plain'),
   ];
 }
 

@@ -21,7 +21,16 @@ import { commandOf, type Output } from '../rounds/rounds.js';
 import { WarmUps } from '../rounds/warm-ups.js';
 import { INTERVIEW, runDistantCallers, runInterview, runStalls } from './load-scenes.js';
 import { Network } from './network.js';
-import { isEtcd, isForEtcd, LOADS, type NetworkPlan, SERVERS, SLOW_FLUSH_SCENE } from './plan.js';
+import {
+  type ArrangementName,
+  arrangedName,
+  isEtcd,
+  isForEtcd,
+  LOADS,
+  type NetworkPlan,
+  SERVERS,
+  SLOW_FLUSH_SCENE,
+} from './plan.js';
 import { describeSample, networkMeasures, networkTables, type Sample } from './results.js';
 import { runScene } from './scene.js';
 import { EtcdService, HoldfastService, type Service } from './services.js';
@@ -51,10 +60,10 @@ class Side {
     return { commit: this.commit, measures: networkMeasures(this.samples), samples: this.samples };
   }
 
-  async runRound({ scenes, clients }: NetworkPlan): Promise<void> {
+  async runRound({ scenes, clients, arrangements }: NetworkPlan): Promise<void> {
     this.round += 1;
     say(`round ${this.round} of ${this.options.rounds}: ${this.commit}`);
-    if (!clients.every(isEtcd)) await this.onHoldfast(scenes);
+    if (!clients.every(isEtcd)) await this.onHoldfast(scenes, arrangements);
     for (const [client, command] of this.commands) {
       if (!isEtcd(client)) continue;
       const etcd = new EtcdService(this.network.namespaces, client);
@@ -63,7 +72,10 @@ class Side {
     }
   }
 
-  private async onHoldfast(scenes: readonly string[]): Promise<void> {
+  private async onHoldfast(
+    scenes: readonly string[],
+    arrangements: readonly ArrangementName[],
+  ): Promise<void> {
     const { network, options, build } = this;
     const commands = new Map([...this.commands].filter(([client]) => !isEtcd(client)));
     if (commands.size > 0) {
@@ -72,7 +84,7 @@ class Side {
         : undefined;
       const ofWorkers = scenes.filter((scene) => !LOADS.includes(scene));
       await this.onNodes({ environment: disk?.environment ?? {} }, (target) => {
-        return this.runScenes(new HoldfastService(target, disk), commands, ofWorkers);
+        return this.runScenes(new HoldfastService(target, disk), commands, ofWorkers, arrangements);
       });
     }
     if (scenes.includes('leader-stalls')) {
@@ -114,6 +126,7 @@ class Side {
     service: Service,
     commands: Commands,
     scenes: readonly string[],
+    arrangements: readonly ArrangementName[] = ['plain'],
   ): Promise<void> {
     const { network, options, round } = this;
     // A lease of 3 s is renewed every second, and each round's fault comes later in that second.
@@ -123,10 +136,13 @@ class Side {
     await service.settle();
     // Cold nodes would lengthen the gap of the first scene, with which the others are compared.
     const coldMs = (options.warmUpS ?? NODE_WARM_UP_S) * MS_PER_S;
-    if (coldMs > 0) await runScene({ ...setup, durationMs: coldMs }, 'healthy');
+    if (coldMs > 0) await runScene({ ...setup, durationMs: coldMs }, 'healthy', 'plain');
     for (const scene of inTurn(scenes, round - 1)) {
-      const found = await runScene(setup, scene);
-      for (const [client, figures] of found) this.add(scene, client, figures);
+      for (const arrangement of inTurn(arrangements, round - 1)) {
+        const found = await runScene(setup, scene, arrangement);
+        const name = arrangedName(scene, arrangement);
+        for (const [client, figures] of found) this.add(name, client, figures);
+      }
     }
   }
 
@@ -141,7 +157,7 @@ class Side {
 /** Rejects with UsageError if this machine cannot run the plan. */
 export async function runNetwork(options: BenchOptions, plan: NetworkPlan): Promise<Output> {
   const clients = plan.scenes.every((scene) => LOADS.includes(scene)) ? [] : plan.clients;
-  const versions = requireNetworkPrograms(clients);
+  const versions = requireNetworkPrograms(clients, plan.arrangements.includes('haproxy'));
   const conditions = { machine: readMachine(), machine_load: readLoad(), versions };
   const build = options.build === null ? null : buildCommit(options.build, projectRoot, '--build');
   const other = options.against === null ? null : buildCommit(options.against);

@@ -100,10 +100,11 @@ export class Network {
     return new Traffic(JSON.parse(answer.value) as Count[]);
   }
 
-  /** The local address and port of each connection that a host has to a node. */
-  async connections(host: number, nodeId: number): Promise<string[]> {
+  /** The local address and port of each connection that a host has, to a node or to any. */
+  async connections(host: number, nodeId?: number): Promise<string[]> {
     const [program = '', ...words] = this.namespaces.prefix(host);
-    const filter = ['state', 'established', 'dst', this.namespaces.host(nodeId)];
+    const to = nodeId === undefined ? [] : ['dst', this.namespaces.host(nodeId)];
+    const filter = ['state', 'established', ...to];
     const { stdout } = await run(program, [...words, 'ss', '-tnH', ...filter]);
     return stdout.split('\n').flatMap((line) => line.split(/\s+/)[2] ?? []);
   }

@@ -4,7 +4,8 @@ import { UsageError } from '../usage-error.js';
 export const SERVERS: readonly number[] = [1, 2, 3, 4, 5];
 /** Each client has a host of its own, so that its packets and sockets can be told apart. */
 export const CLIENT_HOSTS: readonly number[] = [6, 7, 8, 9];
-export const HOSTS = [...SERVERS, ...CLIENT_HOSTS];
+export const BALANCER_HOST = 10;
+export const HOSTS = [...SERVERS, ...CLIENT_HOSTS, BALANCER_HOST];
 export const LEASE_TTLS_S = [3, 5, 10] as const;
 
 export const HOLDFAST_CLIENTS = ['typescript', 'java', 'go', 'python'] as const;
@@ -15,6 +16,18 @@ export type ClientName = (typeof HOLDFAST_CLIENTS)[number] | EtcdClient;
 
 export function isEtcd(client: ClientName): client is EtcdClient {
   return ETCD_CLIENTS.some((each) => each === client);
+}
+
+export function isHttp(client: ClientName): boolean {
+  return client === 'go' || client === 'python';
+}
+
+export const ARRANGEMENTS = ['plain', 'haproxy', 'quota'] as const;
+export type ArrangementName = (typeof ARRANGEMENTS)[number];
+
+/** The name of a scene in the results. */
+export function arrangedName(scene: string, arrangement: ArrangementName): string {
+  return arrangement === 'plain' ? scene : `${scene}+${arrangement}`;
 }
 
 /** The links between two groups of hosts. What is absent is as on the healthy network. */
@@ -29,8 +42,12 @@ export interface Links {
 
 export interface Fault {
   readonly links?: Links;
-  /** For the leader. */
+  /** A follower through which the clients connect. It gets the signal. */
+  readonly gate?: number;
+  /** For the leader, unless there is a gate. */
   readonly signal?: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP';
+  /** So many leaders are frozen in turn, each until another is elected. */
+  readonly elections?: number;
   readonly flushDelayMs?: number;
   /** The nodes that the clients' endpoints begin with, if not the leader. */
   readonly first?: readonly number[];
@@ -41,6 +58,7 @@ type Scene = (nodes: readonly number[]) => Fault;
 
 const leader = (nodes: readonly number[]): number[] => nodes.slice(0, 1);
 const twoFollowers = (nodes: readonly number[]): number[] => nodes.slice(1, 3);
+const gateOf = (nodes: readonly number[]) => ({ gate: nodes[1] as number, first: nodes.slice(1) });
 
 export function cut(from: readonly number[], to: readonly number[]): Links {
   return { from, to, loss: 1 };
@@ -60,7 +78,9 @@ export const OUTAGES: Readonly<Record<string, Scene>> = {
   'leader-cut-from-peers': (nodes) => ({ links: cut(leader(nodes), SERVERS) }),
   'leader-hears-nothing': (nodes) => ({ links: { ...cut(HOSTS, leader(nodes)), isOneWay: true } }),
   'only-one-reaches-all': (nodes) => ({ links: cut(nodes.slice(0, -1), nodes.slice(0, -1)) }),
-  'leader-cut-from-clients': (nodes) => ({ links: cut(leader(nodes), CLIENT_HOSTS) }),
+  'leader-cut-from-clients': (nodes) => ({
+    links: cut(leader(nodes), [...CLIENT_HOSTS, BALANCER_HOST]),
+  }),
   'leader-cut-from-two': (nodes) => ({
     links: cut(leader(nodes), twoFollowers(nodes)),
     first: twoFollowers(nodes),
@@ -69,6 +89,9 @@ export const OUTAGES: Readonly<Record<string, Scene>> = {
     links: cut(twoFollowers(nodes), HOSTS),
     first: twoFollowers(nodes),
   }),
+  'follower-killed': (nodes) => ({ ...gateOf(nodes), signal: 'SIGKILL' }),
+  'follower-freezes': (nodes) => ({ ...gateOf(nodes), signal: 'SIGSTOP' }),
+  'follower-vanishes': (nodes) => ({ ...gateOf(nodes), links: cut(nodes.slice(1, 2), HOSTS) }),
 };
 
 export const REGIONS: Links = { from: HOSTS, to: HOSTS, roundTripMs: 70 };
@@ -85,6 +108,7 @@ export const CONDITIONS: Readonly<Record<string, Scene>> = {
     links: { from: twoFollowers(nodes), to: HOSTS, loss: 0.1 },
     first: twoFollowers(nodes),
   }),
+  'ten-elections': () => ({ elections: 10 }),
 };
 
 /** Each of these has a Holdfast cluster and a load of its own. */
@@ -110,6 +134,8 @@ export function isForEtcd(scene: string): boolean {
 export interface NetworkPlan {
   readonly scenes: readonly string[];
   readonly clients: readonly ClientName[];
+  /** For Holdfast's clients. etcd's always connect directly. */
+  readonly arrangements: readonly ArrangementName[];
 }
 
 function choose<Name extends string>(
@@ -126,9 +152,9 @@ function choose<Name extends string>(
   return names.filter((name) => chosen.includes(name));
 }
 
-/** Reads --scenes and --clients. Throws UsageError. */
+/** Reads --scenes, --clients and --arrangements. Throws UsageError. */
 export function parsePlan(
-  given: { readonly scenes?: string | undefined; readonly clients?: string | undefined },
+  given: Readonly<Partial<Record<keyof NetworkPlan, string | undefined>>>,
   hasTls: boolean,
 ): NetworkPlan {
   const allScenes = Object.values(SCENE_GROUPS).flat();
@@ -137,7 +163,13 @@ export function parsePlan(
   const suitsEtcd = !hasTls && scenes.some(isForEtcd);
   const list = given.clients ?? (suitsEtcd ? allClients.join() : 'holdfast');
   const clients = choose('clients', list, allClients, { holdfast: HOLDFAST_CLIENTS });
-  if (suitsEtcd || !clients.some(isEtcd)) return { scenes, clients };
+  const arrangements = choose('arrangements', given.arrangements ?? 'plain', ARRANGEMENTS, {
+    all: ARRANGEMENTS,
+  });
+  if (hasTls && arrangements.includes('haproxy')) {
+    throw new UsageError(`--arrangements ${given.arrangements}: haproxy is not measured with TLS`);
+  }
+  if (suitsEtcd || !clients.some(isEtcd)) return { scenes, clients, arrangements };
   const where = hasTls ? 'with TLS' : `in ${scenes.join(', ')}`;
   throw new UsageError(`--clients ${list}: etcd is not measured ${where}`);
 }

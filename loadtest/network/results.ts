@@ -2,7 +2,7 @@
 import type { Measure, Measures } from '../reports/measures.js';
 import { format, spreadOf } from '../reports/spread.js';
 import type { Table } from '../reports/tables.js';
-import { OUTAGES, REFERENCE_SCENE, SCENE_GROUPS } from './plan.js';
+import { ARRANGEMENTS, arrangedName, OUTAGES, REFERENCE_SCENE, SCENE_GROUPS } from './plan.js';
 import type { Figures } from './timeline.js';
 
 export interface Sample {
@@ -21,13 +21,23 @@ const COLUMNS: Readonly<Record<keyof typeof SCENE_GROUPS, readonly string[]>> = 
     'gap_ms',
     'burst_gap_ms',
     'over_killed_ms',
+    'over_plain_ms',
     'wait_ms',
     'watch_ms',
     'call_ms',
     'return_ms',
     ...TOTALS,
   ],
-  conditions: ['gap_ms', 'p50_ms', 'closed', 'dials', 'leader_percent', 'return_ms', ...TOTALS],
+  conditions: [
+    'gap_ms',
+    'p50_ms',
+    'closed',
+    'connections_added',
+    'dials',
+    'leader_percent',
+    'return_ms',
+    ...TOTALS,
+  ],
   loads: ['ops_per_second', 'p50_ms', 'p99_ms', 'stalls', 'dials', 'lost', 'errors', 'elections'],
 };
 
@@ -41,11 +51,15 @@ function seriesOf(samples: readonly Sample[]): Map<string, number[]> {
     }
   }
   for (const { scene, client } of samples) {
-    const killed = series.get(`${REFERENCE_SCENE}.${client}.gap_ms`);
-    if (killed === undefined || scene === REFERENCE_SCENE || !(scene in OUTAGES)) continue;
-    const gaps = series.get(`${scene}.${client}.gap_ms`) as number[];
-    const excess = gaps.map((gapMs) => gapMs - spreadOf(killed).median);
-    series.set(`${scene}.${client}.over_killed_ms`, excess);
+    const compare = (figure: string, other: string): void => {
+      const base = series.get(`${other}.${client}.gap_ms`);
+      if (base === undefined || other === scene) return;
+      const gaps = series.get(`${scene}.${client}.gap_ms`) as number[];
+      const excess = gaps.map((gapMs) => gapMs - spreadOf(base).median);
+      series.set(`${scene}.${client}.${figure}`, excess);
+    };
+    if (scene in OUTAGES) compare('over_killed_ms', REFERENCE_SCENE);
+    compare('over_plain_ms', scene.split('+')[0] as string);
   }
   return series;
 }
@@ -82,6 +96,7 @@ export function networkTables(samples: readonly Sample[], commit: string): Table
   const tables = Object.entries(SCENE_GROUPS).map(([group, scenes]): Table => {
     const columns = COLUMNS[group as keyof typeof SCENE_GROUPS];
     const rows = scenes
+      .flatMap((scene) => ARRANGEMENTS.map((each) => arrangedName(scene, each)))
       .flatMap((scene) => samples.filter((each) => each.scene === scene && each.round === 1))
       .map(({ scene, client }) => [
         `${scene}, ${client}`,

@@ -5,8 +5,17 @@
 import { randomUUID } from 'node:crypto';
 import { say, sleep } from '../meters/window.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
+import { ARRANGEMENT_OF, type Arrangement } from './arrangements.js';
 import type { Network } from './network.js';
-import { CLIENT_HOSTS, faultOf, isEtcd, LEASE_TTLS_S, OUTAGES, SERVERS } from './plan.js';
+import {
+  type ArrangementName,
+  CLIENT_HOSTS,
+  faultOf,
+  isEtcd,
+  LEASE_TTLS_S,
+  OUTAGES,
+  SERVERS,
+} from './plan.js';
 import type { Leadership, Service } from './services.js';
 import type { Figures } from './timeline.js';
 import { type Commands, Worker } from './workers.js';
@@ -19,6 +28,8 @@ const OUTAGE_MS_MIN = 4_000;
 /** A client uses the leader when it has sent it this share of its bytes for RETURN_WINDOW_MS. */
 const RETURN_SHARE = 0.9;
 const RETURN_WINDOW_MS = 500;
+/** Long enough for an election. */
+const FREEZE_MS = 1_500;
 
 export interface Setup {
   readonly network: Network;
@@ -31,7 +42,6 @@ export interface Setup {
 }
 
 class SceneRun {
-  private readonly fault: ReturnType<typeof faultOf>;
   private readonly workers: Worker[];
   /** Only Holdfast's clients prefer the leader, and only their workers have idle clients. */
   private readonly own: Worker[];
@@ -41,12 +51,13 @@ class SceneRun {
     private readonly setup: Setup,
     private readonly scene: string,
     private readonly leader: Leadership,
+    private readonly fault: ReturnType<typeof faultOf>,
+    private readonly arrangement: Arrangement,
   ) {
     const { network, service, commands } = setup;
-    this.fault = faultOf(scene, leader.nodeId);
     this.workers = [...commands].map(([client, command], at) => {
       const host = CLIENT_HOSTS[at] as number;
-      const endpoints = this.fault.order.map((nodeId) => service.endpoint(nodeId, client));
+      const endpoints = arrangement.endpoints(fault.order, client);
       const job = [endpoints.join(), `load/${randomUUID()}`, LEASE_TTLS_S.join()];
       const words = [...network.namespaces.prefix(host), ...command, ...job];
       return new Worker(client, host, words, service.environment);
@@ -54,19 +65,24 @@ class SceneRun {
     this.own = this.workers.filter(({ client }) => !isEtcd(client));
   }
 
+  private get victimId(): number {
+    return this.fault.gate ?? this.leader.nodeId;
+  }
+
   /** False if an election or a failure came before the fault, and would be blamed on it. */
   async run(): Promise<boolean> {
     const { service } = this.setup;
     const { signal } = this.fault;
-    const endsLeader = signal === 'SIGKILL' || signal === 'SIGTERM';
-    const lasting = SERVERS.filter((nodeId) => !endsLeader || nodeId !== this.leader.nodeId);
+    const endsNode = signal === 'SIGKILL' || signal === 'SIGTERM';
+    const lasting = SERVERS.filter((nodeId) => !endsNode || nodeId !== this.victimId);
     const countBatches = async (): Promise<number> => (await service.batches?.(lasting)) ?? 0;
     try {
       if (!(await this.startsWell())) return false;
       const batchesBefore = await countBatches();
+      await this.arrangement.onReady(this.workers, this.leader.nodeId);
       await this.measureFault();
       await this.endFault();
-      await this.measureReturn();
+      if (this.arrangement.isDirect) await this.measureReturn();
       const batches = (await countBatches()) - batchesBefore;
       const elections = (await service.leader()).term - this.leader.term;
       for (const worker of this.workers) {
@@ -80,7 +96,7 @@ class SceneRun {
       }
       await Promise.all(this.workers.map((worker) => worker.stop()));
     }
-    if (endsLeader) await service.restart(this.leader.nodeId);
+    if (endsNode) await service.restart(this.victimId);
     return true;
   }
 
@@ -99,9 +115,9 @@ class SceneRun {
     const { network, durationMs } = this.setup;
     const { nodeId } = this.leader;
     const isOutage = this.scene in OUTAGES;
-    const connections = (): Promise<string[][]> =>
-      Promise.all(this.own.map(({ host }) => network.connections(host, nodeId)));
-    const openBefore = await connections();
+    const connections = (to?: number): Promise<string[][]> =>
+      Promise.all(this.own.map(({ host }) => network.connections(host, to)));
+    const [openBefore, allBefore] = [await connections(nodeId), await connections()];
     const trafficBefore = await network.traffic();
     await this.beginFault();
     const fromMs = performance.now();
@@ -119,11 +135,12 @@ class SceneRun {
       return;
     }
     const traffic = (await network.traffic()).since(trafficBefore);
-    const openAfter = await connections();
+    const [openAfter, allAfter] = [await connections(nodeId), await connections()];
     const followers = SERVERS.filter((each) => each !== nodeId);
     for (const [at, worker] of this.own.entries()) {
       this.add(worker, {
         closed: openBefore[at]?.filter((each) => !openAfter[at]?.includes(each)).length ?? 0,
+        connections_added: (allAfter[at]?.length ?? 0) - (allBefore[at]?.length ?? 0),
         dials: traffic.dials(worker.host, followers),
         leader_percent: 100 * traffic.share(worker.host, nodeId),
       });
@@ -132,17 +149,24 @@ class SceneRun {
 
   private async beginFault(): Promise<void> {
     const { network, service } = this.setup;
-    const { links, signal, flushDelayMs } = this.fault;
+    const { links, signal, flushDelayMs, elections = 0 } = this.fault;
     if (links !== undefined) await network.set(links);
-    if (signal !== undefined) process.kill(service.pid(this.leader.nodeId), signal);
+    if (signal !== undefined) process.kill(service.pid(this.victimId), signal);
     if (flushDelayMs !== undefined) service.disk?.delay(flushDelayMs);
+    for (let count = 0; count < elections; count += 1) {
+      const pid = service.pid((await service.leader()).nodeId);
+      process.kill(pid, 'SIGSTOP');
+      await sleep(FREEZE_MS);
+      process.kill(pid, 'SIGCONT');
+      await service.settle();
+    }
   }
 
   private async endFault(): Promise<void> {
     const { network, service } = this.setup;
     await network.heal();
     service.disk?.pass();
-    if (this.fault.signal === 'SIGSTOP') process.kill(service.pid(this.leader.nodeId), 'SIGCONT');
+    if (this.fault.signal === 'SIGSTOP') process.kill(service.pid(this.victimId), 'SIGCONT');
   }
 
   private async measureReturn(): Promise<void> {
@@ -181,10 +205,18 @@ class SceneRun {
 }
 
 /** Resolves with the figures of each client, once the cluster is healthy again. */
-export async function runScene(setup: Setup, scene: string): Promise<Map<string, Figures>> {
+export async function runScene(
+  setup: Setup,
+  scene: string,
+  arranged: ArrangementName,
+): Promise<Map<string, Figures>> {
   for (let start = 0; start < STARTS_MAX; start += 1) {
-    const run = new SceneRun(setup, scene, await setup.service.leader());
-    const isMeasured = await run.run();
+    const leader = await setup.service.leader();
+    const fault = faultOf(scene, leader.nodeId);
+    const arrangement = new ARRANGEMENT_OF[arranged](setup.network, setup.service, fault.gate);
+    await arrangement.begin();
+    const run = new SceneRun(setup, scene, leader, fault, arrangement);
+    const isMeasured = await run.run().finally(() => arrangement.end());
     await setup.service.settle();
     if (isMeasured) return run.figures;
     say(`${scene}: an election or a failure came before the fault, so the scene starts again`);

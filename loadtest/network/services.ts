@@ -1,6 +1,8 @@
 /** Five nodes of Holdfast or of etcd on the network, behind the interface that a scene needs. */
 import type { ChildProcess } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { connect } from '../../src/client/index.js';
 import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../../src/limits.js';
 import { brokenLinks } from '../../src/views/tolerance.js';
 import type { Namespaces } from '../../test/chaos/namespaces.js';
@@ -11,7 +13,7 @@ import type { Shim } from '../../test/shim/fsync-shim.js';
 import type { Target } from '../cluster/target.js';
 import { ETCD_PROGRAM, memberFlags } from '../peers/etcd.js';
 import { endOf, Members } from '../peers/peer.js';
-import { type ClientName, type EtcdClient, SERVERS } from './plan.js';
+import { type ClientName, type EtcdClient, isHttp, SERVERS } from './plan.js';
 
 export interface Leadership {
   readonly nodeId: number;
@@ -32,6 +34,8 @@ export interface Service {
   settle(): Promise<void>;
   /** The HTTP batches that these nodes have run. Only Holdfast has them. */
   batches?(nodeIds: readonly number[]): Promise<number>;
+  /** Bounds the connections from an address, or ends that bound. Only Holdfast can. */
+  setQuota?(address: string, connections?: number): Promise<void>;
 }
 
 export class HoldfastService implements Service {
@@ -49,8 +53,7 @@ export class HoldfastService implements Service {
   }
 
   endpoint(nodeId: number, client: ClientName): string {
-    const isHttp = client === 'go' || client === 'python';
-    return isHttp ? this.cluster.httpUrl(nodeId) : this.cluster.endpoint(nodeId);
+    return isHttp(client) ? this.cluster.httpUrl(nodeId) : this.cluster.endpoint(nodeId);
   }
 
   pid(nodeId: number): number {
@@ -67,6 +70,15 @@ export class HoldfastService implements Service {
 
   async batches(nodeIds: readonly number[]): Promise<number> {
     return (await readBatches(this.cluster, nodeIds)).batches;
+  }
+
+  async setQuota(address: string, connections?: number): Promise<void> {
+    const { HOLDFAST_TLS_CA: caFile, HOLDFAST_AUTH_TOKEN: authToken = '' } = this.environment;
+    const login = caFile ? { tls: { ca: readFileSync(caFile, 'utf8') }, authToken } : {};
+    await using client = await connect({ endpoints: this.cluster.endpoints, ...login });
+    const limits = connections === undefined ? {} : { connections };
+    const why = { actor: 'bench', reason: 'the profile network' };
+    await client.quotas.set({ scope: 'address', subject: address }, limits, why);
   }
 
   async settle(): Promise<void> {

@@ -30,7 +30,10 @@ const OUTPUT_TAIL_LENGTH = 2_000;
 export type Commands = ReadonlyMap<ClientName, readonly string[]>;
 
 /** Returns the versions for the report. Throws UsageError, which names all that is missing. */
-export function requireNetworkPrograms(clients: readonly ClientName[]): string[] {
+export function requireNetworkPrograms(
+  clients: readonly ClientName[],
+  hasHaproxy: boolean,
+): string[] {
   if (process.getuid?.() !== 0 || !existsSync('/dev/net/tun')) {
     const message = 'The profile network needs Linux, /dev/net/tun and root, for its namespaces.';
     throw new UsageError(message, EXIT_UNAVAILABLE);
@@ -39,6 +42,7 @@ export function requireNetworkPrograms(clients: readonly ClientName[]): string[]
   const installed = {
     'ip and ss: apt-get install iproute2': firstLine('ip', '-V') && firstLine('ss', '-V'),
     'cc: apt-get install gcc libc6-dev': firstLine('cc', '--version'),
+    ...(hasHaproxy && { 'HAProxy: apt-get install haproxy': firstLine('haproxy', '-v') }),
     ...(clients.includes('java') && {
       'a JDK: apt-get install default-jdk-headless': findJdk()
         ? firstLine(path.join(javaHome(), 'bin/java'), '--version')

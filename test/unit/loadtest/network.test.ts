@@ -21,9 +21,11 @@ function timelineOf(lines: readonly Line[]): Timeline {
 t.test(
   'scenes and clients are chosen by name or group, and the command repeats them',
   async (t) => {
-    const options = parsed('--scenes loads,regions,interview --clients etcd,go');
+    const options = parsed(
+      '--scenes loads,regions,interview --clients etcd,go --arrangements quota',
+    );
     const scenes = ['regions', 'leader-stalls', 'interview', 'distant-callers'];
-    t.strictSame(options.network, { scenes, clients: ['go', 'etcd'] });
+    t.strictSame(options.network, { scenes, clients: ['go', 'etcd'], arrangements: ['quota'] });
     t.strictSame(parsed(loadFlags(options).join(' ')), options);
     t.strictSame(parsed('--transport tls').network?.clients, HOLDFAST_CLIENTS);
   },
@@ -34,6 +36,7 @@ t.test('what the profile cannot measure is refused', async (t) => {
   t.throws(() => parsed('--clients go,'), /"" is not one of holdfast/);
   t.throws(() => parsed('--clients etcd --transport tls'), /etcd is not measured with TLS/);
   t.throws(() => parsed('--clients etcd --scenes slow-flushes'), /not measured in slow-flushes/);
+  t.throws(() => parsed('--arrangements all --transport tls'), /haproxy is not measured with TLS/);
   t.throws(() => parsed('--transport websocket'), /tcp or tls/);
   t.throws(() => parseBench(['--scenes', 'healthy']), /only for the profile network/);
 });
