@@ -1,12 +1,14 @@
 /** The leader treats a relayed connection as its caller's own, and never as the follower's. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { connectWith } from '../../../src/client/connect.js';
 import { dialWith } from '../../../src/client/connection/tcp.js';
 import { SystemClock } from '../../../src/client/time/clock.js';
+import { REPLACED_SILENCE_MS } from '../../../src/replica/limits.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
-import { decodeHandshake } from '../../../src/wire/client/handshake.js';
+import { decodeHandshake, helloOperation } from '../../../src/wire/client/handshake.js';
 import { type Dial, formatEndpoint } from '../../../src/wire/client/transport.js';
 import { Cluster } from '../harness/cluster.js';
 import { TestCa, tlsFlags, writePem } from '../harness/tls.js';
@@ -44,6 +46,8 @@ async function relayed(t: Test, credential: string | null = operator.token, pem 
   t.equal((await wire.relay()).code, ErrorCode.Ok);
   return wire;
 }
+
+const readiness = async (nodeId: number) => (await operator.get('/readyz', nodeId)).json;
 
 const nameOf = async (wire: Wire) =>
   JSON.stringify((await wire.call(operationOf(Commands.WhoAmI, {}))).fields);
@@ -102,6 +106,57 @@ t.test('a relay counts against its tenant at the leader and at the follower', as
   const wire = await relayed(t, own);
   t.equal((await (await greeted(t, follower, own)).call(RELAY)).code, ErrorCode.Limit);
   t.equal((await wire.hello(own)).code, ErrorCode.Limit);
+});
+
+t.test('an operator is relayed beyond a quota', async (t) => {
+  const own = await operator.principal('second-admin', 'admin');
+  await operator.change('/v1/quotas', {
+    scope: 'principal',
+    subject: 'second-admin',
+    connections: 0,
+  });
+  await operator.applied();
+  t.equal((await (await relayed(t, own)).hello(own)).code, ErrorCode.Ok);
+});
+
+t.test('only its own principal can replace a silent connection, even in a tenant', async (t) => {
+  const own = await operator.principal('till', 'worker', 'tills');
+  const other = await operator.principal('other-till', 'worker', 'tills');
+  await operator.change('/v1/quotas', { scope: 'tenant', subject: 'tills', connections: 1 });
+  await operator.applied();
+  const hello = async (credential: string, replaces?: string) => {
+    const wire = Wire.tcp(cluster.endpoint(leader), ca.pair.cert);
+    t.teardown(wire.close);
+    const reply = await wire.call(helloOperation('test', Buffer.from(credential), replaces));
+    return { wire, code: reply.code, key: decodeHandshake(reply)?.connectionKey };
+  };
+  const silent = await hello(own);
+  await sleep(2 * REPLACED_SILENCE_MS);
+  t.equal((await hello(other, silent.key)).code, ErrorCode.Limit);
+  t.equal((await hello(token, silent.key)).code, ErrorCode.Ok);
+  t.equal((await hello(own, `${silent.key}0`)).code, ErrorCode.Limit);
+  t.notOk(silent.wire.isClosed);
+  t.equal((await hello(own, silent.key)).code, ErrorCode.Ok);
+  await waitFor('the end of the replaced connection', () => silent.wire.isClosed);
+});
+
+t.test('the leader frees the places of a frozen follower, and names it', async (t) => {
+  const own = await operator.principal('kiosk', 'worker');
+  await operator.change('/v1/quotas', { scope: 'principal', subject: 'kiosk', connections: 1 });
+  await operator.applied();
+  t.equal((await (await relayed(t, own)).hello(own)).code, ErrorCode.Ok);
+  await cluster.stop(follower);
+  await waitFor('a free place', () => {
+    const wire = Wire.tcp(cluster.endpoint(leader), ca.pair.cert);
+    return wire
+      .hello(own)
+      .then(({ code }) => code === ErrorCode.Ok)
+      .finally(wire.close);
+  });
+  t.ok((await readiness(leader)).silent_followers.includes(follower));
+  await cluster.cont(follower);
+  await waitFor('its return', async () => (await readiness(leader)).silent_followers.length === 0);
+  await cluster.settled();
 });
 
 t.test('a client that reaches one node keeps its lease while the leader changes', async (t) => {

@@ -57,7 +57,7 @@ async function changeAccessDuring(
     while (!isOver) {
       await change('grant');
       await change('revoke');
-      await sleep(200);
+      await sleep(1_000);
     }
   };
   await Promise.all([

@@ -102,6 +102,20 @@ t.test('a new term ends the open relays, and redirects those that wait', async (
   }
 });
 
+t.test('a follower that misses its leader for a while keeps its relays', async (t) => {
+  const node = following();
+  const open = new Caller(node);
+  open.events!.onAccepted();
+  for (let tick = 0; tick < 100; tick += 1) {
+    node.nowUs += 20_000;
+    node.replica.runTimers();
+    node.replica.turn();
+  }
+  t.equal(node.replica.health().leaderId, 0);
+  follow(node, 1, 1);
+  t.equal(open.isEnded, false);
+});
+
 t.test(
   'a caller is redirected if the leader refuses, or is silent until the deadline',
   async (t) => {
