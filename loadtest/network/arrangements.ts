@@ -48,7 +48,7 @@ export class Arrangement {
     await this.network.set(cut(this.others, CLIENT_HOSTS));
   }
 
-  /** Runs just before the fault. With a gate the leader stays out of reach, or all would go there. */
+  /** Runs before the fault. With a gate the leader stays out of reach, or all would go there. */
   async onReady(_workers: readonly Worker[], leaderId: number): Promise<void> {
     const followers = this.others.filter((nodeId) => nodeId !== leaderId);
     await this.network.set({ from: followers, to: CLIENT_HOSTS });

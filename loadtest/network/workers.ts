@@ -32,7 +32,7 @@ export type Commands = ReadonlyMap<ClientName, readonly string[]>;
 /** Returns the versions for the report. Throws UsageError, which names all that is missing. */
 export function requireNetworkPrograms(
   clients: readonly ClientName[],
-  hasHaproxy: boolean,
+  hasHaproxy = false,
 ): string[] {
   if (process.getuid?.() !== 0 || !existsSync('/dev/net/tun')) {
     const message = 'The profile network needs Linux, /dev/net/tun and root, for its namespaces.';

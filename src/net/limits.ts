@@ -58,7 +58,7 @@ export const PEER_ADDRESS_WAIT_MS = 5_000;
 /** Probe interval of a peer link, and the unanswered probes after which it reconnects. */
 export const PEER_PROBE_MS = 1_000;
 export const PEER_PROBES_LOST_MAX = 3;
-/** A peer counts as silent when a probe is this late, and for as long as a balancer may miss that. */
+/** A peer counts as silent when a probe is this late, and until a balancer must have noticed. */
 export const PEER_LATE_MS = 300;
 export const PEER_SILENT_MS_MAX = 15_000;
 

@@ -47,7 +47,7 @@ export class Findings {
     this.#note(new HoldfastError(ErrorCode.NoQuorum, { message }));
   }
 
-  /** A follower that knows a leader has not relayed the connection. That says more than "no leader". */
+  /** A follower that knows a leader has refused to relay. That says more than "no leader". */
   addRelayRefusal(address: string, refusal: HoldfastError): void {
     const finding = this.at.get(address);
     if (finding?.kind !== 'other' || refusal.number === ErrorCode.NoQuorum) return;

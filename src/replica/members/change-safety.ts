@@ -31,7 +31,7 @@ function among<Node extends NodeCounters>(nodes: readonly Node[], ids: readonly 
 }
 
 /**
- * A repair takes nothing away: it removes a node that is no help, or promotes a sound one. One short
+ * A repair takes nothing away: it removes a node that is no help, or promotes a sound one. A short
  * stall does not make a voter dispensable, and a leader that has just stepped down is behind too.
  *
  * @param hasWaited true once the request has waited for CHANGE_SETTLE_MS

@@ -1,4 +1,4 @@
-/** Shipped clients and five replicas in virtual time, under a quota with one connection to spare. */
+/** Shipped clients and five replicas in virtual time, under a quota with one place to spare. */
 import type { Test } from 'tap';
 import type { SimNode } from '../sim-cluster.js';
 import { atMost, electionMs, type Lab, rule } from './network-lab.js';

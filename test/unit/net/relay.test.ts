@@ -90,7 +90,7 @@ t.test('the handshake carries the caller, but not that it is a node', async (t) 
   t.strictSame(sent({ ...CALLER, isMember: true, nodeId: 3 }), CALLER);
   t.strictSame(sent({ ...CALLER, isTls: false }), PLAIN);
   t.equal(sent({ ...CALLER, chain: undefined }), undefined);
-  t.equal(relayedOrigin(CALLER, { ...FOLLOWER, isTls: false }), null, 'TLS is not given up');
+  t.equal(relayedOrigin(CALLER, { ...FOLLOWER, isTls: false }, 2), null, 'TLS is not given up');
 });
 
 function leaderPort(t: Test, overrides: Partial<PortPolicy> = {}) {
@@ -116,7 +116,7 @@ function leaderPort(t: Test, overrides: Partial<PortPolicy> = {}) {
       destroySoon: String,
     }) as unknown as net.Socket;
     t.teardown(() => void socket.destroy());
-    setOrigin(socket, relayedOrigin(caller, FOLLOWER)!);
+    setOrigin(socket, relayedOrigin(caller, FOLLOWER, 2)!);
     acceptor.adopt(socket);
     return socket;
   };
