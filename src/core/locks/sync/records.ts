@@ -153,7 +153,7 @@ export interface PendingRecord {
   readonly of: Vector | null;
   /** From feature level 11: it is from a backup, and was made again during the start. */
   readonly isRepeated?: true;
-  /** From feature level 12: the request of a removal that was made during the start. */
+  /** From feature level 12: the request of a removal. */
   readonly by?: Pick<SharedChange, 'request' | 'principal'>;
 }
 

@@ -97,11 +97,10 @@ function* passOn(state: MachineState, given: Write[], knew: Vector): Job {
   yield* applyJournal(state);
 }
 
-/** True for a narrowing that was made during the start, unless it has reached another shard too. */
-function isOnlyHere(state: MachineState, { of, isRepeated, by }: PendingRecord): boolean {
-  if (of !== null && !isRepeated) return false;
-  if (by === undefined) return true;
-  return !isRemembered(state, by) && state.access.requests.changesOf(by.request).length === 0;
+/** True if another shard has had the request of this removal too. */
+function isKnown(state: MachineState, { by }: PendingRecord): boolean {
+  if (by === undefined) return false;
+  return isRemembered(state, by) || state.access.requests.changesOf(by.request).length > 0;
 }
 
 /**
@@ -113,7 +112,8 @@ export function* turnOn(state: MachineState): Steps<boolean> {
   assert(!syncOf(access).isOn && isAbreast(state), 'exchange: it begins once, after catching up');
   continueNewestBackup(state);
   const pending = [...access.all('pending')].sort(([a], [b]) => (a < b ? -1 : 1));
-  const made = pending.filter(([, each]) => isOnlyHere(state, each)).map(([, each]) => each);
+  const news = pending.flatMap(([, each]) => (isKnown(state, each) ? [] : [each]));
+  const made = news.filter(({ of, isRepeated }) => of === null || isRepeated);
   // A record that has taken a removed one's name goes first, so it never has that one's tokens.
   const removals = made.flatMap(({ write, by }) => (by ? [write] : []));
   const undone = removals.length > 0 ? yield* storeNarrowings(state, removals) : [];
@@ -124,7 +124,7 @@ export function* turnOn(state: MachineState): Steps<boolean> {
     yield;
   }
   putSync(access, { isOn: true, restored: {} });
-  const saved = pending.flatMap(([, { write, of }]) => (of && !covers(seen, of) ? [write] : []));
+  const saved = news.flatMap(({ write, of }) => (of && !covers(seen, of) ? [write] : []));
   yield* passOn(state, saved, union(settled, intersection(seen, restored)));
   const recent = made.map(({ write }) => write);
   recent.push(...undone.filter(([key]) => !recent.some(([each]) => each === key)));
@@ -138,8 +138,8 @@ export function* turnOn(state: MachineState): Steps<boolean> {
  */
 export function restartSync(access: AccessTable): void {
   // These were passed on if the shard has begun the exchange since, and may have been undone.
-  for (const [key, { write, of }] of [...access.all('pending')]) {
-    access.put('pending', key, of === null ? undefined : { write, of });
+  for (const [key, { write, of, by }] of [...access.all('pending')]) {
+    access.put('pending', key, of === null ? undefined : { write, of, ...(by && { by }) });
   }
   const saved = access.get('sync', '');
   if (saved === undefined) return;
@@ -150,7 +150,9 @@ export function restartSync(access: AccessTable): void {
       const isInEffect = isNarrowing(write) && isSameValue(write[1], facts.get(write[0]) ?? null);
       const outlastsName = isRemoval(write) && (change.level ?? 0) >= FEATURE_LEVEL_REMOVALS;
       if (!isInEffect && !outlastsName) continue;
-      access.put('pending', write[0], { write, of: { [change.origin]: numberOf(change) } });
+      const { origin, request, principal } = change;
+      const made = outlastsName && { by: { request, principal } };
+      access.put('pending', write[0], { write, of: { [origin]: numberOf(change) }, ...made });
     }
     access.put('change', idOf(change), undefined);
   }

@@ -118,6 +118,20 @@ for (const [name, { create, grants, remove }] of Object.entries(REMOVALS)) {
     }
   });
 
+  t.test(`a restore keeps a new ${name} that every shard has created`, async (t) => {
+    const { shards, main, s1 } = linked();
+    created(main);
+    shards.pass();
+    s1.isCut = true;
+    for (const shard of [main, s1]) for (const step of [removed, createdAgain]) step(shard);
+    const expected = main.config;
+    shards.restore({ 1: s1.backUp() }, (shard) => {
+      for (const step of [secure, created]) step(shard);
+    });
+    shards.pass();
+    for (const { config } of shards.all) t.strictSame(config, expected);
+  });
+
   t.test(`a ${name}'s removal that only a backup has ends all references`, async (t) => {
     for (const isCreatedAgain of [false, true]) {
       const { shards, main, s1 } = linked();
