@@ -96,6 +96,7 @@ export class ReplicaState {
   readonly watches = new Watches();
   readonly sharedConfig = new SharedConfigCache();
   readonly relays = new RelayTable();
+  readonly replaced = new Map<Connection, number>();
   readonly audits = new AuditReads();
 
   /** Connections with replies of this turn. */

@@ -55,8 +55,8 @@ export class LeaderTracker {
   /** True if the next leader's own address is probably out of reach, as the last one's was. */
   #expectsRelay = false;
   #silentAddress: string | undefined;
-  /** Of the last connection that was closed for its silence. Its node may not know of that. */
-  #silentKey: string | undefined;
+  /** Of the last connection that has ended. Its node may not know of that. */
+  #lostKey: string | undefined;
   #isClosed = false;
 
   constructor(context: ClientContext, target: SearchTarget, events: TrackerEvents) {
@@ -76,7 +76,7 @@ export class LeaderTracker {
       wanted,
       candidates,
       relayAfterMs,
-      replaces: this.#silentKey,
+      replaces: this.#lostKey,
     };
     this.#hint = undefined;
     this.#search = new NodeSearch(this.#context, plan, {
@@ -118,7 +118,8 @@ export class LeaderTracker {
     this.leader = undefined;
     this.#stopWatching();
     this.#hint = hint;
-    if (!connection.isClosed) this.keepFollower(connection);
+    if (connection.isClosed) this.#lostKey = connection.node?.connectionKey;
+    else this.keepFollower(connection);
     this.#events.onLost();
     // Only the first hint is followed at once, because two nodes may point at each other.
     if (hint === undefined || this.attempts > 0) {
@@ -150,17 +151,14 @@ export class LeaderTracker {
     this.#stopWatching();
     connection.listener = this.#events.listener;
     this.leader = connection;
-    this.#silentKey = undefined;
+    this.#lostKey = undefined;
     // It would count against the client's quotas.
     this.follower?.close(NOT_NEEDED);
     this.#expectsRelay = connection.greeting.isRelayed || target.addresses.isOutside;
     this.silence = new SilenceWatch(context, target, connection, {
       onReplaced: (hint) => this.#leaveSilent(connection, () => this.demote(connection, hint)),
       onOtherPath: (other) => this.#leaveSilent(connection, () => this.#adopt(other)),
-      onTimeout: () => {
-        this.#silentKey = connection.node?.connectionKey;
-        this.#closeSilent(connection);
-      },
+      onTimeout: () => this.#closeSilent(connection),
     });
     if (connection.greeting.isRelayed) {
       this.#directPath = new DirectPath(context, target, connection, (direct) => {

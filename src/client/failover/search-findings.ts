@@ -1,5 +1,5 @@
 /** What a search has learned of each address, and the error that best explains its failure. */
-import type { Handshake } from '../../wire/client/handshake.js';
+import { type Handshake, leaderOf } from '../../wire/client/handshake.js';
 import { adviceFor } from '../../wire/client/tls-faults.js';
 import { describeSilentNodes, REFUSED, type SilentNode } from '../connection/unreachable.js';
 import { ErrorCode, HoldfastError, isOtherCluster } from '../errors.js';
@@ -69,6 +69,8 @@ export class Findings {
       const message = `${this.#lastError.message}; ${refusal}`;
       return new HoldfastError(ErrorCode.NoQuorum, { message, cause: this.#lastError.cause });
     }
+    const refusal = this.#leadersError;
+    if (refusal?.number === ErrorCode.Limit) return refusal;
     const silent = this.#silent;
     if (this.hasOtherAnswer || silent.length === 0) {
       const message = 'found no node to ask';
@@ -101,6 +103,14 @@ export class Findings {
   /** True if a node of another cluster has answered. */
   get hasStranger(): boolean {
     return [...this.at.values()].some(({ error }) => isOtherCluster(error.cause ?? error));
+  }
+
+  /** What was found at the address of a leader that another node has named. */
+  get #leadersError(): HoldfastError | undefined {
+    const named = [...this.at.values()].flatMap((each) =>
+      each.kind === 'other' ? (leaderOf(each.handshake) ?? []) : [],
+    );
+    return this.at.get(named[0]?.address ?? '')?.error;
   }
 
   /** Keeps the latest error, but a permanent error does not replace a retryable one. */

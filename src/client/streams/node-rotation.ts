@@ -28,8 +28,8 @@ export class NodeRotation {
   warnsOfOutage = true;
   #searches: NodeSearch[] = [];
   #last: Connection | undefined;
-  /** Of a connection that has gone silent, whose watch may still count against a quota. */
-  #silentKey: string | undefined;
+  /** Of the last connection, whose watch may still count against a quota. */
+  #lastKey: string | undefined;
   #stagger: Timer | undefined;
   /** Each of these gets an attempt to itself when there is time, in case it is only distant. */
   readonly #overtaken = new Set<string>();
@@ -59,18 +59,17 @@ export class NodeRotation {
       connection.listener = this.listener;
       this.connection = connection;
       this.#last = connection;
-      this.#silentKey = undefined;
+      this.#lastKey = handshake.connectionKey;
       this.address = connection.address;
       this.#outageSinceMs = undefined;
       this.monitor.start(connection);
       onOpen(connection, handshake);
     };
-    const isLate = this.#last?.endReason === SILENT;
-    if (isLate) this.#silentKey = this.#last?.node?.connectionKey;
     this.#search([endpoint], {
       onFound,
       onFailed: (found) => onFailed(this.#fail(address, found)),
     });
+    const isLate = this.#last?.endReason === SILENT;
     this.#last = undefined;
     if (!isLate && this.#overtaken.delete(address)) return;
     this.#stagger = this.context.after(STREAM_STAGGER_MS, () => {
@@ -94,7 +93,7 @@ export class NodeRotation {
       ...this.target,
       wanted: 'any node',
       candidates,
-      replaces: this.#silentKey,
+      replaces: this.#lastKey,
     };
     const search = new NodeSearch(this.context, plan, end);
     this.#searches.push(search);

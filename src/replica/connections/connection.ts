@@ -39,6 +39,8 @@ export class Connection {
   number = 0;
   /** Its `connection_key`; '' until a hello was answered with one. */
   key = '';
+  /** True if its hello has named a connection that it replaces. */
+  isSuccessor = false;
   /** When its last frame arrived, in ClockPort µs. */
   heardAtUs = 0;
   /** True while the connection is in the replica's list of those to flush this turn. */

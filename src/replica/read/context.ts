@@ -4,6 +4,7 @@ import type { AccessContext } from '../access/context.js';
 import type { DiskDelay } from '../base/disk-delay.js';
 import type { PendingBatch } from '../batches/pending.js';
 import type { Attachments } from '../connections/attachments.js';
+import type { Connection } from '../connections/connection.js';
 import type { RelayTable } from '../connections/relay-table.js';
 import type { MembersContext } from '../members/context.js';
 import type { ReplicaMetrics } from '../metrics.js';
@@ -20,6 +21,8 @@ export interface ReadContext extends AccessContext, MembersContext {
   readonly reads: PendingReads;
   readonly sharedConfig: SharedConfigCache;
   readonly relays: RelayTable;
+  /** The connections that a hello has named as replaced, and when each was last heard then. */
+  readonly replaced: Map<Connection, number>;
   readonly audits: AuditReads;
   readonly freshness: Freshness;
   readonly attachments: Attachments;

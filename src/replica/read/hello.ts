@@ -23,7 +23,7 @@ import { finishReply, replyRefusal } from '../connections/replies.js';
 import { refuseConnection } from '../quotas/node-quotas.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
-import { keyOf, replacedBy } from './replaced-connection.js';
+import { keyOf, noteReplaced, takeReplaced } from './replaced-connection.js';
 import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
@@ -126,8 +126,8 @@ function logIn(state: ReadContext, read: PendingRead, credential: Credential): v
   state.watches.removeAll(connection);
   bind(state, connection, identity);
   completeCount(state, connection, 'connections');
-  const replaced = replacedBy(state, read);
-  if (replaced !== undefined) dismiss(state, replaced);
+  noteReplaced(state, read);
+  for (const dead of takeReplaced(state)) dismiss(state, dead);
   if (refuseConnection(state, connection, correlation)) {
     dismiss(state, connection);
     return;

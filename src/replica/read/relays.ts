@@ -30,7 +30,9 @@ function fullAccountOf({ relays }: ReadContext, connection: Connection): string 
   return connection.accounts.find((account) => {
     const { key, quota, hasShare } = account;
     const own = relays.countOf(key) - reserveOf(connection, account);
-    if (quota.connections !== undefined && own >= quota.connections) return true;
+    // The relay that a caller replaces may still be here. Only the leader can end that one.
+    const factor = connection.isSuccessor ? 2 : 1;
+    if (quota.connections !== undefined && own >= factor * quota.connections) return true;
     return hasShare && isBeyondShare(own, relays.all.size, RELAYS_MAX);
   })?.key;
 }

@@ -2,10 +2,10 @@
  * A connection whose route has broken counts against its quotas until TCP gives up. Its client's
  * next hello therefore names it, by the key that the node gave it.
  *
- * Invariant: a connection is closed only for a caller of the same principal, only if a quota needs
- * its place, and only if it has sent nothing for REPLACED_SILENCE_MS. For example, a leader stalls,
- * and a client dials again while it goes on pinging. The leader reads those pings before the new
- * hello, so it keeps the old connection. Closing a connection ends no lease and no session.
+ * Invariant: a connection is closed only for a caller of the same principal, only under a quota,
+ * and only if it has sent nothing for REPLACED_SILENCE_MS, nor since it was named. For example, a
+ * leader stalls, and a client dials again while it goes on pinging. The leader reads those pings
+ * before the new hello, so it keeps the old connection. Closing one ends no lease and no session.
  */
 import { assert } from '../../collections/assert.js';
 import { US_PER_MS } from '../../collections/units.js';
@@ -24,24 +24,33 @@ export function keyOf(state: ReadContext, connection: Connection): string | unde
   return connection.key;
 }
 
-/** The connection that must make room for the one of this hello, which is counted already. */
-export function replacedBy(
-  state: ReadContext,
-  { connection, query }: PendingRead,
-): Connection | undefined {
+/** Notes the connection that this hello names. The hello's own is counted already. */
+export function noteReplaced(state: ReadContext, { connection, query }: PendingRead): void {
+  assert(connection.identity.kind !== 'nobody', 'only a caller who has logged in replaces one');
   const key = decodeText(query.replaces);
-  if (!key?.startsWith(`${state.options.nodeId}.`)) return undefined;
-  const isFull = fullOfConnections(state, connection) !== undefined;
-  const boundsWatches = connection.accounts.some(({ quota }) => quota.watches !== undefined);
-  if (!isFull && !boundsWatches) return undefined;
-  const heardByUs = state.options.clock.nowUs() - REPLACED_SILENCE_MS * US_PER_MS;
+  connection.isSuccessor = key !== '';
+  if (!key.startsWith(`${state.options.nodeId}.`)) return;
+  const hasQuota = connection.accounts.some(
+    ({ quota }) => (quota.connections ?? quota.watches) !== undefined,
+  );
+  if (!hasQuota && fullOfConnections(state, connection) === undefined) return;
   for (const old of state.connections) {
     if (old.key !== key || old === connection) continue;
-    assert(connection.identity.kind !== 'nobody', 'only a caller who has logged in replaces one');
-    const isOwn =
-      old.identity.kind === connection.identity.kind && old.principal === connection.principal;
-    const isInTheWay = isFull || state.watches.countOf(old) > 0;
-    return isOwn && isInTheWay && old.heardAtUs <= heardByUs ? old : undefined;
+    const isSameKind = old.identity.kind === connection.identity.kind;
+    if (isSameKind && old.principal === connection.principal)
+      state.replaced.set(old, old.heardAtUs);
   }
-  return undefined;
+}
+
+/** The named connections that have now been silent for long enough. */
+export function takeReplaced({ replaced, options }: ReadContext): Connection[] {
+  const dead: Connection[] = [];
+  for (const [old, heardAtUs] of replaced) {
+    const isOpenQuestion = !old.closed && old.heardAtUs === heardAtUs;
+    const isSilent = options.clock.nowUs() - heardAtUs >= REPLACED_SILENCE_MS * US_PER_MS;
+    if (isOpenQuestion && !isSilent) continue;
+    replaced.delete(old);
+    if (isOpenQuestion) dead.push(old);
+  }
+  return dead;
 }

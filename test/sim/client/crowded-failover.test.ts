@@ -1,9 +1,11 @@
 /** Shipped clients and five replicas in virtual time, under a quota with one place to spare. */
 import type { Test } from 'tap';
+import { sized } from '../../repo/size.js';
 import type { SimNode } from '../sim-cluster.js';
+import type { SimSocket } from './network.js';
 import { atMost, electionMs, type Lab, rule } from './network-lab.js';
 
-const COUNT = 8;
+const COUNT = sized(4, 12);
 
 async function setQuota(lab: Lab, limits: object): Promise<void> {
   const { client } = await lab.connect();
@@ -89,11 +91,23 @@ rule('the relays of a frozen follower make room for their clients', async (t, la
   atMost(t, await gap(t), 2_500);
 });
 
-rule('connections that a NAT has dropped make room for their clients', async (t, lab) => {
-  const { gap, members } = await crowd(lab);
-  for (const { network } of members) for (const socket of network.sockets) socket.blackHole(true);
-  atMost(t, await gap(t), 2_400);
-});
+const DROPS: Record<string, (socket: SimSocket) => void> = {
+  dropped: (socket) => socket.blackHole(true),
+  reset: (socket) => socket.resetClient(),
+};
+for (const [name, drop] of Object.entries(DROPS)) {
+  for (const route of ['connections', 'relays']) {
+    rule(`${route} that a NAT has ${name} make room for their clients`, async (t, lab) => {
+      const { gap, members } = await crowd(
+        lab,
+        route === 'relays' ? [lab.followers[0]!] : undefined,
+      );
+      for (const { network } of members) for (const socket of [...network.sockets]) drop(socket);
+      atMost(t, await gap(t), 2_400);
+      await t.resolves(lab.connect(), 'the spare place is free again');
+    });
+  }
+}
 
 rule('a leader that stalls closes no connection that its client still uses', async (t, lab) => {
   const { gap, members } = await crowd(lab);
@@ -123,8 +137,9 @@ rule('a watch that a NAT has dropped makes room for its successor', async (t, la
   atMost(t, lab.nowMs() - startMs, 3_000);
 });
 
-rule('a client whose relay is refused says why', async (t, lab) => {
+rule('a client says why a full leader or follower refuses it', async (t, lab) => {
   await setQuota(lab, { connections: 2 });
   for (let count = 0; count < 2; count += 1) await lab.connect([lab.followers[0]!]);
   await t.rejects(lab.connect([lab.followers[0]!]), /limit of 2 connections/);
+  await t.rejects(lab.connect(), { code: 'LIMIT' });
 });

@@ -114,6 +114,12 @@ export class SimSocket implements Transport {
     this.endAtClient('ECONNRESET');
   }
 
+  /** As a NAT does that has forgotten the connection: only the client is told. */
+  resetClient(): void {
+    this.dropsRequests = true;
+    this.endAtClient('ECONNRESET');
+  }
+
   /** From now on answers vanish, and requests too if `dropsRequests`. Neither end is told. */
   blackHole(dropsRequests: boolean): void {
     this.dropsAnswers = true;

@@ -229,10 +229,6 @@ const STRUCTURED: Properties = {
         ...listOf(COUNT),
         description: 'the ids of the voters whose peer port this node cannot reach',
       },
-      silent_followers: {
-        ...listOf(COUNT),
-        description: 'the ids of the followers that have just stopped answering this node',
-      },
       impairment: {
         ...nullable(TEXT),
         description: `why this node does not count: ${Object.keys(IMPAIRMENTS).join(', ')}`,
@@ -240,6 +236,10 @@ const STRUCTURED: Properties = {
       quorums: {
         ...nullable(listOf(listOf(COUNT))),
         description: 'at a serving leader, the ids of each majority that could carry on alone',
+      },
+      silent_followers: {
+        ...listOf(COUNT),
+        description: 'the ids of the followers that have just stopped answering this node',
       },
     },
     ['term', 'shard_number', 'unreached_voters', 'silent_followers', 'impairment', 'quorums'],

@@ -164,7 +164,7 @@ t.test('a malformed query is refused with its field', async (t) => {
     ['client_name', [CommandKind.Hello, 1, 'a\nb']],
     ['client_name', [CommandKind.Hello, 1, 5]],
     ['credential', [CommandKind.Hello, 1, 'x', true]],
-    ['fields', [CommandKind.Hello, 1, 'x', 'y', null, null, null, null, null, null]],
+    ['fields', [CommandKind.Hello, 1, 'x', 'y', null, null, null, null, null, null, null]],
     ['fields', [CommandKind.Ping, null]],
     ['session', [CommandKind.SessionAttach]],
     ['session', [CommandKind.SessionAttach, 'abc', ID]],
@@ -341,7 +341,7 @@ t.test('the other replies have their fields', async (t) => {
   const rows = [[1, '[::1]:7401', 'voter']];
   t.same(
     replyBy((out) => encodeHello(out, 1, hello)),
-    [1, 0, null, false, 1, 1, 2, 1, 1, ID, 1 << 20, rows, null, null, 7],
+    [1, 0, null, false, 1, 1, 2, 1, 1, ID, 1 << 20, rows, null, null, 7, null],
   );
   t.same(
     replyBy((out) => encodeMembers(out, 1, 0, members, 7)),

@@ -74,9 +74,9 @@ final class Search {
     }
   }
 
-  /** The node may still count this link, which was closed for its silence. */
-  void replace(Link silent) {
-    dials.replaces = silent.key();
+  /** The node may still count this link, because its close may not arrive. */
+  void replace(Link closed) {
+    dials.replaces = closed.key();
   }
 
   /** Ends all attempts. {@code isOutside} makes the next search ask for a relay sooner. */

@@ -179,7 +179,6 @@ final class Shard {
   void onSilence(Connection connection) {
     silences++;
     nodes.onAsked(connection.address());
-    search.replace(connection.link);
     leave(connection, "it has stopped answering", null);
   }
 
@@ -190,6 +189,7 @@ final class Shard {
       return;
     }
     disconnect(reason);
+    search.replace(connection.link);
     if (!sessions.all().isEmpty() || isWanted()) {
       wantedUntil = Clock.now() + Clock.SECOND;
       search.start(hint);
