@@ -142,7 +142,7 @@ final class Startup {
         "dial",
         () -> {
           try {
-            Link link = dialer.dial(endpoint, SURVEY_MS, sockets);
+            Link link = dialer.dial(endpoint, SURVEY_MS, sockets, null);
             ids.put(endpoint, link.clusterId());
             scheduler.run(() -> noteAnswer(link));
           } catch (Dialer.Fault fault) {
