@@ -17,6 +17,7 @@ const (
 	nextNodeTime  = 100 * time.Millisecond // Until one answers, a further one is asked this often.
 	pingAgainTime = 200 * time.Millisecond
 	pingsMax      = 4           // No more pings of one target are unanswered at a time.
+	straysMax     = 3           // A balancer may well choose a silent node so often in a row.
 	lingerTime    = time.Second // The goroutine ends after this long without work.
 )
 
@@ -141,7 +142,11 @@ func (m *monitor) dueAt(a *attempt) instant {
 		return a.since
 	}
 	// The time doubles, so that a call also gets through where every connection is slow.
-	due := a.since + m.late<<lesser(a.cuts, 4) + p.slack()
+	doublings := a.cuts
+	if p.target.mayStray {
+		doublings = greater(0, a.cuts-straysMax)
+	}
+	due := a.since + m.late<<lesser(doublings, 4) + p.slack()
 	return greater(due, p.probedAt+greater(nextNodeTime, (p.probedAt-a.since)/4))
 }
 
@@ -234,7 +239,7 @@ func (m *monitor) endLocked(p *probe) {
 func (m *monitor) onStatusLocked(from *target, s status) {
 	if s.term > 0 {
 		from.onAnswer(s.node)
-		from.answeredAt = s.askedAt
+		from.answeredAt, from.mayStray = s.askedAt, from.isBalanced && len(s.silent) > 0
 	}
 	// Nodes that are slow to answer a ping are asked less often.
 	lag := lesser(now()-s.askedAt, backoffMax)
@@ -266,9 +271,8 @@ func (m *monitor) resendLocked(p *peer, s status) {
 		return
 	}
 	p.term, p.leads = s.term, (s.node == p.node && s.leads) || (p.leads && s.term == p.term)
-	mayBeAstray := p.target.isBalanced && len(s.silent) > 0
 	for a := range m.attempts {
-		if a.peer == p && !a.isIdle && (a.term < s.term || mayBeAstray) && s.askedAt-a.since >= m.late {
+		if a.peer == p && !a.isIdle && (a.term < s.term || p.target.mayStray) && s.askedAt-a.since >= m.late {
 			m.cutLocked(a, p.target)
 		}
 	}

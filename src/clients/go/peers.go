@@ -29,6 +29,7 @@ type target struct {
 	isBalanced bool   // Several nodes have answered here, as behind a load balancer.
 	isOlder    bool   // Its node names no term, so only timeouts apply.
 	isSilent   bool   // It was left or has missed a ping, and has not answered since.
+	mayStray   bool   // It is balanced, and its last answer to a ping has named a silent follower.
 	pings      int    // This many are unanswered.
 	// Other nodes have been asked about it, with hardly a break, between these times.
 	doubtedSince, doubtedAt instant

@@ -33,6 +33,8 @@ POLL_S = 0.05
 NEXT_NODE_S = 0.1
 """Until one answers, a further one is asked this often."""
 PING_AGAIN_S = 0.2
+STRAYS_MAX = 3
+"""A balancer may well choose a silent node so often in a row."""
 ABANDONED_S = 2
 """An attempt without a socket is dropped at this age. A signal handler has skipped its end."""
 LINGER_S = 1
@@ -139,7 +141,8 @@ class Monitor:
         if is_suspect and not attempt.cuts and peer.probed_at <= since:
             return since
         # The time doubles, so that a call also gets through where every connection is slow.
-        due = since + (LATE_S + self._jitter) * 2.0 ** min(attempt.cuts, 4) + peer.slack
+        doublings = max(0, attempt.cuts - STRAYS_MAX) if peer.target.may_stray else attempt.cuts
+        due = since + (LATE_S + self._jitter) * 2.0 ** min(doublings, 4) + peer.slack
         return max(due, peer.probed_at + max(NEXT_NODE_S, (peer.probed_at - since) / 4))
 
     def _probe(self, late: dict[Peer, Attempt], now: float) -> None:
@@ -179,6 +182,7 @@ class Monitor:
         if status.term:
             source.on_answer(status.node)
             source.answered_at = status.asked_at
+            source.may_stray = source.is_balanced and bool(status.silent)
         # Nodes that are slow to answer a ping are asked less often.
         lag = min(_clock.now() - status.asked_at, SLOWDOWN_MAX_S)
         self._poll_at = max(self._poll_at, _clock.now() + lag)
@@ -204,10 +208,10 @@ class Monitor:
         still_leads = peer.leads and status.term == peer.term
         peer.term = status.term
         peer.leads = still_leads or (status.leads and status.node == peer.node)
-        may_be_astray = peer.target.is_balanced and bool(status.silent)
         for attempt in self._peers.attempts.copy():
             is_late = not attempt.is_idle and status.asked_at - attempt.since >= LATE_S
-            if attempt.peer is peer and is_late and (attempt.term < status.term or may_be_astray):
+            may_be_lost = attempt.term < status.term or peer.target.may_stray
+            if attempt.peer is peer and is_late and may_be_lost:
                 attempt.moves_to = peer.target.endpoint
 
     def _leave(self, peer: Peer, to: Target) -> None:

@@ -51,6 +51,8 @@ class Target:
     """True if its node names no term, so that only timeouts apply."""
     is_silent: bool = False
     """True if it was left or has missed a ping, and has not answered since."""
+    may_stray: bool = False
+    """True if it is balanced, and its last answer to a ping has named a silent follower."""
     pings: int = 0
     """This many are unanswered."""
     pinged_at: float = -math.inf
