@@ -215,7 +215,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     }
     if (message.kind === MessageKind.HeartbeatReply) {
       state.freeSpace.onReport(message.from, message.freeMiB);
-      state.conditions.onReport(message.from, message.hintTerm);
+      state.conditions.onReport(message.from, message.hintTerm, message.term);
       state.throttle.onReport(message.from, message.hintIndex, state.options.clock.nowUs());
     }
     state.raft.step(message);

@@ -23,9 +23,15 @@ export class Conditions {
   /** What this node says as the leader, or has last heard from one. */
   hasQuickMajority = false;
   private readonly reports = new Map<number, number>();
+  private readonly terms = new Map<number, number>();
 
-  onReport(nodeId: number, condition: number): void {
+  onReport(nodeId: number, condition: number, term: number): void {
     this.reports.set(nodeId, condition);
+    this.terms.set(nodeId, term);
+  }
+
+  hasReported(nodeId: number, term: number): boolean {
+    return this.terms.get(nodeId) === term;
   }
 
   /** The last report of another node. The caller must know that it is recent. */

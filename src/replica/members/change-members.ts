@@ -120,6 +120,17 @@ function isSameChange({ query: left }: PendingRead, { query: right }: PendingRea
   return isSameNode && left.member?.action === right.member?.action;
 }
 
+/** Why these voters would lack a working majority, however long the request waited; or ''. */
+function refusalOf(
+  state: MembersContext,
+  { action, nodeId }: Pick<MemberQuery, 'action' | 'nodeId'>,
+  after: readonly number[],
+): string {
+  const heard = heardMembers(state);
+  const change = { action, nodeId, before: state.raft.members.voters, after };
+  return judgeChange(heard, change, 0, false) === 'unsafe' ? explainRefusal(heard, change, 0) : '';
+}
+
 /**
  * Why `next` would lack a working majority; '' if it would have one. Null if that is not known yet:
  * the request then waits in `waitingChange`, or has been told to retry.
@@ -138,9 +149,10 @@ function weaknessOf(
   if (action === MembersAction.Promoted && behind > PROMOTE_BEHIND_ENTRIES_MAX) {
     return `node ${nodeId} is ${behind} entries behind: wait until it has caught up`;
   }
+  const refusal = refusalOf(state, { action, nodeId }, next.voters);
+  if (refusal !== '') return refusal;
   const heard = heardMembers(state);
   const change = { action, nodeId, before: raft.members.voters, after: next.voters };
-  if (judgeChange(heard, change, 0, false) === 'unsafe') return explainRefusal(heard, change, 0);
   const waiting = renewed(state, waited?.term === raft.term ? waited : probe(state, caller), heard);
   const nowUs = options.clock.nowUs();
   const hasWaited = nowUs - waiting.sinceUs >= CHANGE_SETTLE_MS * US_PER_MS;
@@ -232,7 +244,8 @@ function isKnownToAll(state: BatchContext, next: Next, { action }: MemberQuery):
 }
 
 /** Why the request must be retried later; '' if it can proceed. */
-function waitingFor(state: MembersContext, { action, nodeId }: MemberQuery): string {
+function waitingFor(state: MembersContext, query: MemberQuery): string {
+  const { action, nodeId } = query;
   const { raft, options } = state;
   if (raft.membershipIndex > state.appliedIndex) {
     return 'an earlier membership change is in progress: retry';
@@ -240,6 +253,15 @@ function waitingFor(state: MembersContext, { action, nodeId }: MemberQuery): str
   if (state.waitingChange !== null) return 'an earlier membership change is being checked: retry';
   if (action !== MembersAction.Removed || nodeId !== raft.nodeId) return '';
   if (raft.members.voters.length === 1) return '';
+  // Two removals that must both be refused would otherwise pass the leadership to and fro.
+  if (
+    refusalOf(
+      state,
+      query,
+      raft.members.voters.filter((id) => id !== nodeId),
+    ) !== ''
+  )
+    return '';
   // It could lead until its removal commits (thesis §4.2.2), but a transfer is simpler.
   transferLeadership(state);
   options.turn.soon();

@@ -93,16 +93,18 @@ export function explainRefusal(
 ): string {
   const running = among(heard, after);
   const wanted = majoritySize(after.length);
+  const silent = after
+    .filter((nodeId) => among(running, [nodeId]).length === 0)
+    .map((nodeId) => `node ${nodeId} does not answer`);
   if (running.length < wanted) {
-    return `${running.length} of ${after.length} voters would be reached, ${wanted} are wanted`;
+    const count = `${running.length} of ${after.length} voters would be reached`;
+    return `${count}, ${wanted} are wanted: ${silent.join('; ')}`;
   }
-  const silent = after.filter((nodeId) => among(running, [nodeId]).length === 0);
   const faults = running.flatMap((node) => {
     const impairment = impairmentOf(node);
     if (impairment !== undefined) return `node ${node.nodeId} ${IMPAIRMENTS[impairment]}`;
     return node.storedIndex < probeIndex ? `node ${node.nodeId} stores no entries in time` : [];
   });
-  faults.push(...silent.map((nodeId) => `node ${nodeId} does not answer`));
-  faults.push(...brokenLinks(running).map(describeLink));
+  faults.push(...silent, ...brokenLinks(running).map(describeLink));
   return `fewer than ${wanted} of ${after.length} voters would be sound: ${faults.join('; ')}`;
 }

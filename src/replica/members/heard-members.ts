@@ -52,8 +52,10 @@ function countersOf(state: MembersContext, condition: number): Record<string, nu
 function memberOf(state: MembersContext, progress: Readonly<Progress>): HeardMember {
   const { nodeId, matchIndex, hasLostEntries } = progress;
   let condition = state.conditions.of(nodeId);
-  // A new leader marks all followers active; only a match in its term proves contact.
-  const isSilent = matchIndex < state.raft.termStartIndex;
+  // A new leader marks all followers active; only a match in its term proves contact. It learns
+  // of a low disk only from the reply to a heartbeat, which can come after that match.
+  const { term, termStartIndex } = state.raft;
+  const isSilent = matchIndex < termStartIndex || !state.conditions.hasReported(nodeId, term);
   if (isSilent || progress.state === ProgressState.Snapshot) condition |= Condition.Stalled;
   // An earlier release reports only its free space.
   const freeMib = state.freeSpace.mibOf(nodeId);

@@ -83,6 +83,11 @@ export class Impaired {
     return reply;
   }
 
+  transfer(to: SimNode): void {
+    this.send([CommandKind.Transfer, to.nodeId], 0.01);
+    this.pass(5, () => this.cluster.serving() === to);
+  }
+
   impair(node: SimNode, kind: Kind): void {
     const { cluster, world } = this;
     const { network } = cluster;

@@ -101,9 +101,23 @@ t.test('beside a low disk, a leader that has just stepped down is not dispensabl
   leader.disk.fsyncUs = [400_000, 400_000];
   site.impair(second, 'low');
   site.pass(2);
+  site.transfer(first);
   t.equal(site.change(MembersAction.Removed, leader)?.[1], OutcomeCode.Conflict);
-  t.ok([first, second].includes(site.leader) && site.grants());
+  t.ok(site.leader === first && site.grants());
 });
+
+t.test(
+  'a leader whose removal is refused goes on leading, and names the silent node',
+  async (t) => {
+    const { site, leader, first } = three(t);
+    site.impair(first, 'down');
+    site.pass(2);
+    const reply = site.change(MembersAction.Removed, leader);
+    t.equal(reply?.[1], OutcomeCode.Conflict);
+    t.match(String(reply), `node ${first.nodeId} does not answer`);
+    t.equal(site.leader.nodeId, leader.nodeId);
+  },
+);
 
 t.test('beside a low disk, a voter is removed whose disk has just begun to hang', async (t) => {
   const { site, first, second } = three(t);
