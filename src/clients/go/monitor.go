@@ -272,7 +272,8 @@ func (m *monitor) resendLocked(p *peer, s status) {
 	}
 	p.term, p.leads = s.term, (s.node == p.node && s.leads) || (p.leads && s.term == p.term)
 	for a := range m.attempts {
-		if a.peer == p && !a.isIdle && (a.term < s.term || p.target.mayStray) && s.askedAt-a.since >= m.late {
+		mayBeLost := a.term < s.term || p.target.mayStray
+		if a.peer == p && !a.isIdle && mayBeLost && s.askedAt-a.since >= m.late {
 			m.cutLocked(a, p.target)
 		}
 	}
