@@ -277,8 +277,8 @@ const BUGS: readonly Plant[] = [
     theme: 'restored access',
     checker: 'nothing comes back',
     file: START,
-    find: 'if (!isNarrowing(write) || ',
-    replace: 'if (isNarrowing(write) || write.length > 0 || ',
+    find: 'if (!isInEffect && !outlastsName) continue;',
+    replace: 'if (isInEffect || write.length > 0) continue;',
   },
   {
     name: 'what a revoked token has granted is kept',
@@ -293,8 +293,8 @@ const BUGS: readonly Plant[] = [
     theme: 'restored access',
     checker: 'spreads nothing',
     file: START,
-    find: 'if (!isNarrowing(write) || ',
-    replace: 'if ((isNarrowing(write) && write.length < 0) || ',
+    find: 'const isInEffect = isNarrowing(write) && ',
+    replace: 'const isInEffect = ',
     // The assertion would end the node before the checker sees the grant.
     also: [{ file: START, find: 'given.every(isNarrowing)', replace: 'given.length > 0' }],
   },

@@ -15,10 +15,16 @@ t.setTimeout(0);
 
 t.test('a seed of each theme passes, and gives the checkers work', async (t) => {
   const unseen = new Set(EXPECTED);
-  for (const [seed, theme] of SHARD_THEMES.entries()) {
+  const run = async (seed: number, name: string): Promise<void> => {
     const { problems, seen } = await runShardsSeed(seed);
-    t.strictSame(problems, [], theme);
+    t.strictSame(problems, [], name);
     for (const [what, count] of seen) if (count > 0) unseen.delete(what);
+  };
+  for (const [seed, theme] of SHARD_THEMES.entries()) await run(seed, theme);
+  // Not every seed restores a backup that has a grant of its own.
+  for (let round = 1; round < ROUNDS_MAX && unseen.has('spreads nothing'); round += 1) {
+    const seed = round * SHARD_THEMES.length + SHARD_THEMES.indexOf('restored access');
+    await run(seed, `seed ${seed}`);
   }
   t.strictSame([...unseen], []);
 });
