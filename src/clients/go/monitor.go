@@ -16,9 +16,10 @@ const (
 	pollTime      = 50 * time.Millisecond  // One of the nodes that answer is asked this often.
 	nextNodeTime  = 100 * time.Millisecond // Until one answers, a further one is asked this often.
 	pingAgainTime = 200 * time.Millisecond
-	pingsMax      = 4           // No more pings of one target are unanswered at a time.
-	straysMax     = 3           // A balancer may well choose a silent node so often in a row.
-	lingerTime    = time.Second // The goroutine ends after this long without work.
+	strayTime     = 100 * time.Millisecond // No request counts as a stray before this time.
+	pingsMax      = 4                      // No more pings of one target are unanswered at a time.
+	straysMax     = 5                      // A balancer may well choose a silent node so often in a row.
+	lingerTime    = time.Second            // The goroutine ends after this long without work.
 )
 
 var (
@@ -26,6 +27,8 @@ var (
 	lateTime = 350 * time.Millisecond
 	// A node that owes no answer is pinged after this silence.
 	quietTime = 1500 * time.Millisecond
+	// An answer that shows a silent node behind a load balancer counts for this long.
+	strayingTime = 2 * time.Second
 )
 
 type monitor struct {
@@ -105,7 +108,9 @@ func (m *monitor) tick(ctx context.Context) (next instant) {
 	next = at + m.late
 	for a := range m.attempts {
 		inUse[a.peer.target] = true
-		if due := m.dueAt(a); due > at {
+		if a.hasStrayed = m.hasStrayed(a, at); a.hasStrayed {
+			m.cutLocked(a, a.peer.target)
+		} else if due := m.dueAt(a); due > at {
 			next = lesser(next, due)
 		} else if late[a.peer] == nil || !a.isIdle {
 			late[a.peer] = a
@@ -125,11 +130,22 @@ func (m *monitor) tick(ctx context.Context) (next instant) {
 		if !inUse[t] && at-t.pingedAt >= lingerTime {
 			t.closeSpare()
 		}
+		if at < t.straysUntil {
+			next = lesser(next, at+pollTime/2)
+		}
 	}
 	if len(m.attempts) == 0 && m.pings == 0 && at-m.usedAt >= lingerTime {
 		m.stopLocked()
 	}
 	return next
+}
+
+// hasStrayed says whether to repeat the attempt without a ping. A load balancer that is known to
+// have a silent node may choose that one again and again, for the pings too.
+func (m *monitor) hasStrayed(a *attempt, at instant) bool {
+	t := a.peer.target
+	isSuspect := at < t.straysUntil && !a.isIdle && a.cuts < straysMax
+	return isSuspect && at-a.since >= greater(strayTime, 4*t.usualTime)
 }
 
 // dueAt returns when the attempt calls for a probe.
@@ -143,7 +159,7 @@ func (m *monitor) dueAt(a *attempt) instant {
 	}
 	// The time doubles, so that a call also gets through where every connection is slow.
 	doublings := a.cuts
-	if p.target.mayStray {
+	if now() < p.target.straysUntil {
 		doublings = greater(0, a.cuts-straysMax)
 	}
 	due := a.since + m.late<<lesser(doublings, 4) + p.slack()
@@ -239,7 +255,10 @@ func (m *monitor) endLocked(p *probe) {
 func (m *monitor) onStatusLocked(from *target, s status) {
 	if s.term > 0 {
 		from.onAnswer(s.node)
-		from.answeredAt, from.mayStray = s.askedAt, from.isBalanced && len(s.silent) > 0
+		from.answeredAt = s.askedAt
+		if len(s.silent) > 0 {
+			from.onSilentNode()
+		}
 	}
 	// Nodes that are slow to answer a ping are asked less often.
 	lag := lesser(now()-s.askedAt, backoffMax)
@@ -272,8 +291,9 @@ func (m *monitor) resendLocked(p *peer, s status) {
 	}
 	p.term, p.leads = s.term, (s.node == p.node && s.leads) || (p.leads && s.term == p.term)
 	for a := range m.attempts {
-		mayBeLost := a.term < s.term || p.target.mayStray
+		mayBeLost := a.term < s.term || (p.target.isBalanced && len(s.silent) > 0)
 		if a.peer == p && !a.isIdle && mayBeLost && s.askedAt-a.since >= m.late {
+			p.target.onSilentNode()
 			m.cutLocked(a, p.target)
 		}
 	}
@@ -283,6 +303,7 @@ func (m *monitor) resendLocked(p *peer, s status) {
 func (m *monitor) leaveLocked(p *peer, to *target) {
 	c, from := m.connections, p.target
 	from.isSilent = true
+	from.onSilentNode()
 	c.nameOf(from.endpoint).note(from.address, true)
 	c.nameOf(to.endpoint).prefer(to.address)
 	c.pool.dropIdle()

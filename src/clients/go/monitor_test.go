@@ -255,6 +255,27 @@ func TestACallAndAWatchLeaveAFollowerThatABalancerNoLongerChooses(t *testing.T) 
 	waitFor(t, "another watch", func() bool { return m[0].saw("/watch")+m[1].saw("/watch") > 0 })
 }
 
+// Only the first of the strays is followed by a ping that is answered.
+func TestACallThatStraysAgainIsRepeatedWithoutAnotherPing(t *testing.T) {
+	cluster := startCluster(t)
+	override(t, &strayingTime, time.Hour)
+	var turns, strays atomic.Int64
+	balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		chosen := cluster.members[turns.Add(1)%2]
+		isStray := strings.Contains(r.URL.Path, "/late/") && strays.Add(1) <= straysMax
+		if isStray || (r.URL.Path == "/readyz" && strays.Load() > 1) {
+			chosen = cluster.members[2]
+		}
+		chosen.ServeHTTP(w, r)
+	}))
+	t.Cleanup(balancer.Close)
+	cluster.endpoints = []string{balancer.URL}
+	client := cluster.connect(t)
+	cluster.members[2].isSilent.Store(true)
+	hasten(client)
+	take(t, client, "late")
+}
+
 func TestNoConnectionToAFormerLeaderIsKept(t *testing.T) {
 	cluster := startCluster(t)
 	client := cluster.connect(t)

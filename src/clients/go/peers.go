@@ -29,10 +29,11 @@ type target struct {
 	isBalanced bool   // Several nodes have answered here, as behind a load balancer.
 	isOlder    bool   // Its node names no term, so only timeouts apply.
 	isSilent   bool   // It was left or has missed a ping, and has not answered since.
-	mayStray   bool   // It is balanced, and its last answer to a ping has named a silent follower.
 	pings      int    // This many are unanswered.
 	// Other nodes have been asked about it, with hardly a break, between these times.
 	doubtedSince, doubtedAt instant
+	straysUntil             instant       // Until then, it may pass requests to a silent node.
+	usualTime               time.Duration // This is the recent time of its answers.
 
 	pingedAt   instant
 	answeredAt instant     // The newest ping that was answered with a term began at this time.
@@ -52,15 +53,16 @@ type peer struct {
 
 // attempt is a request or a stream that waits for a node.
 type attempt struct {
-	route     *route
-	interrupt func()
-	cuts      int // This many earlier attempts of the call were cut short.
-	peer      *peer
-	term      int64 // This was the peer's term when the wait began.
-	since     instant
-	isClosing bool   // A closed client may still make this attempt.
-	isIdle    bool   // No answer is due, as on a stream.
-	movesTo   string // Once it is cut short, this is the endpoint to try next.
+	route      *route
+	interrupt  func()
+	cuts       int // This many earlier attempts of the call were cut short.
+	peer       *peer
+	term       int64 // This was the peer's term when the wait began.
+	since      instant
+	isClosing  bool   // A closed client may still make this attempt.
+	isIdle     bool   // No answer is due, as on a stream.
+	hasStrayed bool   // It was cut short without a ping.
+	movesTo    string // Once it is cut short, this is the endpoint to try next.
 }
 
 func (t *target) peer(node nodeID) *peer {
@@ -73,6 +75,12 @@ func (t *target) peer(node nodeID) *peer {
 func (t *target) onAnswer(node nodeID) {
 	t.isBalanced = t.isBalanced || (t.node.number != 0 && t.node != node)
 	t.node, t.isSilent = node, false
+}
+
+func (t *target) onSilentNode() {
+	if t.isBalanced {
+		t.straysUntil = now() + strayingTime
+	}
 }
 
 // slowdown lengthens the gaps between pings in an outage that outlasts an election. It carries over
@@ -169,7 +177,9 @@ func (m *monitor) onAnswer(p *peer, r *request) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	at := now()
-	if took := at - r.sentAt; p.roundTrip == 0 || took < p.roundTrip {
+	took := at - r.sentAt
+	p.target.usualTime += (took - p.target.usualTime) / 8
+	if p.roundTrip == 0 || took < p.roundTrip {
 		p.roundTrip = took
 	}
 	if r.answeringShard(p) != p.node.shard {

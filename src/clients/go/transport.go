@@ -169,7 +169,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		if fault.refusal.RetryAfterMs != nil {
 			pause = fromMs(*fault.refusal.RetryAfterMs)
 		}
-		if r.attempt.movesTo != "" && cuts == 1 {
+		if r.attempt.hasStrayed || (r.attempt.movesTo != "" && cuts == 1) {
 			continue // A node is known to be ready, so neither pause nor give up.
 		}
 		attempts++

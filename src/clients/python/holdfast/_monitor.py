@@ -33,12 +33,25 @@ POLL_S = 0.05
 NEXT_NODE_S = 0.1
 """Until one answers, a further one is asked this often."""
 PING_AGAIN_S = 0.2
-STRAYS_MAX = 3
+STRAY_S = 0.1
+"""No request counts as a stray before this time."""
+STRAYS_MAX = 5
 """A balancer may well choose a silent node so often in a row."""
 ABANDONED_S = 2
 """An attempt without a socket is dropped at this age. A signal handler has skipped its end."""
 LINGER_S = 1
 """The thread ends after this long without work."""
+
+
+def _has_strayed(attempt: Attempt, now: float) -> bool:
+    """Say whether to repeat the attempt without a ping.
+
+    A load balancer that is known to have a silent node may choose that one again and again, for the
+    pings too.
+    """
+    target = attempt.peer.target
+    is_suspect = now < target.strays_until and not attempt.is_idle and attempt.cuts < STRAYS_MAX
+    return is_suspect and now - attempt.since >= max(STRAY_S, 4 * target.usual_s)
 
 
 class Monitor:
@@ -113,13 +126,16 @@ class Monitor:
             for target in [e for e in targets if e.node == leader and not e.is_silent] or targets:
                 self._pings.start(self._scope, target)
         now, late, attempts = _clock.now(), dict[Peer, Attempt](), self._peers.attempts.copy()
-        until = now + LATE_S
+        until = now + (POLL_S / 2 if self._peers.may_stray(now) else LATE_S)
         for attempt in attempts:
             if (sock := attempt.sock) is None or sock.fileno() < 0:
                 if now - attempt.since > ABANDONED_S:
                     self._peers.forget(attempt)
             elif attempt.moves_to:
                 self._interrupt(attempt)  # A shutdown just before a connect has no effect.
+            elif _has_strayed(attempt, now):
+                attempt.has_strayed, attempt.moves_to = True, attempt.peer.target.endpoint
+                self._interrupt(attempt)
             elif (due := self._due_at(attempt)) > now:
                 until = min(until, due)
             elif attempt.peer not in late or not attempt.is_idle:
@@ -141,7 +157,8 @@ class Monitor:
         if is_suspect and not attempt.cuts and peer.probed_at <= since:
             return since
         # The time doubles, so that a call also gets through where every connection is slow.
-        doublings = max(0, attempt.cuts - STRAYS_MAX) if peer.target.may_stray else attempt.cuts
+        may_stray = _clock.now() < peer.target.strays_until
+        doublings = max(0, attempt.cuts - STRAYS_MAX) if may_stray else attempt.cuts
         due = since + (LATE_S + self._jitter) * 2.0 ** min(doublings, 4) + peer.slack
         return max(due, peer.probed_at + max(NEXT_NODE_S, (peer.probed_at - since) / 4))
 
@@ -182,7 +199,8 @@ class Monitor:
         if status.term:
             source.on_answer(status.node)
             source.answered_at = status.asked_at
-            source.may_stray = source.is_balanced and bool(status.silent)
+            if status.silent:
+                source.on_silent_node()
         # Nodes that are slow to answer a ping are asked less often.
         lag = min(_clock.now() - status.asked_at, SLOWDOWN_MAX_S)
         self._poll_at = max(self._poll_at, _clock.now() + lag)
@@ -210,14 +228,16 @@ class Monitor:
         peer.leads = still_leads or (status.leads and status.node == peer.node)
         for attempt in self._peers.attempts.copy():
             is_late = not attempt.is_idle and status.asked_at - attempt.since >= LATE_S
-            may_be_lost = attempt.term < status.term or peer.target.may_stray
+            may_be_lost = attempt.term < status.term or (peer.target.is_balanced and status.silent)
             if attempt.peer is peer and is_late and may_be_lost:
+                peer.target.on_silent_node()
                 attempt.moves_to = peer.target.endpoint
 
     def _leave(self, peer: Peer, to: Target) -> None:
         """Move everything that waits for a peer, and all later requests, to another target."""
         left = peer.target
         left.is_silent = True
+        left.on_silent_node()
         self._names.of(left.endpoint).note(left.address, True)
         self._names.of(to.endpoint).prefer(to.address)
         for pool in self._pools:

@@ -20,6 +20,8 @@ SLACK_MAX_S = 1
 SLOWDOWN_MAX_S = 0.5
 CALM_S = 2
 """An outage is over after this long without a doubt."""
+STRAYING_S = 2
+"""An answer that shows a silent node behind a load balancer counts for this long."""
 
 
 class Node(NamedTuple):
@@ -51,8 +53,10 @@ class Target:
     """True if its node names no term, so that only timeouts apply."""
     is_silent: bool = False
     """True if it was left or has missed a ping, and has not answered since."""
-    may_stray: bool = False
-    """True if it is balanced, and its last answer to a ping has named a silent follower."""
+    strays_until: float = -math.inf
+    """Until then, it may pass requests to a silent node."""
+    usual_s: float = 0
+    """The recent time of its answers."""
     pings: int = 0
     """This many are unanswered."""
     pinged_at: float = -math.inf
@@ -77,6 +81,10 @@ class Target:
     def on_answer(self, node: Node) -> None:
         self.is_balanced |= self.node != node and self.node.number != 0
         self.node, self.is_silent = node, False
+
+    def on_silent_node(self) -> None:
+        if self.is_balanced:
+            self.strays_until = _clock.now() + STRAYING_S
 
 
 @dataclass(eq=False)
@@ -114,6 +122,7 @@ class Peer:
 
     def on_answer(self, headers: Mapping[str, str], sent_at: float) -> None:
         now, term = _clock.now(), number_in(headers, "holdfast-term")
+        self.target.usual_s += (now - sent_at - self.target.usual_s) / 8
         self.round_trip = min(self.round_trip or math.inf, now - sent_at)
         if term and self.answering_shard(headers) == self.node.shard:
             number = number_in(headers, "holdfast-node")
@@ -135,6 +144,8 @@ class Attempt:
     """True if no answer is due, as on a stream."""
     sock: socket.socket | None = None
     """Shutting this down ends the wait."""
+    has_strayed = False
+    """True if it was cut short without a ping."""
     moves_to: Endpoint | None = None
     """Once it is cut short, this is the endpoint to try next."""
 
@@ -168,6 +179,9 @@ class Peers:
     def targets(self, route: Route) -> list[Target]:
         of = self._names.of
         return [self.target(each, at) for each in route.endpoints for at in of(each).choices()]
+
+    def may_stray(self, now: float) -> bool:
+        return any(now < each.strays_until for each in self._targets.copy().values())
 
     def identify(self, target: Target, headers: Mapping[str, str], found: Json) -> Peer:
         """Return the peer that has answered the check of a connection with this shard map."""

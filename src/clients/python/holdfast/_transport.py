@@ -142,7 +142,7 @@ class Transport:
                 is_next = ready not in faults or cuts % 2 == 0
                 following = route.instead_of(endpoint, ready) if is_next else route.after(endpoint)
                 cuts += 1
-                if cuts == 1:
+                if cuts == 1 or attempt.has_strayed:
                     continue  # Neither pause nor give up before that node was tried.
             else:
                 route.on_failure(endpoint)

@@ -149,6 +149,24 @@ class SilentNodes(NodeTest):
         self.client.acquire("late")
         self.assertGreater(len(balancer.saw("/late/")), 1)
 
+    def test_a_call_that_strays_again_is_repeated_without_another_ping(self):
+        self.set_limit("peers.STRAYING_S", HOUR_S)
+        balancer, turns = self.nodes[0], itertools.cycle((1, 2))
+
+        def readiness():
+            if len(balancer.saw("/late/")) > 1:
+                self.over.wait()
+            return self.readiness(next(turns))
+
+        balancer.identity = lambda: self.identity(next(turns))
+        balancer.scripts["/readyz"] = readiness
+        self.connect(balancer.url)
+        self.silent = {3}
+        balancer.scripts["/late/"] = lambda: wait_for(lambda: len(balancer.saw("/late/")) > 3)
+        self.hasten()
+        self.client.acquire("late")
+        self.assertGreater(len(balancer.saw("/late/")), 3)
+
     def test_no_connection_to_a_former_leader_is_kept(self):
         self.connect(self.urls)
         self.leader = 2
