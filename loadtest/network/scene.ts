@@ -108,7 +108,10 @@ class SceneRun {
     for (const { failure } of this.workers) if (failure !== null) say(failure);
     const isSound = ({ timeline, failure }: Worker): boolean =>
       failure === null && timeline.isReady && timeline.isUndisturbed;
-    return term === this.leader.term && this.workers.every(isSound);
+    const causes = this.workers.filter((each) => !isSound(each)).map((e) => `${e.client} failed`);
+    if (term !== this.leader.term) causes.push('a leader was elected');
+    if (causes.length > 0) say(`${this.scene} starts again: ${causes.join(', ')} before the fault`);
+    return causes.length === 0;
   }
 
   private async measureFault(): Promise<void> {
@@ -219,7 +222,6 @@ export async function runScene(
     const isMeasured = await run.run().finally(() => arrangement.end());
     await setup.service.settle();
     if (isMeasured) return run.figures;
-    say(`${scene}: an election or a failure came before the fault, so the scene starts again`);
   }
   const message = `${scene}: no start was free of elections and failures; use a quieter machine`;
   throw new UsageError(message, EXIT_UNAVAILABLE);
