@@ -43,6 +43,7 @@ export const COUNTER_ROWS = {
   rate_limited: ['Requests refused by a rate limit.'],
   quota_refusals: ['Requests refused by a quota or share.'],
   memory_refusals: ['Of those, requests refused because the lock state is at its bound.'],
+  result_refusals: ['Of those, requests refused because the stored results are near their bound.'],
   names_listed: ['Names shown by lists and watch snapshots.'],
   names_missed: ['Reads of names that have no lock.'],
   shard_redirects: ['Requests for a name that another shard must decide.'],

@@ -88,6 +88,10 @@ export const UNAPPLIED_COST_LEAST = 64;
 export const UNAPPLIED_COST_UNRATED = 8_192;
 /** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
 export const LIGHT_SESSION_RESULTS_MAX = 16;
+/** Near the bound on stored results, a caller with this many recent requests is never slowed. */
+export const QUIET_REQUESTS = 8;
+/** The requests of this many callers are counted for that. Further callers are not slowed. */
+export const BUSY_CALLERS_MAX = 65_536;
 /** Bytes of records after which a page of principals, roles or quotas ends. */
 export const ACCESS_PAGE_BYTES = 32 * 1_024;
 /** Equal refusals, and equal privileged reads, make one audit event in this time on each node. */

@@ -32,6 +32,7 @@ import type {
   SnapshotDraft,
   SnapshotEvents,
 } from './ports.js';
+import { freeResultsRoom } from './quotas/result-throttle.js';
 import { onHistory } from './read/audit.js';
 import { carriesCommit } from './read/freshness.js';
 import { type Health, readHealth, readVerdict, roleOf, type Verdict } from './read/health.js';
@@ -159,6 +160,13 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
 
   get waitWatchers(): WaitWatchers {
     return this.state.waitWatchers;
+  }
+
+  /** `filled` is the fraction of their bound that the free-form results take. */
+  get storedResults(): { readonly filled: number; readonly retentionMs: number } {
+    const { usage, settings } = this.state.machine;
+    const filled = usage.freeResults / freeResultsRoom(this.state);
+    return { filled, retentionMs: settings.resultRetentionMs };
   }
 
   hotSpots(): HotSpots {

@@ -14,6 +14,7 @@ import type { Connection } from '../connections/connection.js';
 import { InFlight } from '../connections/in-flight.js';
 import { ConnectionReserve } from './operator-reserve.js';
 import { RateBuckets } from './rate-buckets.js';
+import { ResultPace } from './result-pace.js';
 
 /** A principal or tenant that has a `rate`. */
 export interface Payer {
@@ -46,6 +47,10 @@ export class Accounts {
   private readonly payers = new Map<number, readonly Payer[]>();
   readonly buckets = new RateBuckets();
   readonly reserve = new ConnectionReserve();
+  readonly pace = new ResultPace();
+  readonly tenantPaces = new WeakMap<Account, ResultPace>();
+  /** One retention after any of those has last refused a caller, in ClockPort µs. */
+  pacedUntilUs = 0;
   /** The commands in flight that add a bearer token. */
   readonly newTokens = new InFlight();
   /** The number of sockets with an account. The gateway's in-process connections do not count. */

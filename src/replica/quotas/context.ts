@@ -10,6 +10,10 @@ import type { Accounts } from './accounts.js';
 export interface Excess {
   /** True if a share is exceeded, although the field may have a quota as well. */
   readonly isShare?: boolean;
+  /** True if the limit is not reached yet. */
+  readonly isNear?: boolean;
+  /** What the message ends with. */
+  readonly advice?: string;
   readonly field: string;
   readonly key: string;
   readonly retryAfterMs?: number;

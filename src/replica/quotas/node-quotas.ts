@@ -38,10 +38,12 @@ function describeExcess({ accounts }: QuotaContext, excess: Excess): string {
   const quota = key === '' || isShare ? {} : accounts.quotaOf(scope as QuotaScope, subject);
   const value = limit ?? quota[field as keyof QuotaRecord];
   const what = LIMIT_NAMES[field] ?? field;
-  if (value === undefined) return `${who} has reached its share of the cluster’s ${what}`;
-  if (field !== 'memory') return `${who} has reached its limit of ${value} ${what}`;
+  const has = `${who} ${excess.isNear ? 'is near' : 'has reached'}`;
+  const advice = excess.advice === undefined ? '' : `; ${excess.advice}`;
+  if (value === undefined) return `${has} its share of the cluster’s ${what}${advice}`;
+  if (field !== 'memory') return `${has} its limit of ${value} ${what}${advice}`;
   const mib = Math.round(value / MIB);
-  return `${who} has reached its limit of ${mib} MiB of lock state, which follows from memory-max`;
+  return `${has} its limit of ${mib} MiB of lock state, which follows from memory-max`;
 }
 
 export function replyLimit(
@@ -53,6 +55,7 @@ export function replyLimit(
   const { field, retryAfterMs = RETRY_LIMIT_MS } = excess;
   state.counters[field === 'rate' ? 'rate_limited' : 'quota_refusals'] += 1;
   if (field === 'memory') state.counters.memory_refusals += 1;
+  if (field === 'request') state.counters.result_refusals += 1;
   const message = describeExcess(state, excess);
   replyRefusal(state, connection, correlation, OutcomeCode.Limit, message, retryAfterMs, field);
 }

@@ -37,6 +37,7 @@ import { bytesAddedBy, overMemory, overResultBytes } from './memory-bound.js';
 import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
+import { overResultPace, resultsAdvice } from './result-throttle.js';
 import { isBeyondShare } from './share.js';
 
 const ACQUIRES = 1 << Tally.Acquires;
@@ -72,6 +73,7 @@ export function tryCharge(
   const isPassing = bytes === 0 || command.kind === CommandKind.SessionTakeOver;
   if (isPassing && (tallies & RESULTS) !== 0) excess ??= overResultBytes(state, bounding);
   if ((tallies & (DISABLES | ENABLES)) !== 0) excess ??= overDisabledShare(state, connection);
+  if ((tallies & FREE_RESULTS) !== 0) excess ??= overResultPace(state, connection);
   if (excess !== null && isRedirected(state)) {
     // A redirect takes no lease, and stores a result only for a sequence.
     excess = findExcess(state, bounding, tallies & ~(ACQUIRES | WAITS | FREE_RESULTS), NO_WAITERS);
@@ -252,7 +254,8 @@ function overClusterBound(state: QuotaContext, tallies: number): Excess | null {
   const { machine, command } = state;
   const isFreeFull =
     (tallies & FREE_RESULTS) !== 0 && freeResults(state) >= freeResultsBound(machine, command.kind);
-  if (isFreeFull) return { field: 'request', key: '', limit: machine.settings.freeResultsMax };
+  const limit = machine.settings.freeResultsMax;
+  if (isFreeFull) return { field: 'request', key: '', limit, advice: resultsAdvice(state, limit) };
   if ((tallies & SESSION_RESULTS) === 0 || sessionResults(state) < sessionResultsMax(state)) {
     return null;
   }

@@ -7,6 +7,7 @@ import { isServing, newestMembers, reachableMembers } from '../base/context.js';
 import { announcedLevel } from '../members/feature-level.js';
 import { isStuck } from '../members/heard-members.js';
 import { countedBytes } from '../quotas/memory-bound.js';
+import { freeResultsRoom } from '../quotas/result-throttle.js';
 import { oldestAudited } from './audit.js';
 import type { ReadContext } from './context.js';
 import { impairmentCounters, roleOf } from './health.js';
@@ -80,6 +81,9 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     log_base_index: raft.baseIndex,
     state_bytes: Math.round(countedBytes(state)),
     state_bytes_max: options.stateBytesMax ?? 0,
+    free_results: machine.usage.freeResults,
+    free_results_max: freeResultsRoom(state),
+    results_paced: Number(options.clock.nowUs() < state.accounts.pacedUntilUs),
     http_port: options.httpPort ?? 0,
     heartbeat_ms: (options.timers?.heartbeatTicks ?? HEARTBEAT_TICKS) * TICK_MS,
     election_timeout_ms: (options.timers?.electionTicks ?? ELECTION_TICKS_MIN) * TICK_MS,

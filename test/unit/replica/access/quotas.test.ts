@@ -150,17 +150,19 @@ t.test('a full table of request ids locks out neither operators nor new sessions
   const node = new LoneLeader({ freeResultsMax: 80 });
   const poller = node.connect();
   const [lease, token] = poller.call(node.acquire('stuck')).fields;
-  t.strictSame(tally(poller.burst(times(200, () => node.acquire('stuck')))), {
+  // A busy caller would be slowed before the table is full.
+  const once = (operation: PackValue[]) => node.connect().call(operation);
+  t.strictSame(tally(times(100, () => once(node.acquire('stuck')))), {
     LOCK_BUSY: 79,
-    'LIMIT request': 121,
+    'LIMIT request': 21,
   });
   const releases = poller.burst(times(200, () => release(new Uint8Array(16), node.id())));
   t.strictSame(tally(releases), { STALE_LEASE: 10, 'LIMIT request': 190 });
   const other = node.connect();
   const { session } = other.openSession();
   t.equal(outcomeOf(other.call(sequenced(session, 1, 'free'))), 'OK');
-  const opens = times(200, () => operationOf(Commands.SessionOpen, {}, { request: node.id() }));
-  t.strictSame(tally(poller.burst(opens)), { OK: 9, 'LIMIT request': 191 });
+  const opens = times(20, () => operationOf(Commands.SessionOpen, {}, { request: node.id() }));
+  t.strictSame(tally(opens.map(once)), { OK: 9, 'LIMIT request': 11 });
   t.equal(outcomeOf(node.ask(Commands.Disable, { name: 'stuck' })), 'OK');
   t.equal(outcomeOf(node.ask(Commands.ForceRelease, { name: 'stuck', lease, token })), 'OK');
   t.equal(outcomeOf(node.ask(Commands.SettingsSet, { changes: 'freeResultsMax=1000' })), 'OK');

@@ -1,0 +1,93 @@
+/**
+ * Applies the pace of stored results (result-pace.ts) to new acquires and sessions with a free-form
+ * request id. A caller is a session, or without one a connection. A tenant that has a share is
+ * paced within that share, and all others within the cluster's bound.
+ */
+import { US_PER_MS } from '../../collections/units.js';
+import { ROW_BYTES } from '../../core/locks/tables/usage.js';
+import { REQUEST_ID_BYTES_MAX } from '../../limits.js';
+import { CommandKind } from '../../schema/commands.js';
+import type { Account } from '../connections/account.js';
+import type { Connection } from '../connections/connection.js';
+import { Tally } from '../connections/in-flight.js';
+import type { Excess, QuotaContext } from './context.js';
+import { countedBytes } from './memory-bound.js';
+import { ResultPace } from './result-pace.js';
+import { roomInShare } from './share.js';
+
+const RETRY_PACED_MS = 250;
+const RESULT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
+/** Results leave an eighth of the memory bound to leases and sessions, but may take a quarter. */
+const MEMORY_SHARE_MOST = 7 / 8;
+const MEMORY_SHARE_LEAST = 1 / 4;
+
+type MemoryContext = Pick<QuotaContext, 'machine' | 'options'>;
+
+/** `freeResultsMax`, or the number of free-form results that fit into memory if that is less. */
+export function freeResultsRoom(state: MemoryContext): number {
+  const { usage, settings } = state.machine;
+  const fitting = usage.freeResults + resultsIn(state, MEMORY_SHARE_MOST, countedBytes(state));
+  const least = resultsIn(state, MEMORY_SHARE_LEAST, 0);
+  return Math.min(settings.freeResultsMax, Math.max(least, fitting));
+}
+
+/** The results that fit into a share of the memory bound, beside `usedBytes`. */
+function resultsIn({ options }: MemoryContext, share: number, usedBytes: number): number {
+  const { stateBytesMax = Number.POSITIVE_INFINITY } = options;
+  return Math.floor((share * stateBytesMax - usedBytes) / RESULT_BYTES);
+}
+
+/** The same bound for a tenant that has `own` of the `total` results. */
+function tenantRoom(state: QuotaContext, own: number, total: number): number {
+  const bySetting = own + roomInShare(own, state.machine.settings.freeResultsMax - total);
+  const fitting = own + roomInShare(own, resultsIn(state, 1, countedBytes(state)));
+  const byMemory = Math.max(resultsIn(state, MEMORY_SHARE_LEAST, 0), MEMORY_SHARE_MOST * fitting);
+  return Math.max(1, Math.min(bySetting, byMemory));
+}
+
+/** Says how to get past a bound of `room` free-form results. */
+export function resultsAdvice({ machine }: QuotaContext, room: number): string {
+  const setting = room < machine.settings.freeResultsMax ? 'memory-max' : 'freeResultsMax';
+  return `raise ${setting}, or use sequences, as Go does with Config.Sequences`;
+}
+
+/** The command must store a free-form result, and all tallies must be settled first. */
+export function overResultPace(state: QuotaContext, connection: Connection): Excess | null {
+  const { command, machine, accounts, options } = state;
+  if (command.kind !== CommandKind.Acquire && command.kind !== CommandKind.SessionOpen) return null;
+  const room = freeResultsRoom(state);
+  const total = machine.usage.freeResults + accounts.inFlight.count(Tally.FreeResults);
+  const tenant = connection.accounts.find(hasShareOfResults);
+  const stored = tenant === undefined ? total : resultsOf(state, tenant);
+  const bound = tenant === undefined ? room : tenantRoom(state, stored, total);
+  const retentionUs = machine.settings.resultRetentionMs * US_PER_MS;
+  const pace = tenant === undefined ? accounts.pace : paceOf(state, tenant);
+  const table = { stored, bound, retentionUs };
+  const nowUs = options.clock.nowUs();
+  if (pace.tryAdmit(callerOf(state, connection), table, nowUs)) return null;
+  accounts.pacedUntilUs = nowUs + retentionUs;
+  const advice = `its busiest callers are slowed; ${resultsAdvice(state, room)}`;
+  const [key, limit] = tenant === undefined ? ['', room] : [tenant.key, undefined];
+  return { field: 'request', key, limit, advice, isNear: true, retryAfterMs: RETRY_PACED_MS };
+}
+
+function paceOf({ accounts }: QuotaContext, tenant: Account): ResultPace {
+  const pace = accounts.tenantPaces.get(tenant) ?? new ResultPace();
+  accounts.tenantPaces.set(tenant, pace);
+  return pace;
+}
+
+function hasShareOfResults({ hasShare, quota }: Account): boolean {
+  return hasShare && quota.results === undefined;
+}
+
+function resultsOf({ machine, appliedIndex }: QuotaContext, account: Account): number {
+  const { freeResults } = account.counts(machine.usage, appliedIndex);
+  return freeResults + account.inFlight.count(Tally.FreeResults);
+}
+
+function callerOf({ command, machine }: QuotaContext, connection: Connection): number {
+  if (!command.hasSession) return -connection.number;
+  const { session0, session1, session2, session3 } = command;
+  return machine.sessionNumberAt(machine.sessionSlot(session0, session1, session2, session3));
+}
