@@ -41,6 +41,8 @@ export const STATUS_METRICS: readonly Family<Summary>[] = [
   statusGauge('waits', 'Queued acquires.'),
   statusGauge('sessions', 'Sessions, ended ones that are remembered included.'),
   statusGauge('results', 'Stored results of requests.'),
+  statusGauge('free_results', 'Of those, results of free-form request ids.'),
+  statusGauge('free_results_max', 'Their bound: `freeResultsMax`, or what fits into memory.'),
   statusGauge('state_bytes', 'Estimated size of the lock state.'),
   statusGauge(
     'state_bytes_max',

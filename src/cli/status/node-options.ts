@@ -2,6 +2,7 @@
 import type { NodeStatus } from '../../ops/cluster/node-status.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { formatSize } from '../../ops/terminal/size.js';
+import { storedResultsWarning } from '../../views/stored-results.js';
 
 /** Equal machines report slightly different amounts of memory. */
 const MEMORY_TOLERANCE = 1.1;
@@ -22,12 +23,14 @@ export function optionLines(statuses: readonly NodeStatus[]): string[] {
     const each = known.map(({ nodeId }, at) => `${format(values[at] ?? 0)} on node ${nodeId}`);
     return [`warning: ${name} differs between the nodes: ${each.join(', ')}`];
   });
-  const { state_bytes: used = 0, state_bytes_max: bound = 0 } =
-    statuses.find(({ isServing }) => isServing)?.counters ?? {};
-  if (bound === 0 || used < NEARLY_FULL * bound) return differences;
+  const counters = statuses.find(({ isServing }) => isServing)?.counters ?? {};
+  const nearBounds = [memoryWarning(counters), storedResultsWarning(counters)];
+  return [...differences, ...nearBounds.flatMap((text) => (text === '' ? [] : `warning: ${text}`))];
+}
+
+function memoryWarning(counters: NodeStatus['counters']): string {
+  const { state_bytes: used = 0, state_bytes_max: bound = 0 } = counters;
+  if (bound === 0 || used < NEARLY_FULL * bound) return '';
   const size = `${formatSize(used)} of ${formatSize(bound)}`;
-  return [
-    ...differences,
-    `warning: the lock state takes ${size}; new leases get LIMIT at that bound`,
-  ];
+  return `the lock state takes ${size}; new leases get LIMIT at that bound`;
 }

@@ -1,6 +1,7 @@
 /** The JSON of /v1/cluster/health and /v1/cluster/traffic, from one round of member reports. */
 import { MIB } from '../../collections/units.js';
 import type { Json } from '../../views/event-json.js';
+import { storedResultsWarning } from '../../views/stored-results.js';
 import { brokenLinks, describeLink } from '../../views/tolerance.js';
 import { MEMBER_LAG_ENTRIES_MAX, READY_AGE_MS_MAX } from '../limits.js';
 import type { MemberReport, MemberState, Round } from './member-poll.js';
@@ -24,6 +25,7 @@ export const WARNING_SEVERITIES = {
   feature_level: 'warning',
   transport: 'warning',
   link_down: 'warning',
+  stored_results: 'warning',
 } as const;
 
 type Warning = readonly [code: keyof typeof WARNING_SEVERITIES, message: string];
@@ -166,6 +168,8 @@ function clusterWarnings(view: View, zone: string | null): Warning[] {
     const text = `Zone ${zone} has a majority of the voters. Losing it stops the cluster.`;
     warnings.push(['zone_majority', text]);
   }
+  const results = storedResultsWarning(view.leader?.counters ?? {});
+  if (results !== '') warnings.push(['stored_results', `${results}.`]);
   const greatest = Math.max(...members.map((each) => levelOf(view, each)));
   const below = members.filter((each) => levelOf(view, each) < greatest);
   if (greatest > newest.feature_level && below.length > 0) {

@@ -70,6 +70,7 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
     ...stands('holdfast_state_bytes_max', 100, 100),
   ],
   HoldfastMemoryRefusals: rises('holdfast_memory_refusals_total'),
+  HoldfastResultRefusals: rises('holdfast_result_refusals_total'),
   HoldfastMemoryHigh: [
     ...stands('holdfast_resident_memory_bytes', 80, 95),
     ...stands('holdfast_memory_max_bytes', 100, 100),

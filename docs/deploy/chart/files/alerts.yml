@@ -146,6 +146,15 @@ groups:
         annotations:
           summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}New leases are refused for lack of memory."
           runbook: docs/operations/runbooks.md#memory-is-short
+      - alert: HoldfastResultRefusals
+        expr: >-
+          sum by (cluster, shard) (increase(holdfast_result_refusals_total[5m]) * on (cluster, instance) group_left (shard) holdfast:node_shard) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}Busy callers are slowed, because the stored results are near freeResultsMax or fill memory."
+          runbook: docs/operations/runbooks.md#stored-results-are-near-their-bound
       - alert: HoldfastMemoryHigh
         expr: >-
           (holdfast_resident_memory_bytes / holdfast_memory_max_bytes > 0.9)
