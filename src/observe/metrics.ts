@@ -26,6 +26,7 @@ export interface GatewayMetrics {
 interface ProcessReadings extends GatewayMetrics, DelayMetrics, NodeJS.MemoryUsage {
   readonly batches: number;
   readonly batchItems: number;
+  readonly sequences: number;
 }
 
 /** The C library's latest figures for this process, by state. Empty if it gives none. */
@@ -46,6 +47,11 @@ const PROCESS_METRICS: readonly Family<ProcessReadings>[] = [
     'holdfast_http_batch_items_total',
     'Items of those batches. Each also counts as a request of its own route.',
     (now) => now.batchItems,
+  ),
+  counter(
+    'holdfast_http_sequences_total',
+    'HTTP acquires with a sequence.',
+    (now) => now.sequences,
   ),
   gauge('holdfast_http_streams', 'Streams of events over HTTP.', (now) => now.streams),
   gauge('holdfast_http_websockets', 'Open WebSockets.', (now) => now.sockets),
@@ -97,6 +103,7 @@ export class Metrics {
   private readonly requests = new RequestDurations();
   private batches = 0;
   private batchItems = 0;
+  private sequences = 0;
 
   /** @param readNode called at each scrape */
   constructor(private readonly readNode: () => Metric[]) {}
@@ -110,11 +117,15 @@ export class Metrics {
     this.batchItems += items;
   }
 
+  onSequence(): void {
+    this.sequences += 1;
+  }
+
   /** Everything as text, with its media type. */
   async read(gateway: GatewayMetrics): Promise<{ readonly type: string; readonly text: string }> {
     const { calls, streams, sockets } = gateway;
-    const { batches, batchItems } = this;
-    const http = { calls, streams, sockets, batches, batchItems };
+    const { batches, batchItems, sequences } = this;
+    const http = { calls, streams, sockets, batches, batchItems, sequences };
     const now = { ...http, ...this.loopDelays.read(), ...process.memoryUsage() };
     const metrics = [
       ...this.readNode(),

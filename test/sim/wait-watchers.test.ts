@@ -37,7 +37,7 @@ class Follower {
     const connection = new Connection(0, 1, { ...transport, resumeReading: ignore, flush }, 'http');
     connection.hasHandshake = true;
     node.replica!.connectionOpened(connection);
-    const onEnd = (place: number, id: string | null) => this.ended.push(`${place} ${id}`);
+    const onEnd = (place: number, id: string | number) => this.ended.push(`${place} ${id}`);
     node.replica!.waitWatchers.add(session, { connection, correlation: 1, onEnd });
     this.life = node.life;
     this.from = node.parts!.appliedIndex;
@@ -87,10 +87,17 @@ function runSeed(seed: number) {
       pass(50);
     }
     // The requests of odd rounds have no session, and no watcher may hear of them.
-    const head = { request: `${round}`, session: round % 2 === 0 ? session : null };
+    // Every other one in the session has a sequence.
+    const idOf = (at: number) => (at % 4 === 2 ? (at + 2) / 4 : `${at}`);
+    const head = { request: idOf(round), session: round % 2 === 0 ? session : null };
     const terms = { name: 'lock', ttlMs: 1_000, waitMs: world.between(1, 1_500) };
     client.send(operationOf(Commands.Acquire, terms, head));
-    if (world.chance(0.2)) client.send(operationOf(Commands.Cancel, { target: `${round - 2}` }));
+    const cancel = operationOf(
+      Commands.Cancel,
+      { target: idOf(round - 2) },
+      { session: head.session },
+    );
+    if (world.chance(0.2)) client.send(cancel);
     disturb(cluster, round);
     pass(100);
   }

@@ -67,8 +67,8 @@ function jsonHeaders(node: NodeInfo): Headers {
  * A browser silently repeats a request after status 408 (RFC 9110 §15.5.9), whatever the headers
  * say. Without the caller's own request id, each repeat would be a new request that waits again.
  */
-function wouldWaitAgain({ head, drawnKey }: HttpCall, body: Json): boolean {
-  const hasOwnId = drawnKey === '' && 'request_id' in Object(body['error']);
+function wouldWaitAgain({ head, drawnKey, sequenced }: HttpCall, body: Json): boolean {
+  const hasOwnId = sequenced !== null || (drawnKey === '' && 'request_id' in Object(body['error']));
   return !hasOwnId && IGNORES_RETRY_AFTER.test(head.userAgent);
 }
 
@@ -89,11 +89,11 @@ export function answerJson(
     answerJson(call, node, CONFLICT, body, headers);
     return;
   }
-  const { drawnKey } = call;
+  const { drawnKey, sequenced } = call;
   const { error } = body;
   // With the key, the caller can look up or repeat a request whose outcome is unknown.
-  const isNamed = drawnKey !== '' && error !== undefined;
-  const named = isNamed ? { error: { ...error, request_id: drawnKey } } : body;
+  const id = drawnKey === '' ? sequenced : { request_id: drawnKey };
+  const named = id !== null && error !== undefined ? { error: { ...error, ...id } } : body;
   answerJsonText(call, node, status, JSON.stringify(named), withStatusHeader(status, more));
 }
 

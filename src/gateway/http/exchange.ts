@@ -20,7 +20,7 @@ import { answerError, answerJson, answerJsonText, answerRefusal, type NodeInfo }
 import { fastResponse } from './api/fast-response.js';
 import { type Asked, answerOf } from './api/responses.js';
 import type { Route } from './api/route.js';
-import type { HttpCall } from './http-call.js';
+import type { Headers, HttpCall } from './http-call.js';
 
 /** The answer of a take-over asks for no further page of leases once it has this many. */
 const TAKE_OVER_LEASES_MAX = 10_000;
@@ -45,6 +45,8 @@ export interface ForwardedRequest {
   readonly answersQueued: boolean;
   /** The session that the operation names, with its secret; null for none. */
   readonly session: NamedSession | null;
+  /** Further headers of a successful answer. */
+  readonly headers?: Headers | undefined;
   /** For a change that shards pass on: resolves with those that do not have it yet. */
   readonly awaitShards?: ((reply: Reply) => Promise<Lacking>) | undefined;
 }
@@ -123,7 +125,11 @@ export class Exchange implements Caller {
     this.ticket = Number(place);
     if (call.isGone) this.abandon(0);
     else if (forwarded.answersQueued) {
-      const named = { request_id: forwarded.asked.key, cluster_time: clusterTimeMs };
+      const named = {
+        request_id: forwarded.asked.key,
+        cluster_time: clusterTimeMs,
+        ...call.sequenced,
+      };
       answerJson(call, this.nodeInfo(), ACCEPTED, { queued: true, place, ahead, ...named });
       // The session keeps the wait alive.
       this.abandon(ACCEPTED);
@@ -196,7 +202,7 @@ export class Exchange implements Caller {
   }
 
   private succeed(body: Json): void {
-    answerJson(this.call, this.nodeInfo(), 200, body);
+    answerJson(this.call, this.nodeInfo(), 200, body, this.forwarded.headers);
     this.done(200);
   }
 

@@ -6,6 +6,7 @@
  */
 import type { Credential } from '../../replica/connections/identity.js';
 import { HTTP_BODY_BYTES_MAX } from '../limits.js';
+import type { Sequenced } from './api/responses.js';
 import { HttpHeader } from './api/route.js';
 import type { RequestHead } from './request-head.js';
 
@@ -60,6 +61,8 @@ export class HttpCall {
   isGone = false;
   /** The request id that the node generated because the caller gave none; '' otherwise. */
   drawnKey = '';
+  /** Set once the request is known to have a sequence. */
+  sequenced: Sequenced | null = null;
   /** Called once when the connection ends before the response is complete. */
   onGone: () => void = ignore;
   /** Called with an exception inside `guard`. It may answer the call, or throw. */

@@ -32,8 +32,9 @@ import {
 } from './api/requests.js';
 import { HttpHeader, pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller } from './authentication.js';
-import { type BatchMeter, BatchRoute } from './batch-route.js';
+import { type BatchHost, type BatchMeter, BatchRoute } from './batch-route.js';
 import { cancelMany } from './cancel-many.js';
+import { cancelSequences } from './cancel-sequences.js';
 import { ClusterHeader, OTHER_CLUSTER } from './cluster-header.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
 import { isEventSource } from './event-source.js';
@@ -47,7 +48,7 @@ import {
   NodeRoutes,
   type NodeRoutesOptions,
 } from './node-routes.js';
-import { type OperationMeter, OperationRoutes } from './operation-routes.js';
+import { type OperatingReplica, type OperationMeter, OperationRoutes } from './operation-routes.js';
 import { OriginPolicy } from './origin.js';
 import { failCall } from './request-errors.js';
 import { tokenOf } from './request-head.js';
@@ -60,6 +61,7 @@ export interface GatewayReplica
   extends LeaderAwareReplica,
     InspectedReplica,
     GatedReplica,
+    OperatingReplica,
     SyncingReplica,
     WaitingReplica {}
 
@@ -110,6 +112,7 @@ export class HttpGateway {
   private readonly streams: StreamRoutes;
   private readonly own: NodeRoutes;
   private readonly router: ShardRouter;
+  private readonly batchHost: BatchHost;
   private readonly batches: BatchRoute;
   private readonly hellos = new HelloTimeouts();
   private readonly serve = (call: HttpCall): void => this.guard(call, () => this.onCall(call));
@@ -127,7 +130,7 @@ export class HttpGateway {
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
     const { serve } = this;
     this.router = new ShardRouter(options, nodeInfo, this.authentication, serve);
-    this.batches = new BatchRoute({
+    this.batchHost = {
       authentication: this.authentication,
       operations: this.operations,
       router: this.router,
@@ -136,7 +139,8 @@ export class HttpGateway {
       isAdmitted: (call, caller, route) => this.isAdmitted(call, caller, route),
       fail: (call, error) => failCall(call, error, nodeInfo(), options.logger),
       onSocketWork: () => options.onSocketWork?.(),
-    });
+    };
+    this.batches = new BatchRoute(this.batchHost);
     this.server = options.engine.createServer({
       onCall: serve,
       onUpgrade: (call, accept) => {
@@ -295,6 +299,8 @@ export class HttpGateway {
     if (caller === null) return;
     if (route.kind !== 'own') this.operations.start(call, caller, route, subject, body);
     else if (route.id === 'cancel-many') cancelMany(call, body, this.serve, () => this.nodeInfo());
+    else if (route.id === 'cancel-sequences')
+      cancelSequences(this.batchHost, call, caller, subject, body);
     else if (route.id === 'shards') {
       const { shards, clusterId } = this.options;
       const node = { ...this.nodeInfo(), clusterId };

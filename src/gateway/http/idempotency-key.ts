@@ -9,6 +9,8 @@ import { Commands } from '../../schema/commands.js';
 import type { Route } from './api/route.js';
 import type { RequestHead } from './request-head.js';
 
+export const KEY_WITH_SEQUENCE = 'cannot go with sequence';
+
 const PRINTABLE = /^[\x20-\x7e]*$/;
 /** The replay of one of these hands out a lease or a session. */
 const GRANTING: readonly unknown[] = [

@@ -15,6 +15,7 @@ import type { ExplainSteps } from '../../views/explain/question.js';
 import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { awaitShards, type SyncingReplica } from '../shards/await-shards.js';
+import { BusySockets, type ResultsReplica } from '../upstream/busy-sockets.js';
 import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
 import { ANONYMOUS_CALLER, type UpstreamCaller, withAddress } from '../upstream/upstream-caller.js';
@@ -22,28 +23,38 @@ import type { LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool
 import { answerBad, answerNoSecret, answerOverloaded, type NodeInfo } from './answer.js';
 import { BadParameter, checkTogether, type Values, withQuery } from './api/requests.js';
 import { bytesOfHex } from './api/responses.js';
-import { HttpHeader, pathParameter, type Route } from './api/route.js';
+import {
+  FEATURE_LEVEL_HTTP_SEQUENCES,
+  HttpHeader,
+  pathParameter,
+  type Route,
+} from './api/route.js';
 import { askedOptions, type Names, routeOperation } from './api/route-operation.js';
 import type { GatedReplica, HttpCaller } from './authentication.js';
 import type { HttpEngine } from './engines/engine.js';
 import { Exchange, type ForwardedRequest, type NamedSession } from './exchange.js';
 import { ExplainExchange } from './explain-exchange.js';
-import type { HttpCall } from './http-call.js';
-import { keyFault } from './idempotency-key.js';
+import type { Headers, HttpCall } from './http-call.js';
+import { KEY_WITH_SEQUENCE, keyFault } from './idempotency-key.js';
 import { LeaseNameCheck } from './lease-name-check.js';
 import { deadlineOf } from './request-head.js';
 import { sampledTraceId } from './traceparent.js';
 
+export interface OperatingReplica extends ResultsReplica {
+  readonly featureLevel: number;
+}
+
 export interface OperationRoutesOptions extends Forwarding {
   readonly nodeId: number;
   readonly engine: HttpEngine;
-  readonly replica: LeaderAwareReplica & GatedReplica & SyncingReplica;
+  readonly replica: LeaderAwareReplica & GatedReplica & SyncingReplica & OperatingReplica;
   readonly meter: OperationMeter;
 }
 
 export interface OperationMeter {
   /** `seconds` are counted from the start of the exchange. */
   onAnswered(routeId: string, status: number, seconds: number): void;
+  onSequence(): void;
 }
 
 /** An operation's request id and session. */
@@ -61,6 +72,7 @@ interface ValidRequest {
   readonly deadlineMs: number;
 }
 
+const TAKES_SEQUENCES: Headers = [[HttpHeader.Sequences, '1']];
 const NO_TARGET = { name: null, session: null, request: null, lease: null };
 
 /** The steps of an explain route that has no lock name; null for every other route. */
@@ -73,6 +85,7 @@ function explainStepsOf({ id }: Route, { subject }: Names): ExplainSteps | null 
 
 export class OperationRoutes {
   private readonly upstreams: CallerPools;
+  private readonly busySockets: BusySockets;
   /** Consecutive requests mostly have the same session, above all those of a batch. */
   private lastSession: NamedSession | null = null;
 
@@ -81,6 +94,7 @@ export class OperationRoutes {
     private readonly nodeInfo: () => NodeInfo,
   ) {
     this.upstreams = new CallerPools(options.replica, options.nodeId, options);
+    this.busySockets = new BusySockets(options.replica);
   }
 
   /** Operations that were sent and not answered, waits included. */
@@ -112,7 +126,7 @@ export class OperationRoutes {
       answerBad(call, this.nodeInfo(), 'holdfast-deadline-ms', message);
       return;
     }
-    const sender = this.senderOf(call, caller, route);
+    const sender = this.senderOf(call, caller, route, named);
     const pool = this.upstreams.take(sender, caller.identity, route.command?.priority === 'high');
     if (pool === null) {
       answerOverloaded(call, this.nodeInfo());
@@ -167,7 +181,8 @@ export class OperationRoutes {
         subject,
         leaseId: hexAt(values, 'lease_id'),
         nodeId: Number(values.get('node_id') ?? 0),
-        key: named.names.request ?? '',
+        key: typeof named.names.request === 'string' ? named.names.request : '',
+        sequenced: call.sequenced,
         more: drawn
           ? { token: drawn.token, token_id: drawn.id }
           : askedOptions(route, subject, values),
@@ -176,9 +191,17 @@ export class OperationRoutes {
       waitMs: waitMs === WAIT_UNLIMITED_MS ? Number.POSITIVE_INFINITY : waitMs,
       answersQueued: values.get('answer_queued') === true,
       session: route.carriesSecret ? null : named.session,
+      headers: this.headersOf(route),
       awaitShards: this.waitForShards(route, deadlineMs),
     };
     new Exchange(call, upstream, forwarded, nodeInfo, done).start();
+  }
+
+  /** Below that level, a client that relied on sequences could be left with older nodes only. */
+  private headersOf({ command }: Route): Headers | undefined {
+    if (command !== Commands.SessionOpen && command !== Commands.SessionRenew) return;
+    const { featureLevel } = this.options.replica;
+    return featureLevel >= FEATURE_LEVEL_HTTP_SEQUENCES ? TAKES_SEQUENCES : undefined;
   }
 
   private waitForShards({ command }: Route, deadlineMs: number): ForwardedRequest['awaitShards'] {
@@ -190,7 +213,6 @@ export class OperationRoutes {
 
   /** The operation's request id and session. Null if the call was rejected. */
   private namesOf(call: HttpCall, route: Route, subject: string, values: Values): Named | null {
-    const { head } = call;
     const parameter = pathParameter(route.path);
     const isId = parameter === 'lease_id' || parameter === 'session_id';
     const id = isId ? bytesOfHex(subject) : null;
@@ -198,30 +220,48 @@ export class OperationRoutes {
       answerBad(call, this.nodeInfo(), parameter, 'give 32 hexadecimal digits');
       return null;
     }
-    const advice = keyFault(route, head, this.options.engine.cutsHeaderValues);
-    if (advice !== '') {
-      answerBad(call, this.nodeInfo(), HttpHeader.Key, advice);
-      return null;
-    }
-    const given = head.key !== '' ? head.key : values.get('request_id');
-    if (route.isNamed && given === undefined) call.drawnKey = randomUUID();
-    const key = String(given ?? call.drawnKey);
-    const keyBytes = given === undefined ? key.length : Buffer.byteLength(key);
-    if (route.isNamed && (keyBytes === 0 || keyBytes > REQUEST_ID_BYTES_MAX)) {
-      const message = `the key has ${keyBytes} bytes; give 1 to ${REQUEST_ID_BYTES_MAX}, or no key`;
-      answerBad(call, this.nodeInfo(), 'request_id', message);
-      return null;
-    }
+    const request = route.isNamed ? this.requestOf(call, route, values) : null;
+    if (request === undefined) return null;
     const session = this.sessionOf(call, route, id, values);
     if (session === undefined) return null;
+    const sequence = values.get('sequence');
+    if (typeof sequence === 'number' && session !== null) {
+      call.sequenced = { sequence, session_id: session.idText };
+      if (route.isNamed) this.options.meter.onSequence();
+    }
     const names = {
       subjectName: parameter,
       subject: parameter === '' ? null : (id ?? subject),
-      request: route.isNamed ? key : null,
+      request,
       session: route.carriesSecret ? id : (session?.id ?? null),
-      trace: sampledTraceId(head.trace),
+      acknowledged: values.get('acknowledged') ?? null,
+      trace: sampledTraceId(call.head.trace),
     };
     return { names, session };
+  }
+
+  /** The request id or the sequence; undefined if the call was rejected. */
+  private requestOf(call: HttpCall, route: Route, values: Values): string | number | undefined {
+    const { head } = call;
+    const sequence = values.get('sequence') as number | undefined;
+    // An older node draws a key for every hop.
+    if (sequence !== undefined && (head.key === '' || call.routing !== null)) return sequence;
+    const advice =
+      sequence === undefined
+        ? keyFault(route, head, this.options.engine.cutsHeaderValues)
+        : KEY_WITH_SEQUENCE;
+    if (advice !== '') {
+      answerBad(call, this.nodeInfo(), HttpHeader.Key, advice);
+      return undefined;
+    }
+    const given = head.key !== '' ? head.key : values.get('request_id');
+    if (given === undefined) call.drawnKey = randomUUID();
+    const key = String(given ?? call.drawnKey);
+    const keyBytes = given === undefined ? key.length : Buffer.byteLength(key);
+    if (keyBytes > 0 && keyBytes <= REQUEST_ID_BYTES_MAX) return key;
+    const message = `the key has ${keyBytes} bytes; give 1 to ${REQUEST_ID_BYTES_MAX}, or no key`;
+    answerBad(call, this.nodeInfo(), 'request_id', message);
+    return undefined;
   }
 
   /** The session and its secret; null for none; undefined if the call was rejected. */
@@ -246,8 +286,17 @@ export class OperationRoutes {
   }
 
   /** The audit event of an access change has the caller's address. */
-  private senderOf(call: HttpCall, caller: HttpCaller, { command }: Route): UpstreamCaller {
+  private senderOf(
+    call: HttpCall,
+    caller: HttpCaller,
+    { command }: Route,
+    { session }: Named,
+  ): UpstreamCaller {
     const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
+    const isPaced = command === Commands.Acquire || command === Commands.SessionOpen;
+    if (isPaced && session === null && this.busySockets.isBusy(call.head.peer)) {
+      return { credential: sender.credential, token: sender.token, isBusy: true };
+    }
     const isAudited =
       command && isAccessChange(command) && caller.identity.rights.has(command.verb);
     const isKnown = isAudited && this.options.replica.access.forwardsDetails;

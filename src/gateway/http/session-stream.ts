@@ -34,7 +34,7 @@ const RESULT = 2;
 export class SessionStream {
   private readonly inner: InnerConnection;
   /** The waits whose results the replica has written but not yet flushed, the oldest first. */
-  private readonly ended: { place: number; request_id: string | null }[] = [];
+  private readonly ended: { place: number; request_id: string | null; sequence?: number }[] = [];
   private timer: NodeJS.Timeout | undefined;
   /** The results that were sent since the reader last kept up. */
   private unread = 0;
@@ -86,7 +86,12 @@ export class SessionStream {
 
   private begin(): void {
     const { connection } = this.inner;
-    const onEnd = (place: number, id: string | null) => this.ended.push({ place, request_id: id });
+    const onEnd = (place: number, id: string | number): void => {
+      const isKey = typeof id === 'string';
+      this.ended.push(
+        isKey ? { place, request_id: id } : { place, request_id: null, sequence: id },
+      );
+    };
     const watcher = { connection, correlation: RESULT, onEnd };
     inReplica(() => this.replica.waitWatchers.add(this.session.id, watcher));
     const tick = (): void => this.guard(() => this.report(whyNotServing(this.replica.health())));

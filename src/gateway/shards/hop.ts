@@ -5,6 +5,7 @@
 import { PassThrough, type Readable } from 'node:stream';
 import type { Json } from '../../views/event-json.js';
 import type { NodeInfo } from '../http/answer.js';
+import { HttpHeader } from '../http/api/route.js';
 import { type Headers, HttpCall, type Routing } from '../http/http-call.js';
 import { parseJson } from '../http/json-body.js';
 import { RequestHead } from '../http/request-head.js';
@@ -35,7 +36,7 @@ export interface HopError {
 export interface HopReply {
   readonly status: number;
   readonly node: NodeInfo;
-  /** The optional headers to pass on, which are retry-after and www-authenticate. */
+  /** Those of PASSED_HEADERS that it has. */
   readonly headers: Headers;
   /** The body. For a stream, it holds at least the first message. */
   readonly text: string;
@@ -44,6 +45,7 @@ export interface HopReply {
   readonly rest: Readable | null;
 }
 
+const PASSED_HEADERS: readonly string[] = ['retry-after', 'www-authenticate', HttpHeader.Sequences];
 const HOP_PATH = /^\/hop\/([0-9a-f]{32})\/(\d{1,16})\/([01])\/([\w-]*)(\/v1\/.*)$/;
 const FIRST_MESSAGE = /event: (\w+)\ndata: ([^\n]*)\n\n/;
 
@@ -85,7 +87,7 @@ export function replyOf(status: number, headers: Headers, text: string): HopRepl
       leaderId: idIn('holdfast-leader'),
       term: idIn('holdfast-term') || undefined,
     },
-    headers: headers.filter(([name]) => name === 'retry-after' || name === 'www-authenticate'),
+    headers: headers.filter(([name]) => PASSED_HEADERS.includes(name)),
     text,
     error: status < 300 ? null : errorIn(text),
     rest: null,

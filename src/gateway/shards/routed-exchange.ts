@@ -56,6 +56,7 @@ export class RoutedExchange {
 
   private async follow(first: Hop): Promise<HopReply | RoutingError> {
     const { call, request, destination } = this;
+    if (call.sequenced !== null) return this.askOwnShard(first);
     let hop = first;
     const isBound = destination.isFixed && (request.hasSession || request.hasNotAfter);
     const mayBeginHere = isBound || !destination.isFixed || this.isPreviousOwner();
@@ -87,6 +88,13 @@ export class RoutedExchange {
     }
     const message = 'the lock is between two shards; if this lasts, run holdfast shard sync';
     return new RoutingError(ErrorCode.ShardMoving, message, { retry_after_ms: HOP_PAUSE_MS_MAX });
+  }
+
+  /** Only its session's shard knows a sequence, and that stores a redirect as its result. */
+  private async askOwnShard(hop: Hop): Promise<HopReply | RoutingError> {
+    const reply = await this.ask(hop);
+    if (reply instanceof RoutingError || reply.error?.code !== 'WRONG_SHARD') return reply;
+    return this.refuseOtherOwner(reply.error.owner_shard ?? 0);
   }
 
   /** Returns the error for a request whose hop ended without a reply. */

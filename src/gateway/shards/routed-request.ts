@@ -4,11 +4,12 @@
  */
 import { randomUUID } from 'node:crypto';
 import { NAME_BYTES_MAX } from '../../limits.js';
-import { BadParameter, isName } from '../http/api/requests.js';
+import { BadParameter, isCount, isName } from '../http/api/requests.js';
 import { HttpHeader, pathParameter, type Route } from '../http/api/route.js';
 import { takesEpoch, takesName } from '../http/api/shard-parameters.js';
 import { EVENT_STREAM } from '../http/event-source.js';
 import type { HttpCall } from '../http/http-call.js';
+import { KEY_WITH_SEQUENCE } from '../http/idempotency-key.js';
 import { isJson, parseJson } from '../http/json-body.js';
 import { isStreamed } from '../http/stream-routes.js';
 import type { Hop } from './hop.js';
@@ -35,6 +36,7 @@ export interface RoutedRequest {
 type Members = Record<string, unknown>;
 
 const LOCK_PATH = /^\/v1\/(admin\/)?(locks|elections)\/\{name\}/;
+const NAME_RULE = `give 1 to ${NAME_BYTES_MAX} bytes without control characters`;
 const ID_PARAMETERS = ['lease_id', 'session_id', 'held_by', 'session_ids'];
 /** A wait is capped at this, because Node's timers overflow at 2^31 ms. */
 const WAIT_MS_MAX = 2_000_000_000;
@@ -68,6 +70,24 @@ function lockOf(route: Route, subject: string, query: URLSearchParams, members: 
   return route.id === 'report-refusal' ? members['name'] : null;
 }
 
+/** Notes the request's sequence, and refuses what the shard could not tell from a valid hop. */
+function readNames(
+  call: HttpCall,
+  route: Route,
+  subject: string,
+  members: Members,
+): BadParameter | null {
+  const { sequence, session_id: sessionId } = members;
+  if (route.session === 'optional' && isCount(sequence) && splitId(sessionId) !== null) {
+    if (call.head.key !== '') return new BadParameter(HttpHeader.Key, KEY_WITH_SEQUENCE);
+    call.sequenced = { sequence, session_id: String(sessionId).toLowerCase() };
+  }
+  // The name of an item can be too long for a path.
+  const isTooLong =
+    call.port.isItem && LOCK_PATH.test(route.path) && subject.length > NAME_BYTES_MAX;
+  return isTooLong ? new BadParameter('name', NAME_RULE) : null;
+}
+
 /** Parses a request. It draws a request id if the caller gave none, so that all hops share one. */
 export function readRequest(
   call: HttpCall,
@@ -80,13 +100,15 @@ export function readRequest(
   if (isMerged) query.delete('merge');
   const lockName = takesName(route) ? take(query, 'name') : null;
   if (lockName !== null && !isName(lockName)) {
-    return new BadParameter('name', `give 1 to ${NAME_BYTES_MAX} bytes without control characters`);
+    return new BadParameter('name', NAME_RULE);
   }
   const epoch = (takesEpoch(route) ? take(query, 'checked_epoch') : null) ?? '0';
   if (!/^\d{1,16}$/.test(epoch) || !Number.isSafeInteger(Number(epoch))) {
     return new BadParameter('checked_epoch', 'give the number that WRONG_SHARD had');
   }
   const members: Members = Object(isJson(call) ? parseJson(body) : null);
+  const fault = readNames(call, route, subject, members);
+  if (fault !== null) return fault;
   const idShards: (number | null)[] = [];
   const strip = (text: string): string => {
     const parts = splitId(text);
@@ -106,7 +128,8 @@ export function readRequest(
   const segment = ID_PARAMETERS.includes(pathParameter(route.path)) ? strip(subject) : subject;
   const path = route.path.replace(/\{\w+\}/, () => encodeURIComponent(segment));
   const given = call.head.key || (members['request_id'] ?? query.get('request_id'));
-  if (route.isNamed && given === null) call.drawnKey = randomUUID();
+  if (route.isNamed && given === null && (members['sequence'] ?? null) === null)
+    call.drawnKey = randomUUID();
   const waitMs = members['wait_ms'] ?? Number(query.get('wait_ms'));
   const name = lockName ?? lockOf(route, subject, query, members);
   return {

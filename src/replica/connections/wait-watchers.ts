@@ -18,8 +18,8 @@ export interface WaitWatcher {
   readonly connection: Connection;
   /** Each result is a reply with this correlation id. */
   readonly correlation: number;
-  /** Names the wait of the next such reply. A wait under a sequence has the request id null. */
-  onEnd(place: number, requestId: string | null): void;
+  /** Names the wait of the next such reply, by its free-form id or its sequence. */
+  onEnd(place: number, requestId: string | number): void;
 }
 
 interface WatchersContext extends ReplyContext {
@@ -79,7 +79,7 @@ export class WaitWatchers {
       const { connection, correlation } = watcher;
       const isLate = outcome.code === OutcomeCode.WaitTimeout;
       const why = isLate ? timeoutMessage(state, connection, locks) : null;
-      watcher.onEnd(place, id && decodeText(id));
+      watcher.onEnd(place, id === null ? completion.sequence : decodeText(id));
       replyCompletion(state, connection, correlation, outcome, why);
     }
   }

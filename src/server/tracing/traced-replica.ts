@@ -25,6 +25,14 @@ export class TracedReplica implements GatewayReplica {
     return this.replica.waitWatchers;
   }
 
+  get storedResults(): Replica['storedResults'] {
+    return this.replica.storedResults;
+  }
+
+  get featureLevel(): number {
+    return this.replica.featureLevel;
+  }
+
   get term(): number {
     return this.replica.term;
   }

@@ -28,10 +28,11 @@ export type Arguments<Row extends CommandRow> = {
     : CamelCase<Field['name']>]?: ValueByType[Field['type']] | null | undefined;
 };
 
-/** The head of a logged operation. The acknowledgement is filled in for each attempt. */
+/** The head of a logged operation. A client fills in the acknowledgement for each attempt. */
 export interface Head {
   readonly request?: number | string | Uint8Array | null;
   readonly session?: Uint8Array | null;
+  readonly acknowledged?: PackValue;
   readonly trace?: Uint8Array | null;
 }
 
@@ -56,12 +57,12 @@ function positionsOf(command: CommandRow): ReadonlyMap<string, number> {
 export function operationOf<Row extends CommandRow>(
   command: Row,
   fields: Arguments<Row>,
-  { request = null, session = null, trace = null }: Head = NO_HEAD,
+  { request = null, session = null, acknowledged = null, trace = null }: Head = NO_HEAD,
 ): PackValue[] {
   const { number, isLogged } = command;
   // The array lives as long as its request, so V8 might learn to allocate a literal as old.
   const operation: PackValue[] = (
-    isLogged ? [number, request, session, null, trace] : [number]
+    isLogged ? [number, request, session, acknowledged, trace] : [number]
   ).slice();
   const positions = positionsOf(command);
   for (const key in fields) {

@@ -1,4 +1,4 @@
-/** Reads from the nodes' metrics how many HTTP batches they have run since their start. */
+/** Reads from the nodes' metrics how many HTTP batches and sequences they have run. */
 import type { Cluster } from './cluster.js';
 import { HttpClient } from './http-client.js';
 
@@ -6,7 +6,7 @@ import { HttpClient } from './http-client.js';
 export async function readBatches(
   cluster: Cluster,
   nodeIds: readonly number[] = cluster.runningIds,
-): Promise<{ batches: number; items: number }> {
+): Promise<{ batches: number; items: number; sequences: number }> {
   const { authToken, tls } = cluster.credentials;
   const token = await authToken?.();
   const headers: Record<string, string> = token ? { authorization: `Bearer ${token}` } : {};
@@ -21,5 +21,6 @@ export async function readBatches(
   return {
     batches: sum(/^holdfast_http_batches_total (\d+)$/m),
     items: sum(/^holdfast_http_batch_items_total (\d+)$/m),
+    sequences: sum(/^holdfast_http_sequences_total (\d+)$/m),
   };
 }

@@ -23,7 +23,7 @@ export class HttpSession {
     return new HttpSession(http, base, json.session_id, headers);
   }
 
-  acquire(name: string, request_id: string, more = {}) {
+  acquire(name: string, request_id: string | null, more = {}) {
     const terms = { session_id: this.id, ttl_ms: LONG_MS, wait_ms: LONG_MS, answer_queued: true };
     const url = `${this.base}/v1/locks/${encodeURIComponent(name)}/acquire`;
     return this.http.post(url, { ...terms, request_id, ...more }, this.headers);
@@ -84,6 +84,14 @@ export async function driveWaitRoutes(t: Test, http: HttpClient, base: string, o
   t.strictSame(strangers.events, [], 'a stream has only the waits of its session');
   await checkRefusals(t, http, session, name);
 
+  matchExactly(t, (await session.acquire(name, null, { sequence: 1 })).json, { sequence: 1 });
+  const cancel = `${other}/v1/sessions/${session.id}/cancel`;
+  const bySequence = await http.post(cancel, { sequences: [1] }, session.headers);
+  matchExactly(t, bySequence.json.results, [{ sequence: 1, cancelled: true }]);
+  matchExactly(t, await eventOf(stream, 3), { sequence: 1, error: { code: 'CANCELLED' } });
+  const own = { sequence: 2, acknowledged: [1] };
+  matchExactly(t, (await session.acquire(id('free'), null, own)).json, { sequence: 2, held: true });
+
   const newer = [];
   while (newer.length < SESSION_WATCHERS_MAX) newer.push(await stranger.watch(other));
   t.equal((await eventOf(strangers, 0)).error.code, 'LIMIT', 'the oldest stream gives way');
@@ -91,7 +99,7 @@ export async function driveWaitRoutes(t: Test, http: HttpClient, base: string, o
 
   await http.get(`${base}/v1/sessions/${session.id}/watch`, { headers: session.headers });
   await http.delete(`${base}/v1/sessions/${session.id}`, session.headers);
-  t.equal((await eventOf(stream, 3)).error.code, 'SESSION_EXPIRED');
+  t.equal((await eventOf(stream, 4)).error.code, 'SESSION_EXPIRED');
   assert.ok(await waitFor('the end of the stream', () => stream.isEnded));
 }
 

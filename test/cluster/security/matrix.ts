@@ -250,6 +250,7 @@ function requestFor(route: Route, caller: MatrixCaller, field: string, place: Pl
     secret: hex(UNKNOWN_ID),
     node_id: NO_NODE,
     request_ids: ['x'],
+    sequences: [1],
     requests: [{ release: { lease_id: hex(UNKNOWN_ID) } }],
   };
   const subject = pathParameter(route.path);

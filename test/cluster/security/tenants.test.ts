@@ -228,7 +228,15 @@ t.test('a tenant can neither follow nor cancel the waits of another', async (t) 
   const request_ids = ['second', ...Array.from({ length: 255 }, (_, at) => `${at}`)];
   const { results } = (await http.post(`${base}/v1/requests/cancel`, { request_ids }, other)).json;
   t.equal(results.at(-1).error?.code, 'LIMIT', 'each cancel counts against the quota');
-  t.equal((await operator.get('/v1/locks/private')).json.waiters, 1);
+  await session.acquire('private', null, { sequence: 1 });
+  const stolen = { ...session.headers, ...other };
+  const cancel = `${base}/v1/sessions/${session.id}/cancel`;
+  const [cancelled] = (await http.post(cancel, { sequences: [1] }, stolen)).json.results;
+  t.equal(cancelled.error.code, 'SESSION_EXPIRED', 'nor can it cancel a sequence');
+  const replay = { session_id: session.id, sequence: 1, acknowledged: [0, 2] };
+  const replayed = await http.post(`${base}/v1/locks/private/acquire`, replay, stolen);
+  t.equal(replayed.json.error.code, 'SESSION_EXPIRED', 'or repeat or acknowledge one');
+  t.equal((await operator.get('/v1/locks/private')).json.waiters, 2);
   await operator.change('/v1/auth/principals/waiting/remove');
   await waitFor('the end of the stream', () => stream.isEnded);
   t.equal(stream.events.at(-1)?.data.error.code, 'UNAUTHENTICATED', 'it ends with its credential');

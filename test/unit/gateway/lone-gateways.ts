@@ -24,7 +24,7 @@ export async function serve(
   const gateway = new HttpGateway({
     ...{ nodeId: 1, clusterId, host: '127.0.0.1', names: [], prefix: '', assets: new Map() },
     ...{ engine, replica, shards: () => replica.shards },
-    meter: { onAnswered, onBatch: () => undefined },
+    meter: { onAnswered, onBatch: () => undefined, onSequence: () => undefined },
     memberPoll: { close: () => undefined },
     logger: { error: (...details: unknown[]) => t.fail('the gateway threw', { details }) },
   } as unknown as HttpGatewayOptions);

@@ -1,11 +1,12 @@
 /** No route may ignore a part of its path. */
 import t from 'tap';
 import { pathParameter, type Route } from '../../../src/gateway/http/api/route.js';
-import { ROUTES } from '../../../src/gateway/http/api/routes.js';
+import { CANCEL_SEQUENCE, ROUTES } from '../../../src/gateway/http/api/routes.js';
 
 /** Streams and explanations take the parameter as their subject. */
 function usesParameter(route: Route): boolean {
   const { command, kind, id, path, session, carriesSecret, checksLeaseName } = route;
+  if (id === 'cancel-sequences') return usesParameter(CANCEL_SEQUENCE);
   if (command === undefined) return kind === 'stream' || id.startsWith('explain-');
   const parameter = pathParameter(path);
   if (command.fields.some(({ json }) => json === parameter)) return true;

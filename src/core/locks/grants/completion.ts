@@ -11,6 +11,8 @@ export class Completion {
   session = 0;
   /** The byte handle of its free-form request id; 0 for a sequence. */
   request = 0;
+  /** Its sequence, if it has no such id. */
+  sequence = 0;
   /** The slots of the locks that it left without a grant. Not set for a grant. */
   locks: readonly number[] = [];
   readonly outcome = new Outcome();

@@ -135,6 +135,7 @@ export function addCompletion(state: MachineState, wait: number): Completion {
   const session = waits.session[wait] as number;
   completion.session = session === NONE ? 0 : (sessions.number[session] as number);
   completion.request = results.free[waits.result[wait] as number] as number;
+  completion.sequence = results.sequence[waits.result[wait] as number] as number;
   return completion;
 }
 

@@ -30,18 +30,22 @@ function leftMs(expiresAt: number, clusterTimeMs: number): number {
   return Math.max(0, expiresAt - Math.max(0, clusterTimeMs));
 }
 
-function grantText({ fields, clusterTimeMs }: Reply, { subject, key, more }: Asked): string | null {
+function grantText({ fields, clusterTimeMs }: Reply, asked: Asked): string | null {
+  const { subject, key, more, sequenced } = asked;
   if (more === undefined || more['mode'] === 'semaphore') return null;
   if ((more['names'] as readonly string[]).length > 1) return null;
   const name = escaped(subject);
   const expiresAt = countAt(fields, 3);
+  const numbered = sequenced
+    ? `,"sequence":${sequenced.sequence},"session_id":"${sequenced.session_id}"`
+    : '';
   return (
     `{"name":"${name}","lease_id":"${hexOf(fields[0])}","fencing_token":${countAt(fields, 1)}` +
     `,"revision":${countAt(fields, 2)},"expires_at":${expiresAt},"ttl_ms":${countAt(fields, 4)}` +
     `,"hold_ms_max":${countAt(fields, 5)},"expires_in_ms":${leftMs(expiresAt, clusterTimeMs)}` +
     `,"fencing":"${fields[6] === 1 ? 'best-effort' : 'required'}","mode":"${more['mode']}` +
     `","names":["${name}"],"cluster_time":${clusterTimeMs}` +
-    `,"replay":false,"request_id":"${escaped(key)}","held":true}`
+    `,"replay":false,"request_id":"${escaped(key)}"${numbered},"held":true}`
   );
 }
 

@@ -43,6 +43,8 @@ import {
   LAST_REVISION,
   SESSION_LEASES,
 } from './lock-schemas.js';
+import { addedAt } from './member-order.js';
+import { FEATURE_LEVEL_HTTP_SEQUENCES } from './route.js';
 import { namesShard, scopeOf } from './route-scopes.js';
 import { ROUTES } from './routes.js';
 import { rowSchema } from './row-schema.js';
@@ -56,6 +58,14 @@ const READ_POINT = {
 
 const GRANT = { ...propertiesOf(Commands.Acquire.replyFields), fencing: FENCING };
 const FORCED = propertiesOf(Commands.ForceRelease.replyFields);
+
+const SEQUENCED = {
+  sequence: addedAt(FEATURE_LEVEL_HTTP_SEQUENCES, {
+    ...COUNT,
+    description: 'if the request had one',
+  }),
+  session_id: addedAt(FEATURE_LEVEL_HTTP_SEQUENCES, { ...ID, description: 'that of the sequence' }),
+};
 
 const ERROR = object({
   error: {
@@ -89,6 +99,7 @@ const ERROR = object({
       revision: COUNT,
       cluster_time: TIME,
       request_id: TEXT,
+      ...SEQUENCED,
     },
     required: ['code', 'message', 'retryable', 'outcome'],
   },
@@ -171,6 +182,13 @@ const STRUCTURED: Properties = {
       ...listOf({ type: 'object' }),
       description: 'for each request id, in order: a Cancellation or an Error',
     },
+  }),
+  SequenceCancellations: object({
+    results: {
+      ...listOf({ type: 'object' }),
+      description: 'for each sequence, in order: a Cancellation or an Error',
+    },
+    statuses: { ...listOf(COUNT), description: 'the status of each result' },
   }),
   BatchResults: object({
     results: {
@@ -307,6 +325,7 @@ function withScopes(given: Properties): Properties {
     schemas[name] = { ...schema, properties: { ...schema.properties, ...more } };
   };
   for (const name of ['Event', 'Queued', 'LockRow']) add(name, ANSWERING_SHARD);
+  for (const name of ['Grant', 'Queued', 'Cancellation']) add(name, SEQUENCED);
   for (const name of ['SessionLeases', 'TakeOver']) add(name, OTHER_PARTS);
   for (const route of ROUTES) if (scopeOf(route) === 'change') add(route.answer, PENDING_SHARDS);
   for (const route of ROUTES.filter((each) => each.answer !== '' && namesShard(each))) {

@@ -17,6 +17,7 @@ const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
   flag: { type: 'boolean' },
   id: ID,
   names: { type: 'array', items: { type: 'string' } },
+  counts: { ...listOf(COUNT), minItems: 1 },
   items: { ...listOf(ref('BatchItem')), minItems: 1, maxItems: HTTP_BATCH_ITEMS_MAX },
 };
 
@@ -90,11 +91,11 @@ function parametersOf(route: Route): Schema[] {
 
 function objectOf(parameters: readonly Parameter[], more: Schema = {}): Schema {
   const properties: { [name: string]: Schema } = {};
-  for (const { name, type, meaning, field, isNeeded } of parameters) {
+  for (const { name, type, meaning, field, isNeeded, level } of parameters) {
     const words = field?.words ? { enum: field.words } : null;
     const schema = { ...SCHEMA_OF[type], ...words, description: meaning };
     // Null means absent. Without it, a generated client sends 0 for each number that is not set.
-    properties[name] = addedAt(field?.level, isNeeded ? schema : nullable(schema));
+    properties[name] = addedAt(field?.level ?? level, isNeeded ? schema : nullable(schema));
   }
   const required = parameters.filter((field) => field.isNeeded).map((field) => field.name);
   const all = { ...more, ...properties };

@@ -3,7 +3,7 @@
  * ranges.
  */
 
-import { NAME_BYTES_MAX } from '../../../limits.js';
+import { ACKNOWLEDGED_SINGLES_MAX, NAME_BYTES_MAX } from '../../../limits.js';
 import type { Json } from '../../../views/event-json.js';
 import { defaultRangeNote } from '../../../views/range-message.js';
 import { isPrintable, LONE_SURROGATE } from '../../../wire/msgpack/utf8.js';
@@ -146,6 +146,10 @@ export function isName(text: string): boolean {
   return isPrintable(bytes, 0, bytes.length) && !LONE_SURROGATE.test(text);
 }
 
+export function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
+}
+
 function readJson(parameter: Parameter, value: unknown): PackValue | BadParameter {
   const { name, type, field } = parameter;
   if (field?.words) return readWord(name, field.words, value);
@@ -154,8 +158,11 @@ function readJson(parameter: Parameter, value: unknown): PackValue | BadParamete
       return readNames(parameter, value);
     case 'items':
       return Array.isArray(value) ? value : new BadParameter(name, 'give an array of objects');
+    case 'counts':
+      if (Array.isArray(value) && value.length > 0 && value.every(isCount)) return value;
+      return new BadParameter(name, 'give an array of one or more whole numbers');
     case 'count':
-      if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
+      if (isCount(value)) return value;
       return new BadParameter(name, `${wholeNumber(name)}, not ${shownJson(value)}`);
     case 'flag':
       return typeof value === 'boolean' ? value : new BadParameter(name, 'give true or false');
@@ -196,12 +203,30 @@ function readText(parameter: Parameter, text: string): PackValue | BadParameter 
   }
 }
 
+function checkSequence(route: Route, values: Values): BadParameter | null {
+  const sequence = values.get('sequence');
+  const acknowledged = values.get('acknowledged') as readonly number[] | undefined;
+  if (sequence === undefined) {
+    return acknowledged ? new BadParameter('acknowledged', 'needs a sequence') : null;
+  }
+  if (sequence === 0) return new BadParameter('sequence', 'give a whole number from 1');
+  if (route.isNamed && !values.has('session_id')) {
+    return new BadParameter('session_id', 'is needed with sequence');
+  }
+  if (values.has('request_id')) return new BadParameter('request_id', 'cannot go with sequence');
+  if (acknowledged === undefined || acknowledged.length === 1) return null;
+  const [cumulative = 0, ...singles] = acknowledged;
+  const isValid = singles.length <= ACKNOWLEDGED_SINGLES_MAX && Math.min(...singles) > cumulative;
+  const rule = `give one number, and then at most ${ACKNOWLEDGED_SINGLES_MAX} greater ones`;
+  return isValid ? null : new BadParameter('acknowledged', rule);
+}
+
 /** Checks parameters that require or exclude each other. */
 export function checkTogether(route: Route, values: Values): BadParameter | null {
   if (values.get('answer_queued') === true && !values.has('session_id')) {
     return new BadParameter('session_id', 'is needed with answer_queued');
   }
-  if (route.id !== 'force-release') return null;
+  if (route.id !== 'force-release') return checkSequence(route, values);
   const isNamed = values.has('fencing_token') || values.has('lease_id');
   if (isNamed !== (values.get('any') === true)) return null;
   const message = 'identify the lease with fencing_token or lease_id, or else give any: true';

@@ -21,6 +21,12 @@ import { isInventoryKind } from '../../../wire/client/inventory.js';
 import type { Reply } from '../../../wire/client/reply-decoder.js';
 import { echoedBy, mayBeReplay, type Route } from './route.js';
 
+/** What every answer to a request with a sequence repeats. Each session has a sequence 1. */
+export interface Sequenced {
+  readonly sequence: number;
+  readonly session_id: string;
+}
+
 /** The request's path parameter and idempotency key. */
 export interface Asked {
   /** Path parameter: lock name, lease id, session id or request id. */
@@ -30,6 +36,7 @@ export interface Asked {
   /** Node id of a transfer, 0 for none. */
   readonly nodeId: number;
   readonly key: string;
+  readonly sequenced?: Sequenced | null;
   /** Members of a flat response that come from the gateway. */
   readonly more?: Json | undefined;
 }
@@ -91,7 +98,7 @@ function flatAnswer(route: Route, command: CommandRow, reply: Reply, asked: Aske
   json['cluster_time'] = reply.clusterTimeMs;
   if (mayBeReplay(command)) json['replay'] = reply.isReplay;
   if (route.isNamed) json['request_id'] = asked.key;
-  return json;
+  return Object.assign(json, asked.sequenced);
 }
 
 /** The members of a grant that do not come from its request. */
@@ -172,7 +179,8 @@ function lookupOf(reply: Reply, asked: Asked): Json {
 function cancellationOf(reply: Reply, asked: Asked): Json {
   const cause = countAt(reply.fields, 0);
   return {
-    request_id: asked.subject,
+    request_id: asked.sequenced ? '' : asked.subject,
+    ...asked.sequenced,
     cancelled: cause === ErrorCode.Cancelled,
     code: codeName(cause),
     ...(reply.fields.length > 1

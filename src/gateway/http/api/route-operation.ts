@@ -16,8 +16,9 @@ export interface Names {
   /** The name of the path parameter, and its decoded value: bytes for an id. */
   readonly subjectName: string;
   readonly subject: PackValue;
-  /** Free-form request id, null for none. */
-  readonly request: string | null;
+  /** A free-form request id or a sequence; null for none. */
+  readonly request: string | number | null;
+  readonly acknowledged: PackValue;
   readonly session: Uint8Array | null;
   readonly trace: Uint8Array | null;
 }

@@ -23,7 +23,14 @@ export const ROUTES_BY_SCOPE: Readonly<Record<RouteScope, readonly string[]>> = 
     ...['session-renew', 'session-close', 'session-take-over', 'session-leases', 'session-watch'],
     ...['campaign', 'proclaim', 'resign', 'election', 'observe', 'watch-lock'],
     ...['explain', 'explain-session', 'explain-request', 'explain-lease'],
-    ...['force-release', 'expire-session', 'report-refusal', 'clients', 'batch'],
+    ...[
+      'force-release',
+      'expire-session',
+      'report-refusal',
+      'clients',
+      'batch',
+      'cancel-sequences',
+    ],
   ],
   prefix: ['list', 'search', 'watch-prefix'],
   change: [

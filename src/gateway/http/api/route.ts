@@ -3,7 +3,7 @@ import type { CommandRow, FieldRow, HttpBinding } from '../../../schema/define.j
 import type { Verb } from '../../../schema/verbs.js';
 
 /** In a body a parameter has its JSON type. In a query or a path it is text. */
-export type ParameterType = 'text' | 'count' | 'flag' | 'id' | 'names' | 'items';
+export type ParameterType = 'text' | 'count' | 'flag' | 'id' | 'names' | 'counts' | 'items';
 
 export interface Parameter {
   readonly name: string;
@@ -12,6 +12,8 @@ export interface Parameter {
   readonly meaning: string;
   /** The field of the command that receives the value, if any. */
   readonly field?: FieldRow;
+  /** Without a field: the feature level of the release that added it, for member-order.ts. */
+  readonly level?: number;
 }
 
 export interface Route extends Omit<HttpBinding, 'answer'> {
@@ -43,12 +45,17 @@ export interface Route extends Omit<HttpBinding, 'answer'> {
 /** The path of the WebSocket that carries frames of the binary protocol. */
 export const WEBSOCKET_PATH = '/v1/ws';
 
+/** From this level on, every member of a shard takes sequences over HTTP. */
+export const FEATURE_LEVEL_HTTP_SEQUENCES = 12;
+
 export const HttpHeader = {
   Key: 'idempotency-key',
   Secret: 'holdfast-session-secret',
   Deadline: 'holdfast-deadline-ms',
   Cluster: 'holdfast-cluster',
   Trace: 'traceparent',
+  /** In the answer that opens or renews a session, if its acquires can have sequences. */
+  Sequences: 'holdfast-sequences',
 } as const;
 
 const PARAMETER_TYPES: Partial<Record<FieldRow['type'], ParameterType>> = {

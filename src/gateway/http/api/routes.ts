@@ -1,10 +1,12 @@
 /** All HTTP routes: those that the schema declares, and those that only HTTP has. */
+import { ACKNOWLEDGED_SINGLES_MAX } from '../../../limits.js';
 import { COMMAND_ROWS, Commands } from '../../../schema/commands.js';
 import type { CommandRow, HttpBinding } from '../../../schema/define.js';
 import { ATTRIBUTION } from '../../../schema/fields.js';
 import { HTTP_BATCH_ITEMS_MAX, HTTP_CANCELS_MAX } from '../../limits.js';
 import {
   commandRoute,
+  FEATURE_LEVEL_HTTP_SEQUENCES,
   optionalParameter,
   type Parameter,
   parameterOf,
@@ -23,9 +25,23 @@ const ANSWER_QUEUED = optionalParameter(
   'true: a wait gets status 202 at once, and its result on the stream of its session',
 );
 
+const SEQUENCE_PARAMETERS = [
+  optionalParameter(
+    'sequence',
+    'count',
+    'with session_id, in place of a request id: the session’s next number, from 1',
+  ),
+  optionalParameter(
+    'acknowledged',
+    'counts',
+    'with sequence: all results up to the first number are no longer needed, nor are those of ' +
+      `up to ${ACKNOWLEDGED_SINGLES_MAX} greater ones`,
+  ),
+].map((parameter) => ({ ...parameter, level: FEATURE_LEVEL_HTTP_SEQUENCES }));
+
 /** Parameters that a command's route has in addition to the command's fields. */
 const EXTRA_PARAMETERS: Readonly<Record<string, readonly Parameter[]>> = {
-  acquire: [ANSWER_QUEUED],
+  acquire: [ANSWER_QUEUED, ...SEQUENCE_PARAMETERS],
   get: [optionalParameter('revision', 'count', 'with Accept: text/event-stream, as in …/watch')],
   force_release: [
     optionalParameter(
@@ -77,6 +93,37 @@ const STREAMS = [
   ),
   stream('observe', '/v1/elections/{name}/observe', 'Streams every change of the leader.'),
 ];
+
+const CANCEL_SEQUENCES = route(
+  'own',
+  'cancel-sequences',
+  '/v1/sessions/{session_id}/cancel',
+  'Cancels acquires of a session by their sequences.',
+  {
+    verb: Commands.Cancel.verb,
+    method: 'POST',
+    session: 'path',
+    body: [
+      {
+        name: 'sequences',
+        type: 'counts',
+        isNeeded: true,
+        meaning: `the sequences of 1 to ${HTTP_CANCELS_MAX} acquires`,
+      },
+    ],
+    answer: 'SequenceCancellations',
+  },
+);
+
+/** One cancel of that route. No request reaches it directly. */
+export const CANCEL_SEQUENCE: Route = {
+  ...CANCEL_SEQUENCES,
+  id: 'cancel',
+  kind: 'leader',
+  command: Commands.Cancel,
+  body: pick(Commands.Cancel, 'target').map((target) => ({ ...target, name: 'sequence' })),
+  answer: 'Cancellation',
+};
 
 /** With these and `answer_queued`, any number of waits share a few connections. */
 const WAITS = [
@@ -253,4 +300,5 @@ export const ROUTES: readonly Route[] = [
   ...INVENTORY,
   ...NODE,
   BATCH,
+  CANCEL_SEQUENCES,
 ];
