@@ -86,6 +86,7 @@ export class Standby implements Resolver<OwnedLease> {
       case ErrorCode.Deadlock:
         return false;
       case ErrorCode.Limit:
+        if (field === 'request') return true;
         return progress.queued > 0 || (isUnlimited && PASSING_LIMITS.includes(field));
       default:
         return isOpen(error) && (isUnlimited || progress.queued > 0);

@@ -422,8 +422,9 @@ function refusalOf(call: Call, reply: Reply): HoldfastError {
   }
 }
 
-function isOverRate(error: HoldfastError): boolean {
-  return error.number === ErrorCode.Limit && error.details.field === 'rate';
+/** The bound on stored results is one on the rate of free-form ids. */
+function isOverRate({ number, details: { field } }: HoldfastError): boolean {
+  return number === ErrorCode.Limit && (field === 'rate' || field === 'request');
 }
 
 /** The tenant has its share of the leader's queue. */

@@ -7,7 +7,7 @@ from . import _clock
 from ._config import Endpoint
 from ._deployment import clusters_of
 from ._errors import BadRequest, HoldfastError, Json
-from ._http import Request, check_request
+from ._http import ANY_SHARD, Request, check_request
 from ._once import Once
 from ._scope import Job, Scope, block
 from ._threads import start_or_run
@@ -62,7 +62,7 @@ class Cluster:
 
     async def shard_map(self, scope: Scope, **query: str) -> Json:
         await self.check(scope)
-        request = Request("GET", "/v1/shards", "shards", None, query)
+        request = Request("GET", "/v1/shards", "shards", None, query, ANY_SHARD)
         return (await self._transport.call(scope, request)).body
 
     async def shard_of(self, scope: Scope, name: str) -> str:

@@ -65,7 +65,7 @@ class Core:
 
     async def get(self, scope: Scope, prefix: str, name: str) -> LockState:
         request = Request("GET", f"/v1/locks/{segment(prefix + label('name', name))}", "holders")
-        await self.cluster.check(scope)
+        request.shard = await self.cluster.shard_of(scope, prefix + name)
         return lock_of((await self.transport.call(scope, request)).body, prefix)
 
     async def shards(self, scope: Scope) -> list[str]:

@@ -1,7 +1,7 @@
 """When a candidate stands again."""
 
 from ._config import log
-from ._errors import HoldfastError, LeaseLost, TLSError, Unavailable
+from ._errors import HoldfastError, LeaseLost, TLSError, Unavailable, is_paced
 from ._lease import BaseLease
 
 
@@ -9,7 +9,7 @@ def stands_again(name: str, error: HoldfastError, leadership: BaseLease | None) 
     """`leadership` is None if the error came from the election itself, and not from the work."""
     is_outage = isinstance(error, Unavailable) and not isinstance(error, TLSError)
     if leadership is None:
-        is_passing = is_outage or isinstance(error, LeaseLost)
+        is_passing = is_outage or is_paced(error) or isinstance(error, LeaseLost)
     else:
         hold = leadership._hold
         is_passing = (

@@ -182,5 +182,10 @@ def forget_nested_work(error: BaseException | None) -> None:
 def is_temporary(error: HoldfastError) -> bool:
     """Return whether the same request may succeed in a moment, or at another node."""
     if isinstance(error, LimitExceeded):
-        return error.details.get("field") in ("rate", "operations", "connections")
+        return error.details.get("field") in ("rate", "request", "operations", "connections")
     return isinstance(error, Unavailable)
+
+
+def is_paced(error: HoldfastError) -> bool:
+    """Return whether the leader slows this caller, because it has stored many results."""
+    return isinstance(error, LimitExceeded) and error.details.get("field") == "request"

@@ -42,6 +42,10 @@ RESEND_WAIT_S = 5
 _JSON = json.JSONEncoder(ensure_ascii=False)
 
 
+ANY_SHARD = ""
+"""Every node answers such a request itself. It has its own route and lanes."""
+
+
 @dataclass
 class Request:
     method: str

@@ -6,7 +6,7 @@ from . import _clock
 from ._config import Config, Endpoint
 from ._deployment import Deployment, OtherCluster
 from ._errors import HoldfastError, Replaced
-from ._http import STREAM, Request
+from ._http import ANY_SHARD, STREAM, Request
 from ._notices import Log
 
 Faults = dict[Endpoint, HoldfastError]
@@ -36,7 +36,7 @@ class Outages:
             return
         kinds = map(_kind_of, cause.values()) if isinstance(cause, dict) else ()
         reason = reasons_of(cause) if isinstance(cause, dict) else cause
-        topic = "the cluster" if shard in ("main", STREAM) else f"the shard {shard}"
+        topic = "the cluster" if shard in ("main", ANY_SHARD, STREAM) else f"the shard {shard}"
         text = "%s is unavailable, and the client goes on trying: %s"
         self._log.warn_rarely(topic, kinds, text, topic, reason)
 

@@ -3,7 +3,7 @@
 import math
 
 from . import _clock
-from ._errors import HoldfastError, LeaseLost, LimitExceeded, TLSError, is_temporary
+from ._errors import HoldfastError, LeaseLost, LimitExceeded, TLSError, is_paced, is_temporary
 from ._pending import Pending
 from ._session import WAIT_MAX_S, Session
 from ._waits import WAIT_UNLIMITED_MS
@@ -43,4 +43,4 @@ class Standby:
             return is_queued or error.details.get("cause") == "session_expired"
         if self._was_queued:
             return is_temporary(error) or is_limited
-        return self._outlasts_outages and is_temporary(error)
+        return is_paced(error) or (self._outlasts_outages and is_temporary(error))

@@ -15,6 +15,7 @@ from ._errors import (
     TLSError,
     Unauthenticated,
     Unavailable,
+    is_paced,
     is_temporary,
     wait_timeout,
 )
@@ -137,6 +138,8 @@ class Transport:
             if fault.code == "WRONG_SHARD":
                 route = self._redirect(request, fault, endpoint.scheme)
                 following = route.preferred
+            elif is_paced(fault):
+                following = endpoint  # Every node would say the same.
             elif ready := attempt.moves_to:
                 # A node that is ready may still refuse this call, so the others get their turn.
                 is_next = ready not in faults or cuts % 2 == 0

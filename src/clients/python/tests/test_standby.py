@@ -13,7 +13,7 @@ class Standby(NodeTest):
         self.addCleanup(pool.shutdown, wait=False)
         return pool.submit(call, *arguments, **options)
 
-    def outage(self, word):
+    def outage(self, word, code="NO_QUORUM", **details):
         """Refuse the requests with this word for longer than the timeout, three times over."""
         left = [3]
 
@@ -21,7 +21,7 @@ class Standby(NodeTest):
             if left[0] > 0:
                 left[0] -= 1
                 self.skipped += 601
-                return refusal("NO_QUORUM")
+                return refusal(code, **details)
             return None
 
         self.node.scripts[word] = refuse
@@ -39,6 +39,12 @@ class Standby(NodeTest):
         self.outage("POST /v1/sessions")
         self.assertRaises(holdfast.Unavailable, self.client.elect, "a", "me")
         self.assertEqual(self.client.elect("a", "me", wait=None).state, "held")
+
+    def test_a_caller_that_is_slowed_goes_on_within_its_wait(self):
+        self.outage("POST /v1/sessions", "LIMIT", field="request")
+        self.assertEqual(self.client.acquire("a", wait=3600).state, "held")
+        self.outage("acquire", "LIMIT", field="request")
+        self.assertEqual(self.client.lead("b", "me", lambda _: "led", wait=1), "led")
 
     def test_a_wait_outlasts_an_outage_after_the_loss_of_its_session(self):
         self.node.busy.add("a")

@@ -16,7 +16,8 @@ final class Shard {
       Set.of("NOT_LEADER", "NO_QUORUM", "SHUTTING_DOWN", "UNAUTHENTICATED");
   private static final Set<String> RETRY =
       Set.of("OVERLOADED", "NO_SPACE", "UNKNOWN_OUTCOME", "DEADLINE_PASSED", "SHARD_MOVING");
-  private static final Set<String> PASSING_LIMITS = Set.of("rate", "operations", "sequence");
+  private static final Set<String> PASSING_LIMITS =
+      Set.of("rate", "request", "operations", "sequence");
 
   final Scheduler scheduler;
   final Nodes nodes;
