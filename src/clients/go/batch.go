@@ -22,6 +22,7 @@ type batch struct {
 	request
 	route   *route
 	at      int // This is the position of its endpoint in the route.
+	bytes   int // This is the sum of its items' itemBytes.
 	results batchResults
 	// Read the request, the results and the fault only after done is closed.
 	done  chan struct{}
@@ -67,7 +68,8 @@ func (t *transport) gather(ctx context.Context, first *turn, route *route, at in
 	}
 	b := &batch{route: route, at: at}
 	b.mu.Lock()
-	members := t.lanes.take(first, b, ctx.Err() == nil && route.takesBatches())
+	mayTake := ctx.Err() == nil && route.takesBatches()
+	members := t.lanes.take(first, b, mayTake, route.batchBytes(at))
 	if len(members) == 1 {
 		b.mu.Unlock()
 		return
@@ -97,8 +99,13 @@ func (b *batch) fill(members []*turn) []batchItem {
 		expects: "statuses", shard: first.shard, secret: first.secret,
 		credential: members[0].credential, attempt: &attempt{route: b.route},
 	}
+	singles := singlesMax
 	for at, m := range members {
-		m.request.beforeSend(b.takenAt)
+		b.bytes += itemBytes(m.request)
+		m.request.beforeSend(b.takenAt, singles)
+		if m.request.sequence > 0 {
+			singles = itemSinglesMax
+		}
 		items[at] = itemOf(m.request, first.secret)
 		b.timeout = greater(b.timeout, m.timeoutAt(b.takenAt))
 	}
@@ -119,10 +126,10 @@ func (t *transport) sendBatch(ctx context.Context, b *batch, members []*turn, it
 	b.mu.Lock()
 	if b.fault == nil {
 		t.measure(b.takenAt)
-		b.route.onBatchServed(b.at)
+		b.route.onBatchServed(b.at, b.bytes)
 	} else if t.closed.Err() == nil && !b.isOrdinaryFault() {
 		t.log.debug("a batch failed, so calls go alone for a while", "error", b.fault)
-		b.route.pauseBatches(b.at)
+		b.route.pauseBatches(b.at, b.bytes, b.status/100 == 4)
 	}
 	t.lanes.resume(key, b.callers)
 	close(b.done)
@@ -161,7 +168,7 @@ func (t *transport) outcome(
 	if b.fault != nil {
 		r.isInDoubt = r.isInDoubt || b.isInDoubt
 		own := *b.fault
-		return &own, began, b.hasResponse && !b.isOrdinaryFault()
+		return &own, began, b.status != 0 && !b.isOrdinaryFault()
 	}
 	r.sentAt = b.sentAt
 	fault, err := r.readAnswer(b.results.Statuses[m.at], b.results.Results[m.at])
@@ -171,7 +178,7 @@ func (t *transport) outcome(
 	}
 	if fault != nil && fault.refusal.Field == "requests" {
 		// The item has held up the others, and later ones for its lock would too.
-		b.route.pauseBatches(b.at)
+		b.route.pauseBatches(b.at, 0, false)
 		return fault, began, true
 	}
 	return fault, began, false

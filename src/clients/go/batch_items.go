@@ -4,8 +4,9 @@ package holdfast
 
 const (
 	batchPath = "/v1/batch"
-	// A node takes 256 items and 64 KiB.
+	// A node takes 256 items and 64 KiB. The rest is for the first item's acknowledgements.
 	batchItemsMax, batchBytesMax = 256, 60 << 10
+	batchBytesLeast              = 2 << 10 // Two items with short names fit into this.
 	// An item has at most this many bytes beside its texts. JSON writes a byte as at most six.
 	itemBytesMax, escapeBytesMax = 500, 6
 )

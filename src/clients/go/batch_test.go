@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 const overlapping = 20
@@ -337,4 +338,39 @@ func TestCallsThatComeAndGoLeaveNoLaneTaken(t *testing.T) {
 	if grants.Load() < 30*overlapping || node.batches.Load() == 0 {
 		t.Fatal("there were", grants.Load(), "grants and", node.batches.Load(), "batches")
 	}
+}
+
+func TestBatchesShrinkBehindALimitOnTheirSize(t *testing.T) {
+	r := newRoute([]string{"a"})
+	r.pauseBatches(0, 40_000, true)
+	r.onBatchServed(0, 1_000)
+	if r.batchPauses[0].length == 0 || r.batchBytes(0) != 20_000 {
+		t.Fatal("a small batch has ended the pause, or the next may be as large:", r.batchPauses)
+	}
+	r.onBatchServed(0, 40_000)
+	if !r.takesBatches() || r.batchBytes(0) != batchBytesMax {
+		t.Fatal("a batch of the refused size has not ended the pause")
+	}
+}
+
+func TestALookupAndAReadWaitForNoOtherShard(t *testing.T) {
+	node, client := start(t)
+	client.noteShard("known", mainShard)
+	node.scripts.Store("/v1/shards?name=", always(object{"lock": object{"shard": "eu"}}))
+	node.scripts.Store("GET /v1/locks/new", always(object{"holders": nil}))
+	node.scripts.Store("GET /v1/locks/known", silence)
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	override(t, &attemptTime, time.Hour)
+	for count := 0; count < lanesLeast; count++ {
+		go func() { _, _ = client.Get(ctx, "known") }()
+	}
+	waitFor(t, "main to take all lanes", func() bool {
+		client.lanes.mu.Lock()
+		defer client.lanes.mu.Unlock()
+		return client.lanes.busy == lanesLeast
+	})
+	take(t, client, "new")
+	_, err := client.Get(ctx, "new")
+	wantError(t, err, nil)
 }

@@ -87,37 +87,66 @@ func (s *session) withdrawTogether(acquires []terms) {
 	})
 }
 
-// withdrawAll cancels acquires with one request, and passes what is left to do for each to then.
+// cancellation is the result of one cancel among several.
+type cancellation struct {
+	grant
+	sequenced
+	Error *refusal
+}
+
+// withdrawAll cancels acquires with one request for each kind of id, and passes what is left to do
+// for each to then.
 func (s *session) withdrawAll(
 	ctx context.Context, acquires []terms, then func(chore func() error),
 ) {
-	var keys []string
-	var answer struct {
-		Results []struct {
-			grant
-			Error *refusal
+	var keyed, numbered []terms
+	for _, t := range acquires {
+		if t.Sequence > 0 {
+			numbered = append(numbered, t)
+		} else {
+			keyed = append(keyed, t)
 		}
 	}
+	for _, kind := range [][]terms{numbered, keyed} {
+		results := s.cancelTogether(ctx, kind)
+		for at, t := range kind {
+			if t := t; len(results) != len(kind) || results[at].Error != nil {
+				then(func() error { return s.withdraw(ctx, t) })
+			} else if id := results[at].ID; id != "" {
+				then(func() error { return s.releaseUnused(ctx, id, t) })
+			} else {
+				s.settle(t)
+			}
+		}
+	}
+}
+
+// cancelTogether returns nil if each must be cancelled alone, as at an older node.
+func (s *session) cancelTogether(ctx context.Context, acquires []terms) []cancellation {
+	if len(acquires) < 2 {
+		return nil
+	} else if acquires[0].Sequence > 0 {
+		results, _ := s.cancelSequences(ctx, acquires)
+		return results
+	}
+	var keys []string
+	var answer struct{ Results []cancellation }
 	for _, t := range acquires {
 		keys = append(keys, t.RequestID)
 	}
 	r := s.request("POST", "/v1/requests/cancel", "results", object{"request_ids": keys}, &answer)
 	r.query.Set("shard", s.shard)
-	// An older node does not have this route.
-	isAnswered := len(keys) > 1 && s.client.call(ctx, r) == nil && len(answer.Results) == len(keys)
-	for at, t := range acquires {
-		if t := t; !isAnswered || answer.Results[at].Error != nil {
-			then(func() error { return s.withdraw(ctx, t) })
-		} else if id := answer.Results[at].ID; id != "" {
-			then(func() error { return s.releaseUnused(ctx, id, t) })
-		} else {
-			s.settle(t)
-		}
+	if s.client.call(ctx, r) != nil {
+		return nil
 	}
+	return answer.Results
 }
 
 // withdraw makes sure that an acquire is never granted, or releases it if it was.
 func (s *session) withdraw(ctx context.Context, t terms) error {
+	if t.Sequence > 0 {
+		return s.withdrawSequence(ctx, t)
+	}
 	var result grant
 	r := s.request("DELETE", "/v1/requests/"+t.RequestID, "cancelled", nil, &result)
 	r.key = t.RequestID

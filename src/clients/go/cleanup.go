@@ -72,7 +72,7 @@ func (s *session) cancelWaits(ctx context.Context, isChosen func(terms) bool) {
 	s.mu.Lock()
 	for _, p := range s.pending {
 		if isChosen(p.terms) {
-			acquires = append(acquires, p.terms)
+			acquires, p.isWithdrawn = append(acquires, p.terms), true
 		}
 	}
 	s.mu.Unlock()

@@ -69,9 +69,9 @@ func (c *Client) spawnLocked(work func()) {
 }
 
 func (c *Client) read(
-	ctx context.Context, path string, query url.Values, expects string, answer any,
+	ctx context.Context, shard, path string, query url.Values, expects string, answer any,
 ) error {
 	return c.call(ctx, &request{
-		method: "GET", path: path, query: query, expects: expects, answer: answer, shard: mainShard,
+		method: "GET", path: path, query: query, expects: expects, answer: answer, shard: shard,
 	})
 }

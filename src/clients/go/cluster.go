@@ -11,6 +11,9 @@ import (
 const (
 	knownNamesMax = 10_000
 	mainShard     = "main"
+	// Every node answers such a request itself. It has its own route and lanes, so that it never
+	// waits for a shard that is down.
+	anyShard = ""
 )
 
 var probeTime = time.Second
@@ -62,22 +65,17 @@ func (m *shardMap) names() (names []string) {
 	return names
 }
 
-func mapRequest(found *shardMap) *request {
+func checkRequest(found *shardMap) *request {
 	return &request{
 		method: "GET", path: "/v1/shards", expects: "shards", answer: found, shard: mainShard,
+		isCheck: true,
 	}
-}
-
-func checkRequest(found *shardMap) *request {
-	r := mapRequest(found)
-	r.isCheck = true
-	return r
 }
 
 // Shards returns the names of all shards. A call about a lock goes to the one that owns it.
 func (c *Client) Shards(ctx context.Context) ([]string, error) {
 	var found shardMap
-	if err := c.call(ctx, mapRequest(&found)); err != nil {
+	if err := c.read(ctx, anyShard, "/v1/shards", nil, "shards", &found); err != nil {
 		return nil, err
 	}
 	return found.names(), nil
@@ -135,7 +133,7 @@ func (c *Client) shardOf(ctx context.Context, name string) (string, error) {
 		return shard, nil
 	}
 	var found struct{ Lock struct{ Shard string } }
-	err := c.read(ctx, "/v1/shards", url.Values{"name": {name}}, "lock", &found)
+	err := c.read(ctx, anyShard, "/v1/shards", url.Values{"name": {name}}, "lock", &found)
 	if err == nil {
 		c.noteShard(name, found.Lock.Shard)
 	}

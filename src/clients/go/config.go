@@ -49,6 +49,10 @@ type Config struct {
 	// OnActivity hears of acquires, releases, renewals and losses, from any goroutine. It must not
 	// block.
 	OnActivity func(Activity)
+	// Sequences numbers the acquires, so that the nodes need not store their results for a minute.
+	// That is faster, and freeResultsMax no longer bounds their rate. Leave it off if a running
+	// process may be copied, as by a snapshot of its machine: both copies could hold one lease.
+	Sequences bool
 	// IgnoreEnvironment reads no HOLDFAST_ variable.
 	IgnoreEnvironment bool
 }

@@ -56,7 +56,7 @@ func (v *view) Lead(
 	for {
 		leadership, err := v.elect(ctx, name, value, leaderWork, options)
 		isOutage := errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS)
-		isPassing := errors.Is(err, ErrLeaseLost) || isOutage
+		isPassing := errors.Is(err, ErrLeaseLost) || isOutage || isPaced(err)
 		if err == nil {
 			err = leadership.serve(ctx, work)
 			isPassing = errors.Is(leadership.Err(), ErrLeaseLost) || leadership.wasTaken.Load()

@@ -81,9 +81,14 @@ func (e *Error) Unwrap() error { return e.wrapped }
 // isTemporary says whether the same request may succeed in a moment, or at another node.
 func (e *Error) isTemporary() bool {
 	if field := e.refusal.Field; e.Is(ErrLimit) {
-		return field == "rate" || field == "operations" || field == "connections"
+		return field == "rate" || field == "operations" || field == "connections" || isPaced(e)
 	}
 	return e.Is(ErrUnavailable)
+}
+
+// isPaced says whether the leader slows this caller, because it has stored many results.
+func isPaced(err error) bool {
+	return errors.Is(err, ErrLimit) && refusalOf(err).Field == "request"
 }
 
 func (e *Error) wrapping(err error) *Error {
@@ -95,6 +100,7 @@ func (e *Error) wrapping(err error) *Error {
 type refusal struct {
 	Code, Message, Outcome, Name, Field, Cause, Reason string
 
+	sequenced
 	Holder       *Holder
 	RequestID    string `json:"request_id"`
 	RetryAfterMs *int64 `json:"retry_after_ms"`

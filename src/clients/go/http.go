@@ -26,41 +26,49 @@ const (
 )
 
 type request struct {
-	method, path  string
-	query         url.Values
-	body, answer  any
-	expects       string // The answer must have this JSON member, unless this is eventStream.
-	key           string // key is the request id in the body, if there is one.
-	subject       string // This lock name or lease id is set if a batch can carry the request.
-	shard, secret string
-	timeout       time.Duration // A timeout of 0 selects that of the Config.
-	waitUntil     instant
-	once          bool // With once, no node is tried twice.
-	blocks        bool // The node answers only when the wait ends.
-	isCheck       bool // It asks a node for its cluster, so it may go to any node.
-	priority      priority
-	onFirstSend   func(at instant) // This runs once, after the wait for the first lane.
-	onFault       func(endpoint string, fault *Error)
-	credential    *credential // Without one, each attempt asks for the current one.
+	method, path     string
+	query            url.Values
+	body, answer     any
+	expects          string // The answer must have this JSON member, unless this is eventStream.
+	key              string // This is the request id in the body, or the session of its sequence.
+	sequence         int64
+	cancelsSequences bool
+	subject          string // This lock name or lease id is set if a batch can carry the request.
+	shard, secret    string
+	timeout          time.Duration // A timeout of 0 selects that of the Config.
+	waitUntil        instant
+	once             bool // With once, no node is tried twice.
+	blocks           bool // The node answers only when the wait ends.
+	isCheck          bool // It asks a node for its cluster, so it may go to any node.
+	priority         priority
+	onFirstSend      func(at instant) // This runs once, after the wait for the first lane.
+	// This runs before each attempt, which may acknowledge so many single sequences.
+	onSend     func(isFirst bool, singles int)
+	onFault    func(endpoint string, fault *Error)
+	credential *credential // Without one, each attempt asks for the current one.
 
-	began       instant  // The request was first tried at this time.
-	calledAt    instant  // Its newest call of transport.call began at this time.
-	sentAt      instant  // The last attempt was sent at this time.
-	endpoint    string   // The last attempt went here.
-	isQueued    bool     // The answer is that the acquire waits.
-	isInDoubt   bool     // An attempt was sent whose result is unknown.
-	hasResponse bool     // Something has answered the request itself, if not always a node.
-	attempt     *attempt // Without one, only its timeout ends an attempt.
-	peer        *peer    // The last attempt reached this node, if it is known.
-	header      http.Header
-	stream      io.Reader
-	endStream   func()
+	began     instant  // The request was first tried at this time.
+	calledAt  instant  // Its newest call of transport.call began at this time.
+	sentAt    instant  // The last attempt was sent at this time.
+	endpoint  string   // The last attempt went here.
+	isQueued  bool     // The answer is that the acquire waits.
+	isInDoubt bool     // An attempt was sent whose result is unknown.
+	status    int      // Something has answered the request itself with this, if not always a node.
+	attempt   *attempt // Without one, only its timeout ends an attempt.
+	peer      *peer    // The last attempt reached this node, if it is known.
+	header    http.Header
+	stream    io.Reader
+	endStream func()
 }
 
-func (r *request) beforeSend(at instant) {
-	if r.onFirstSend != nil {
+func (r *request) beforeSend(at instant, singles int) {
+	isFirst := r.onFirstSend != nil
+	if isFirst {
 		r.onFirstSend(at)
 		r.onFirstSend = nil
+	}
+	if r.onSend != nil {
+		r.onSend(isFirst, singles)
 	}
 }
 
@@ -276,7 +284,7 @@ func roundTrip(
 	if _, err := text.ReadFrom(response.Body); err != nil {
 		return nil, err
 	}
-	r.hasResponse = true
+	r.status = response.StatusCode
 	return r.readAnswer(response.StatusCode, text.Bytes())
 }
 
@@ -284,11 +292,12 @@ func roundTrip(
 func (r *request) readAnswer(status int, text []byte) (*Error, error) {
 	// The response may be a proxy's page, or a copy of the answer to another request.
 	has := func(word string) bool { return hasString(text, word) }
+	isOwn := has(r.key) && (r.sequence == 0 || hasSequence(text, r.sequence))
 	switch {
-	case status == http.StatusAccepted && has("queued") && has(r.key):
+	case status == http.StatusAccepted && isOwn && has("queued"):
 		r.isQueued = true
 		return nil, nil
-	case status == http.StatusOK && has(r.expects) && has(r.key):
+	case status == http.StatusOK && isOwn && has(r.expects):
 		if r.answer == nil {
 			return nil, nil
 		}
@@ -296,7 +305,10 @@ func (r *request) readAnswer(status int, text []byte) (*Error, error) {
 	}
 	var failed struct{ Error refusal }
 	if json.Unmarshal(text, &failed) == nil && failed.Error.Outcome != "" &&
-		(failed.Error.RequestID == "" || has(r.key)) {
+		(isOwn || (failed.Error.RequestID == "" && failed.Error.Sequence == 0)) {
+		if r.sequence > 0 || r.cancelsSequences {
+			return failed.Error.toSequenceError(), nil
+		}
 		return failed.Error.toError(), nil
 	}
 	return nil, fmt.Errorf("the response with status %d is not a node's answer", status)

@@ -180,7 +180,7 @@ func (l *lanes) queueLocked(own *turn) {
 
 // take returns the call that has a lane, and then the queued calls that fit into its batch, in the
 // order in which they would have got lanes. If there are any, they are all in the batch now.
-func (l *lanes) take(first *turn, b *batch, mayTake bool) []*turn {
+func (l *lanes) take(first *turn, b *batch, mayTake bool, bytesMax int) []*turn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, members := l.queues[first.key()], []*turn{first}
@@ -198,7 +198,7 @@ func (l *lanes) take(first *turn, b *batch, mayTake bool) []*turn {
 			l.queueLocked(next)
 		} else if !next.isLeft {
 			bytes += itemBytes(next.request)
-			if bytes > batchBytesMax {
+			if bytes > bytesMax {
 				break
 			}
 			next.isOpen, next.batch, next.at = true, b, len(members)

@@ -29,7 +29,7 @@ func send(l *lanes, shard string, calls int) {
 	for count := 1; count < calls; count++ {
 		queue(l, shard, ordinary, true)
 	}
-	l.take(first, &batch{}, true)
+	l.take(first, &batch{}, true, batchBytesMax)
 }
 
 func TestLanesGoToAShardWithoutAnyAndThenToUrgentRequests(t *testing.T) {
@@ -93,7 +93,7 @@ func TestAFewCallsWaitForALargeBatchOnlyNearby(t *testing.T) {
 		t.Fatal("two calls began a batch of their own")
 	}
 	queue(l, "main", ordinary, true)
-	if !first.isOpen || len(l.take(first, &batch{}, true)) != 3 {
+	if !first.isOpen || len(l.take(first, &batch{}, true, batchBytesMax)) != 3 {
 		t.Fatal("three calls did not go together")
 	}
 	l.roundTrip.Store(int64(2 * nearTime))
@@ -119,7 +119,7 @@ func TestABatchTakesReleasesFirstAndStaysWithinTheLimitsOfANode(t *testing.T) {
 		queue(l, "main", ordinary, true).request.subject = strings.Repeat("n", 256)
 	}
 	release := queue(l, "main", urgent, true)
-	members, bytes := l.take(first, &batch{}, true), 0
+	members, bytes := l.take(first, &batch{}, true, batchBytesMax), 0
 	for _, each := range members {
 		bytes += itemBytes(each.request)
 	}
@@ -141,7 +141,7 @@ func TestOverdueCallsThatDoNotFitIntoOneBatchAllGo(t *testing.T) {
 		if !own.isOpen {
 			t.Fatal("call", at, "waits for the batch that is stuck")
 		} else if own.batch == nil {
-			l.take(own, &batch{}, true)
+			l.take(own, &batch{}, true, batchBytesMax)
 		}
 	}
 	if queue(l, "main", ordinary, true).isOpen {
@@ -156,11 +156,12 @@ func TestReleasesHaveTheirOwnBatchWhileAnswersAreSlow(t *testing.T) {
 	others := []*turn{queue(l, "main", ordinary, true), queue(l, "main", ordinary, true)}
 	release := queue(l, "main", urgent, true)
 	queue(l, "main", urgent, true)
-	if len(l.take(acquire, &batch{}, true)) != 3 || others[1].batch != acquire.batch {
+	members := l.take(acquire, &batch{}, true, batchBytesMax)
+	if len(members) != 3 || others[1].batch != acquire.batch {
 		t.Fatal("the acquires have no batch of their own")
 	}
 	queue(l, "main", ordinary, true)
-	if !release.isOpen || len(l.take(release, &batch{}, true)) != 2 {
+	if !release.isOpen || len(l.take(release, &batch{}, true, batchBytesMax)) != 2 {
 		t.Fatal("the releases have no batch of their own")
 	}
 }

@@ -104,8 +104,12 @@ type LockState struct {
 
 // Get reads a lock's holders and the length of its queue. The read is linearizable.
 func (v *view) Get(ctx context.Context, name string) (state LockState, err error) {
+	var shard string
 	if err = checkName(v.prefix, name); err == nil {
-		err = v.client.read(ctx, "/v1/locks/"+segment(v.prefix+name), nil, "holders", &state)
+		shard, err = v.client.shardOf(ctx, v.prefix+name)
+	}
+	if err == nil {
+		err = v.client.read(ctx, shard, "/v1/locks/"+segment(v.prefix+name), nil, "holders", &state)
 		state.Name, _ = relative(v.prefix, state.Name)
 	}
 	return state, err

@@ -25,6 +25,7 @@ type fakeNode struct {
 	requests, scripts sync.Map
 	connections       atomic.Int32
 	batches           atomic.Int32
+	takesSequences    atomic.Bool
 	// If it is set, this handler gets the batches.
 	onBatch atomic.Pointer[http.HandlerFunc]
 	results chan object // Each goes to the stream of a session, and nil ends that stream.
@@ -89,6 +90,9 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"shards": nil, "session_id": "s", "secret": "hidden", "ttl_ms": 3.6e6, "expires_at": 3.6e6,
 		"names": []string{subject}, "lease_id": subject, "fencing_token": int64(1) << 50,
 		"held": true, "released": true, "closed": true, "cancelled": true, "leases": nil,
+	}
+	if n.takesSequences.Load() {
+		w.Header().Set(sequencesHeader, "1")
 	}
 	body, _ := io.ReadAll(r.Body)
 	_ = json.Unmarshal(body, &answer)

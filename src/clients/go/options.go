@@ -21,9 +21,11 @@ const Forever = forever
 
 // terms is the body of an acquire.
 type terms struct {
-	RequestID      string   `json:"request_id"`
+	RequestID      string   `json:"request_id,omitempty"`
+	Sequence       int64    `json:"sequence,omitempty"`
+	Acknowledged   []int64  `json:"acknowledged,omitempty"`
 	SessionID      string   `json:"session_id"`
-	AcceptsHoldMax bool     `json:"accepts_hold_max"`
+	AcceptsHoldMax bool     `json:"accepts_hold_max,omitempty"`
 	AnswerQueued   bool     `json:"answer_queued,omitempty"`
 	WaitMs         int64    `json:"wait_ms,omitempty"`
 	TTLMs          int64    `json:"ttl_ms,omitempty"`

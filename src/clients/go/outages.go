@@ -27,7 +27,7 @@ func (e *Error) kind() string {
 func (t *transport) warnOfOutage(shard string, since instant, seen faults, cause error) {
 	if now()-since < t.config.Timeout/2 {
 		return
-	} else if shard == eventStream {
+	} else if shard == eventStream || shard == anyShard {
 		shard = mainShard
 	}
 	var kinds []string

@@ -133,6 +133,12 @@ func (p *plainText) take(c byte) bool {
 	return true
 }
 
+func (p *plainText) skipSpaces() {
+	for p.next() != 0 && p.next() <= ' ' {
+		p.at++
+	}
+}
+
 // quoted returns the characters of a string.
 func (p *plainText) quoted(isKey bool) ([]byte, bool) {
 	if !p.take('"') {

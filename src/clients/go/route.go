@@ -34,9 +34,12 @@ type route struct {
 	batchPauses map[int]batchPause
 }
 
+// batchPause is what an endpoint's failed batches have shown. Sizes are sums of itemBytes.
 type batchPause struct {
-	length time.Duration
-	until  instant
+	length      time.Duration
+	until       instant
+	failedBytes int // Only a batch of this size shows that the failure is over.
+	bytesMax    int // A proxy has refused twice this size, unless it is 0.
 }
 
 func newRoute(endpoints []string) *route {
@@ -135,20 +138,39 @@ func (r *route) takesBatches() bool {
 	return !isKnown || now() >= pause.until
 }
 
-// pauseBatches allows for an older node, and for a proxy that refuses or drops the route.
-func (r *route) pauseBatches(at int) {
+// batchBytes returns the greatest size of a batch for an endpoint.
+func (r *route) batchBytes(at int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if last := r.batchPauses[at]; now() >= last.until {
-		length := lesser(greater(batchPauseLeast, 2*last.length), batchPauseMost)
-		r.batchPauses[at] = batchPause{length, now() + length}
+	if most := r.batchPauses[at].bytesMax; most > 0 {
+		return most
 	}
+	return batchBytesMax
 }
 
-func (r *route) onBatchServed(at int) {
+// pauseBatches allows for an older node, and for a proxy that refuses or drops the route or large
+// bodies. With isRefused, later batches are smaller.
+func (r *route) pauseBatches(at, bytes int, isRefused bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.batchPauses, at)
+	pause := r.batchPauses[at]
+	if now() >= pause.until {
+		pause.length = lesser(greater(batchPauseLeast, 2*pause.length), batchPauseMost)
+		pause.until, pause.failedBytes = now()+pause.length, bytes
+	}
+	if isRefused && (pause.bytesMax == 0 || bytes/2 < pause.bytesMax) {
+		pause.bytesMax = greater(bytes/2, batchBytesLeast)
+	}
+	r.batchPauses[at] = pause
+}
+
+func (r *route) onBatchServed(at, bytes int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pause := r.batchPauses[at]
+	if bytes >= pause.failedBytes || now() >= pause.until+batchPauseMost {
+		delete(r.batchPauses, at)
+	}
 }
 
 func (r *route) avoid(endpoint string) {

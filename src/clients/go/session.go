@@ -38,6 +38,8 @@ type session struct {
 	own             string
 	isLetGo, isOver atomic.Bool
 
+	takesSequences atomic.Bool
+
 	comparing  sync.Mutex
 	afterToken int64
 
@@ -45,7 +47,8 @@ type session struct {
 	leases           map[string]*Lease // A lease stays here until its release is confirmed.
 	orphans          map[string]bool
 	ttlMs, longestMs int64
-	pending          map[string]*pending // The key is the request id.
+	pending          map[string]*pending // The key is the free-form id, even if that is not sent.
+	window           window
 	// This is the longest wait that the cluster is not known to refuse.
 	waitMax     time.Duration
 	limitsWaits bool // The cluster has refused a wait without a limit.
@@ -109,7 +112,14 @@ func (s *session) setPending(p *pending) {
 func (s *session) settle(t terms) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.pending, t.RequestID)
+	s.settleLocked(t.RequestID)
+}
+
+func (s *session) settleLocked(key string) {
+	if p := s.pending[key]; p != nil {
+		s.window.reach(&p.number, numberSettled)
+		delete(s.pending, key)
+	}
 }
 
 func (s *session) request(method, path, expects string, body, answer any) *request {
@@ -137,7 +147,7 @@ func (s *session) adopt(l *Lease) error {
 		return newError("LEASE_EXPIRED", "the %v ended before it could be used", l)
 	}
 	s.leases[l.grant.ID] = l
-	delete(s.pending, l.terms.RequestID)
+	s.settleLocked(l.terms.RequestID)
 	if lesser(l.deadline, l.renewedAt+fromMs(l.grant.TTLMs)/3) < s.wakeAt {
 		notify(s.wake)
 	}
@@ -307,6 +317,7 @@ func (s *session) renewed(
 	if err := s.client.call(ctx, r); err != nil {
 		return renewal, 0, err
 	}
+	s.noteSequences(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ttlMs, s.failures, s.fault = renewal.TTLMs, 0, unanswered

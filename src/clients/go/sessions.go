@@ -205,6 +205,7 @@ func (c *Client) open(key sessionKey, timeout time.Duration, seen faults) (*sess
 		return nil, err
 	}
 	s.begin(opened)
+	s.noteSequences(r)
 	return s, nil
 }
 

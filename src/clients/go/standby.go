@@ -27,7 +27,7 @@ func (w *standby) goesOn(ctx context.Context, err error, isQueued bool) bool {
 	case w.wasQueued:
 		return e.isTemporary() || errors.Is(err, ErrLimit)
 	}
-	return w.outlastsOutages && e.isTemporary()
+	return isPaced(err) || (w.outlastsOutages && e.isTemporary())
 }
 
 // warnOfLimit reports a quota that keeps a wait from queueing again. A call reports other causes.

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"context"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -77,4 +78,24 @@ func TestARefusalThatIsNoOutageEndsAWait(t *testing.T) {
 	node.scripts.Store("/acquire", refuse("LIMIT", ""))
 	_, err := client.Acquire(background, "a", WithWait(Forever))
 	wantError(t, err, ErrLimit)
+}
+
+func TestACallerThatIsSlowedGoesOnWithinItsWait(t *testing.T) {
+	node, client := start(t)
+	var refusals atomic.Int32
+	paced := func(r *http.Request) object {
+		if refusals.Add(1)%3 == 0 {
+			return nil
+		}
+		return refuseField("LIMIT", "request")(r)
+	}
+	node.scripts.Store("POST /v1/sessions?", paced)
+	node.scripts.Store("/acquire", paced)
+	take(t, client, "a")
+	work := func(context.Context, *Leadership) error { return nil }
+	wantError(t, client.Lead(background, "b", "me", work), nil)
+	limit := refusal{Code: "LIMIT", Field: "request"}
+	if w := (standby{until: forever}); !w.goesOn(background, limit.toError(), false) {
+		t.Fatal("a wait ends with the timeout of one request")
+	}
 }

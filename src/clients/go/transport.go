@@ -133,6 +133,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 				return err
 			}
 			at = route.first()
+		case isPaced(fault): // Every node would say the same.
 		case r.attempt.movesTo != "":
 			// A node that is ready may still refuse this call, so the others must get their turn.
 			if next := r.attempt.movesTo; seen[next] == nil || cuts%2 == 0 {
@@ -226,7 +227,7 @@ func (t *transport) sendAlone(
 ) (fault *Error, began instant, wait time.Duration) {
 	r := own.request
 	began, r.credential = now(), own.credential
-	r.beforeSend(began)
+	r.beforeSend(began, singlesMax)
 	if r.blocks {
 		wait = lesser(resendWaitTime, greater(0, r.waitUntil-began))
 	}

@@ -31,6 +31,8 @@ type pending struct {
 	isRefused bool // The cluster has said that it will not be granted.
 
 	// The session's mutex protects the following fields.
+	number                number
+	isWithdrawn           bool // It is being cancelled under its present id.
 	isQueued, isAbandoned bool
 	result                *waitResult
 	waitingAt             instant // A request that was sent at this time found it still waiting.
@@ -40,6 +42,7 @@ type pending struct {
 type waitResult struct {
 	grant
 	RequestID string `json:"request_id"`
+	Sequence  int64
 	Error     *refusal
 }
 
@@ -53,7 +56,7 @@ type waits struct {
 
 // decide fills in the grant, or returns the reason why there is none.
 func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) error {
-	body := p.attachBody(ctx, r)
+	body := s.attachBody(ctx, r, p)
 	for wasQueued := false; ; wasQueued = wasQueued || r.isQueued {
 		result, blocks := s.nextStep(p)
 		r.blocks = blocks
@@ -63,7 +66,9 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 		err := s.sendAcquire(ctx, r, p, body)
 		switch {
 		case err == errStillWaiting:
-		case body.AnswerQueued && refusalOf(err).Field == "answer_queued":
+		case err != nil && !body.AcceptsHoldMax && refusalOf(err).Field == "accepts_hold_max":
+			body.AcceptsHoldMax = true // That refusal is not stored, so the sequence stays.
+		case err != nil && body.AnswerQueued && refusalOf(err).Field == "answer_queued":
 			s.mu.Lock()
 			s.blocksUntil = now() + releasedNodeTime
 			s.mu.Unlock()
@@ -82,7 +87,7 @@ func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) 
 }
 
 // attachBody gives the request a copy of the terms, which its attempts then adjust.
-func (p *pending) attachBody(ctx context.Context, r *request) *terms {
+func (s *session) attachBody(ctx context.Context, r *request, p *pending) *terms {
 	body := p.terms
 	r.body = &body
 	// The time without a lane counts toward the wait. After this, every attempt must have the same
@@ -94,6 +99,12 @@ func (p *pending) attachBody(ctx context.Context, r *request) *terms {
 		if fault.refusal.Reason == "paused" {
 			body.Within = closestName(ctx, p.claim.names[0])
 		}
+		if r.sequence > 0 {
+			s.onSequenceFault(r, p, &body, fault.refusal)
+		}
+	}
+	if s.takesSequences.Load() {
+		r.onSend = func(isFirst bool, singles int) { s.number(r, p, &body, isFirst, singles) }
 	}
 	return &body
 }
@@ -112,6 +123,7 @@ func (s *session) sendAcquire(ctx context.Context, r *request, p *pending, body 
 	}
 	body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
 	err := s.client.call(ctx, r)
+	s.afterSequenceCall(r, p, body, err)
 	if err == errStillWaiting || (err == nil && r.isQueued) {
 		s.mu.Lock()
 		p.waitingAt = r.calledAt
@@ -239,7 +251,11 @@ func (s *session) readResults() (hasWorked bool, _ error) {
 		if !hasWorked {
 			s.resendLocked()
 		}
-		if p := s.pending[result.RequestID]; kind == "result" && p != nil {
+		p := s.pending[result.RequestID]
+		if result.Sequence > 0 {
+			p = s.window.find(result.Sequence)
+		}
+		if kind == "result" && p != nil {
 			p.result = result
 			notify(p.wake)
 		}

@@ -18,6 +18,7 @@ export const CLIENTS = [
   'python-newest',
   'go-newest',
   'go-race',
+  'go-sequences',
   'java-newest',
 ] as const;
 export type ClientName = (typeof CLIENTS)[number];
@@ -82,11 +83,13 @@ async function goCommand(name: ClientName, directory: string, { hasPostgres }: B
   const paths = { GO111MODULE: 'off', GOPATH: `${directory}:/usr/share/gocode` };
   const tags = hasPostgres ? ['-tags=postgres'] : [];
   const go = name === 'go-newest' ? toolPath('go') : 'go';
-  const isRace = name === 'go-race';
+  const hasSequences = name === 'go-sequences';
+  const isRace = name === 'go-race' || hasSequences;
   const env = { ...process.env, ...paths, ...(isRace && { CGO_ENABLED: '1' }) };
   await run(go, ['build', ...tags, `-race=${isRace}`, '-o', 'adapter'], { cwd, env });
   // The first data race ends the adapter, which fails its scenario.
-  return [...(isRace ? ['env', 'GORACE=halt_on_error=1'] : []), path.join(cwd, 'adapter')];
+  const variables = ['env', 'GORACE=halt_on_error=1', `ADAPTER_SEQUENCES=${hasSequences}`];
+  return [...(isRace ? variables : []), path.join(cwd, 'adapter')];
 }
 
 /** Returns the command of an adapter. `directory` is an empty scratch directory. */

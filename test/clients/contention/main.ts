@@ -27,7 +27,7 @@ const program = new Command('npm run contention --')
 const flags = program.opts<{ seconds: number; unguarded?: true }>();
 if (!(flags.seconds >= 1)) program.error('--seconds must be a number of at least 1');
 
-const CLIENTS = [...LANGUAGES, 'java-newest', 'python-gevent'] as const;
+const CLIENTS = [...LANGUAGES, 'go-sequences', 'java-newest', 'python-gevent'] as const;
 const FORK_GAP_MS = 4_000;
 const BURST_GAP_MS = 50;
 /** So many children live at a time. Each outlives the time after which an idle session closes. */
@@ -80,7 +80,11 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     }
   };
   let [owner, other] = ['main', 's1'];
-  let [kills, moves, forks, batches] = [0, 0, 0, 0];
+  let [kills, moves, forks, batches, sequences] = [0, 0, 0, 0, 0];
+  const count = (counted: { batches: number; sequences: number }): void => {
+    batches += counted.batches;
+    sequences += counted.sequences;
+  };
   const disturbCluster = async (round: number): Promise<void> => {
     if (round % 3 === 1) {
       await shards.json('shard', 'move', LOCK, '--to', other, '--pause', '15s');
@@ -90,7 +94,7 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     }
     const cluster = shards.at(owner);
     const leader = await cluster.leader();
-    batches += (await readBatches(cluster, [leader])).batches;
+    count(await readBatches(cluster, [leader]));
     await cluster.kill(leader);
     await cluster.leaderOtherThan(leader);
     await cluster.restart(leader);
@@ -111,7 +115,7 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     if (children.push(child) > CHILDREN_MAX) children.shift()?.kill();
     if (round % 2 === 1) await child.increment();
   };
-  const goWorkers = workers.filter(({ language }) => language === 'go');
+  const goWorkers = workers.filter(({ language }) => language.startsWith('go'));
   await Promise.all([
     repeat(FORK_GAP_MS, forkWorker),
     repeat(7_000, disturbCluster),
@@ -119,12 +123,12 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     ...workers.map((worker) => repeat(0, () => worker.increment())),
     ...goWorkers.map((worker) => repeat(BURST_GAP_MS, () => worker.burst())),
   ]);
-  for (const name of [owner, other]) batches += (await readBatches(shards.at(name))).batches;
+  for (const name of [owner, other]) count(await readBatches(shards.at(name)));
   console.log(
     `${flags.seconds} s, ${kills} leaders killed, ${moves} moves between shards, ${forks} forks`,
   );
-  console.log(`the nodes ran ${batches} batches`);
-  assert.ok(batches > 0, 'the Go client sent no batch');
+  console.log(`the nodes ran ${batches} batches, and ${sequences} acquires with a sequence`);
+  assert.ok(batches > 0 && sequences > 0, 'the Go client sent no batch, or no sequence');
 }
 
 async function check(pool: pg.Pool, workers: readonly Worker[]): Promise<void> {

@@ -7,7 +7,7 @@ const ROUTES: readonly [RegExp, Kind][] = [
   [/^POST .*\/(acquire|campaign)$/, 'acquire'],
   [/^POST .*\/renew$/, 'renew'],
   [/^DELETE \/v1\/(leases|sessions)\/|^POST .*\/resign$/, 'release'],
-  [/^DELETE \/v1\/requests\/|^POST \/v1\/requests\/cancel$/, 'cancel'],
+  [/^DELETE \/v1\/requests\/|^POST \/v1\/(requests|sessions\/[^/]*)\/cancel$/, 'cancel'],
   [/^GET \/v1\/sessions\/.*\/watch$/, 'results'],
   [/^GET .*\/(watch|observe)$/, 'watch'],
   [/^GET \/v1\/sessions\/.*\/leases$/, 'leases'],
@@ -16,7 +16,7 @@ const ROUTES: readonly [RegExp, Kind][] = [
 /** The status of the answer to an acquire that waits, and whose result comes on a stream. */
 const QUEUED = 202;
 /** A node plays a released one when it gets these under names that it does not know. */
-const NEW_ROUTES = /^\/v1\/(sessions\/[^/]*\/watch|requests\/cancel|batch)(?=\?|$)/;
+const NEW_ROUTES = /^\/v1\/(sessions\/[^/]*\/(watch|cancel)|requests\/cancel|batch)(?=\?|$)/;
 const NEW_MEMBER = 'answer_queued';
 /** It has the same length, so that Content-Length stays right. */
 const UNKNOWN_MEMBER = 'answer_QUEUED';
@@ -36,13 +36,27 @@ function kindOf({ method, url = '' }: http.IncomingMessage): Kind {
   return ROUTES.find(([route]) => route.test(line))?.[1] ?? 'other';
 }
 
-function keyOf({ headers }: http.IncomingMessage, body: Buffer): string {
-  const inBody = /"request_id":\s*"([^"]*)"/.exec(body.toString())?.[1];
-  return String(headers['idempotency-key'] ?? inBody ?? '');
+/** The acquires with a sequence that all relays of this process have passed on. */
+export const sequenced = { count: 0 };
+
+interface Ids {
+  readonly request_id?: string;
+  readonly sequence?: number;
+}
+
+/** A secret tells the sessions apart. */
+function keyIn({ request_id, sequence }: Ids, secret: string): string {
+  return request_id ?? (sequence === undefined ? '' : `${secret}/${sequence}`);
+}
+
+function keyOf({ headers }: http.IncomingMessage, body: Buffer, secret: string): string {
+  const ids: Ids = body.length === 0 ? {} : JSON.parse(body.toString());
+  if (ids.sequence !== undefined) sequenced.count += 1;
+  return String(headers['idempotency-key'] ?? keyIn(ids, secret));
 }
 
 interface BatchItem {
-  readonly acquire?: { readonly request_id?: string };
+  readonly acquire?: Ids;
   readonly session_secret?: string;
 }
 
@@ -50,12 +64,12 @@ interface BatchItem {
 function callsOf(traffic: Traffic, nodeId: number, request: http.IncomingMessage, body: Buffer) {
   const secret = String(request.headers['holdfast-session-secret'] ?? '');
   if (request.url?.split('?')[0] !== '/v1/batch') {
-    return [traffic.record(kindOf(request), keyOf(request, body), nodeId, secret)];
+    return [traffic.record(kindOf(request), keyOf(request, body, secret), nodeId, secret)];
   }
   const items: readonly BatchItem[] = JSON.parse(body.toString()).requests;
   return items.map(({ acquire, session_secret = secret }) => {
     const kind = acquire ? 'acquire' : 'release';
-    const call = traffic.record(kind, acquire?.request_id ?? '', nodeId, session_secret);
+    const call = traffic.record(kind, keyIn(acquire ?? {}, session_secret), nodeId, session_secret);
     return Object.assign(call, { isBatched: true });
   });
 }
@@ -92,7 +106,7 @@ async function* eventsOf(stream: http.IncomingMessage): AsyncGenerator<string> {
  * need not be the node that received the acquire.
  */
 async function passResult(traffic: Traffic, stream: Call, event: string, to: http.ServerResponse) {
-  const key = JSON.parse(/^data:([^\n]*)/m.exec(event)![1]!).request_id;
+  const key = keyIn(JSON.parse(/^data:([^\n]*)/m.exec(event)![1]!), stream.secret);
   const acquire = traffic.calls.findLast((call) => call.kind === 'acquire' && call.key === key);
   if (acquire === undefined) return void to.write(event);
   const call = { ...acquire, nodeId: stream.nodeId };
@@ -144,6 +158,7 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
     const isStream = call.kind === 'watch' || call.kind === 'results';
     if (action === 'repeat' && !isStream) await buffer(await forward());
     const reply = await forward();
+    if (isReleased) delete reply.headers['holdfast-sequences'];
     response.writeHead(reply.statusCode ?? 502, reply.headers);
     if (call.kind === 'results' && reply.statusCode === 200) {
       return passResults(traffic, call, reply, response);

@@ -33,6 +33,7 @@ func (r request) config() holdfast.Config {
 	config := holdfast.Config{
 		Endpoints: r.Endpoints, Timeout: ms(r.DeadlineMs), TokenFile: r.TokenFile,
 		CAFile: r.CAFile, CertFile: r.CertFile, KeyFile: r.KeyFile, Logger: logger{},
+		Sequences: os.Getenv("ADAPTER_SEQUENCES") == "true",
 	}
 	if r.TokenFunction {
 		config.TokenFile, config.TokenFunc = "", r.token
