@@ -8,6 +8,7 @@ import {
   CURVE_RATES,
   FLUSH_DELAY_MS_MAX,
   LEASES_DEFAULT,
+  SEQUENCED,
   SLICE_S,
   SLICE_S_MAX,
   SLICED,
@@ -45,7 +46,8 @@ Options:
   --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES}); one size for
                     ${ANY_SIZE.slice(1).join(', ')}
   --connections C   connections to the nodes; for fleet and the scene leader-stalls, clients
-  --inflight I      requests in flight over all of them, in a closed loop
+  --inflight I      requests in flight over all of them, in a closed loop; for go, the callers of
+                    its only case
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
   --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
@@ -56,6 +58,8 @@ Options:
   --slices          with --against: both clusters stay up, and a round is one slice on each, of
                     --duration seconds (${SLICE_S}, at most ${SLICE_S_MAX}); only for
                     ${SLICED.join(', ')}
+  --sequences       for ${SEQUENCED.join(', ')}: autocannon and Go number their acquires, unless
+                    the build is too old
   --build COMMIT    for open-loop and network: measures that commit instead of this checkout
   --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is each near its best;
                     ${SYSTEM_KEYS.join(', ')}

@@ -47,6 +47,8 @@ export interface BenchOptions {
   readonly against: string | null;
   /** With `against`: both clusters stay up, and a round is one slice of `durationS` on each. */
   readonly isSliced: boolean;
+  /** The acquires have sequences, in a build that has them. */
+  readonly hasSequences: boolean;
   /** The commit whose nodes are measured in place of this checkout's, as given. */
   readonly build: string | null;
   /** What `peers` compares; null for everything. */
@@ -111,6 +113,8 @@ export const DRIVEN_FROM_HERE = [
 ];
 /** Profiles that take --slices. */
 export const SLICED = ['headline', 'security', 'shards', 'client', 'latency', 'http', 'hot'];
+/** Profiles that take --sequences. */
+export const SEQUENCED = ['http-batch', 'go', 'network'];
 export const SLICE_S = 2;
 /** A load's leases must outlast two slices of the other cluster. */
 export const SLICE_S_MAX = 5;
@@ -147,6 +151,7 @@ const WORDS = {
   repeats: { type: 'string' },
   against: { type: 'string' },
   slices: { type: 'boolean' },
+  sequences: { type: 'boolean' },
   build: { type: 'string' },
   systems: { type: 'string' },
   scenes: { type: 'string' },
@@ -204,6 +209,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
       rounds: number('rounds', number('repeats', rounds)),
       against,
       isSliced: values.slices === true,
+      hasSequences: values.sequences === true,
       build: values.build ?? null,
       systems: values.systems === undefined ? null : parseSystems(values.systems),
       network: profile === 'network' ? parsePlan(values, values.transport === 'tls') : null,
@@ -216,7 +222,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
   };
 }
 
-type NumberFlag = keyof Omit<Values, 'help' | 'report' | 'setting' | 'slices'>;
+type NumberFlag = keyof Omit<Values, 'help' | 'report' | 'setting' | 'slices' | 'sequences'>;
 
 function refuser(values: Values) {
   return (flag: keyof Values, isWrong: boolean, why: string): void => {
@@ -237,6 +243,7 @@ function checkNetworkFlags(values: Values): void {
   refuse('scenes', !isNetwork, 'only for the profile network');
   refuse('clients', !isNetwork, 'only for the profile network');
   refuse('arrangements', !isNetwork, 'only for the profile network');
+  refuse('sequences', !SEQUENCED.includes(profile), `only for ${SEQUENCED.join(', ')}`);
   refuse('hgrm', isNetwork, 'network has no single latency distribution');
   const isTransport = TRANSPORTS.some((each) => each === values.transport);
   refuse('transport', !isTransport, `one of ${TRANSPORTS.join(', ')}`);
@@ -294,7 +301,8 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('rate', defaults.rate === null, `${profile} is not an open loop`);
   refuse('rate', isHalfRate && profile !== 'open-loop', '"half" is only for open-loop');
   refuse('inflight', defaults.rate !== null, `${profile} is an open loop, use --rate`);
-  refuse('inflight', defaults.inflight === null, `${profile} sets the number in flight itself`);
+  const hasInflight = defaults.inflight !== null || profile === 'go';
+  refuse('inflight', !hasInflight, `${profile} sets the number in flight itself`);
   refuse('connections', profile === 'idle', 'idle has no connections');
   const hasLibraries = profile === 'languages' || profile === 'java';
   refuse('connections', hasLibraries || profile === 'go', 'each library opens its own connections');
@@ -343,6 +351,7 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('transport', options.transport, 'tcp'),
     ...flag('build', options.build),
     ...(options.isSliced ? ['--slices'] : []),
+    ...(options.hasSequences ? ['--sequences'] : []),
     ...flag('systems', options.systems?.text ?? null),
     ...flag('scenes', options.network?.scenes.join() ?? null, parsePlan({}, false).scenes.join()),
     ...flag('clients', options.network?.clients.join() ?? null),

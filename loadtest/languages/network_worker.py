@@ -68,7 +68,7 @@ def main() -> None:
     busy, waiter, watcher, caller = connect(), connect(), connect(), connect()
     awaited, watched = busy.acquire(f"{prefix}/awaited"), busy.acquire(f"{prefix}/watched")
     start(lambda: waiter.acquire(awaited.name, wait=WAIT_S), "wait")
-    events = watcher.watch(watched.name)
+    events = watcher.watch(watched.name, revision=watched.token + 1)
     start(lambda: next(events), "watch")
     call = partial(cycle, caller, f"{prefix}/call")
     call()

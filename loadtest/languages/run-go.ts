@@ -11,9 +11,9 @@ import type { BenchOptions } from '../options.js';
 import { inTurn, type Measured, plain, type Round } from '../profiles/run.js';
 import { GO_CASES } from './plan.js';
 import { goWorkerOf } from './programs.js';
-import { WorkerLoad } from './worker-load.js';
+import { type Work, WorkerLoad } from './worker-load.js';
 
-type Case = (typeof GO_CASES)[number];
+type Case = Pick<Work, 'title' | 'callers' | 'isContended'> & { readonly key: string };
 
 const WORKER_WARM_UP_MS = 1_000;
 
@@ -29,22 +29,30 @@ export async function runGo(
   options: BenchOptions,
   round: Round,
 ): Promise<Measured> {
-  const command = [await goWorkerOf(round.build?.directory ?? projectRoot)];
+  const worker = await goWorkerOf(round.build?.directory ?? projectRoot);
+  const command = ['env', `WORKER_SEQUENCES=${options.hasSequences}`, worker];
   const endpoints = await urlsFromLeader(target);
   const counted = () => readBatches(target.cluster as Cluster);
   const loadOf = (each: Case): WorkerLoad =>
     new WorkerLoad({ ...each, command, endpoints, ttlS: LEASE_TTL_MS / 1_000 });
-  const [main] = GO_CASES;
+  const callers = options.inflight ?? 0;
+  const cases: readonly Case[] =
+    callers > 0 ? [{ key: 'many', title: `${callers} callers`, callers }] : GO_CASES;
+  const main = cases[0] as Case;
   const meters = [await runUnrecorded(target, loadOf(main), WARM_UP_MS, 'new nodes')];
   const windows = new Map<Case, Window>();
   const go: Record<string, unknown> = {};
-  for (const each of inTurn(GO_CASES, round.index)) {
+  for (const each of inTurn(cases, round.index)) {
     const [load, before] = [loadOf(each), await counted()];
     const window = await runLoad(target, load, options.durationS, each.title, WORKER_WARM_UP_MS);
     const after = await counted();
     const items = after.items - before.items;
     const batchSize = items / Math.max(1, after.batches - before.batches);
-    go[each.key] = { ...sampleOf(window), items_per_batch: batchSize };
+    go[each.key] = {
+      ...sampleOf(window),
+      items_per_batch: batchSize,
+      sequences: after.sequences - before.sequences,
+    };
     meters.push(load.meter);
     windows.set(each, window);
   }

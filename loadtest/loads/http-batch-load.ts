@@ -22,12 +22,14 @@ class BatchConnection implements Connection {
   private beganMs = 0;
   private lastToken = 0;
   private leases: string[] = [];
+  private sequence = 0;
 
   constructor(
     private readonly load: HttpLoad,
     private readonly host: string,
     private readonly session: HttpSession,
     private readonly size: number,
+    private readonly hasSequences: boolean,
   ) {}
 
   next(): string {
@@ -43,7 +45,7 @@ class BatchConnection implements Connection {
         leases.length > 0
           ? `{"release":{"lease_id":"${leases[at]}"}}`
           : `{"acquire":{"name":"${load.nextName()}","ttl_ms":${LEASE_TTL_MS},` +
-            `"session_id":"${session.id}","request_id":"${session.nextKey()}"}}`;
+            `"session_id":"${session.id}",${this.nextId(at === 0)}}}`;
     }
     return post(this.host, '/v1/batch', `{"requests":[${items}]}`, session.header);
   }
@@ -72,6 +74,14 @@ class BatchConnection implements Connection {
     return this.session.close();
   }
 
+  /** The first item of a batch acknowledges all earlier batches. */
+  private nextId(isFirst: boolean): string {
+    if (!this.hasSequences) return `"request_id":"${this.session.nextKey()}"`;
+    const acknowledged = isFirst ? `,"acknowledged":[${this.sequence}]` : '';
+    this.sequence += 1;
+    return `"sequence":${this.sequence}${acknowledged}`;
+  }
+
   /** Returns false for a result that cannot be right. */
   private take(kind: number, result: Result, earlierToken: number): boolean {
     if (kind === CommandKind.Release) return result.released === true;
@@ -83,7 +93,13 @@ class BatchConnection implements Connection {
 }
 
 /** Each connection has a session, and sends batches of `size` items. */
-export function batchConnections(size: number, sessionTtlMs: number): OpenConnection {
-  return async (host, load) =>
-    new BatchConnection(load, host, await openSession(host, load.meter, sessionTtlMs), size);
+export function batchConnections(
+  size: number,
+  sessionTtlMs: number,
+  wantsSequences: boolean,
+): OpenConnection {
+  return async (host, load) => {
+    const session = await openSession(host, load.meter, sessionTtlMs);
+    return new BatchConnection(load, host, session, size, wantsSequences && session.takesSequences);
+  };
 }

@@ -26,10 +26,10 @@ export function post(host: string, path: string, body: string, headers = ''): st
   );
 }
 
-async function ask(host: string, path: string, init: RequestInit): Promise<Record<string, string>> {
+async function ask(host: string, path: string, init: RequestInit): Promise<Response> {
   const answer = await fetch(`http://${host}${path}`, init);
   if (!answer.ok) throw new Error(`${init.method} ${path} was answered ${answer.status}`);
-  return (await answer.json()) as Record<string, string>;
+  return answer;
 }
 
 function acquirePath(name: string): string {
@@ -58,6 +58,7 @@ export interface HttpSession {
   readonly id: string;
   /** The header line with its secret. */
   readonly header: string;
+  readonly takesSequences: boolean;
   /** Returns a new request id. */
   nextKey(): string;
   close(): Promise<void>;
@@ -65,17 +66,19 @@ export interface HttpSession {
 
 export async function openSession(host: string, meter: Meter, ttlMs: number): Promise<HttpSession> {
   meter.onSent(CommandKind.SessionOpen);
-  const { session_id: id, secret } = await ask(host, '/v1/sessions', {
+  const opened = await ask(host, '/v1/sessions', {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ ttl_ms: ttlMs, request_id: randomUUID() }),
   });
+  const { session_id: id, secret } = (await opened.json()) as Record<string, string>;
   meter.onAnswer(CommandKind.SessionOpen, OutcomeCode.Ok, 0);
   const stem = randomUUID().slice(0, 13);
   let requests = 0;
   return {
     id: String(id),
     header: `holdfast-session-secret: ${secret}\r\n`,
+    takesSequences: opened.headers.has('holdfast-sequences'),
     nextKey() {
       requests += 1;
       return `${stem}-${requests}`;
@@ -83,7 +86,7 @@ export async function openSession(host: string, meter: Meter, ttlMs: number): Pr
     async close() {
       meter.onSent(CommandKind.SessionClose);
       const headers = { 'holdfast-session-secret': String(secret) };
-      await ask(host, `/v1/sessions/${id}`, { method: 'DELETE', headers });
+      await (await ask(host, `/v1/sessions/${id}`, { method: 'DELETE', headers })).text();
       meter.onAnswer(CommandKind.SessionClose, OutcomeCode.Ok, 0);
     },
   };
@@ -118,7 +121,8 @@ export function bareCaller(host: string): HttpCaller {
 /** etcd's JSON gateway: a create-if-absent transaction under one lease, then a delete. */
 export async function etcdCaller(host: string): Promise<HttpCaller> {
   const grant = { method: 'POST', body: JSON.stringify({ TTL: ETCD_LEASE_TTL_S }) };
-  const { ID: lease } = await ask(host, '/v3/lease/grant', grant);
+  const granted = await ask(host, '/v3/lease/grant', grant);
+  const { ID: lease } = (await granted.json()) as Record<string, string>;
   let key = '';
   return {
     acquire(name) {

@@ -78,6 +78,8 @@ class Side {
   ): Promise<void> {
     const { network, options, build } = this;
     const commands = new Map([...this.commands].filter(([client]) => !isEtcd(client)));
+    const go = commands.get('go');
+    if (go && options.hasSequences) commands.set('go', ['env', 'WORKER_SEQUENCES=true', ...go]);
     if (commands.size > 0) {
       const disk = scenes.includes(SLOW_FLUSH_SCENE)
         ? new Shim(mkdtempSync(path.join(tmpdir(), 'disk-')))

@@ -14,8 +14,8 @@ export interface Sample {
 }
 
 /** The counts, which tables add up because a median would hide a rare one. */
-const COUNTS = /^(lost.*|errors|closed|dials|elections|stalls|batches)$/;
-const TOTALS = ['lost_3s', 'lost_5s', 'lost_10s', 'errors', 'elections', 'batches'];
+const COUNTS = /^(lost.*|errors|closed|dials|elections|stalls|batches|sequences)$/;
+const TOTALS = ['lost_3s', 'lost_5s', 'lost_10s', 'errors', 'elections', 'batches', 'sequences'];
 const COLUMNS: Readonly<Record<keyof typeof SCENE_GROUPS, readonly string[]>> = {
   outages: [
     'gap_ms',

@@ -75,20 +75,25 @@ class SceneRun {
     const { signal } = this.fault;
     const endsNode = signal === 'SIGKILL' || signal === 'SIGTERM';
     const lasting = SERVERS.filter((nodeId) => !endsNode || nodeId !== this.victimId);
-    const countBatches = async (): Promise<number> => (await service.batches?.(lasting)) ?? 0;
+    const count = async () => (await service.counts?.(lasting)) ?? { batches: 0, sequences: 0 };
     try {
       if (!(await this.startsWell())) return false;
-      const batchesBefore = await countBatches();
+      const before = await count();
       await this.arrangement.onReady(this.workers, this.leader.nodeId);
       await this.measureFault();
       await this.endFault();
       if (this.arrangement.isDirect) await this.measureReturn();
-      const batches = (await countBatches()) - batchesBefore;
+      const after = await count();
+      const [batches, sequences] = [
+        after.batches - before.batches,
+        after.sequences - before.sequences,
+      ];
       const elections = (await service.leader()).term - this.leader.term;
       for (const worker of this.workers) {
         if (worker.failure !== null) throw new UsageError(worker.failure, EXIT_UNAVAILABLE);
         this.add(worker, { ...worker.timeline.failures(), elections });
-        if (worker.client === 'go') this.add(worker, { batches });
+        if (worker.client === 'go')
+          this.add(worker, { batches, ...(sequences > 0 && { sequences }) });
       }
     } finally {
       for (const { client, timeline } of this.workers) {

@@ -32,8 +32,8 @@ export interface Service {
   leader(): Promise<Leadership>;
   /** Waits until all nodes are linked and have the same state. */
   settle(): Promise<void>;
-  /** The HTTP batches that these nodes have run. Only Holdfast has them. */
-  batches?(nodeIds: readonly number[]): Promise<number>;
+  /** The HTTP batches and sequences that these nodes have had. Only Holdfast has them. */
+  counts?(nodeIds: readonly number[]): Promise<{ batches: number; sequences: number }>;
   /** Bounds the connections from an address, or ends that bound. Only Holdfast can. */
   setQuota?(address: string, connections?: number): Promise<void>;
 }
@@ -68,8 +68,8 @@ export class HoldfastService implements Service {
     return this.cluster.status(await this.cluster.leader());
   }
 
-  async batches(nodeIds: readonly number[]): Promise<number> {
-    return (await readBatches(this.cluster, nodeIds)).batches;
+  counts(nodeIds: readonly number[]): Promise<{ batches: number; sequences: number }> {
+    return readBatches(this.cluster, nodeIds);
   }
 
   async setQuota(address: string, connections?: number): Promise<void> {

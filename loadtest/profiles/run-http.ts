@@ -4,6 +4,7 @@
  * and without batches.
  */
 import { defaultSettings } from '../../src/schema/settings.js';
+import { readBatches } from '../../test/cluster/harness/batch-counts.js';
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
 import { batchConnections } from '../loads/http-batch-load.js';
@@ -44,17 +45,24 @@ async function runWith(
     sessionCaller(host, meter, sessionTtlMs(durationS));
   const open =
     batchSize > 0
-      ? batchConnections(batchSize, sessionTtlMs(durationS))
+      ? batchConnections(batchSize, sessionTtlMs(durationS), options.hasSequences)
       : connectionsOf(isSpread ? plainCaller : inSession);
   const load = new HttpLoad(hosts, connections, open);
   const title = batchSize > 0 ? `batches of ${batchSize}` : profile;
   const window = await runLoad(target, load, durationS, title);
+  const { sequences } = await readBatches(cluster);
   const detail = `autocannon counted ${load.faults} errors, time-outs, resets, other statuses`;
   return {
     window,
     meters: [load.meter],
     extra: {
-      http: { node: isSpread ? 'all' : 'leader', connections, pipelining: 1, batch: batchSize },
+      http: {
+        node: isSpread ? 'all' : 'leader',
+        connections,
+        pipelining: 1,
+        batch: batchSize,
+        sequences,
+      },
     },
     checks: [{ name: 'statuses', isKept: load.faults === 0, detail }, retentionCheck(options)],
     isRepeating: true,

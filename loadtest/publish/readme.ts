@@ -37,7 +37,8 @@ ${searchOutcome(results.sustained)} ${apart}The rate depends on the processor: t
 from ${cpu}, and on a faster one version ${FASTER_MACHINE.version} sustained
 ${format(FASTER_MACHINE.rate)}. Only the TypeScript and Java clients keep enough requests in flight
 for such rates; one TypeScript process did ${format(typescript)} for a few seconds. The
-default settings bound HTTP, Python and Go at ${httpAcquiresMax()} acquires a second.`;
+default settings bound HTTP, Python and Go at ${httpAcquiresMax()} acquires a second, unless
+they use [sequences](docs/reference/http.md#sequences).`;
 }
 
 function failoverSummary({ runs: { network } }: Results): string {

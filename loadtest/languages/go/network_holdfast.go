@@ -17,7 +17,7 @@ const (
 )
 
 func open(endpoints []string) *holdfast.Client {
-	client, err := holdfast.Connect(context.Background(), holdfast.Config{Endpoints: endpoints})
+	client, err := holdfast.Connect(context.Background(), configOf(endpoints))
 	check(err)
 	return client
 }
@@ -76,7 +76,9 @@ func openClients(endpoints []string, prefix string) (cycle func(name string) err
 			fmt.Println("wait")
 		}
 	}()
-	events, err := open(endpoints).Watch(ctx, watched.Name(), holdfast.WatchOptions{})
+	// A follower that is behind would otherwise report the grant.
+	afterGrant := holdfast.WatchOptions{Revision: watched.Token() + 1}
+	events, err := open(endpoints).Watch(ctx, watched.Name(), afterGrant)
 	check(err)
 	go func() {
 		if _, err := events.Next(); succeeded(err) {
