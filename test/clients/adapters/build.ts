@@ -85,7 +85,7 @@ async function goCommand(name: ClientName, directory: string, { hasPostgres }: B
   const go = name === 'go-newest' ? toolPath('go') : 'go';
   const hasSequences = name === 'go-sequences';
   const isRace = name === 'go-race' || hasSequences;
-  const env = { ...process.env, ...paths, ...(isRace && { CGO_ENABLED: '1' }) };
+  const env = { ...process.env, ...paths, ...(isRace && { CGO_ENABLED: '1', CC: 'gcc' }) };
   await run(go, ['build', ...tags, `-race=${isRace}`, '-o', 'adapter'], { cwd, env });
   // The first data race ends the adapter, which fails its scenario.
   const variables = ['env', 'GORACE=halt_on_error=1', `ADAPTER_SEQUENCES=${hasSequences}`];

@@ -49,6 +49,10 @@ function keyIn({ request_id, sequence }: Ids, secret: string): string {
   return request_id ?? (sequence === undefined ? '' : `${secret}/${sequence}`);
 }
 
+export function hasSequence({ key, secret }: Call): boolean {
+  return key.startsWith(`${secret}/`);
+}
+
 function keyOf({ headers }: http.IncomingMessage, body: Buffer, secret: string): string {
   const ids: Ids = body.length === 0 ? {} : JSON.parse(body.toString());
   if (ids.sequence !== undefined) sequenced.count += 1;

@@ -1,7 +1,9 @@
 /** Waits at nodes that fall silent, lose a connection, or are of an earlier release. */
+
 import assert from 'node:assert/strict';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import type { Adapter, Operation } from '../adapter.js';
+import { hasSequence } from '../relay/http-relay.js';
 import {
   BRIEF_MS,
   LONG_MS,
@@ -149,6 +151,8 @@ export const WAITS: readonly Scenario[] = [
         traffic.dropNext('request', 'results');
         await useWaits(scene, `${scene.name}-${nodeIds}`, moveOn);
       }
+      // Sequences need a feature level from which there is no way back to such nodes.
+      if (traffic.of('acquire').some(hasSequence)) return;
       release([]);
       await useWaits(scene, scene.name, () => {
         release(shards.main.nodeIds);
