@@ -94,6 +94,8 @@ type cancellation struct {
 	Error *refusal
 }
 
+type cancellations struct{ Results []cancellation }
+
 // withdrawAll cancels acquires with one request for each kind of id, and passes what is left to do
 // for each to then.
 func (s *session) withdrawAll(
@@ -130,7 +132,7 @@ func (s *session) cancelTogether(ctx context.Context, acquires []terms) []cancel
 		return results
 	}
 	var keys []string
-	var answer struct{ Results []cancellation }
+	var answer cancellations
 	for _, t := range acquires {
 		keys = append(keys, t.RequestID)
 	}

@@ -103,6 +103,7 @@ type refusal struct {
 	sequenced
 	Holder       *Holder
 	RequestID    string `json:"request_id"`
+	ClusterTime  *int64 `json:"cluster_time"`
 	RetryAfterMs *int64 `json:"retry_after_ms"`
 	Shard        any    // Shard is a name, but a number in the error of a stream.
 	OwnerShard   any    `json:"owner_shard"`

@@ -301,7 +301,10 @@ func (r *request) readAnswer(status int, text []byte) (*Error, error) {
 		if r.answer == nil {
 			return nil, nil
 		}
-		return nil, unmarshal(text, r.answer)
+		if err := unmarshal(text, r.answer); err != nil || !r.cancelsSequences {
+			return nil, err
+		}
+		return r.answer.(*cancellations).fault(), nil
 	}
 	var failed struct{ Error refusal }
 	if json.Unmarshal(text, &failed) == nil && failed.Error.Outcome != "" &&

@@ -144,7 +144,7 @@ func (m *monitor) tick(ctx context.Context) (next instant) {
 // have a silent node may choose that one again and again, for the pings too.
 func (m *monitor) hasStrayed(a *attempt, at instant) bool {
 	t := a.peer.target
-	isSuspect := at < t.straysUntil && !a.isIdle && a.cuts < straysMax
+	isSuspect := at < t.straysUntil && !a.isIdle && !a.isHedged && a.cuts < straysMax
 	return isSuspect && at-a.since >= greater(strayTime, 4*t.usualTime)
 }
 

@@ -276,6 +276,18 @@ func TestACallThatStraysAgainIsRepeatedWithoutAnotherPing(t *testing.T) {
 	take(t, client, "late")
 }
 
+func TestARenewalIsNoStrayWithoutAPing(t *testing.T) {
+	_, client := start(t)
+	m, renewal := &client.monitor, &attempt{peer: &peer{target: &target{straysUntil: forever}}}
+	if !m.hasStrayed(renewal, time.Second) {
+		t.Fatal("a call is not repeated")
+	}
+	renewal.isHedged = true
+	if m.hasStrayed(renewal, time.Second) {
+		t.Fatal("a renewal is cut short, although a late answer would keep its leases")
+	}
+}
+
 func TestNoConnectionToAFormerLeaderIsKept(t *testing.T) {
 	cluster := startCluster(t)
 	client := cluster.connect(t)

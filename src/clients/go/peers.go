@@ -61,6 +61,7 @@ type attempt struct {
 	since      instant
 	isClosing  bool   // A closed client may still make this attempt.
 	isIdle     bool   // No answer is due, as on a stream.
+	isHedged   bool   // Its caller sends another beside it, and a late answer still counts.
 	hasStrayed bool   // It was cut short without a ping.
 	movesTo    string // Once it is cut short, this is the endpoint to try next.
 }

@@ -11,7 +11,6 @@ package holdfast
 import (
 	"bytes"
 	"context"
-	"errors"
 )
 
 const (
@@ -51,6 +50,8 @@ func (s *session) number(r *request, p *pending, body *terms, isFirst bool, sing
 func (s *session) onSequenceFault(r *request, p *pending, body *terms, fault refusal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.window.onCarried(body.Acknowledged, fault.hasAcknowledged())
+	body.Acknowledged = nil
 	switch {
 	case fault.isOfOlderNode():
 		s.takesSequences.Store(false)
@@ -62,11 +63,9 @@ func (s *session) onSequenceFault(r *request, p *pending, body *terms, fault ref
 	if r.isInDoubt || p.isWithdrawn {
 		return
 	}
-	s.window.onCarried(body.Acknowledged, false)
 	s.window.reach(&p.number, numberSettled)
 	p.Sequence, r.sequence, r.key = 0, 0, p.RequestID
-	body.Sequence, body.Acknowledged = 0, nil
-	body.RequestID, body.AcceptsHoldMax = p.RequestID, true
+	body.Sequence, body.RequestID, body.AcceptsHoldMax = 0, p.RequestID, true
 }
 
 // afterSequenceCall takes account of the last attempt of a call.
@@ -74,12 +73,18 @@ func (s *session) afterSequenceCall(r *request, p *pending, body *terms, err err
 	if len(body.Acknowledged) > 1 || r.isQueued {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.window.onCarried(body.Acknowledged, err == nil || errors.Is(err, ErrLockBusy))
+		fault := refusalOf(err)
+		s.window.onCarried(body.Acknowledged, err == nil || fault.hasAcknowledged())
 		if r.isQueued {
 			s.window.reach(&p.number, numberQueued)
 		}
 	}
 	body.Acknowledged = nil
+}
+
+// hasAcknowledged is true if the request was in the log, and its acknowledgements were valid.
+func (r *refusal) hasAcknowledged() bool {
+	return r.ClusterTime != nil && r.Field != "acknowledged"
 }
 
 func (r *refusal) isOfOlderNode() bool {
@@ -120,7 +125,7 @@ func hasSequence(text []byte, sequence int64) bool {
 // cancelSequences returns a result for each acquire, unless the whole request has failed.
 func (s *session) cancelSequences(ctx context.Context, acquires []terms) ([]cancellation, error) {
 	var sequences []int64
-	var answer struct{ Results []cancellation }
+	var answer cancellations
 	for _, t := range acquires {
 		sequences = append(sequences, t.Sequence)
 	}
@@ -143,6 +148,18 @@ func (s *session) cancelSequences(ctx context.Context, acquires []terms) ([]canc
 		return nil, newError("NO_QUORUM", "the answer is that of another cancel")
 	}
 	return answer.Results, nil
+}
+
+// fault returns the error of a lone cancel that another attempt or node may get past. If several
+// fail, each is sent alone.
+func (c *cancellations) fault() *Error {
+	if len(c.Results) != 1 || c.Results[0].Error == nil {
+		return nil
+	} else if e := c.Results[0].Error.toError(); e.isTemporary() || e.Is(ErrUnauthenticated) {
+		c.Results = nil // The next answer must not inherit this error.
+		return e
+	}
+	return nil
 }
 
 // sequenced is what the answer to a request with a sequence repeats.

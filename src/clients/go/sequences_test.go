@@ -265,3 +265,47 @@ func TestAFullWindowGivesFreeFormIDs(t *testing.T) {
 	s.mu.Unlock()
 	node.wantSent(t, client, "a", "key")
 }
+
+func TestABacklogOfAcknowledgementsDrainsThroughRefusals(t *testing.T) {
+	node, client := startSequences(t)
+	take(t, client, "first")
+	s, _ := client.sessionOf(background, sessionKey{shard: mainShard})
+	s.mu.Lock()
+	waits := make([]pending, 1+2*windowMax)
+	for at := range waits {
+		s.window.take(&waits[at], 0)
+		s.window.reach(&waits[at].number, numberQueued)
+	}
+	for at := range waits[1:] {
+		s.window.reach(&waits[1+at].number, numberSettled)
+	}
+	s.mu.Unlock()
+	full := object{"code": "LIMIT", "field": "sequence", "outcome": "none", "cluster_time": 0}
+	node.answer("a", always(object{"error": full}))
+	take(t, client, "a")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w := &s.window; len(w.unsent) != 2*windowMax-singlesMax+1 || w.limit() != windowMax {
+		t.Fatal(len(w.unsent), "numbers are left, and the window has", w.limit())
+	}
+}
+
+func TestAShrunkWindowGrowsAgain(t *testing.T) {
+	w := window{size: 1}
+	for count := 0; count <= regrowthCount+1; count++ {
+		p := new(pending)
+		w.take(p, 0)
+		w.reach(&p.number, numberSettled)
+	}
+	if w.limit() != windowMax {
+		t.Fatal("the window has", w.limit())
+	}
+}
+
+func TestACancelThatANodeCannotServeIsAFaultOfItsRequest(t *testing.T) {
+	r := request{expects: "results", cancelsSequences: true, answer: new(cancellations)}
+	text := `{"results":[{"error":{"code":"NO_QUORUM","outcome":"none"}}],"statuses":[503]}`
+	if fault, _ := r.readAnswer(http.StatusOK, []byte(text)); fault == nil || !fault.isTemporary() {
+		t.Fatal("it would not go on to another node:", fault)
+	}
+}

@@ -102,7 +102,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		}
 		fault, began, wait, mustGoAlone := (*Error)(nil), instant(0), time.Duration(0), false
 		if own.batch == nil {
-			r.attempt = &attempt{route: route, cuts: cuts}
+			r.attempt = &attempt{route: route, cuts: cuts, isHedged: r.once}
 			fault, began, wait = t.sendAlone(ctx, own, route.endpoints[at])
 		} else {
 			route, at = own.batch.route, own.batch.at

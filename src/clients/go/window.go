@@ -16,6 +16,8 @@ import (
 const (
 	windowMax  = 1024 // This is the default of the setting sessionWindow.
 	singlesMax = 64   // One request acknowledges at most this many beside its cumulative number.
+	// After this many numbers, a window that has shrunk tries its full size again.
+	regrowthCount = 16 * windowMax
 )
 
 type numberState int
@@ -50,7 +52,7 @@ type window struct {
 func (w *window) last() int64 { return w.known + int64(len(w.recent)) }
 
 func (w *window) limit() int64 {
-	if w.size == 0 {
+	if w.size == 0 || w.last() > w.shrunkAt+regrowthCount {
 		return windowMax
 	}
 	return w.size
@@ -162,9 +164,11 @@ func (w *window) onCarried(carried []int64, isApplied bool) {
 	}
 }
 
-// shrink halves the window after the cluster has refused this number, once for all under way.
+// shrink halves the window after the cluster has refused this number, once for all under way. Many
+// waits that end together fill the cluster's window too, but only until they are acknowledged.
 func (w *window) shrink(refused int64) {
-	if refused > w.shrunkAt {
+	w.prune()
+	if refused > w.shrunkAt && int64(len(w.unsent)) <= w.limit()/2 {
 		w.size, w.shrunkAt = greater(1, w.limit()/2), w.last()
 	}
 }

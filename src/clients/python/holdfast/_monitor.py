@@ -51,7 +51,8 @@ def _has_strayed(attempt: Attempt, now: float) -> bool:
     """
     target = attempt.peer.target
     is_suspect = now < target.strays_until and not attempt.is_idle and attempt.cuts < STRAYS_MAX
-    return is_suspect and now - attempt.since >= max(STRAY_S, 4 * target.usual_s)
+    is_late = now - attempt.since >= max(STRAY_S, 4 * target.usual_s)
+    return is_suspect and is_late and not attempt.is_hedged
 
 
 class Monitor:

@@ -149,8 +149,10 @@ class Attempt:
     moves_to: Endpoint | None = None
     """Once it is cut short, this is the endpoint to try next."""
 
-    def __init__(self, route: Route, cuts: int) -> None:
+    def __init__(self, route: Route, cuts: int, is_hedged: bool = False) -> None:
         self.route = route
+        self.is_hedged = is_hedged
+        """True if its caller sends another beside it, and a late answer still counts."""
         self.cuts = cuts
         """This many earlier attempts of the call were cut short."""
 

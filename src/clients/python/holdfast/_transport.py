@@ -101,7 +101,7 @@ class Transport:
         attempts, cuts, refused_until = 0, 0, math.inf
         while _clock.now() < deadline:
             lane = Lane(request.shard)
-            request.attempt = attempt = Attempt(route, cuts)
+            request.attempt = attempt = Attempt(route, cuts, once)
             try:
                 if not await self._enter(scope, request, lane, deadline, 2 * patience + ATTEMPT_S):
                     break
