@@ -289,12 +289,12 @@ export class OperationRoutes {
   private senderOf(
     call: HttpCall,
     caller: HttpCaller,
-    { command }: Route,
+    { command, id }: Route,
     { session }: Named,
   ): UpstreamCaller {
     const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
     const isPaced = command === Commands.Acquire || command === Commands.SessionOpen;
-    if (isPaced && session === null && this.busySockets.isBusy(call.head.peer)) {
+    if (isPaced && session === null && this.busySockets.isBusy(call.head.peer, id)) {
       return { credential: sender.credential, token: sender.token, isBusy: true };
     }
     const isAudited =

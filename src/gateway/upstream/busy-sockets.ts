@@ -15,17 +15,25 @@ export interface ResultsReplica {
 }
 
 export class BusySockets {
-  private callers: BusyCallers<Origin> | null = null;
+  private callers: BusyCallers<Origin | string> | null = null;
   private untilMs = 0;
 
   constructor(private readonly replica: ResultsReplica) {}
 
-  /** Counts a request that stores a result. An engine has one `peer` for each connection. */
-  isBusy(peer: Origin): boolean {
+  /**
+   * Counts a request that stores a result. An engine has one `peer` for each connection. A caller
+   * may open one for each request, so a first request also counts for its address and route.
+   */
+  isBusy(peer: Origin, routeId: string): boolean {
     const { filled, retentionMs } = this.replica.storedResults;
     const nowMs = performance.now();
     if (filled >= COUNTED_FROM) this.untilMs = nowMs + retentionMs;
     this.callers = nowMs < this.untilMs ? (this.callers ?? new BusyCallers()) : null;
-    return this.callers?.count(peer, nowMs * US_PER_MS, (retentionMs * US_PER_MS) / 2) ?? false;
+    const { callers } = this;
+    if (callers === null) return false;
+    const [nowUs, halfLifeUs] = [nowMs * US_PER_MS, (retentionMs * US_PER_MS) / 2];
+    const isFirst = !callers.has(peer);
+    if (callers.count(peer, nowUs, halfLifeUs)) return true;
+    return isFirst && callers.count(`${routeId} ${peer.address}`, nowUs, halfLifeUs);
   }
 }

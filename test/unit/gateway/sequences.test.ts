@@ -158,5 +158,15 @@ t.test('without sessions, a busy connection is slowed and another is served', as
   for (let count = 0; count < 25; count += 1) await send();
   t.equal((await send()).statuses.at(-1), 429);
   const items = ['1', '2', '3'].map((name) => ({ acquire: { name } }));
-  t.match(await json(await quiet('/v1/batch', { requests: items })), { statuses: [200, 200, 200] });
+  matchExactly(t, await json(await quiet('/v1/batch', { requests: items })), {
+    statuses: [200, 200, 200],
+  });
+});
+
+t.test('so is a busy caller that opens a connection for each request', async (t) => {
+  const address = await serve(t, { node: new LoneLeader({ freeResultsMax: 80 }), clusterId: '' });
+  const statusOf = async (path: string) => (await connectionTo(t, address)(path, {})).statusCode;
+  let status = 0;
+  for (let count = 0; count < 80; count += 1) status = (await statusOf('/v1/locks/a/acquire'))!;
+  t.strictSame([status, await statusOf('/v1/sessions')], [429, 200]);
 });

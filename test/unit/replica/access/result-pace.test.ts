@@ -5,6 +5,7 @@ import { ResultPace } from '../../../../src/replica/quotas/result-pace.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { storedResultsWarning } from '../../../../src/views/stored-results.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { type Caller, LoneLeader, outcomeOf, tally, times } from './lone-leader.js';
 
 const BOUND = 60_000;
@@ -72,7 +73,9 @@ t.test('a quiet caller is served, and the refusal and the status name the settin
   t.equal(storedResultsWarning(node.replica.status().counters), '');
   const { messages, quiets } = contend(node, () => busy, node.connect(), 80);
   t.strictSame(quiets, ['OK']);
-  t.match(messages, [/near its limit of 400 .* raise freeResultsMax, .* Config\.Sequences/]);
+  matchExactly(t, messages, [
+    /near its limit of 400 .* raise freeResultsMax, .* Config\.Sequences/,
+  ]);
   t.match(storedResultsWarning(node.replica.status().counters), /of 400 results .*freeResultsMax/);
 });
 
@@ -82,7 +85,7 @@ t.test('so is another program of the busy caller’s tenant', async (t) => {
   const busy = node.connect(token);
   const { messages, quiets } = contend(node, () => busy, node.connect(token), 80);
   t.strictSame(quiets, ['OK']);
-  t.match(messages, [/the principal shop is near its share/]);
+  matchExactly(t, messages, [/the principal shop is near its share/]);
 });
 
 t.test('a slowed caller can still retry, cancel and release', async (t) => {
