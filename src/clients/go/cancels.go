@@ -31,6 +31,7 @@ func (s *session) later(chore func() error) {
 func (s *session) cancelLater(p *pending) {
 	s.mu.Lock()
 	p.isAbandoned = true
+	s.endAbandonedLocked(p)
 	s.mu.Unlock()
 	s.chores.mu.Lock()
 	defer s.chores.mu.Unlock()

@@ -34,7 +34,10 @@ func (t *transport) warnOfOutage(shard string, since instant, seen faults, cause
 	for _, fault := range seen {
 		kinds = append(kinds, fault.kind())
 	}
-	const message = "the cluster is unavailable, and the client goes on trying"
+	message := "the cluster is unavailable, and the client goes on trying"
+	if isPaced(cause) {
+		message = "the cluster slows this client, which goes on trying"
+	}
 	t.log.warnRarely("shard "+shard, kinds, message, "shard", shard, "error", cause)
 }
 

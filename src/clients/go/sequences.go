@@ -168,9 +168,27 @@ type sequenced struct {
 	SessionID string `json:"session_id"`
 }
 
+// endAbandonedLocked uses the stream's result for a wait that its caller has left, since a proxy
+// may block the cancel. No caller can get that lease any more.
+func (s *session) endAbandonedLocked(p *pending) {
+	if t, result := p.terms, p.result; !p.isAbandoned || t.Sequence == 0 || result == nil {
+		return
+	} else if result.Error != nil {
+		s.settleLocked(t.RequestID)
+	} else {
+		s.later(func() error { return s.releaseUnused(s.ctx, result.ID, t) })
+	}
+}
+
 // withdrawSequence is withdraw for an acquire that has a sequence. Only the cluster's word settles
 // it, because it must not be acknowledged while it may be pending.
 func (s *session) withdrawSequence(ctx context.Context, t terms) error {
+	s.mu.Lock()
+	isSettled := s.pending[t.RequestID] == nil
+	s.mu.Unlock()
+	if isSettled {
+		return nil
+	}
 	results, err := s.cancelSequences(ctx, []terms{t})
 	if err != nil {
 		return err

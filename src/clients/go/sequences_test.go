@@ -185,6 +185,19 @@ func TestAGrantThatCannotBeConfirmedIsReleasedBeforeItIsAcknowledged(t *testing.
 	}
 }
 
+func TestAnAbandonedWaitIsReleasedAlthoughItsCancelIsBlocked(t *testing.T) {
+	node, client := startSequences(t)
+	node.holdCancels("")
+	node.answer("waited", queueSequence, queueSequence, queueSequence, queueSequence)
+	_, err := client.Acquire(background, "waited", WithWait(time.Millisecond))
+	wantError(t, err, ErrWaitTimeout)
+	node.results <- object{"sequence": 1, "lease_id": "late"}
+	waitUntilSettled(t, client)
+	if node.saw("DELETE /v1/leases/late") == 0 {
+		t.Fatal("the lease was not released")
+	}
+}
+
 func TestTheStreamNamesAWaitByItsSequence(t *testing.T) {
 	node, client := startSequences(t)
 	node.answer("waited", queueSequence, queueSequence, queueSequence)

@@ -257,6 +257,7 @@ func (s *session) readResults() (hasWorked bool, _ error) {
 		}
 		if kind == "result" && p != nil {
 			p.result = result
+			s.endAbandonedLocked(p)
 			notify(p.wake)
 		}
 		s.mu.Unlock()

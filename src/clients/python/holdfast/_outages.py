@@ -5,7 +5,7 @@ import math
 from . import _clock
 from ._config import Config, Endpoint
 from ._deployment import Deployment, OtherCluster
-from ._errors import HoldfastError, Replaced
+from ._errors import HoldfastError, Replaced, is_paced
 from ._http import ANY_SHARD, STREAM, Request
 from ._notices import Log
 
@@ -38,6 +38,8 @@ class Outages:
         reason = reasons_of(cause) if isinstance(cause, dict) else cause
         topic = "the cluster" if shard in ("main", ANY_SHARD, STREAM) else f"the shard {shard}"
         text = "%s is unavailable, and the client goes on trying: %s"
+        if any(map(is_paced, cause.values() if isinstance(cause, dict) else [cause])):
+            text = "%s slows this client, which goes on trying: %s"
         self._log.warn_rarely(topic, kinds, text, topic, reason)
 
     def note(self, faults: Faults, endpoint: Endpoint) -> None:
