@@ -74,6 +74,7 @@ function headOf(batch: RequestHead, secret: string, deadline: string, last?: Req
   head.identity = batch.identity;
   head.contentType = batch.contentType;
   head.trace = batch.trace;
+  head.userAgent = batch.userAgent;
   head.authorization = batch.authorization;
   head.websocketProtocols = batch.websocketProtocols;
   head.secret = ownSecret;

@@ -294,7 +294,7 @@ export class OperationRoutes {
   ): UpstreamCaller {
     const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
     const isPaced = command === Commands.Acquire || command === Commands.SessionOpen;
-    if (isPaced && session === null && this.busySockets.isBusy(call.head.peer, id)) {
+    if (isPaced && session === null && this.busySockets.isBusy(call.head, id)) {
       return { credential: sender.credential, token: sender.token, isBusy: true };
     }
     const isAudited =

@@ -15,10 +15,6 @@ export class BusyCallers<Key> {
   private squares = 0;
   private halvedUs = 0;
 
-  has(key: Key): boolean {
-    return this.counts.has(key);
-  }
-
   /** Counts a request, and says whether its caller is busy. Counts halve every `halfLifeUs`. */
   count(key: Key, nowUs: number, halfLifeUs: number): boolean {
     const halvings = Math.floor((nowUs - this.halvedUs) / halfLifeUs);

@@ -129,12 +129,12 @@ for (const via of ['a', 'main'] as const) {
 }
 
 /** Returns a function that posts on one connection. */
-function connectionTo(t: Test, address: string) {
+function connectionTo(t: Test, address: string, userAgent = 'busy') {
   const agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
   t.teardown(() => agent.destroy());
   return (path: string, body: object) =>
     new Promise<http.IncomingMessage>((resolve) => {
-      const options = { method: 'POST', agent, headers: JSON_TYPE };
+      const options = { method: 'POST', agent, headers: { ...JSON_TYPE, 'user-agent': userAgent } };
       http.request(`http://${address}${path}`, options, resolve).end(JSON.stringify(body));
     });
 }
@@ -165,8 +165,10 @@ t.test('without sessions, a busy connection is slowed and another is served', as
 
 t.test('so is a busy caller that opens a connection for each request', async (t) => {
   const address = await serve(t, { node: new LoneLeader({ freeResultsMax: 80 }), clusterId: '' });
-  const statusOf = async (path: string) => (await connectionTo(t, address)(path, {})).statusCode;
+  const statusOf = async (path: string, agent?: string) =>
+    (await connectionTo(t, address, agent)(path, {})).statusCode;
   let status = 0;
   for (let count = 0; count < 80; count += 1) status = (await statusOf('/v1/locks/a/acquire'))!;
-  t.strictSame([status, await statusOf('/v1/sessions')], [429, 200]);
+  const others = [await statusOf('/v1/sessions'), await statusOf('/v1/locks/b/acquire', 'curl')];
+  t.strictSame([status, ...others], [429, 200, 200]);
 });
