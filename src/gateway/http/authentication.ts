@@ -123,6 +123,11 @@ export class Authentication {
     return retryMs === 0;
   }
 
+  /** False if isWithinRate is always true for this caller. */
+  hasRate({ address }: { readonly address: string }): boolean {
+    return this.replica.access.hasAddressRate(address);
+  }
+
   private answerOverRate(call: HttpCall, retryMs: number): void {
     const { address } = call.head.peer;
     const message = `the address ${address} has reached its limit of requests a second`;

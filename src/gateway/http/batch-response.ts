@@ -24,6 +24,7 @@ export class BatchResponse {
   /** The status of an item is 0 until it is answered. */
   private readonly statuses: number[];
   private unanswered: number;
+  private added = 0;
 
   constructor(
     readonly call: HttpCall,
@@ -41,9 +42,31 @@ export class BatchResponse {
 
   /** Returns the call of the next item. `body` is for a call that reads its own. */
   add(head: RequestHead, body = ''): HttpCall {
-    const item = new ItemPort(this, this.items.length, head, body);
-    this.items.push(item);
+    return this.open(this.addPlain(), head, body).call;
+  }
+
+  /** Returns the position of the next item. It ends with putPlain, or gets a call later. */
+  addPlain(): number {
+    this.queue.count(1);
+    this.added += 1;
+    return this.added - 1;
+  }
+
+  putPlain(at: number, status: number, text: string): void {
+    this.queue.count(-1);
+    this.put(at, status, text);
+  }
+
+  callOfPlain(at: number): HttpCall {
+    const item = this.open(at, this.call.head, '');
+    if (this.call.isGone) item.disconnected();
     return item.call;
+  }
+
+  private open(at: number, head: RequestHead, body: string): ItemPort {
+    const item = new ItemPort(this, at, head, body);
+    this.items.push(item);
+    return item;
   }
 
   put(at: number, status: number, text: string): void {
@@ -75,7 +98,6 @@ class ItemPort implements ResponsePort {
     private readonly body: string,
   ) {
     this.call = new HttpCall(head, this);
-    batch.queue.count(1);
   }
 
   disconnected(): void {

@@ -14,7 +14,7 @@ import { HTTP_BATCH_ITEMS_MAX, HTTP_BODY_BYTES_MAX } from '../limits.js';
 import type { ShardRouter } from '../shards/shard-router.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
-import { type BatchItem, itemKindOf, localValuesOf, readItem } from './api/batch-items.js';
+import { ACQUIRE, type BatchItem, itemKindOf, localValuesOf, readItem } from './api/batch-items.js';
 import { BadParameter, readBody, withQuery } from './api/requests.js';
 import { HttpHeader, type Route } from './api/route.js';
 import { shardParametersOf } from './api/shard-parameters.js';
@@ -23,7 +23,8 @@ import { BatchQueue } from './batch-queue.js';
 import { BatchResponse } from './batch-response.js';
 import type { HttpCall } from './http-call.js';
 import { isJson, parseJson } from './json-body.js';
-import type { OperationRoutes } from './operation-routes.js';
+import type { OperationMeter, OperationRoutes } from './operation-routes.js';
+import { PlainItems } from './plain-items.js';
 import { deadlineOf, RequestHead } from './request-head.js';
 
 export interface BatchMeter {
@@ -36,7 +37,7 @@ export interface BatchHost {
   readonly authentication: Authentication;
   readonly operations: OperationRoutes;
   readonly router: ShardRouter;
-  readonly meter: BatchMeter;
+  readonly meter: BatchMeter & OperationMeter;
   nodeInfo(): NodeInfo;
   /** Returns false after it has refused the call. */
   isAdmitted(call: HttpCall, caller: HttpCaller, route: Route): boolean;
@@ -135,7 +136,10 @@ export class BatchRoute {
     const response = new BatchResponse(batch, items.length, host.nodeInfo, this.queue);
     host.meter.onBatch(items.length);
     let head = headOf(batch.head, '', '');
+    const plain = this.plainItemsOf(response, caller);
     for (const given of items) {
+      if (plain?.trySend(given) === true) continue;
+      plain?.flush();
       const kind = itemKindOf(given);
       const item = readItem(given, kind);
       if (item instanceof BadParameter) {
@@ -149,6 +153,18 @@ export class BatchRoute {
       head = headOf(batch.head, item.secret, item.deadline, head);
       this.startItem(response, head, caller, item);
     }
+    plain?.flush();
+  }
+
+  /** Returns null if the router, a limit of the gateway or a bad header could concern an item. */
+  private plainItemsOf(response: BatchResponse, caller: HttpCaller): PlainItems | null {
+    const { router, authentication, operations, meter, fail } = this.host;
+    const { head } = response.call;
+    const deadlineMs = deadlineOf(head);
+    if (head.query !== '' || deadlineMs === 0 || authentication.hasRate(head.peer)) return null;
+    if (router.takes({ routing: null, head }, ACQUIRE.route, '')) return null;
+    const upstream = operations.upstreamFor(caller, response.count);
+    return upstream && new PlainItems(response, upstream, deadlineMs, meter, fail);
   }
 
   private startItem(

@@ -90,6 +90,11 @@ export class Exchange implements Caller {
     }
   }
 
+  /** Takes the place of `start` for an operation that has been sent already. */
+  adopt(correlation: number): void {
+    this.correlation = correlation;
+  }
+
   onReply(reply: Reply): void {
     if (reply.code === ErrorCode.Queued) {
       this.onQueued(reply);

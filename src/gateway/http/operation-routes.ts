@@ -18,6 +18,7 @@ import { awaitShards, type SyncingReplica } from '../shards/await-shards.js';
 import { BusySockets, type ResultsReplica } from '../upstream/busy-sockets.js';
 import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
+import type { Upstream } from '../upstream/upstream.js';
 import { ANONYMOUS_CALLER, type UpstreamCaller, withAddress } from '../upstream/upstream-caller.js';
 import type { LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool.js';
 import { answerBad, answerNoSecret, answerOverloaded, type NodeInfo } from './answer.js';
@@ -105,6 +106,12 @@ export class OperationRoutes {
   /** Answers pending requests with UNKNOWN_OUTCOME. */
   close(): void {
     this.upstreams.close();
+  }
+
+  /** The way to the leader for `count` acquires and releases; null if a limit may refuse one. */
+  upstreamFor(caller: HttpCaller, count: number): Upstream | null {
+    const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
+    return this.upstreams.take(sender, caller.identity, false, count)?.toLeader() ?? null;
   }
 
   start(call: HttpCall, caller: HttpCaller, route: Route, subject: string, body: Values): void {

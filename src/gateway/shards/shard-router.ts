@@ -256,6 +256,8 @@ export class ShardRouter {
     const { node, status, error, rest } = reply;
     const name = shardName(this.parts.map(), exchange.shard);
     const headers = [...reply.headers, ['holdfast-shard', name] as const];
+    // As without shards, a request that was refused before it was read names no sequence.
+    if (error !== null && !('sequence' in error)) call.sequenced = null;
     if (error !== null) return answerJson(call, node, status, { error }, headers);
     const isNamed = this.parts.map().isSharded && namesShard(route);
     const named = (json: string): string => (isNamed ? withShardName(json, name) : json);

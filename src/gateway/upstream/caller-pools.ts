@@ -50,11 +50,16 @@ export class CallerPools {
     return this.total;
   }
 
-  /** The pool for one more request. Null if the gateway, or the caller's share of it, is full. */
-  take(caller: UpstreamCaller, identity: Identity, hasReserve: boolean): UpstreamPool | null {
+  /** The pool for `count` more requests. Null if the gateway, or the caller's share of it, is full. */
+  take(
+    caller: UpstreamCaller,
+    identity: Identity,
+    hasReserve: boolean,
+    count = 1,
+  ): UpstreamPool | null {
     if (identity !== this.last.identity) this.last = { identity, tenant: tenantKeyOf(identity) };
     const { tenant } = this.last;
-    const capacity = HTTP_CALLS_MAX + (hasReserve ? HTTP_CALLS_RESERVE : 0);
+    const capacity = HTTP_CALLS_MAX + (hasReserve ? HTTP_CALLS_RESERVE : 0) - (count - 1);
     if (this.isFull(identity, tenant, capacity)) {
       this.recount();
       if (this.isFull(identity, tenant, capacity)) return null;
@@ -63,8 +68,8 @@ export class CallerPools {
     if (entry === null) return null;
     entry.tenant = tenant;
     entry.usedAtMs = performance.now();
-    this.total += 1;
-    this.byTenant.set(tenant, (this.byTenant.get(tenant) ?? 0) + 1);
+    this.total += count;
+    this.byTenant.set(tenant, (this.byTenant.get(tenant) ?? 0) + count);
     return entry.pool;
   }
 

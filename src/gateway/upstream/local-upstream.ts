@@ -31,6 +31,8 @@ export interface LocalReplica {
 export class InnerConnection implements Transport {
   readonly connection: Connection;
   private readonly scratch = new OutBuffer();
+  private framePosition = 0;
+  private appended = 0;
 
   constructor(
     private readonly replica: LocalReplica,
@@ -53,12 +55,26 @@ export class InnerConnection implements Transport {
   }
 
   send(correlation: number, deadlineMs: number, operation: readonly PackValue[]): void {
+    this.append(correlation, deadlineMs, operation);
+    this.deliver();
+  }
+
+  /** Adds a request to the frame that `deliver` sends. */
+  append(correlation: number, deadlineMs: number, operation: readonly PackValue[]): void {
     const { scratch } = this;
-    scratch.clear();
-    const position = beginFrame(scratch);
+    if (this.appended === 0) {
+      scratch.clear();
+      this.framePosition = beginFrame(scratch);
+    }
     encodeRequest(scratch, correlation, deadlineMs, operation);
-    endFrame(scratch, position, 1);
-    const { replica, connection } = this;
+    this.appended += 1;
+  }
+
+  deliver(): void {
+    const { replica, connection, scratch, appended } = this;
+    if (appended === 0) return;
+    this.appended = 0;
+    endFrame(scratch, this.framePosition, appended);
     inReplica(() => replica.receive(connection, scratch.bytes, FRAME_HEADER_BYTES, scratch.length));
   }
 
@@ -100,6 +116,7 @@ export class InnerConnection implements Transport {
 
 export class LocalUpstream extends Upstream {
   private readonly inner: InnerConnection;
+  private isGathering = false;
 
   constructor(replica: LocalReplica, caller: UpstreamCaller) {
     super();
@@ -117,12 +134,22 @@ export class LocalUpstream extends Upstream {
     this.loseAll(true);
   }
 
+  override gather(): void {
+    this.isGathering = true;
+  }
+
+  override flush(): void {
+    this.isGathering = false;
+    this.inner.deliver();
+  }
+
   protected override write(
     correlation: number,
     deadlineMs: number,
     operation: readonly PackValue[],
   ): void {
     if (this.isClosed) queueMicrotask(() => this.loseAll(false));
+    else if (this.isGathering) this.inner.append(correlation, deadlineMs, operation);
     else this.inner.send(correlation, deadlineMs, operation);
   }
 

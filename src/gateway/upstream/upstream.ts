@@ -91,6 +91,15 @@ export abstract class Upstream implements ReplyHandler<Waiting> {
     return correlation;
   }
 
+  /** From now until `flush`, operations may be held back to go in one frame. They must be small. */
+  gather(): void {
+    // A connection to another node does that in every turn.
+  }
+
+  flush(): void {
+    // See gather.
+  }
+
   /** The caller has gone, so the leader should stop keeping its place in the queue alive (I7). */
   abandon(correlation: number, place: number): void {
     this.waiting.delete(correlation);

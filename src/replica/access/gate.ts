@@ -103,6 +103,10 @@ export class AccessGate implements AccessPolicy {
     return addressRetryMs(this.state, address, isHighPriority);
   }
 
+  hasAddressRate(address: string): boolean {
+    return this.state.accounts.quotaOf('address', address).rate !== undefined;
+  }
+
   /**
    * Counts a failed login against its address. Returns 0, or the ms until the next may be tried.
    */

@@ -17,6 +17,7 @@ const ACQUIRE = fc.record({
   request: fc.nat(400),
   session: fc.constantFrom('none', 'none', 'first', 'second', 'wrong secret', 'no secret'),
   waits: fc.boolean(),
+  hasSequence: fc.boolean(),
   terms: fc.record({
     ttl_ms: sometimes(fc.constantFrom<unknown>(5_000, 1, -1, '5')),
     mode: sometimes(fc.constantFrom('shared', 'shared', 'sole')),
@@ -87,6 +88,7 @@ async function shardedSide(t: Test): Promise<Side> {
 class Script {
   readonly leases = [UNKNOWN_ID, 'no id'];
   private readonly acquires: Item[] = [];
+  private sequence = 0;
 
   constructor(private readonly sessions: readonly { session_id: string; secret: string }[]) {}
 
@@ -98,11 +100,18 @@ class Script {
         const lease_id = this.leases.at(-1 - (step.release % Math.min(6, this.leases.length)))!;
         return [{ release: { lease_id, ...step.flags } }];
       }
-      const { name, request, session, waits, terms } = step;
+      const { name, request, session, waits, hasSequence, terms } = step;
       const acquire = { name, request_id: `r${request}`, ...terms };
       if (session === 'none') return [{ acquire }];
       const { session_id, secret } = this.sessions[session === 'second' ? 1 : 0]!;
       const wait = waits && { wait_ms: LONG_MS, answer_queued: true };
+      if (hasSequence && session === 'first') {
+        // These take the fast path if the batch has the secret.
+        this.sequence += 1;
+        const acknowledged = request % 4 === 0 ? [request % 8] : undefined;
+        const own = { name, ttl_ms: terms.ttl_ms, sequence: this.sequence, acknowledged };
+        return [{ acquire: { ...own, session_id, ...wait } }];
+      }
       const given = session === 'wrong secret' ? UNKNOWN_ID : secret;
       const session_secret = session === 'no secret' ? undefined : given;
       return [{ acquire: { ...acquire, session_id, ...wait }, session_secret }];
@@ -159,9 +168,15 @@ async function compare(t: Test, alone: Side, batched: Side): Promise<void> {
     const requests = [...script.itemsOf(steps), ...(isSharded ? [far] : [])];
     if (requests.length === 0) continue;
     const wanted = [];
-    for (const item of requests) wanted.push(await askAlone(alone.base, item));
+    const secret = round % 4 === 0 ? undefined : sessions[0].secret;
+    for (const item of requests) {
+      wanted.push(
+        await askAlone(alone.base, { ...item, session_secret: item.session_secret ?? secret }),
+      );
+    }
     const batch = twins.translate({ requests });
-    const { results, statuses } = (await ask(`${batched.base}/v1/batch`, 'POST', batch)).body;
+    const { results, statuses } = (await ask(`${batched.base}/v1/batch`, 'POST', batch, secret))
+      .body;
     for (const [at, { body }] of wanted.entries()) twins.learn(body.lease_id, results[at].lease_id);
     const found = requests.map((_, at) => ({ status: statuses[at], body: results[at] }));
     const translated = twins.translate(wanted).map(comparable);

@@ -9,10 +9,15 @@ import {
   HTTP_BATCH_RUNNING_MAX,
   HTTP_BATCHES_QUEUED_MAX,
 } from '../../../src/gateway/limits.js';
+import { arrayAt } from '../../../src/wire/msgpack/reader.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { loneShards } from '../client/shards/lone-shards.js';
 import { loneGateways, serve } from './lone-gateways.js';
+
+/** A frame has two elements before its requests. */
+const requestsIn = (bytes: Uint8Array, start: number, end: number) =>
+  arrayAt(bytes, start, end) - 2;
 
 function fullQueue(): BatchQueue {
   const queue = new BatchQueue(() => undefined);
@@ -50,7 +55,7 @@ t.test('a flood of batches puts a bounded number of items ahead of a renewal', a
   const receive = replica.receive.bind(replica);
   let most = 0;
   replica.receive = (...given) => {
-    arrived += 1;
+    arrived += requestsIn(given[1], given[2], given[3]);
     most = Math.max(most, arrived - answered);
     return receive(...given);
   };
@@ -79,7 +84,7 @@ async function stalled(t: Test) {
   main.node.settle = (...given) => (isStalled ? undefined : settle(...given));
   const receive = main.node.replica.receive.bind(main.node.replica);
   main.node.replica.receive = (...given) => {
-    arrived += 1;
+    arrived += requestsIn(given[1], given[2], given[3]);
     return receive(...given);
   };
   const send = (requests: unknown[], deadlineMs = 60_000) =>

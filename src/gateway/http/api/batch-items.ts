@@ -27,8 +27,8 @@ function kindOf(id: string, type: Parameter['type'], meaning: string): ItemKind 
   return { route, subjectName, parameters, withTextIds };
 }
 
-const ACQUIRE = kindOf('acquire', 'text', 'the name of the lock');
-const RELEASE = kindOf('release', 'text', 'the lease');
+export const ACQUIRE = kindOf('acquire', 'text', 'the name of the lock');
+export const RELEASE = kindOf('release', 'text', 'the lease');
 export const ITEM_KINDS: readonly ItemKind[] = [ACQUIRE, RELEASE];
 
 /** These stand for the headers that the request would have alone. */

@@ -205,7 +205,7 @@ function readText(parameter: Parameter, text: string): PackValue | BadParameter 
 
 function checkSequence(route: Route, values: Values): BadParameter | null {
   const sequence = values.get('sequence');
-  const acknowledged = values.get('acknowledged') as readonly number[] | undefined;
+  const acknowledged = values.get('acknowledged');
   if (sequence === undefined) {
     return acknowledged ? new BadParameter('acknowledged', 'needs a sequence') : null;
   }
@@ -214,11 +214,17 @@ function checkSequence(route: Route, values: Values): BadParameter | null {
     return new BadParameter('session_id', 'is needed with sequence');
   }
   if (values.has('request_id')) return new BadParameter('request_id', 'cannot go with sequence');
-  if (acknowledged === undefined || acknowledged.length === 1) return null;
-  const [cumulative = 0, ...singles] = acknowledged;
-  const isValid = singles.length <= ACKNOWLEDGED_SINGLES_MAX && Math.min(...singles) > cumulative;
+  if (acknowledged === undefined || isAcknowledgement(acknowledged)) return null;
   const rule = `give one number, and then at most ${ACKNOWLEDGED_SINGLES_MAX} greater ones`;
-  return isValid ? null : new BadParameter('acknowledged', rule);
+  return new BadParameter('acknowledged', rule);
+}
+
+export function isAcknowledgement(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length > 1 + ACKNOWLEDGED_SINGLES_MAX) return false;
+  for (let at = 1; at < value.length; at += 1) {
+    if (!isCount(value[at]) || value[at] <= value[0]) return false;
+  }
+  return isCount(value[0]);
 }
 
 /** Checks parameters that require or exclude each other. */
