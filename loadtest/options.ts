@@ -109,6 +109,7 @@ export const DRIVEN_FROM_HERE = [
   'load-curve',
   'http',
   'http-fleet',
+  'http-batch',
   'go',
 ];
 /** Profiles that take --slices. */
@@ -313,8 +314,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse(
     'against',
-    !isSliced &&
-      (hasLibraries || ['security', 'shards', 'tenants', 'http-batch'].includes(profile)),
+    !isSliced && (hasLibraries || ['security', 'shards', 'tenants'].includes(profile)),
     `not with the profile ${profile}`,
   );
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');

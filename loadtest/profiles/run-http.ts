@@ -74,13 +74,17 @@ export function runHttp(target: Target, options: BenchOptions): Promise<Measured
   return runWith(target, options, 0);
 }
 
-/** Each side has new nodes. The report itself is that of the batches, and counts operations. */
+/**
+ * Each side has new nodes. The report itself is that of the batches, and counts operations. A
+ * comparison of builds has only that side.
+ */
 export async function httpBatchRound(
   options: BenchOptions,
   round: Round,
   measure: OnNodes,
 ): Promise<Judged> {
   const size = batchSizeOf(options);
+  if (options.against !== null) return measure((target) => runWith(target, options, size));
   const sides = new Map<number, Judged>();
   for (const each of inTurn([size, 0], round.index)) {
     sides.set(each, await measure((target) => runWith(target, options, each)));
