@@ -56,7 +56,7 @@ func (s *session) onSequenceFault(r *request, p *pending, body *terms, fault ref
 	case fault.isOfOlderNode():
 		s.takesSequences.Store(false)
 	case fault.isOfWindow():
-		s.window.shrink(r.sequence)
+		s.window.shrink(r.sequence, fault.hasAcknowledged())
 	case fault.Code != "SHARD_MOVING":
 		return
 	}

@@ -322,3 +322,12 @@ func TestACancelThatANodeCannotServeIsAFaultOfItsRequest(t *testing.T) {
 		t.Fatal("it would not go on to another node:", fault)
 	}
 }
+
+func TestRefusedAcknowledgementsShrinkTheWindowDespiteABacklog(t *testing.T) {
+	w := window{size: 4, known: 9, unsent: []int64{3, 4, 5, 6}}
+	w.waits.PushBack(&number{value: 1})
+	w.shrink(9, false)
+	if w.limit() != 2 {
+		t.Fatal("the same numbers would be refused again and again")
+	}
+}

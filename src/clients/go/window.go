@@ -166,9 +166,10 @@ func (w *window) onCarried(carried []int64, isApplied bool) {
 
 // shrink halves the window after the cluster has refused this number, once for all under way. Many
 // waits that end together fill the cluster's window too, but only until they are acknowledged.
-func (w *window) shrink(refused int64) {
+// isDraining means that the refused request has acknowledged some.
+func (w *window) shrink(refused int64, isDraining bool) {
 	w.prune()
-	if refused > w.shrunkAt && int64(len(w.unsent)) <= w.limit()/2 {
+	if refused > w.shrunkAt && (!isDraining || int64(len(w.unsent)) <= w.limit()/2) {
 		w.size, w.shrunkAt = greater(1, w.limit()/2), w.last()
 	}
 }
