@@ -135,8 +135,23 @@ export class BatchRoute {
     const { host } = this;
     const response = new BatchResponse(batch, items.length, host.nodeInfo, this.queue);
     host.meter.onBatch(items.length);
-    let head = headOf(batch.head, '', '');
     const plain = this.plainItemsOf(response, caller);
+    try {
+      this.startEach(response, caller, items, plain);
+    } finally {
+      plain?.flush();
+    }
+  }
+
+  private startEach(
+    response: BatchResponse,
+    caller: HttpCaller,
+    items: readonly unknown[],
+    plain: PlainItems | null,
+  ): void {
+    const { host } = this;
+    const batch = response.call;
+    let head = headOf(batch.head, '', '');
     for (const given of items) {
       if (plain?.trySend(given) === true) continue;
       plain?.flush();
@@ -153,7 +168,6 @@ export class BatchRoute {
       head = headOf(batch.head, item.secret, item.deadline, head);
       this.startItem(response, head, caller, item);
     }
-    plain?.flush();
   }
 
   /** Returns null if the router, a limit of the gateway or a bad header could concern an item. */

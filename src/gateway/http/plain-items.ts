@@ -18,7 +18,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import { LONE_SURROGATE } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { FORWARD_SLACK_MS } from '../limits.js';
-import type { Caller, Upstream } from '../upstream/upstream.js';
+import { type Caller, guarded, type Upstream } from '../upstream/upstream.js';
 import { ACQUIRE, RELEASE } from './api/batch-items.js';
 import { fastResponse } from './api/fast-response.js';
 import { isAcknowledgement, isCount, NO_VALUES } from './api/requests.js';
@@ -88,7 +88,7 @@ export class PlainItems {
       deadlineMs,
       item.waitMs,
       FORWARD_SLACK_MS,
-      item,
+      guarded(this.response.call, item),
     );
     return true;
   }
