@@ -37,7 +37,7 @@ export async function runGo(
     new WorkerLoad({ ...each, command, endpoints, ttlS: LEASE_TTL_MS / 1_000 });
   const callers = options.inflight ?? 0;
   const cases: readonly Case[] =
-    callers > 0 ? [{ key: 'many', title: `${callers} callers`, callers }] : GO_CASES;
+    callers > 0 ? [{ key: 'chosen', title: `${callers} callers`, callers }] : GO_CASES;
   const main = cases[0] as Case;
   const meters = [await runUnrecorded(target, loadOf(main), WARM_UP_MS, 'new nodes')];
   const windows = new Map<Case, Window>();

@@ -230,11 +230,12 @@ function goDefinitions(): Definitions {
     p99_ms: 'p99, ms',
     items_per_batch: 'operations in a batch',
   };
-  const entries = GO_CASES.flatMap(({ key, title }) =>
-    Object.entries(fields).map(([field, label]): [string, Definition] => [
-      `${key}_${field}`,
-      [`${title}: ${label}`, `go.${key}.${field}`],
-    ]),
+  const entries = [...GO_CASES, { key: 'chosen', title: '--inflight callers' }].flatMap(
+    ({ key, title }) =>
+      Object.entries(fields).map(([field, label]): [string, Definition] => [
+        `${key}_${field}`,
+        [`${title}: ${label}`, `go.${key}.${field}`],
+      ]),
   );
   return Object.fromEntries(entries);
 }

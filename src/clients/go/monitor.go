@@ -18,7 +18,7 @@ const (
 	pingAgainTime = 200 * time.Millisecond
 	strayTime     = 100 * time.Millisecond // No request counts as a stray before this time.
 	pingsMax      = 4                      // No more pings of one target are unanswered at a time.
-	straysMax     = 5                      // A balancer may well choose a silent node so often in a row.
+	straysMax     = 5                      // A balancer may choose a silent node so often in a row.
 	lingerTime    = time.Second            // The goroutine ends after this long without work.
 )
 

@@ -182,7 +182,7 @@ class PlainItem implements Caller, Asked {
     this.leave((exchange) => exchange.onLost(mayHaveTakenEffect));
   }
 
-  /** No further reply comes for this item, since a wait in a batch is abandoned once it is queued. */
+  /** No further reply comes, since a wait in a batch is abandoned once it is queued. */
   private leave(tell: (exchange: Exchange) => void): void {
     const { batch, route, operation, waitMs, session } = this;
     const { response, upstream, deadlineMs } = batch;

@@ -50,7 +50,7 @@ export class CallerPools {
     return this.total;
   }
 
-  /** The pool for `count` more requests. Null if the gateway, or the caller's share of it, is full. */
+  /** The pool for `count` more requests. Null if the gateway or the caller's share is full. */
   take(
     caller: UpstreamCaller,
     identity: Identity,
