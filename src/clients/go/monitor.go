@@ -108,7 +108,8 @@ func (m *monitor) tick(ctx context.Context) (next instant) {
 	next = at + m.late
 	for a := range m.attempts {
 		inUse[a.peer.target] = true
-		if a.hasStrayed = m.hasStrayed(a, at); a.hasStrayed {
+		if m.hasStrayed(a, at) {
+			a.hasStrayed = true
 			m.cutLocked(a, a.peer.target)
 		} else if due := m.dueAt(a); due > at {
 			next = lesser(next, due)
