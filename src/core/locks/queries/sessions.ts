@@ -77,8 +77,10 @@ export function sessionGrowth(state: MachineState, slot: number, command: Comman
     result !== NONE && results.state[result] === ResultState.Final;
   const oldest = sessions.lastResult[slot] as number;
   const singles = command.acknowledged.subarray(0, command.acknowledgedCount);
+  // A single ack above the floor leaves a record too, which only a cumulative ack may drop.
+  const isDroppable = oldest !== NONE && results.state[oldest] !== ResultState.Pending;
   const isFreeing =
-    (isFinal(oldest) && (results.sequence[oldest] as number) <= command.cumulativeAck) ||
+    (isDroppable && (results.sequence[oldest] as number) <= command.cumulativeAck) ||
     singles.some((sequence) => isFinal(results.findSequence(slot, sequence)));
   const stored = sessions.results[slot] as number;
   return { stored, isFreeing, addsAcknowledged: addsAcknowledged(state, slot, command, singles) };

@@ -190,6 +190,16 @@ t.test('results that nobody acknowledges are bounded, by their size too', async 
   );
 });
 
+t.test('a session whose quota is full of single acks can still drain it', async (t) => {
+  const { a1 } = tenants({ resultsMax: 8 });
+  const { session } = a1.openSession();
+  const singles = sequenced(session, 20, 'a');
+  singles[3] = [0, ...times(18, (at) => at + 2)];
+  t.equal(outcomeOf(a1.call(singles)), 'OK');
+  t.equal(outcomeOf(a1.call(sequenced(session, 21, 'b'))), 'LIMIT results');
+  t.equal(outcomeOf(a1.call(sequenced(session, 22, 'b', 21))), 'OK');
+});
+
 t.test('a tenant without a quota cannot take all stored results', async (t) => {
   const { node, a1, a2, b } = tenants({}, { freeResultsMax: 400 });
   node.change(Commands.SettingsSet, { changes: 'sessionResultsMax=400' });
