@@ -114,7 +114,16 @@ export const DRIVEN_FROM_HERE = [
   'go',
 ];
 /** Profiles that take --slices. */
-export const SLICED = ['headline', 'security', 'shards', 'client', 'latency', 'http', 'hot'];
+export const SLICED = [
+  'headline',
+  'security',
+  'shards',
+  'client',
+  'latency',
+  'http',
+  'hot',
+  'node-cpu',
+];
 /** Profiles that take --sequences. */
 export const SEQUENCED = ['http-batch', 'go', 'network'];
 export const SLICE_S = 2;

@@ -10,11 +10,11 @@ import type { BenchOptions } from '../options.js';
 import { type Measured, plain } from './run.js';
 import { closedLoop } from './run-closed.js';
 
-const EXTENSION_S_MAX = 300;
+export const EXTENSION_S_MAX = 300;
 const POLL_MS = 500;
 
 /** Returns a function that counts the nodes without a snapshot since this call. */
-async function watchSnapshots(target: Target): Promise<() => Promise<number>> {
+export async function watchSnapshots(target: Target): Promise<() => Promise<number>> {
   const read = async (): Promise<number[]> =>
     (await target.reports()).map(({ counters }) => counters['snapshots_taken'] ?? 0);
   const before = await read();

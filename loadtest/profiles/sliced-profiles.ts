@@ -11,10 +11,12 @@ import type { BenchOptions } from '../options.js';
 import type { OtherBuild } from '../rounds/other-build.js';
 import type { OnNodes, Runner } from './run.js';
 import { closedLoop, warmed } from './run-closed.js';
+import { EXTENSION_S_MAX } from './run-node-cpu.js';
 import { join } from './run-shards.js';
 
 /** A bound on the time that a round takes, with both slices and the waits after them. */
 const ROUND_S_MAX = 60;
+const SNAPSHOT_ROUND_S_MAX = 3 * EXTENSION_S_MAX;
 
 /** Makes the nodes the shard main, beside an idle shard of one node of the same build. */
 function asShard(runner: Runner, program: string | null | undefined): Runner {
@@ -47,7 +49,7 @@ export async function slicedLoad(
 ): Promise<Load> {
   const { profile, connections } = options;
   const inflight = options.inflight ?? 1;
-  const durationS = options.rounds * ROUND_S_MAX;
+  const durationS = options.rounds * (profile === 'node-cpu' ? SNAPSHOT_ROUND_S_MAX : ROUND_S_MAX);
   const ttlMs = sessionTtlMs(durationS);
   const leader = await target.leader();
   if (profile === 'client') return LibraryLoad.holdfast(target, inflight, false, build);
