@@ -2,11 +2,13 @@
 import fs from 'node:fs';
 import path from 'node:path';
 
-/** Creates or overwrites a file and syncs it, but not its directory. */
-export function writeSynced(file: string, bytes: Uint8Array): void {
+/** Creates or overwrites a file in writes of `partBytes`, and syncs it, but not its directory. */
+export function writeSynced(file: string, bytes: Uint8Array, partBytes = bytes.length): void {
   const handle = fs.openSync(file, 'w');
   try {
-    fs.writeFileSync(handle, bytes);
+    for (let at = 0; at < bytes.length; at += partBytes) {
+      fs.writeFileSync(handle, bytes.subarray(at, at + partBytes));
+    }
     fs.fsyncSync(handle);
   } finally {
     fs.closeSync(handle);

@@ -12,6 +12,7 @@ import { BLOCK_BYTES, FRAME_BYTES_MAX } from './frames.js';
 const { O_RDWR, O_DSYNC } = fs.constants;
 /** Elsewhere O_DSYNC may leave the data in the drive's cache, whereas Node's fdatasync does not. */
 const HAS_SYNCHRONOUS_WRITES = process.platform === 'linux';
+const PART_BYTES = 4 * BLOCK_BYTES;
 
 export const TAIL_FILE = 'tail';
 
@@ -29,7 +30,8 @@ export class TailFile {
   static create(file: string, bytes: Uint8Array): void {
     const draft = path.join(path.dirname(file), 'draft');
     fs.rmSync(draft, { recursive: true, force: true });
-    writeSynced(draft, bytes);
+    // Linux may cache one large write as one large folio, all of which a later write must visit.
+    writeSynced(draft, bytes, PART_BYTES);
     fs.renameSync(draft, file);
     syncDirectory(path.dirname(file));
   }
