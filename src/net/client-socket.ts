@@ -3,6 +3,7 @@
  * applies back-pressure in both directions.
  */
 
+import { performance } from 'node:perf_hooks';
 import { Connection } from '../replica/connections/connection.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../replica/limits.js';
 import type { RelayEvents, RelayLink, Transport } from '../replica/ports.js';

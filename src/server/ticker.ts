@@ -2,6 +2,7 @@
  * The node's tick timer. It fires every TICK_MS while the replica has work, and sleeps until the
  * next heartbeat while it is idle. Ticks that were slept through are made up before the next input.
  */
+import { performance } from 'node:perf_hooks';
 import { TICK_MS } from '../limits.js';
 
 export interface TickerOwner {

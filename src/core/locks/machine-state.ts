@@ -6,6 +6,7 @@
 import { ByteStore } from '../../collections/byte-store.js';
 import { DeadlineHeap } from '../../collections/deadline-heap.js';
 import { RecordHash } from '../../collections/digest.js';
+import { emptyList } from '../../collections/empty-list.js';
 import { sipHash128 } from '../../collections/sip-hash.js';
 import { NAME_SET_MAX } from '../../limits.js';
 import type { LeaseOptions } from '../../schema/rows/lease-options.js';
@@ -231,7 +232,7 @@ export class MachineState {
     for (let i = 0; i < this.passingNames.length; i += 1) {
       this.store.release(this.passingNames[i] as number);
     }
-    this.passingNames.length = 0;
+    emptyList(this.passingNames);
   }
 
   /** A copy of some bytes of a command, or 0 when they are absent. */

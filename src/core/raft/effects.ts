@@ -5,6 +5,7 @@
  * order, and `messagesWhenDurable` are sent only once they are durable (Raft §5.2, §5.3; thesis
  * §10.2.1).
  */
+import { emptyList } from '../../collections/empty-list.js';
 import type { Entry, Message } from './message.js';
 
 export const Role = { Follower: 0, PreCandidate: 1, Candidate: 2, Leader: 3 } as const;
@@ -59,15 +60,15 @@ export class Effects {
   }
 
   clear(): void {
-    this.messages.length = 0;
-    this.messagesWhenDurable.length = 0;
+    emptyList(this.messages);
+    emptyList(this.messagesWhenDurable);
     this.resetTo = 0;
     this.truncateFrom = 0;
-    this.entries.length = 0;
+    emptyList(this.entries);
     this.hardState = null;
-    this.readStates.length = 0;
-    this.readsAborted.length = 0;
-    this.logReads.length = 0;
+    emptyList(this.readStates);
+    emptyList(this.readsAborted);
+    emptyList(this.logReads);
     this.snapshotIndex = 0;
     this.snapshotFrom = 0;
     this.roleChanged = false;

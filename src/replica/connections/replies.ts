@@ -1,4 +1,5 @@
 /** Encodes replies into connection buffers, which are flushed once per turn. */
+import { emptyList } from '../../collections/empty-list.js';
 import type { Outcome } from '../../core/locks/outcome.js';
 import { CONNECTION_REQUESTS_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -158,5 +159,5 @@ export function flushConnections({ dirty, options }: ReplyContext): void {
     connection.dirty = false;
     if (!connection.closed) connection.transport.flush();
   }
-  dirty.length = 0;
+  emptyList(dirty);
 }

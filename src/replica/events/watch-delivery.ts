@@ -4,6 +4,7 @@
  * exceed WATCH_OUT_BYTES_MAX by at most one message.
  */
 
+import { emptyList } from '../../collections/empty-list.js';
 import { US_PER_MS } from '../../collections/units.js';
 import { LIST_ROWS_MAX, WATCH_PROGRESS_MS } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
@@ -90,7 +91,7 @@ function sendLive(state: WatchContext): void {
     watches.seen = revision + 1;
   }
   for (const topic of watches.touched) sendRows(state, topic);
-  watches.touched.length = 0;
+  emptyList(watches.touched);
   if (watches.seen < events.next) turn.soon();
 }
 

@@ -2,6 +2,7 @@
  * The log thread, the only writer of the log's files. After an error it reports to the main thread
  * and writes nothing more, because the disk's contents are unknown after a failed fsync.
  */
+import { performance } from 'node:perf_hooks';
 import { setImmediate } from 'node:timers/promises';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { messageOf } from '../../collections/error-message.js';

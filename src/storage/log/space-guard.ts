@@ -2,7 +2,9 @@
  * Stops the log before the disk is full, because LMDB's native code may abort on ENOSPC. The
  * ballast is released first.
  */
+
 import fs from 'node:fs';
+import { performance } from 'node:perf_hooks';
 import { LOG_FREE_BYTES_MIN } from '../../limits.js';
 import { freeBytesIn } from '../free-space.js';
 
