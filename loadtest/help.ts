@@ -57,7 +57,8 @@ Options:
   --against COMMIT  builds that commit, alternates with it (${AGAINST_ROUNDS} rounds), prints ratios
   --slices          with --against: both clusters stay up, and a round is one slice on each, of
                     --duration seconds (${SLICE_S}, at most ${SLICE_S_MAX}); only for
-                    ${SLICED.join(', ')}
+                    ${SLICED.join(', ')}.
+                    A round of node-cpu is all slices until every node has made a snapshot
   --sequences       for ${SEQUENCED.join(', ')}: autocannon and Go number their acquires, unless
                     the build is too old
   --build COMMIT    for open-loop and network: measures that commit instead of this checkout

@@ -6,12 +6,14 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import type { Sample } from '../../../loadtest/meters/sample.js';
+import { buildCommit } from '../../../loadtest/rounds/other-build.js';
 import type { Summary } from '../../../loadtest/rounds/rounds.js';
 import { isFull } from '../../cluster/acceptance/size.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { steadyLeaderEnvironment } from '../../cluster/harness/steady-leader.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { LAST_RELEASE_COMMIT } from '../../model/older-build.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 
@@ -91,6 +93,16 @@ t.test('node-cpu lasts until every node has made a snapshot, beside a probe', as
   t.match(ran.words, /^ok snapshots +5 of 5 nodes/m);
   t.match(ran.words, /^all threads of the nodes, µs\/op +\d/m);
   t.match(ran.words, /stalled for \d+ ms.*CRC-32 at [1-9]\d* MiB/);
+});
+
+t.test('with slices, a round of node-cpu lasts until both clusters have made snapshots', async (t) => {
+  buildCommit(LAST_RELEASE_COMMIT);
+  const load = ['--profile', 'node-cpu', '--inflight', '64', '--snapshot-entries', '600'];
+  const ran = bench(...load, '--against', LAST_RELEASE_COMMIT, '--slices', '--rounds', '1');
+  t.equal(ran.status, 0, ran.words);
+  t.match(ran.words, /^all threads of all nodes, µs\/op +\d/m);
+  const { snapshots } = ran.report['cluster'] as { snapshots: { made: number } };
+  t.ok(snapshots.made >= 5, `${snapshots.made} snapshots`);
 });
 
 t.test('the client profile has the same fields, and ratios to raw and to withLock', async (t) => {
