@@ -95,7 +95,7 @@ t.test('node-cpu lasts until every node has made a snapshot, beside a probe', as
   t.match(ran.words, /stalled for \d+ ms.*CRC-32 at [1-9]\d* MiB/);
 });
 
-t.test('with slices, a round of node-cpu lasts until both clusters have made snapshots', async (t) => {
+t.test('with slices, a round of node-cpu lasts until there are snapshots', async (t) => {
   buildCommit(LAST_RELEASE_COMMIT);
   const load = ['--profile', 'node-cpu', '--inflight', '64', '--snapshot-entries', '600'];
   const ran = bench(...load, '--against', LAST_RELEASE_COMMIT, '--slices', '--rounds', '1');
