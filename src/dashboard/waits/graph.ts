@@ -34,7 +34,7 @@ export interface Group {
 }
 
 interface Party {
-  readonly node: GraphNode;
+  readonly node: GraphNode & { readonly kind: 'party' };
   readonly holds: Set<Lock>;
   readonly awaits: Set<Lock>;
   /** Those of both through which it lies on a cycle. */
@@ -60,13 +60,16 @@ export function keptFor({ holder, delay, queue: [first] }: Lock): Waiter | undef
   return holder === null && delay === undefined && first?.set_size ? first : undefined;
 }
 
+function noLocks(): Party['cyclic'] {
+  return { holds: new Set(), awaits: new Set() };
+}
+
 function partiesOf(locks: readonly Lock[]): Party[] {
   const parties = new Map<string, Party>();
   const of = (party: Holder | Waiter, lock: Lock): Party => {
-    const sets = () => ({ holds: new Set<Lock>(), awaits: new Set<Lock>() });
     const node = { kind: 'party', party } as const;
     const key = keyOf(party, lock);
-    const known = parties.get(key) ?? { node, ...sets(), cyclic: sets() };
+    const known = parties.get(key) ?? { node, ...noLocks(), cyclic: noLocks() };
     parties.set(key, known);
     return known;
   };
@@ -106,6 +109,21 @@ function markCycles(parties: readonly Party[]): void {
       }
     }
   }
+}
+
+/**
+ * A session that waits for a lock that it holds has several tasks, and nothing says that its locks
+ * wait for each other. So it gets a node for each side of a lock, unless it lies on a cycle.
+ */
+function tasksOf(party: Party): Party[] {
+  const { node, holds, awaits, cyclic } = party;
+  const hasTasks = node.party.owner === undefined && [...awaits].some((lock) => holds.has(lock));
+  if (!hasTasks || cyclic.holds.size > 0) return [party];
+  return (['holds', 'awaits'] as const).flatMap((side) =>
+    [...party[side]].map((lock) => {
+      return { node: { ...node }, ...noLocks(), [side]: new Set([lock]), cyclic };
+    }),
+  );
 }
 
 /** The edges of one side of a lock: parties on a cycle first, then those that continue a chain. */
@@ -153,8 +171,9 @@ function groupOf(members: ReadonlySet<GraphNode>, links: readonly Link[]): Group
 
 /** Cycles come first, then the longest chains. */
 export function groupsOf(locks: readonly Lock[]): Group[] {
-  const parties = partiesOf(locks);
-  markCycles(parties);
+  const whole = partiesOf(locks);
+  markCycles(whole);
+  const parties = whole.flatMap(tasksOf);
   const nodes = locks.map((lock) => ({ kind: 'lock', lock }) as const);
   const links = nodes.flatMap((node) =>
     [true, false].flatMap((isWait) => sideOf(node, node.lock, parties, isWait)),

@@ -53,10 +53,18 @@ t.test('cycles come first, then the longest chains, each in its order', async (t
   t.equal(groups[0]?.edges.filter(({ isOnCycle }) => !isOnCycle).length, 1, 'z only waits');
 });
 
-t.test('a session whose tasks wait for each other is no cycle', async (t) => {
-  matchExactly(t, groupsOf([lock('A', ['s'], ['s']), lock('B', ['s'], ['s'])]), [
-    { cycleLocks: 0 },
-  ]);
+t.test('a session whose tasks wait for each other is neither a loop nor a chain', async (t) => {
+  const groups = groupsOf([lock('A', ['s'], ['s', 't']), lock('B', ['t'], ['t', 'u'])]);
+  t.strictSame(groups.map(columnOf), ['s t A s', 't u B t']);
+  t.strictSame(
+    groups.map(({ chainLocks }) => chainLocks),
+    [1, 1],
+  );
+});
+
+t.test('such a session still shows on a cycle with another', async (t) => {
+  const groups = groupsOf([lock('A', ['s'], ['s', 't']), lock('B', ['t'], ['s'])]);
+  matchExactly(t, groups, [{ cycleLocks: 2 }]);
 });
 
 t.test('a chain goes on through a free lock that is kept for a set', async (t) => {
