@@ -26,18 +26,13 @@ interface Use {
   readonly waiters: number;
 }
 
-function loadOf({ events, waiters }: Use): number {
-  return events + waiters;
-}
-
 /** A stuck queue causes no events, so up to half of the rows are kept for the longest queues. */
 function busiestOf<Lock extends Use>(locks: readonly Lock[]): Lock[] {
-  const byLoad = (left: Use, right: Use): number => loadOf(right) - loadOf(left);
+  const byQueue = (a: Use, b: Use): number => b.waiters - a.waiters || b.events - a.events;
+  const byEvents = (a: Use, b: Use): number => b.events - a.events || b.waiters - a.waiters;
   const queues = locks.filter(({ waiters }) => waiters > 0);
-  const longest = queues
-    .sort((left, right) => right.waiters - left.waiters)
-    .slice(0, ROWS_SHOWN / 2);
-  return [...new Set([...longest, ...[...locks].sort(byLoad)])].slice(0, ROWS_SHOWN).sort(byLoad);
+  const longest = queues.sort(byQueue).slice(0, ROWS_SHOWN / 2);
+  return [...new Set([...longest, ...locks.toSorted(byEvents)])].slice(0, ROWS_SHOWN).sort(byQueue);
 }
 
 /** The longest queues. A search scans all locks, so there is none while nobody waits. */
@@ -61,9 +56,9 @@ export function BusiestLocks(given: ViewProps) {
     if (LOCK_EVENTS.has(type)) locks.set(name, { events: events + 1, waiters });
   }
   const rows = busiestOf([...locks].map(([name, use]) => ({ name, ...use })));
-  const most = Math.max(...rows.map(loadOf));
+  const most = Math.max(1, ...rows.map(({ events }) => events));
   const count = recent.events.length;
-  const note = count === 0 ? 'by waiters' : `by waiters and ${counted(count, 'recent event')}`;
+  const note = count === 0 ? 'by waiters' : `by waiters, then ${counted(count, 'recent event')}`;
   const covers = coverageOf(scope, recent.closed);
   const isEmpty = rows.length === 0 && !queues?.isLoading;
   return html`<${Card} title="Busiest locks" covers=${covers} note=${note}>
@@ -74,7 +69,7 @@ export function BusiestLocks(given: ViewProps) {
           <${LockLink} name=${name} />
           ${waiters > 0 && html`<span class="badge info">${formatCount(waiters)} waiting</span>`}
           <span class="bar">
-            <span style=${{ width: `${(100 * loadOf({ events, waiters })) / most}%` }} />
+            <span style=${{ width: `${(100 * events) / most}%` }} />
           </span>
           <span class="number">${counted(events, 'event')}</span>
         </li>`,

@@ -38,7 +38,7 @@ const CHARTS: readonly ChartSpec[] = [
   {
     id: 'held',
     title: 'Locks',
-    note: '',
+    note: 'at the last sample',
     lines: { held: 'leases', waiters: 'waits' },
     format: formatCompact,
   },

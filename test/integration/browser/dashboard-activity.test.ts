@@ -55,6 +55,7 @@ t.test('locks with many events do not push a stuck queue off the list', async (t
   const rows = page.locator('#hot li');
   await rows.filter({ hasText: '4 events' }).nth(7).waitFor();
   t.equal(await rows.filter({ hasText: '2 waiting' }).count(), 2);
+  t.match(await textOf(rows.nth(1)), '2 waiting', 'the queues come first');
 });
 
 t.test('the charts keep their points through a reload', async (t) => {
