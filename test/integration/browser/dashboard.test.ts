@@ -110,7 +110,10 @@ test('a lock opens beside the list, with its client, queue and explanation', asy
   await link('jobs/nightly-report').press('Enter');
   await page.locator('#holder').getByText('worker-7').waitFor();
   await page.locator('#queue').getByText('<i>worker-8</i>').waitFor();
-  await page.locator('#explain').getByText('Somebody holds it in a session.').waitFor();
+  await page
+    .locator('#explain')
+    .getByText('Somebody holds it in a session, which renews all leases of a client at once.')
+    .waitFor();
   t.equal(await page.evaluate('document.activeElement.id'), 'lock-name');
   await page.keyboard.press('Escape');
   await panel.waitFor({ state: 'detached' });
