@@ -100,8 +100,8 @@ export function rewritten(released, file, text) {
 /** @param {GoModule | undefined} released Says what the owner must do for `go get` to work. */
 export function adviceOn(released) {
   if (released === undefined) {
-    const advice = `To publish it, give --go-repository ${EXAMPLE}.`;
-    return `the Go module has the path holdfast, which go get cannot fetch. ${advice}`;
+    const advice = `To publish it for go get instead, give --go-repository ${EXAMPLE}.`;
+    return `the Go archive is ready to be unpacked into your module. ${advice}`;
   }
   const { repository, directory, tag } = released;
   const place = `${directory ? `the directory ${directory}` : 'the root'} of ${repository}`;

@@ -112,7 +112,7 @@ for (const directory of ['', 'clients/go']) {
 
 t.test('without a repository, the path stays and the command says what to give', async (t) => {
   const top = scratchDirectory(t);
-  t.match(tool('pack-languages', top).stderr, /cannot fetch.*give --go-repository/);
+  t.match(tool('pack-languages', top).stderr, /ready to be unpacked.*give --go-repository/);
   const file = `holdfast-go-${version}/go.mod`;
   t.match(await run(top, ['tar', '-xzOf', ARCHIVE, file]), /^module holdfast\n/);
 });
