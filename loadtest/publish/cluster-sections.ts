@@ -24,14 +24,6 @@ import {
 const PLANNED_PERCENT = 70;
 const US_PER_S = 1_000_000;
 
-/** A search that no command here repeats, because it needs another machine. */
-export const FASTER_MACHINE = { version: '0.4.0', commit: '0d0c59fc', rate: 240_000 };
-/** Tells the effect of that machine from the effect of its older version. */
-const BOTH_VERSIONS = `The versions do not explain the difference: taking turns on the slower Xeon
-at 50,000 a second, 0.5.0 used 0.99 (0.96 to 1.12) times the CPU time of 0.4.0. That was
-\`npm run bench -- --profile open-loop --rate 50000 --duration 30 --warm-up 15 --rounds 3
---against 54b58bfb\`.`;
-
 /** The outcome of the search, in sentences that the README repeats. */
 export function searchOutcome(attempts: readonly Attempt[]): string {
   const rate = closestRate(attempts);
@@ -98,9 +90,7 @@ resolution of ${format(RATE_STEP)}, and leaves a rate at its first failed round.
     table(['offered a second', 'p99 of each round, ms', 'refused', 'snapshots', 'sustained'], rows),
     probeSentences(sustained),
     ...searchOrigin(sustained_on),
-    `**The rate depends on the processor.** On two cores of a faster Xeon, the same search with
-Holdfast ${FASTER_MACHINE.version} (commit \`${FASTER_MACHINE.commit}\`) found
-${format(FASTER_MACHINE.rate)}. ${BOTH_VERSIONS} To find the rate of your machine, run
+    `**The rate depends on the processor.** To find that of your machine, run
 \`npm run bench:publish -- --search ${DESIGN_RATE}\`.`,
     `Such rates take callers that keep many requests in flight on a few connections. Here they were
 the load generator’s eight connections. The clients for TypeScript and Java send requests in the

@@ -15,7 +15,10 @@ const OPTIONS: ts.CompilerOptions = {
   target: ts.ScriptTarget.ES2022,
   lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
   types: ['node'],
-  paths: { holdfast: [projectFile('src/client/index.ts')] },
+  paths: {
+    holdfast: [projectFile('src/client/index.ts')],
+    'holdfast/guards': [projectFile('src/guards/index.ts')],
+  },
   strict: true,
   noUncheckedIndexedAccess: true,
   noEmit: true,
@@ -23,8 +26,7 @@ const OPTIONS: ts.CompilerOptions = {
 };
 
 const SOURCES = {
-  'first-lock.mts': codeBlocks(readPage('README.md')).find(({ language }) => language === 'ts')
-    ?.text,
+  'guarded.mts': codeBlocks(readPage('README.md')).find(({ language }) => language === 'ts')?.text,
   'wrong.mts': "import { connect } from 'holdfast';\nawait connect({ endpoints: 7401 });\n",
 };
 
@@ -48,8 +50,8 @@ function diagnose(name: keyof typeof SOURCES): string[] {
 }
 
 t.test('the README’s example is TypeScript under strict', async (t) => {
-  t.ok(SOURCES['first-lock.mts'], 'there is an example');
-  t.same(diagnose('first-lock.mts'), []);
+  t.ok(SOURCES['guarded.mts'], 'there is an example');
+  t.same(diagnose('guarded.mts'), []);
 });
 
 t.test('a wrong example would be seen', async (t) => {

@@ -57,6 +57,20 @@ function shellBlocks(): string[][] {
     .map(({ text }) => text.trim().split('\n'));
 }
 
+function outputs(): string[] {
+  return codeBlocks(README).flatMap(({ language, text }) =>
+    language === 'text' ? text.trim() : [],
+  );
+}
+
+/** Hides what differs between runs: the machine, the process and the numbers. */
+function shapeOf(output = ''): string {
+  return output
+    .trim()
+    .replace(/".* pid .*"/, 'HOLDER')
+    .replace(/\d[\d.]*/g, 'N');
+}
+
 function example(): string {
   const block = codeBlocks(README).find(({ language }) => language === 'ts');
   if (block === undefined) throw new Error('the README has no TypeScript example');
@@ -90,22 +104,22 @@ t.test('what the README shows works against a cluster', async (t) => {
   const cluster = await Cluster.start({ test: t, nodes: 3 });
   const endpoints = cluster.endpointList;
 
-  await t.test('the example runs in the clone and gives the lock back', async (t) => {
+  await t.test('the example prints what the README shows, and gives the lock back', async (t) => {
     const source = exampleFor(cluster);
     t.not(source, example(), 'the addresses were replaced');
-    const script = path.join(DIRECTORY, 'first-lock.mjs');
+    const script = path.join(DIRECTORY, 'guarded.mjs');
     writeFileSync(script, source);
     const ended = await run([process.execPath, script], {});
     t.equal(ended.status, 0, ended.error);
-    t.match(ended.out, /^writing the report under token \d+\n$/);
-    const after = await runLine('npx holdfast get reports/daily', endpoints);
-    t.match(after.out, /free/, 'withLock has released');
+    t.equal(ended.out.trim(), outputs()[1]);
+    t.match(ended.out, /^first holder: write refused$/m);
+    const after = await runLine('npx holdfast get report', endpoints);
+    t.match(after.out, /free/, 'the close has released');
   });
 
   await t.test('the shell lines do what the README says of them', async (t) => {
-    const [[holding = ''] = [], meanwhile = []] = shellBlocks();
+    const [[holding = ''] = [], [rival = ''] = []] = shellBlocks();
     t.match(holding, /^npx holdfast lock nightly -- sleep 60$/);
-    t.equal(meanwhile.length, 3);
     // The command waits to be told to end, so that a slow machine does not outlast it.
     const pipe = path.join(DIRECTORY, 'pipe');
     t.equal(spawnSync('mkfifo', [pipe]).status, 0);
@@ -114,16 +128,10 @@ t.test('what the README shows works against a cluster', async (t) => {
       const { out } = await runLine('npx holdfast get nightly', endpoints);
       return /held/.test(out) ? true : null;
     });
-    const [shown, refused, status] = await Promise.all(
-      meanwhile.map((line) => runLine(line, endpoints)),
-    );
-    t.equal(shown?.status, 0, shown?.error ?? 'get is answered');
-    t.match(shown?.out, /^nightly\s+held\n/);
-    t.equal(refused?.status, 75, refused?.error ?? 'lock is refused');
-    t.match(refused?.error, /nightly is held by .*with token \d+/);
-    t.notMatch(refused?.out, /mine/, 'the command was not started');
-    t.equal(status?.status, 0, status?.error ?? 'status is answered');
-    t.match(status?.out, /leader/);
+    const refused = await runLine(rival, endpoints);
+    t.equal(refused.status, 75, refused.error);
+    t.equal(shapeOf(refused.error), shapeOf(outputs()[0]));
+    t.notMatch(refused.out, /mine/, 'the command was not started');
     await writeFile(pipe, 'done');
     const ended = await holder;
     t.equal(ended.status, 0, ended.error);

@@ -8,9 +8,9 @@ const GO_PACKAGES = [
 ];
 
 export function examples(language: string): string[] {
-  return [`docs/guide/${language}.md`, 'README.md']
-    .flatMap((page) => codeBlocks(readPage(page)))
-    .flatMap((block) => (block.language === language ? block.text : []));
+  return codeBlocks(readPage(`docs/guide/${language}.md`)).flatMap((block) =>
+    block.language === language ? block.text : [],
+  );
 }
 
 /** Puts a fragment in place of the first example's last statement, with the imports it needs. */

@@ -31,8 +31,8 @@ function runBlock(cluster: Pick<Cluster, 'httpUrl'>, block: string): Promise<End
 
 t.test('every line of curl in the documents works against a cluster', async (t) => {
   const cluster = await Cluster.start({ test: t });
-  const blocks = ['docs/guide/http.md', 'README.md'].flatMap((page) =>
-    codeBlocks(readPage(page)).filter(({ text }) => text.includes('curl ')),
+  const blocks = codeBlocks(readPage('docs/guide/http.md')).filter(({ text }) =>
+    text.includes('curl '),
   );
   t.ok(blocks.length >= 5);
   const texts: string[] = [];

@@ -80,9 +80,10 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   for (const text of [page, files.get('README.md')]) {
     const line = text?.replaceAll('\n', ' ');
     t.match(line, '**60,000 operations a second**');
-    t.match(line, 'and did not sustain that here');
+    t.match(line, /and did not sustain that here|That is below the design rate of 100,000/);
   }
-  t.match(files.get('README.md'), '| Go | etcd | 2 ms / 3 ms | 3,840 / 2,560 |');
+  t.match(files.get('README.md'), '| Go | etcd | 2 / 3 | 3,840 / 2,560 |');
+  t.match(files.get('README.md'), /\| Java \| ZooKeeper \| \d+ \/ \d+ \| 500 \/ 100 \|/);
   t.match(page, '| **Holdfast**, Go | 800 | 700 | 800 | none |');
   t.match(page, '| etcd, Go | 1,600 | 1,500 | 1,600 | 3 s |');
   t.match(page, '| one operation | 500 | 7 |');
