@@ -64,7 +64,7 @@ holdfast() {
     token=$(tr -d '[:space:]' < "$file") || return
   elif [ "${1:-}" = init ]; then
     token=''
-    [[ " $* " =~ \ (-h|--help)\  ]] || { check_zones && wait_for_first_pod; } >&2 || return
+    [[ " $* " =~ \ (-h|--help)\  ]] || { check_new_pods && wait_for_first_pod; } >&2 || return
   else
     token=${HOLDFAST_AUTH_TOKEN-$(cat root.token)} || true
   fi
@@ -113,12 +113,9 @@ wait_for_machines() {
 # Fails if one zone has a majority of the pods, although the machines are in three zones or more.
 # The scheduler only prefers a spread, and a volume then stays in the zone where it was made. For
 # example, zones b and c are full for a moment, so three of five pods start in zone a. Losing that
-# zone would stop the cluster, for as long as it has these volumes. ACCEPT_ZONES=yes skips the check.
+# zone would stop the cluster, for as long as it has these volumes.
 check_zones() {
-  local rule machines machine labels zone most
-  local field='{.spec.template.spec.topologySpreadConstraints[*].whenUnsatisfiable}'
-  rule=$(in_namespace get statefulset holdfast -o "jsonpath=$field") || return
-  [[ $rule = *ScheduleAnyway* && ${ACCEPT_ZONES:-} != yes ]] || return 0
+  local machines machine labels zone most field
   machines=$(wait_for_machines) || return
   field="{.metadata.name},{.metadata.labels.topology\\.kubernetes\\.io/zone}"
   if ! labels=$(kubectl get nodes -o "jsonpath={range .items[*]}$field{'\n'}{end}"); then
@@ -141,6 +138,13 @@ check_zones() {
   return 1
 }
 
+# Runs check_zones before init, unless ACCEPT_ZONES=yes, or the spread is enforced or not wanted.
+check_new_pods() {
+  local rule field='{.spec.template.spec.topologySpreadConstraints[*].whenUnsatisfiable}'
+  rule=$(in_namespace get statefulset holdfast -o "jsonpath=$field") || return
+  [[ $rule != *ScheduleAnyway* || ${ACCEPT_ZONES:-} = yes ]] || check_zones
+}
+
 # Prints the nodes' claims, and fails unless each is known to hold no cluster: it has no volume, or
 # its node says that it waits for `init`. A pod that does not run proves nothing.
 unused_claims() {
@@ -155,6 +159,21 @@ unused_claims() {
     fi
     echo "$name"
   done <<< "$claims"
+}
+
+# Uninstalls the release and deletes its claims, but only if none of them can hold a cluster.
+# Invariant: the check and both deletions are in the same namespace and context. Otherwise a new
+# start of staging could delete the volumes of production.
+start_again() {
+  local claims left claim
+  respects_hold && claims=$(unused_claims) &&
+    helm uninstall holdfast -n "${KUBE_NAMESPACE:-holdfast}" --ignore-not-found &&
+    left=$(in_namespace get statefulset holdfast -o name --ignore-not-found) || return
+  if [ -n "$left" ]; then
+    echo 'The StatefulSet still exists. Remove its release or its manifests, and try again.' >&2
+    return 1
+  fi
+  for claim in $claims; do in_namespace delete pvc "$claim" --timeout=5m || return; done
 }
 
 # names_own_file COMMAND FLAG VALUE: true for a relative path, which can only mean your own machine.
@@ -240,7 +259,7 @@ roll_out() {
 respects_hold() {
   local namespace=${KUBE_NAMESPACE:-holdfast} before='' word named
   if [ -n "${HELM_KUBECONTEXT:-}${HELM_KUBEAPISERVER:-}" ]; then
-    echo "roll_out works in kubectl's present context, so unset the HELM_KUBE variables." >&2
+    echo "This works in kubectl's present context, so unset the HELM_KUBE variables." >&2
     return 64
   fi
   for word; do
@@ -293,7 +312,8 @@ evict_pod() {
   local answer path="/api/v1/namespaces/${KUBE_NAMESPACE:-holdfast}/pods/$1/eviction"
   answer=$(kubectl create --raw "$path" -f - 2>&1 \
     <<< '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"'"$1"'"}}') ||
-    { [[ $answer = *'(Forbidden)'* ]] && in_namespace delete pod "$1" --wait=false > /dev/null; } ||
+    { [[ $answer = *'cannot create resource "pods/eviction"'* ]] &&
+      in_namespace delete pod "$1" --wait=false > /dev/null; } ||
     { echo "$answer"; return 1; }
 }
 
@@ -374,7 +394,7 @@ forbid_joining() {
 admit_pod() {
   local since=$SECONDS pattern='holdfast member (add|replace) ([0-9]+) (--disk [^"]*) --reason' flags
   echo "waiting until $1 asks to join"
-  until [[ $(in_namespace logs "$1" 2> /dev/null) =~ $pattern ]]; do
+  until [[ $(in_namespace logs "$1" 2> /dev/null | grep -E "$pattern" | tail -n 1) =~ $pattern ]]; do
     if ((SECONDS - since >= ${ROLLOUT_TIMEOUT:-600})); then
       echo "$1 has not asked to join. Look at its log, and at \`kubectl describe pod\`." >&2
       return 1

@@ -1,5 +1,6 @@
 /** The guards of docs/deploy/kubernetes.sh, with a mock of kubectl. */
 import t, { type Test } from 'tap';
+import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectFile } from '../../repo/paths.js';
 import { runScript } from './script-shell.js';
 
@@ -108,7 +109,9 @@ t.test('a pod is evicted, and is deleted only if evictions are forbidden', async
   };
   t.strictSame(evict('grep -q Eviction'), [0, '']);
   t.strictSame(evict('echo "Error (TooManyRequests): the budget"; false'), [1, '']);
-  t.strictSame(evict('echo "Error from server (Forbidden)"; false'), [0, 'delete\n']);
+  t.strictSame(evict('echo "(Forbidden): admission webhook denied the request"; false'), [1, '']);
+  const byRole = '(Forbidden): User "a" cannot create resource "pods/eviction"';
+  t.strictSame(evict(`echo '${byRole}'; false`), [0, 'delete\n']);
 });
 
 t.test('init is refused if a zone has a majority that it need not have', async (t) => {
@@ -137,6 +140,7 @@ t.test('init is refused if a zone has a majority that it need not have', async (
   t.equal(init('aabc', 'ScheduleAnyway', 'ACCEPT_ZONES=yes'), 'created');
   t.equal(init('', 'DoNotSchedule'), 'created');
   t.equal(init('', ''), 'created');
+  t.equal(init('aabc', 'DoNotSchedule', 'check_zones;'), 'refused, warned', 'after a resize');
 });
 
 t.test('a claim counts as unused only on evidence', async (t) => {
@@ -148,4 +152,40 @@ t.test('a claim counts as unused only on evidence', async (t) => {
   };
   t.equal(unused('waiting for bootstrap'), 'data-holdfast-0\ndata-holdfast-1\n');
   for (const reason of ['', 'no leader', 'waiting to be added']) t.equal(unused(reason), 'refused');
+});
+
+t.test('a new start deletes claims only where it has checked them', async (t) => {
+  const { text } = codeBlocks(readPage('docs/operations/containers.md')).find((each) =>
+    /start_again|unused_claims/.test(each.text),
+  )!;
+  const start = (set: string, before = '') =>
+    run(
+      t,
+      `export KUBE_NAMESPACE=staging ${before}; unused_claims() { echo data-holdfast-0; }
+      helm() { echo helm "$@"; }
+      kubectl() { [ "$3" = get ] && echo ${set} || echo kubectl "$@"; }; ${text}`,
+    ).stdout;
+  const uninstall = 'helm uninstall holdfast -n staging --ignore-not-found\n';
+  t.equal(start(''), `${uninstall}kubectl -n staging delete pvc data-holdfast-0 --timeout=5m\n`);
+  t.equal(start('statefulset/holdfast'), uninstall, 'the release has another name');
+  t.equal(start('', 'HELM_KUBECONTEXT=other'), '');
+});
+
+t.test('no procedure checks in one namespace and acts in another', async (t) => {
+  const functions = /\b(may_stop|hold_rollout|allow_joining|detach_pods|admit_pod)\b| delete /;
+  for (const page of ['containers', 'maintenance-kubernetes', 'upgrading']) {
+    for (const { text } of codeBlocks(readPage(`docs/operations/${page}.md`))) {
+      // roll_out refuses another namespace.
+      if (functions.test(text)) t.notMatch(text.replace(/roll_out .*/g, ''), '-n holdfast', page);
+    }
+  }
+});
+
+t.test('admit_pod takes the last request of a log', async (t) => {
+  const notice = (verb: string) =>
+    `echo 'holdfast: waiting to be added: holdfast member ${verb} 3 --disk ab --reason …'`;
+  const mock = `in_namespace() { [ "$1" != logs ] || { ${notice('add')}; ${notice('replace')}; }; }
+    holdfast() { echo "$@"; }`;
+  const { stdout } = run(t, `${mock}; admit_pod holdfast-2 why`);
+  t.match(stdout, /join\nmember replace 3 --disk ab --catch-up 10m --reason why\n$/);
 });
