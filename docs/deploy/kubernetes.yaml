@@ -76,7 +76,6 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
 spec:
-  type: ClusterIP
   selector:
     app.kubernetes.io/name: holdfast
   ports:

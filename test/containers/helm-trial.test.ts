@@ -26,7 +26,7 @@ t.test('five nodes do not fit, and the manual leads back', { bail: true }, async
   await lab.shell('source kubernetes.sh');
   await untilClaims(5);
   await t.rejects(lab.shell('ROLLOUT_TIMEOUT=3 holdfast init'), /A pod has no machine.*again/);
-  await t.rejects(lab.shell(`${UPGRADE} --set trial=true`), /has 5.*delete the unused claims/);
+  await t.rejects(lab.shell(`${UPGRADE} --set trial=true`), /installed without.*delete the unused/);
   await t.rejects(lab.shell(`${UPGRADE} --set nodes=3`), /has 5.*delete the unused claims/);
   await lab.until(`unused_claims && ${KUBECTL} get pods | grep Running`);
   await lab.shell(START_AGAIN);
@@ -59,7 +59,7 @@ t.test('one value gives three nodes and a lock', { bail: true }, async (t) => {
 t.test('the cluster is kept from a new start, and from another size', async (t) => {
   const observer = await Observer.start(lab);
   await t.rejects(lab.shell(START_AGAIN), /data-holdfast-0 may hold a cluster/);
-  await t.rejects(lab.shell(`${UPGRADE} --set trial=false`), /nodes is 5.*has 3/);
+  await t.rejects(lab.shell(`${UPGRADE} --set trial=false,nodes=3`), /installed as a trial/);
   t.equal(await claims(), 3);
   await observer.assertUnharmed(t);
 });

@@ -16,6 +16,7 @@ const CHANGES = [
   ...['env[0].name=A', 'disruptionBudget.enabled=false', 'networkPolicy.enabled=false'],
   ...['backup.schedule=@daily', 'backup.keep=7', 'backup.storage.size=1Ti'],
   ...['backup.storage.className=a', 'podMonitor.labels.a=b', 'alerts.labels.a=b'],
+  'omitIds=true',
   ...['trial=true', 'toolResources.limits.memory=1Gi', 'whenUnsatisfiable=DoNotSchedule'],
   ...['serviceAccountName=a', 'labels.a=b', 'service.type=NodePort', 'service.annotations.a=b'],
   ...['runAsUser', 'runAsGroup', 'fsGroup'].map((id) => `podSecurityContext.${id}=7`),

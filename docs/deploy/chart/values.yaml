@@ -12,7 +12,8 @@ resizeTo: 0
 # Three nodes that may share one machine, and request little of it. This survives nothing.
 trial: false
 
-# The node's `memory-max` is the memory limit. Set no CPU limit: throttling delays heartbeats.
+# The node's `memory-max` is the memory limit: at least 512Mi, in Mi or Gi. Set a CPU limit only if
+# a quota demands one, because throttling delays heartbeats. The other pods then get it too.
 resources:
   requests: { cpu: "1" }
   limits: { memory: 2Gi }
@@ -20,7 +21,7 @@ resources:
 # otherwise limited to a node's memory, the canary to 512Mi, and the check of an upgrade to 128Mi.
 toolResources: {}
 
-# Choose fast block storage of several GiB. NFS does not work. You can set these only once.
+# Choose fast block storage of several Gi. NFS does not work. You can set these only once.
 storage:
   size: 10Gi
   className: ""
@@ -38,11 +39,11 @@ priorityClassName: ""
 podAnnotations: {}
 # An existing service account. The pods do not mount its token.
 serviceAccountName: ""
-# Choose the ids before `init`, because the files belong to them. On OpenShift, set each to null.
-podSecurityContext:
-  runAsUser: 1000
-  runAsGroup: 1000
-  fsGroup: 1000
+# Adds to a restricted context, in which runAsUser, runAsGroup and fsGroup are 1000. Choose the ids
+# before `init`, because the files belong to them.
+podSecurityContext: {}
+# Leaves those three defaults out, for OpenShift, which assigns its own.
+omitIds: false
 # It adds to the rule that gives each node its own machine. The other pods get only `nodeAffinity`.
 affinity: {}
 # For every object and pod. Kubernetes gives the nodes' claims none of them.
@@ -54,7 +55,8 @@ service:
   type: ClusterIP
   annotations: {}
 
-# Further options of the node, such as `election-timeout-ms: 1s`. The pods get them as variables.
+# Further flags of `holdfast serve`, such as `election-timeout-ms: 1s`, but for those that the chart
+# sets: addresses, certificates, bootstrap and `memory-max`. The pods get them as variables.
 # `settings` count only at `init`. Later, use `holdfast settings set`.
 config: {}
 # Further variables, in the form of a container's `env`.

@@ -1,11 +1,12 @@
 /** The values that fit the chart to a laptop or to a company's cluster. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { LAST_RELEASE_COMMIT } from '../../model/older-build.js';
 import { projectRoot } from '../../repo/paths.js';
+import { toolPath } from '../cluster/programs.js';
 import { CHART, helm, objectsOf, podsOf, render, SWITCHES } from './helm.js';
 
 const NAME = 'app.kubernetes.io/name';
@@ -67,6 +68,13 @@ t.test("with the release's values in place of its own, the chart has its default
   fs.cpSync(CHART, released, { recursive: true });
   fs.writeFileSync(path.join(released, 'values.yaml'), values);
   t.strictSame(objectsOf(helm('template', SWITCHES, released)), usual);
+  const [node] = podsOf(
+    objectsOf(
+      helm('template', [...SWITCHES, 'podSecurityContext.fsGroupChangePolicy=Always'], released),
+    ),
+  );
+  t.equal(node.spec.securityContext.fsGroup, 1000, 'another key does not remove the ids');
+  t.notOk('type' in usual['Service/holdfast'].spec, 'a type that a user has patched in stays');
 });
 
 t.test('every pod names each resource that the nodes name', async (t) => {
@@ -91,7 +99,12 @@ t.test('a trial has three nodes that fit one machine, and nothing else changes',
   delete spec.affinity;
   delete spec.topologySpreadConstraints;
   spec.containers[0].resources.requests = { cpu: '100m', memory: '256Mi' };
+  three['StatefulSet/holdfast'].metadata.annotations = { 'holdfast-trial': 'true' };
   t.strictSame(trial, three);
+  const own = render('trial=true', 'resources.requests.memory=1Gi')['StatefulSet/holdfast'];
+  const { requests } = own.spec.template.spec.containers[0].resources;
+  t.strictSame(requests, { cpu: '100m', memory: '1Gi' }, 'but for the requests that you give');
+  t.match(helm('template', ['trial=true', 'resizeTo=5']).stderr, 'A trial cannot be resized');
 });
 
 t.test('standard secrets give the nodes their files, and the other pods no key', async (t) => {
@@ -119,6 +132,13 @@ t.test('a parent chart can turn the chart on and off', async (t) => {
     helm('template', ['holdfast.image=a', 'global.a=b', `holdfast.enabled=${isOn}`], parent).stdout;
   t.match(text(true), 'kind: StatefulSet');
   t.equal(text(false).trim(), '');
+  fs.writeFileSync(
+    path.join(parent, 'values.yaml'),
+    `holdfast:\n${`image: a\n${COMPANY}`.replace(/^/gm, '  ')}`,
+  );
+  const { stdout } = spawnSync(toolPath('helm'), ['template', parent], { encoding: 'utf8' });
+  t.match(stdout, 'runAsNonRoot');
+  t.notMatch(stdout, 'runAsUser', "the values for OpenShift work in the parent's file");
 });
 
 t.test("the node's own defaults are accepted, and mistakes are explained", async (t) => {
@@ -126,4 +146,10 @@ t.test("the node's own defaults are accepted, and mistakes are explained", async
   t.match(helm('template', ['config.io-threads=auto']).stdout, 'value: "auto"');
   t.match(helm('template', ['image=']).stderr, 'image is required');
   t.match(helm('template', ['env[0].name=HOLDFAST_TLS_CERT']).stderr, 'the values under tls');
+});
+
+t.test('null removes a key that an earlier value has set', async (t) => {
+  const maps = ['labels', 'nodeSelector', 'podAnnotations', 'service.annotations', 'alerts.labels'];
+  const values = maps.flatMap((map) => [`${map}.old=a`, `${map}.old=null`]);
+  t.strictSame(render(...SWITCHES, ...values), usual);
 });

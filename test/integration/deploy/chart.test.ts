@@ -33,6 +33,7 @@ t.test('a wrong value is refused by its name', async (t) => {
     ...['podSecurityContext.runAsUser=0', 'podSecurityContext.runAsUsr=5', 'labels.team=a b'],
     ...['affinity.nodeAfinity=b', 'toolResources.limit=1Gi', 'tls.nodeSecretPrefix=A'],
     ...['labels.app\\.kubernetes\\.io/name=a', 'labels.controller-revision-hash=a', 'trial=1'],
+    ...['resources.limits.memroy=4Gi', 'resources.requests.cpu=abc', 'storage.className=Fast_SSD'],
   ];
   for (const value of wrong) {
     const { status, stderr } = helm('template', [value]);

@@ -23,6 +23,18 @@ If `holdfast init` has never run here, delete the unused claims as in "Start aga
 {{- end }}
 {{- end }}
 
+{{/* A trial's volumes may all be on one machine, and a real cluster must keep its machines apart. */}}
+{{- define "holdfast.checkTrial" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace "holdfast" }}
+{{- $wasTrial := hasKey (dig "metadata" "annotations" dict $set) "holdfast-trial" }}
+{{- if and $set (eq $wasTrial (not .Values.trial)) }}
+{{- $how := $wasTrial | ternary "as a trial" "without it" }}
+{{- fail (printf "trial cannot change, and this cluster was installed %s. %s" $how (include "holdfast.startAgain" .)) }}
+{{- else if and .Values.trial (eq (int .Values.resizeTo) 5) }}
+{{- fail "resizeTo is 5, but trial gives 3 nodes. A trial cannot be resized." }}
+{{- end }}
+{{- end }}
+
 {{/*
 Fails if `nodes` differs from the installed cluster, because pods are not members: going from five
 pods to three leaves five members, which then tolerate no failure. After an uninstall only the

@@ -18,7 +18,7 @@ matchLabels:
 {{- $_ := set $labels "app.kubernetes.io/version" $top.Chart.AppVersion }}
 {{- $_ := set $labels "app.kubernetes.io/managed-by" $top.Release.Service }}
 {{- range $own := list $top.Values.labels (last .) }}
-{{- range $key, $value := $own }}{{ $_ := set $labels $key $value }}{{ end }}
+{{- range $key, $value := include "holdfast.texts" $own | fromJson }}{{ $_ := set $labels $key $value }}{{ end }}
 {{- end -}}
 labels:
   {{- toYaml $labels | nindent 2 }}
@@ -42,10 +42,10 @@ labels:
   # The NetworkPolicy admits pods with this label, and the services ignore them.
   {{- end }}
   app.kubernetes.io/name: {{ last . }}
-  {{- with (first .).Values.labels }}
+  {{- with include "holdfast.texts" (first .).Values.labels | fromJson }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
-{{- with (first .).Values.podAnnotations }}
+{{- with include "holdfast.texts" (first .).Values.podAnnotations | fromJson }}
 annotations: {{ toJson . }}
 {{- end }}
 {{- end }}

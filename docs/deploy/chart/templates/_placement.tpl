@@ -40,7 +40,10 @@ restartPolicy: Never
 {{- define "holdfast.nodeResources" -}}
 {{- $resources := deepCopy .Values.resources }}
 {{- if .Values.trial }}
-{{- $_ := set $resources "requests" (dict "cpu" "100m" "memory" "256Mi") }}
+{{- $requests := $resources.requests | default dict }}
+{{- /* One CPU is the default of values.yaml. */}}
+{{- if eq (toString $requests.cpu) "1" }}{{ $_ := unset $requests "cpu" }}{{ end }}
+{{- $_ := set $resources "requests" (merge $requests (dict "cpu" "100m" "memory" "256Mi")) }}
 {{- end -}}
 resources:
   {{- toYaml $resources | nindent 2 }}

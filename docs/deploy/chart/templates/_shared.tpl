@@ -13,6 +13,13 @@ holdfast-peer.{{ .Release.Namespace }}.svc
 holdfast.{{ .Release.Namespace }}.svc,holdfast.{{ .Release.Namespace }}.svc.cluster.local
 {{- end }}
 
+{{/* A map as JSON, without the keys that were removed with null. */}}
+{{- define "holdfast.texts" -}}
+{{- $texts := dict }}
+{{- range $key, $value := . }}{{ if kindIs "string" $value }}{{ $_ := set $texts $key $value }}{{ end }}{{ end -}}
+{{ toJson $texts }}
+{{- end }}
+
 {{/*
 What every pod has in its spec. With --reuse-values, the values of an older chart lack the newer
 keys, so each of those needs its default in the templates too.
@@ -20,14 +27,20 @@ keys, so each of those needs its default in the templates too.
 {{- define "holdfast.pod" -}}
 {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" }}
 {{- $_ := set $context "seccompProfile" (dict "type" "RuntimeDefault") }}
-{{- $ids := dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000 }}
-{{- range $key, $value := kindIs "map" .Values.podSecurityContext | ternary .Values.podSecurityContext $ids }}
+{{- if not .Values.omitIds }}
+{{- $context = merge $context (dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000) }}
+{{- end }}
+{{- range $key, $value := .Values.podSecurityContext }}
 {{- if not (kindIs "invalid" $value) }}{{ $_ := set $context $key $value }}{{ end }}
 {{- end -}}
 automountServiceAccountToken: false
 securityContext:
   {{- toYaml $context | nindent 2 }}
-{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
+{{- with include "holdfast.texts" .Values.nodeSelector | fromJson }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- range $key := list "imagePullSecrets" "tolerations" "priorityClassName" "serviceAccountName" }}
 {{- with get $.Values $key }}
 {{ dict $key . | toYaml }}
 {{- end }}

@@ -21,11 +21,14 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   {{- include "holdfast.labels" . | nindent 2 }}
   {{- $service := .Values.service | default dict }}
-  {{- with $service.annotations }}
+  {{- with include "holdfast.texts" $service.annotations | fromJson }}
   annotations: {{ toJson . }}
   {{- end }}
 spec:
-  type: {{ $service.type | default "ClusterIP" }}
+  {{- /* Without the field, an upgrade keeps a type that was patched in. */}}
+  {{- if ne ($service.type | default "ClusterIP") "ClusterIP" }}
+  type: {{ $service.type }}
+  {{- end }}
   selector:
     app.kubernetes.io/name: holdfast
   ports:

@@ -1,4 +1,5 @@
 {{- include "holdfast.checkValues" . -}}
+{{- include "holdfast.checkTrial" . -}}
 {{- include "holdfast.checkNodeCount" . -}}
 {{- include "holdfast.checkStorage" . -}}
 apiVersion: apps/v1
@@ -7,6 +8,9 @@ metadata:
   name: holdfast
   namespace: {{ quote .Release.Namespace }}
   {{- include "holdfast.labels" . | nindent 2 }}
+  {{- if .Values.trial }}
+  annotations: { holdfast-trial: "true" }
+  {{- end }}
 spec:
   serviceName: holdfast-peer
   # Changing this number changes no membership; `holdfast member` does.
