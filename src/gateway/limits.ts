@@ -13,7 +13,7 @@ export const HTTP_SIMPLE_WAIT_MS = 100;
 export const HTTP_BEHIND_WAIT_BYTES_MAX = 1 << 20;
 /** Pipelined requests that wait on one connection. Further ones: OVERLOADED. */
 export const HTTP_PIPELINED_MAX = 1_024;
-/** Connections of the node:http engine. Full: the new one is closed. */
+/** Connections of the node:http engine. Full: an unused one is closed, or else the new one. */
 export const HTTP_CONNECTIONS_MAX = 40_000;
 /** An idle connection stays open this long: a load balancer (60 to 600 s) must close it first. */
 export const HTTP_KEEP_ALIVE_MS = 620_000;

@@ -15,7 +15,7 @@ export const UNREAD_MS_MAX = 120_000;
 export const EARLY_FRAMES_MAX = 32;
 /** From this size on, such a frame counts as large. A hello is smaller. */
 export const EARLY_FRAME_BYTES = 9_216;
-/** The time from accepting a connection to the end of its TLS handshake. */
+/** The time from accepting a connection to the end of its TLS handshake, but for a peer. */
 export const TLS_HANDSHAKE_MS_MAX = 10_000;
 /** Unfinished TLS handshakes on one port and thread. Full: an older one is closed. */
 export const TLS_HANDSHAKES_MAX = 512;
