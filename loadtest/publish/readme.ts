@@ -33,7 +33,8 @@ function javaRow({ runs: { java } }: Results): string[] {
 function rateSummary({ sustained, sustained_on: on }: Results): string {
   const apart = on ? ` It was measured apart, with commit \`${on.commit}\`.` : '';
   const verdict = sustainedRate(sustained) < DESIGN_RATE ? 'is below' : 'meets';
-  return `${searchOutcome(sustained)} That ${verdict} the design rate of ${format(DESIGN_RATE)}.${apart}
+  const comparison = `That ${verdict} the design rate of ${format(DESIGN_RATE)}.`;
+  return `${searchOutcome(sustained)} ${comparison}${apart}
 Such rates need the TypeScript or Java client. By default, the others are
 [bounded](docs/operations/capacity.md#stored-results) at ${httpAcquiresMax()} acquires a second.`;
 }
