@@ -46,12 +46,25 @@ t.test('every flag of a node is either set by the chart or allowed in config', a
   const { config } = JSON.parse(readPage('docs/deploy/chart/values.schema.json')).properties;
   const checks = readPage('docs/deploy/chart/templates/_checks.tpl');
   const owned = /variables := list (.*) }}/.exec(checks)![1]!.match(/\w+/g)!;
-  t.strictSame(config.properties.settings.propertyNames.enum, Object.keys(SettingNumber));
   const allowed = Object.keys(config.properties).map((key) => key.replace(/^settings$/, 'setting'));
   t.strictSame(
     [...allowed, ...owned.map((name) => name.toLowerCase().replaceAll('_', '-'))].sort(),
     SERVE_FLAGS.map(({ name }) => name).sort(),
   );
+});
+
+t.test('a setting may have every spelling that a node accepts', async (t) => {
+  const names = Object.keys(SettingNumber).flatMap((name) => [
+    name,
+    name.toLowerCase(),
+    name.replace(/[A-Z]/g, '-$&').toLowerCase(),
+    name.replace(/[A-Z]/g, '_$&').toUpperCase(),
+    name.replace(/[A-Z]/g, '\\.$&'),
+  ]);
+  const values = names.map((name) => `config.settings.${name}=1`);
+  const { status, stderr } = helm('template', values);
+  t.equal(status, 0, stderr);
+  t.equal(helm('template', ['config.settings.misspelt=null']).status, 0, 'null unsets a mistake');
 });
 
 t.test('the values reach the node, and the pods that run its commands', async (t) => {

@@ -15,6 +15,14 @@ If `holdfast init` has never run here, delete the unused claims as in "Start aga
 {{- fail (printf "env has the name %s, which the chart decides itself.%s" .name $advice) }}
 {{- end }}
 {{- end }}
+{{- $settings := list "leaseTtlMsDefault" "leaseTtlMsLeast" "leaseTtlMsGreatest" "sessionTtlMsDefault" "sessionTtlMsLeast" "sessionTtlMsGreatest" "waitMsGreatest" "waitersPerLockMax" "leasesPerPrincipalMax" "sessionsPerPrincipalMax" "sessionWindow" "resultRetentionMs" "freeResultsMax" "notAfterMsAhead" "endedLeasesMax" "idleLocksMax" "expiriesPerEntryMax" "implicitLapseMs" }}
+{{- range $name, $setting := (.Values.config | default dict).settings }}
+{{- /* A node ignores the case of a name, and these separators. */}}
+{{- $plain := regexReplaceAll "[-_. ]" (lower $name) "" }}
+{{- if not (or (kindIs "invalid" $setting) (has $plain (join "," $settings | lower | splitList ","))) }}
+{{- fail (printf "config.settings has the name %s, which is none of %s." $name (join ", " $settings)) }}
+{{- end }}
+{{- end }}
 {{- $keys := list "app.kubernetes.io/name" "app.kubernetes.io/managed-by" "topology.kubernetes.io/zone" "controller-revision-hash" "controller-uid" "job-name" }}
 {{- range $key, $_ := .Values.labels }}
 {{- if or (has $key $keys) (regexMatch "^(apps|batch|statefulset)\\.kubernetes\\.io/" $key) }}
