@@ -45,6 +45,7 @@ import { EntryWriter } from '../../wire/disk/entry.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { writeValue } from '../../wire/msgpack/writer.js';
+import { formatDuration } from '../terminal/duration.js';
 import { OptionError } from '../terminal/option-error.js';
 import { floorWarnings } from './floor-warnings.js';
 import { demandEmpty, writeWhole } from './whole-directory.js';
@@ -82,7 +83,7 @@ export interface NewCluster {
   readonly revisionBefore: number;
   /** The revision after the bump. Every new token is larger. */
   readonly revision: number;
-  /** When the operator must pass --revision-floor, in sentences. Empty if the clock is enough. */
+  /** In sentences: when the operator must pass --revision-floor, and if the grace is short. */
   readonly warnings: readonly string[];
   readonly graceMs: number;
   /** The digest of the restored state. */
@@ -94,6 +95,13 @@ export interface NewCluster {
 /** A member's data directory inside the cluster's directory. */
 export function memberDirectory(directory: string, nodeId: number): string {
   return path.join(directory, `node-${nodeId}`);
+}
+
+/** --grace replaces the default, so one that covers only the TTLs would drop a lock delay. */
+function graceWarnings({ graceMs, machine }: NewClusterPlan): string[] {
+  if (graceMs === null || graceMs >= machine.greatestTtlMs) return [];
+  const longest = formatDuration(machine.greatestTtlMs);
+  return [`--grace is short; a lease from before may last for ${longest}.`];
 }
 
 async function inputsOf(plan: NewClusterPlan): Promise<RestoreInputs> {
@@ -258,7 +266,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     index: machine.appliedIndex,
     revisionBefore: plan.machine.revision,
     revision: machine.revision,
-    warnings: floorWarnings(plan.machine.revision, inputs),
+    warnings: [...floorWarnings(plan.machine.revision, inputs), ...graceWarnings(plan)],
     graceMs: inputs.graceMs,
     digest: machine.digest(),
     directories: nodeIds.map((nodeId) => memberDirectory(directory, nodeId)),

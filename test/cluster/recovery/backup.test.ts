@@ -78,7 +78,10 @@ t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, asyn
   const first = await checkRestored(t, alone, before, above);
   await checkAudit(t, alone, /from a backup of cluster [0-9a-f]{32} at index \d+.*: a test/);
   await alone.close();
-  await restore('waiting', 1, '1h');
+  const SHORT = /--grace is short; a lease from before may last for \d/;
+  t.match(String(one['warnings']), SHORT, 'a grace below the TTL of a lease is reported');
+  t.notMatch(local.out, SHORT);
+  t.notMatch(String((await restore('waiting', 1, '1h'))['warnings']), SHORT);
   await checkGrace(t, place('waiting'));
 
   const [whole, stranger] = await Promise.all([
