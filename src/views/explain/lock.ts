@@ -23,7 +23,7 @@ import { durationOf } from './words.js';
 /** Every cause, with its sentence. */
 export const EXPLAIN_CAUSES = {
   held: 'somebody holds it',
-  held_in_session: 'somebody holds it in a session, which renews all leases of a client at once',
+  held_in_session: 'somebody holds it in a session, which renews all its leases at once',
   held_shared: 'readers hold it',
   held_permits: 'it is a semaphore, and permits are taken',
   lock_delay: 'nobody holds it, but a lock delay keeps it unavailable',

@@ -93,7 +93,7 @@ t.test('the views show principals, quotas, policies and disabled names as text',
   t.match(await textOf(row('locks', 'jobs/mail/0')), /client\smail-1 pid 7\s+principal\smail/);
   await page.locator('#explain b').waitFor();
   t.strictSame(await page.locator('#explain p').allTextContents(), [
-    'Somebody holds it in a session, which renews all leases of a client at once.',
+    'Somebody holds it in a session, which renews all its leases at once.',
     'What frees it: its release, or its expiry, or the end of its session.',
   ]);
 });

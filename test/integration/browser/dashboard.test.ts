@@ -112,7 +112,7 @@ test('a lock opens beside the list, with its client, queue and explanation', asy
   await page.locator('#queue').getByText('<i>worker-8</i>').waitFor();
   await page
     .locator('#explain')
-    .getByText('Somebody holds it in a session, which renews all leases of a client at once.')
+    .getByText('Somebody holds it in a session, which renews all its leases at once.')
     .waitFor();
   t.equal(await page.evaluate('document.activeElement.id'), 'lock-name');
   await page.keyboard.press('Escape');
