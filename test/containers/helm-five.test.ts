@@ -102,7 +102,7 @@ t.test('another number of nodes is refused', async (t) => {
   const upgrade = 'helm upgrade holdfast ./chart -n holdfast --reuse-values --set nodes=3';
   await t.rejects(lab.shell(upgrade), /has 5.*Change the number of nodes/);
   await t.rejects(lab.shell(`${upgrade},resizeTo=3`), /More than 3 nodes are running/);
-  await t.rejects(lab.shell(`${upgrade},resizeTo=3,trial=true`), /trial gives 3 nodes.*has 5/);
+  await t.rejects(lab.shell(`${upgrade},resizeTo=3,trial=true`), /trial cannot change/);
   t.equal((await ofPods(lab, '.metadata.name')).length, 5);
 });
 
@@ -123,6 +123,7 @@ t.test('a reinstall continues the cluster, and the backups stay', async (t) => {
   await observer.untilLeaseIsLost();
   const values = '-f ~/key.yaml --set backup.enabled=true';
   await t.rejects(lab.shell(`${INSTALL.trim()} --set nodes=3`), /has 5.*Change the number/);
+  await t.rejects(lab.shell(`${INSTALL.trim()} --set trial=true`), /trial gives 3 nodes.*has 5/);
   t.match(await lab.shell(`${INSTALL.trim()} ${values}`), /continue the cluster/);
   await untilHealthy(lab);
   t.equal(await clusterId(), id);

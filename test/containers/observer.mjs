@@ -10,7 +10,8 @@ const client = await connect({
   tls: { ca: readFileSync('/files/ca.crt') },
   authToken: readFileSync('/files/worker.token', 'utf8').trim(),
 });
-const lease = await client.acquire(`jobs/held-${Date.now()}`, { ttlMs: 10_000 });
+// The export keeps a reference. The client warns of a lease that nothing refers to.
+export const lease = await client.acquire(`jobs/held-${Date.now()}`, { ttlMs: 10_000 });
 lease.signal.addEventListener('abort', () => say('trouble: the lease is lost'));
 
 let lastMs = performance.now();
