@@ -87,6 +87,12 @@ t.test('every pod names each resource that the nodes name', async (t) => {
   t.strictSame(named('toolResources.limits.memory=1Gi').slice(1), [own, own, own, own]);
 });
 
+t.test('null removes a default id, as Helm users expect', async (t) => {
+  for (const { spec } of podsOf(render(...SWITCHES, 'podSecurityContext.fsGroup=null'))) {
+    t.strictSame([spec.securityContext.fsGroup, spec.securityContext.runAsUser], [undefined, 1000]);
+  }
+});
+
 t.test('a large id stays a whole number', async (t) => {
   const { stdout } = helm('template', ['podSecurityContext:\n  runAsUser: 1000680000\n']);
   t.match(stdout, / runAsUser: 1000680000\n/);

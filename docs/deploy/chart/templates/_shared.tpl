@@ -31,7 +31,8 @@ keys, so each of those needs its default in the templates too.
 {{- $context = merge $context (dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000) }}
 {{- end }}
 {{- range $key, $value := .Values.podSecurityContext }}
-{{- if not (kindIs "invalid" $value) }}{{ $_ := set $context $key $value }}{{ end }}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $context $key }}
+{{- else }}{{ $_ := set $context $key $value }}{{ end }}
 {{- end -}}
 automountServiceAccountToken: false
 securityContext:
