@@ -11,7 +11,13 @@ import type { Raft } from '../../src/core/raft/raft.js';
 import { projectFile } from '../repo/paths.js';
 
 const RAFT_DIRECTORY = 'core/raft';
-const NEEDED = ['limits.ts', 'core/limits.ts', 'collections/assert.ts', 'collections/prng.ts'];
+const NEEDED = [
+  'limits.ts',
+  'core/limits.ts',
+  'collections/assert.ts',
+  'collections/empty-list.ts',
+  'collections/prng.ts',
+];
 
 export interface Plant {
   readonly name: string;
