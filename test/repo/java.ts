@@ -33,7 +33,8 @@ export async function maven(
   const env = { ...process.env, ...environment, JAVA_HOME: javaHome(version) };
   const run = promisify(execFile)('mvn', [...FLAGS, ...words], { cwd, env, maxBuffer: 1e8 });
   const { stdout } = await run.catch((error: { stdout?: string; message: string }) => {
-    throw new Error(`${error.message}\n${error.stdout?.slice(-12_000)}`);
+    // Maven names what has failed last on stdout. The message has stderr, with the tests' logs.
+    throw new Error(`${error.stdout?.slice(-6_000)}\n${error.message.slice(-2_000)}`);
   });
   return stdout;
 }

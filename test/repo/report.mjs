@@ -7,6 +7,7 @@ import { isExpected } from './skips.mjs';
 
 const TIMES_FILE = 'dist-test/times.txt';
 const SLOWEST_SHOWN = 8;
+const FAILURES_SHOWN = 5;
 
 function seconds(ms) {
   return `${(ms / 1_000).toFixed(1)} s`;
@@ -30,6 +31,7 @@ export class Report {
   failed = 0;
   #started = performance.now();
   #complaints = [];
+  #summaries = [];
   #results = [];
   #jobs = [];
   #isStrict = false;
@@ -45,13 +47,17 @@ export class Report {
     this.#complaints.push(`--- ${complaint}`);
   }
 
-  add(job, { passed, failed, skips, reason, details, ms }) {
+  add(job, { passed, failed, skips, failures = [], reason, details, ms }) {
     const { name, tier } = job;
     const result = { name, tier, suite: suiteOf(job), passed, failed, skipped: skips.length, ms };
     this.#results.push(result);
     this.passed += passed;
     this.failed += failed;
-    if (failed > 0) this.#complaints.push(`--- ${name}: ${reason}\n${details}`);
+    const names = failures.slice(0, FAILURES_SHOWN).map((each) => `  not ok: ${each}`);
+    if (failed > 0) {
+      this.#complaints.push(`--- ${name}: ${reason}\n${details}`);
+      this.#summaries.push([`FAILED ${name}: ${reason}`, ...names].join('\n'));
+    }
     for (const skip of skips) {
       if (skip.reason.startsWith('filter: ')) continue; // left out by --grep
       console.log(`skip   ${name}: ${skip.name}: ${skip.reason}`);
@@ -62,12 +68,15 @@ export class Report {
     const planned = this.#jobs.filter((each) => suiteOf(each) === result.suite);
     if (failed > 0 && planned.length > 1) printLine(name, [result]);
     if (done.length >= planned.length) printLine(result.suite, done);
+    if (names.length > 0) console.log(names.join('\n'));
   }
 
   /** Prints the slowest jobs, the failures and the totals. */
   finish() {
     if (this.#results.length > SLOWEST_SHOWN) this.#recordTimes();
     for (const complaint of this.#complaints) console.log(`\n${complaint}`);
+    // A CI service may show only the last lines, which the details of one failure can fill.
+    for (const summary of this.#summaries) console.log(`\n${summary}`);
     console.log(`\n${seconds(performance.now() - this.#started)}`);
     console.log(`${this.passed} passed, ${this.failed} failed`);
   }

@@ -82,6 +82,22 @@ t.test('the excerpt shows the failed assertion and no other', async (t) => {
   t.equal(runner.excerptOf(text), '    not ok 2 - bad\n      ---\n      why: x\n      ...');
 });
 
+t.test('the report ends with the name of each failure, however long its details', async (t) => {
+  const code = `import t from 'tap';
+    t.fail('the first', { log: Array.from({ length: 300 }, String) });
+    t.fail('the second');`;
+  const file = path.relative(projectRoot, path.join(t.testdir({ 'a.mjs': code }), 'a.mjs'));
+  const result = await runner.runFile(file);
+  const report = new (await import(gateModule('report.mjs'))).Report();
+  const printed = t.capture(console, 'log');
+  const lines = () => printed.args().map(([line]) => line);
+  const names = '  not ok: the first\n  not ok: the second';
+  report.add({ name: 'a.mjs', files: [] }, { ...result, details: runner.excerptOf(result.text) });
+  t.ok(lines().includes(names), 'they are also printed at once');
+  report.finish();
+  t.equal(lines().at(-3), `\nFAILED a.mjs: 2 failed\n${names}`);
+});
+
 t.test('skips are found with their reasons, and only listed ones are expected', async (t) => {
   const { isExpected } = await import(gateModule('skips.mjs'));
   const code = `import t from 'tap';

@@ -16,13 +16,14 @@ const fileTimeMsMax = 600_000;
 
 /** Counts the assertions of the TAP that is written to `parser`. A TODO counts as a skip. */
 function countingParser() {
-  const counts = { passed: 0, failed: 0, skips: [], isValid: false };
+  const counts = { passed: 0, failed: 0, skips: [], failures: [], isValid: false };
   const parser = new Parser(({ ok }) => {
     counts.isValid = ok;
   });
   parser.on('result', ({ ok, name, skip, todo }) => {
     if (skip || todo) counts.skips.push({ name, reason: String(skip || todo) });
     else counts[ok ? 'passed' : 'failed'] += 1;
+    if (!ok && !skip && !todo) counts.failures.push(name);
   });
   return { parser, counts };
 }
@@ -74,5 +75,6 @@ export async function runFile(file, options = {}) {
   const { text, noise, ms } = end;
   // tap reports a test without assertions as one that has passed.
   counts.passed -= text.match(/^ +1\.\.0\n *ok /gm)?.length ?? 0;
-  return { file, ...judge({ ...end, counts, timeMsMax }), skips: counts.skips, text, noise, ms };
+  const { skips, failures } = counts;
+  return { file, ...judge({ ...end, counts, timeMsMax }), skips, failures, text, noise, ms };
 }

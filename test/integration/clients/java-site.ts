@@ -78,13 +78,17 @@ export async function testJava(t: Test, checks: readonly string[], runs: [JavaRu
   for (const { version, only, seeds = 48 } of runs) {
     const words = ['surefire:test', ...(only === undefined ? [] : [`-Dtest=${only}`])];
     const environment = { ...site, TEST_SEEDS: String(seeds) };
-    await t.resolves(maven(module, words, { version, environment }), `Java ${version} runs them`);
+    const ran = maven(module, words, { version, environment });
+    // A failed test says more than Maven's failure, so it comes first in the report.
+    await Promise.allSettled([ran]);
     assertReports(t, path.join(module, 'target/surefire-reports'));
+    await t.resolves(ran, `Java ${version} runs them`);
   }
 }
 
 /** Removes the reports, so that the next run has only its own. */
 function assertReports(t: Test, reports: string): void {
+  mkdirSync(reports, { recursive: true });
   const files = readdirSync(reports).filter((file) => file.endsWith('.xml'));
   const text = files.map((file) => readFileSync(path.join(reports, file), 'utf8')).join('');
   rmSync(reports, { recursive: true });
