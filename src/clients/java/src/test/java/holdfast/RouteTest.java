@@ -1,5 +1,6 @@
 package holdfast;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -9,11 +10,17 @@ import java.net.ServerSocket;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
 /** A client that reaches the nodes of a cluster only through proxies, which fail in turn. */
 class RouteTest extends Site {
   private static final byte NIL = (byte) 0xc0;
+
+  /** Two nils, a term, and a key such as 3.1.17. */
+  private static final Pattern END_OF_HELLO =
+      Pattern.compile("\\xc0\\xc0[\\x01-\\x7f]([\\xa0-\\xbf])\\d+\\.\\d+\\.\\d+");
 
   // The positions of two fields in a reply to hello, counted from its key.
   private static final int EXPIRES_IN_MS = 3;
@@ -67,13 +74,10 @@ class RouteTest extends Site {
 
   private static UnaryOperator<byte[]> inHello(int fromEnd, byte value) {
     return body -> {
-      int end = body.length - 1;
-      while (end > 0 && body[end] >= '.' && body[end] <= '9') {
-        end--;
-      }
-      // Only that reply ends with a member's role, two nils, a term and a key.
-      if (end > 60 && body[end - 3] == NIL && body[end - 2] == NIL && body[end - 1] > 0) {
-        body[end - fromEnd] = value;
+      // After a stall, the reply to a ping can follow in the same frame.
+      Matcher end = END_OF_HELLO.matcher(new String(body, ISO_8859_1));
+      while (end.find()) {
+        body[end.start(1) - fromEnd] = value;
       }
       return body;
     };
