@@ -1,5 +1,6 @@
 /** With random impairments, a step that is allowed never stops a cluster that was granting. */
 import t from 'tap';
+import { CHANGE_CONFIRM_MS } from '../../../src/replica/limits.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { MembersAction } from '../../../src/schema/events.js';
 import { quorumsOf } from '../../../src/views/tolerance.js';
@@ -39,15 +40,28 @@ function build(seed: number, size: number) {
   return { site, voters, learner, kinds };
 }
 
-/** What `status` concludes from the counters of each node. */
+/**
+ * What `status` concludes from the counters of each node, without the nodes that cannot reach the
+ * leader. They could carry on without it, but the leader never hears that they are sound.
+ */
 function quorumsOfStatus({ leader }: Impaired, voters: readonly SimNode[]): number[][] {
   const summaries = voters.flatMap((node) => node.replica?.summary() ?? []);
-  const following = summaries.filter(({ leaderId }) => leaderId === leader.nodeId);
+  const following = summaries.filter(
+    ({ leaderId, counters }) => leaderId === leader.nodeId && counters[`link_${leaderId}`] !== 0,
+  );
   return quorumsOf(
     following,
     voters.length,
     leader.replica!.summary().counters['disks_short'] === 1,
   );
+}
+
+/** A slow disk now and then needs longer for an entry than the leader waits. */
+function askTwiceIfLate(site: Impaired, action: MembersAction, node: SimNode): number | undefined {
+  const limitUs = site.world.nowUs + CHANGE_CONFIRM_MS * 1_000;
+  const code = site.change(action, node)?.[1];
+  const hasWaitedOut = code === OutcomeCode.Conflict && site.world.nowUs >= limitUs;
+  return hasWaitedOut ? site.change(action, node)?.[1] : code;
 }
 
 /** Resolves with what happened, for the count, and with the faults. */
@@ -72,7 +86,7 @@ function trySeed(seed: number, size: number): { outcome: string; faults: string[
   } else {
     const { Added: add, Promoted: promote, Removed: remove } = MembersAction;
     const { index } = cluster.members.config;
-    const code = site.change({ add, promote, remove }[step], node)?.[1];
+    const code = askTwiceIfLate(site, { add, promote, remove }[step], node);
     isAllowed = code === OutcomeCode.Ok || cluster.members.config.index > index;
     if (wasGranting && !isAllowed && code !== OutcomeCode.Conflict) faults.push(`code ${code}`);
     if (isAllowed && step === 'remove') cluster.crash(node);
