@@ -19,6 +19,8 @@ const locked = readJson('package-lock.json').packages;
 const MODULES = 'node_modules/';
 /** Hidden files, source maps, declarations, and the tracing SDK's builds for bundlers. */
 const UNUSED = /\/\.[^/]*$|\.(map|d\.[cm]?ts)$|@opentelemetry\/(?!api\/).*\/build\/es(m|next)$/;
+/** Tests, and msgpackr's builds for browsers. */
+const UNUSED_BY_CLIENT = /[\\/]test[^\\/]*\.js$|msgpackr[\\/]dist[\\/](?!node\.cjs$)/;
 
 /** The names of the direct and indirect runtime dependencies at the top of node_modules. */
 export const RUNTIME = Object.keys(locked)
@@ -150,12 +152,12 @@ export async function stageClient(directory) {
     write(directory, `dist/${entry}.d.ts`, `export * from '../cjs/${entry}.js';\n`);
   }
   const bundled = ['aws4fetch', 'msgpackr'];
-  copyDependencies(directory, bundled, (file) => !/[\\/]test[^\\/]*\.js$/.test(file));
+  copyDependencies(directory, bundled, (file) => !UNUSED_BY_CLIENT.test(file));
   // msgpackr works without its optional accelerator, which is a native module.
   const msgpackr = `${MODULES}msgpackr/package.json`;
   const { optionalDependencies: _accelerator, ...fields } = readJson(msgpackr);
   // Its ES module for Node looks for that accelerator, of which webpack would warn.
-  fields.exports['.'] = { require: './dist/node.cjs', default: './index.js' };
+  fields.exports = { require: './dist/node.cjs', default: './index.js' };
   write(directory, msgpackr, JSON.stringify(fields, null, 2));
   write(directory, 'README.md', read('src/tools/client-readme.md'));
   write(directory, 'package.json', JSON.stringify(clientManifest(bundled), null, 2));
