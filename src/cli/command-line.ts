@@ -67,23 +67,31 @@ export function optionLength(
   return option.kind === 'flag' || arg.includes('=') ? 1 : 2;
 }
 
+type Arranged = Pick<CommandLine, 'args' | 'caution'>;
+
+/** `lock -- -name -- command` has one `--` for the name and one for the command. */
+function withNameAfterDashes(args: readonly string[], nameAt: number): Arranged {
+  if (args[nameAt + 1] === '--') return { args: args.toSpliced(nameAt + 1, 1) };
+  const name = args[nameAt];
+  if (name === undefined || name.startsWith('-')) return { args };
+  // Scripts may mean `lock -- NAME COMMAND`, but `lock $EMPTY -- env job` looks the same.
+  const caution = `no name comes before --, so the lock is '${name}'; write NAME -- COMMAND`;
+  return { args, caution };
+}
+
 /** Inserts `--` before the first word of the command to run, unless one comes earlier. */
-function withDashes(spec: CommandSpec, args: readonly string[]): readonly string[] {
+function withDashes(spec: CommandSpec, args: readonly string[]): Arranged {
   let operandsLeft = spec.arguments.findIndex(({ isVariadic }) => isVariadic === true);
-  if (operandsLeft < 0) return args;
+  if (operandsLeft < 0) return { args };
   for (let at = 0; at < args.length; ) {
     const arg = args[at] ?? '';
-    if (arg === '--') {
-      // `lock -- -name -- command` has one `--` for the name and one for the command.
-      const second = at + 1 + operandsLeft;
-      return operandsLeft > 0 && args[second] === '--' ? args.toSpliced(second, 1) : args;
-    }
+    if (arg === '--') return operandsLeft > 0 ? withNameAfterDashes(args, at + 1) : { args };
     const isOption = arg.startsWith('-') && arg !== '-';
-    if (!isOption && operandsLeft === 0) return args.toSpliced(at, 0, '--');
+    if (!isOption && operandsLeft === 0) return { args: args.toSpliced(at, 0, '--') };
     if (!isOption) operandsLeft -= 1;
     at += Math.max(1, optionLength(args, at, spec.options));
   }
-  return args;
+  return { args };
 }
 
 /** Lets `--data`, which names a data directory in `serve`, do so wherever `--folder` does. */
@@ -102,6 +110,8 @@ export interface CommandLine {
   /** The words of the command, or of the group that the arguments have reached. */
   readonly path: readonly string[];
   readonly args: readonly string[];
+  /** A warning of arguments that are valid, but probably not meant. */
+  readonly caution?: string;
 }
 
 /** Arguments, split at the words that name a command or a group. */
@@ -161,6 +171,6 @@ export function arrangeArguments(
   const spec = commands.find((each) => each.path.join(' ') === path.join(' '));
   // Without a command, the parser should complain about the unknown word, not about the options.
   if (spec === undefined) return { spec, path, args: [...path, ...rest, ...leading] };
-  const args = withDataAsFolder(spec, [...leading, ...rest]);
-  return { spec, path, args: [...path, ...withDashes(spec, args)] };
+  const arranged = withDashes(spec, withDataAsFolder(spec, [...leading, ...rest]));
+  return { ...arranged, spec, path, args: [...path, ...arranged.args] };
 }

@@ -122,6 +122,7 @@ export class Program {
   private errorOutput = '';
   /** The arguments as they were given. */
   private given: readonly string[] = [];
+  private caution: string | undefined;
 
   constructor(
     private readonly commands: readonly CommandSpec[],
@@ -145,8 +146,9 @@ export class Program {
       this.host.standardOutput.write(completionLines(this.commands, given.slice(2)));
       return ExitCode.Ok;
     }
-    const { spec, args } = arrangeArguments(this.commands, given);
+    const { spec, args, caution } = arrangeArguments(this.commands, given);
     this.given = given;
+    this.caution = caution;
     this.status = ExitCode.Ok;
     this.errorOutput = '';
     try {
@@ -244,6 +246,7 @@ export class Program {
     const isJson = values['json'] === true;
     const output = new ProcessOutput(isJson, standardOutput, standardError, terminal);
     redirectWarnings((message) => output.note(message));
+    if (this.caution !== undefined) output.note(this.caution);
     const input: CommandInput = {
       args,
       output,

@@ -23,6 +23,18 @@ t.test('no option is read after the first word of the command to run', async (t)
   for (const [given, wanted] of cases) t.equal(arranged(given), wanted);
 });
 
+t.test('a name that follows -- is pointed out, as a variable may have been empty', async (t) => {
+  // The wrong endpoint ends each command before it connects.
+  const errorsOf = async (line: string) =>
+    (await runInProcess(['--endpoints', 'no-port', ...line.split(' ')])).err;
+  for (const line of ['lock -- env job', 'lock --wait 0s -- env job -- file']) {
+    t.match(await errorsOf(line), /^holdfast: no name comes before --, so the lock is 'env'/, line);
+  }
+  for (const line of ['lock a -- env job', 'lock a job', 'lock -- -a job', 'lock -- a -- job']) {
+    t.match(await errorsOf(line), /^holdfast: USAGE: --endpoints/, line);
+  }
+});
+
 t.test('--endpoints, --timeout and --json may come before the command', async (t) => {
   t.equal(arranged('--endpoints h:1 lock a ls'), 'lock --endpoints h:1 a -- ls');
   t.equal(arranged('--timeout=1s admin --json ls waits'), 'admin ls --timeout=1s --json waits');
