@@ -140,7 +140,11 @@ t.test('a joining node answers probes while it waits', async (t) => {
 });
 
 t.test('a test cluster ignores the variables that configure a node', async (t) => {
-  Object.assign(process.env, { HOLDFAST_CONFIG: '/none', HOLDFAST_JOIN: 'true' });
+  const variables = { HOLDFAST_CONFIG: '/none', HOLDFAST_JOIN: 'true' };
+  Object.assign(process.env, variables);
+  t.teardown(() => {
+    for (const name of Object.keys(variables)) delete process.env[name];
+  });
   const cluster = await startCluster();
   t.equal((await fetch(`${cluster.httpUrl}/readyz`)).status, 200);
   await cluster.stop();
