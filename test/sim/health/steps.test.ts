@@ -64,6 +64,12 @@ function askTwiceIfLate(site: Impaired, action: MembersAction, node: SimNode): n
   return hasWaitedOut ? site.change(action, node)?.[1] : code;
 }
 
+/** A slow disk cannot fetch a snapshot and store an entry in that time. */
+function needsSnapshot({ cluster }: Impaired, node: SimNode): boolean {
+  const baseIndex = cluster.serving()?.replica?.summary().counters['log_base_index'] ?? 0;
+  return (node.replica?.summary().counters['last_index'] ?? 0) < baseIndex;
+}
+
 /** Resolves with what happened, for the count, and with the faults. */
 function trySeed(seed: number, size: number): { outcome: string; faults: string[] } {
   const { site, voters, learner, kinds } = build(seed, size);
@@ -97,7 +103,9 @@ function trySeed(seed: number, size: number): { outcome: string; faults: string[
   const isRepair = step === 'remove' && kinds.has(node) && storing.length * 2 > left.length;
   const isDue =
     kinds.size === 0 || (step === 'add' ? wasGranting : isRepair && hasLinks && quorums);
-  if (isDue && !isAllowed) faults.push('it was refused');
+  const inTime = storing.filter((each) => kinds.get(each) !== 'slow' || !needsSnapshot(site, each));
+  const isTooLate = isRepair && inTime.length * 2 <= left.length;
+  if (isDue && !isAllowed && !isTooLate) faults.push('it was refused');
   // A repair is never refused, even if the voters that remain are slow or low on space.
   const leavesSound = 2 * left.filter((each) => !kinds.has(each)).length > left.length;
   if (wasGranting && (leavesSound || !isRepair) && !site.grants())
