@@ -36,14 +36,18 @@ export class Probe {
   /** Reads what the machine does during `work`, and then ends the probe's process. */
   async during(work: () => Promise<void>): Promise<void> {
     try {
-      this.child.send('begin');
-      await this.answer();
+      await this.ask('begin');
       await work();
-      this.child.send('end');
-      this.reading = (await this.answer()) as ProbeReading;
+      this.reading = (await this.ask('end')) as ProbeReading;
     } finally {
       this.child.kill();
     }
+  }
+
+  private ask(question: 'begin' | 'end'): Promise<unknown> {
+    // A write fails only if the process has ended, and answer() reports that.
+    this.child.send(question, () => undefined);
+    return this.answer();
   }
 
   private async answer(): Promise<unknown> {

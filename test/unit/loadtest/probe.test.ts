@@ -22,10 +22,14 @@ t.test('it reports a time in which it could not run', { skip }, async (t) => {
   t.ok(crc32_mib_per_second > 0);
 });
 
-t.test('a probe that has ended fails its round', async (t) => {
+t.test('a probe that has ended fails its round', { skip }, async (t) => {
   const probe = await Probe.start();
-  probe.child.on('error', () => undefined);
-  const round = probe.during(async () => void probe.child.kill('SIGKILL'));
+  const round = probe.during(async () => {
+    probe.child.kill('SIGKILL');
+    // The event loop must not run, so that the next message is written to a closed channel.
+    const status = () => readFileSync(`/proc/${probe.child.pid}/status`, 'latin1');
+    while (!/\(zombie\).*^Threads:\s+1$/ms.test(status()));
+  });
   await t.rejects(round, /the probe of the machine has ended/);
   t.equal(probe.reading, null);
 });
