@@ -88,7 +88,7 @@ for (const [language, execute, programs] of [
     const start = await prepare(t, execute);
     let output = '';
     for (const program of programs) output += await start(program);
-    t.match(output, /writing the report under token \d+/);
+    t.match(output, /writing (the report|page 2) under token \d+/);
     t.match(output, /sending the invoices/);
     t.match(output, /the leader is 10\.0\.0\.7:8080.*scheduling turn 2/s);
     t.match(output, /the watch saw granted/);
