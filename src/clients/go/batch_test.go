@@ -359,11 +359,18 @@ func TestALookupAndAReadWaitForNoOtherShard(t *testing.T) {
 	node.scripts.Store("/v1/shards?name=", always(object{"lock": object{"shard": "eu"}}))
 	node.scripts.Store("GET /v1/locks/new", always(object{"holders": nil}))
 	node.scripts.Store("GET /v1/locks/known", silence)
+	override(t, &attemptTime, time.Hour)
+	// The readers use attemptTime, so they must end before it is restored.
+	var readers sync.WaitGroup
+	defer readers.Wait()
 	ctx, cancel := context.WithCancel(background)
 	defer cancel()
-	override(t, &attemptTime, time.Hour)
 	for count := 0; count < lanesLeast; count++ {
-		go func() { _, _ = client.Get(ctx, "known") }()
+		readers.Add(1)
+		go func() {
+			defer readers.Done()
+			_, _ = client.Get(ctx, "known")
+		}()
 	}
 	waitFor(t, "main to take all lanes", func() bool {
 		client.lanes.mu.Lock()

@@ -243,12 +243,14 @@ func TestACallAndAWatchLeaveAFollowerThatABalancerNoLongerChooses(t *testing.T) 
 	client, m := cluster.connect(t), cluster.members
 	watcher, err := client.Watch(background, "a", WatchOptions{})
 	wantError(t, err, nil)
-	defer watcher.Close()
-	go func() {
-		for err := error(nil); err == nil; {
+	ended := inBackground(func() (err error) {
+		for err == nil {
 			_, err = watcher.Next()
 		}
-	}()
+		return err
+	})
+	defer func() { <-ended }()
+	defer watcher.Close()
 	m[2].isSilent.Store(true)
 	hasten(client)
 	take(t, client, "late")
