@@ -60,8 +60,8 @@ async function accepts(directory: string): Promise<true> {
 }
 
 /** Celery's file broker also reads a message that is half written, so it gets only whole ones. */
-function deliverMessages(directory: string): void {
-  for (const message of readdirSync(path.join(directory, 'sent'))) {
+function deliverMessages(directory: string, count = Infinity): void {
+  for (const message of readdirSync(path.join(directory, 'sent')).slice(0, count)) {
     renameSync(path.join(directory, 'sent', message), path.join(directory, 'queue', message));
   }
 }
@@ -177,8 +177,11 @@ exports.export.apply_async = lambda *given, **named: [send(*given, **named) for 
 exports.start_export(7)
 exports.client.close()`;
   await run(cwd, [PYTHON, '-c', caller], environment);
-  deliverMessages(cwd);
-  await until('both deliveries', () => output().match(/succeeded in/g)?.length === 2);
+  // Deliveries that overlap cause a retry, which celery-tickets.ts covers.
+  for (const turn of [1, 2]) {
+    deliverMessages(cwd, 1);
+    await until(`delivery ${turn}`, () => output().match(/succeeded in/g)?.length === turn);
+  }
   t.strictSame(
     output()
       .match(/(exporting|skipping) order 7/g)
