@@ -35,6 +35,7 @@ function rateSummary({ sustained, sustained_on: on }: Results): string {
   const verdict = sustainedRate(sustained) < DESIGN_RATE ? 'is below' : 'meets';
   const comparison = `That ${verdict} the design rate of ${format(DESIGN_RATE)}.`;
   return `${searchOutcome(sustained)} ${comparison}${apart}
+A load generator sent the requests, and the rate depends heavily on the processor.
 Such rates need the TypeScript or Java client. By default, the others are
 [bounded](docs/operations/capacity.md#stored-results) at ${httpAcquiresMax()} acquires a second.`;
 }

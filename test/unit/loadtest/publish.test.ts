@@ -90,6 +90,7 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   const readme = files.get('README.md')?.replaceAll('\n', ' ');
   t.match(readme, '**0.50 to 0.70 s**. etcd’s took 1.50 s, or 0.80 s with');
   t.match(readme, 'at 16,667 acquires a second');
+  t.match(readme, /A load generator sent the requests, and the rate depends .* on the processor/);
 });
 
 t.test('a search in which no rate held gives the closest one, and never 0', async (t) => {
