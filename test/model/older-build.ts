@@ -56,14 +56,19 @@ export const LEVEL_11_COMMIT = 'f662a347795342ded7777f034c357d3a8fbf905e';
 /** Version 0.4.0: feature level 11. */
 export const VERSION_0_4_COMMIT = '54b58bfb4969f143518bd21de6c0dd68c6ccdcd2';
 
+/** Version 0.5.0: feature level 11. */
+export const VERSION_0_5_COMMIT = '2d579cda8cdc292cb29fe11588bce9f8077026ca';
+
 /** The first commit with feature level 12. */
 export const LEVEL_12_COMMIT = 'b31b206118d9727020c974a67adfddac150f30b0';
 
-/** The last release, version 0.5.0. */
-export const LAST_RELEASE_COMMIT = '2d579cda8cdc292cb29fe11588bce9f8077026ca';
+/** Version 0.6.0: feature level 12. */
+export const VERSION_0_6_COMMIT = '587fc54be27316ccc91dfa028585ab3b811976f2';
+
+export const LAST_RELEASE_COMMIT = VERSION_0_6_COMMIT;
 
 /** The feature level of the last release. The current code has this level or a higher one. */
-export const LAST_RELEASE_LEVEL = 11;
+export const LAST_RELEASE_LEVEL = 12;
 
 /** The slice of a tap test that is needed here. */
 interface Declarer {
