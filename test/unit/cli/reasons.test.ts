@@ -2,10 +2,8 @@
 import t from 'tap';
 import { explainRefusal } from '../../../src/cli/lock/lock-refusals.js';
 import { errorOf, withWait } from '../../../src/client/connection/reply.js';
-import { explainUnknown, HoldfastError } from '../../../src/client/errors.js';
+import type { HoldfastError } from '../../../src/client/errors.js';
 import { messageWithHint } from '../../../src/ops/terminal/error-hints.js';
-import { Commands } from '../../../src/schema/commands.js';
-import { ErrorCode } from '../../../src/schema/errors.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { LoneLeader } from '../replica/access/lone-leader.js';
 import { REFUSALS, timedOut, VERSIONS } from '../replica/real-refusals.js';
@@ -52,12 +50,4 @@ t.test('a wait that timed out keeps the explanation of the node, in any words', 
   t.match(shown(reply.message), new RegExp(`^${own}: "a" is held by "job 7" with token \\d+$`));
   t.equal(shown('too late: somebody has it'), `${own}: somebody has it`);
   t.equal(shown(''), own);
-});
-
-t.test('a command that the node does not know has the reason feature_level', async (t) => {
-  const unknown = new HoldfastError(ErrorCode.BadRequest, { details: { field: 'command' } });
-  t.throws(() => explainUnknown(unknown, Commands.PolicySet), {
-    code: 'UNSUPPORTED_VERSION',
-    details: { reason: 'feature_level' },
-  });
 });

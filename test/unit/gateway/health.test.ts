@@ -28,6 +28,8 @@ function statusOf(id: number, changes: Partial<MemberReport> = {}): MemberReport
       cluster_time: 7,
       feature_level: 4,
     },
+    ...{ version: null, disk_free_mib: null, age_ms: 0, silence_ms: 0, clock_ms: 7 },
+    ...{ disk_behind: false, latencies: null },
     ...changes,
     counters: { serving: Number(id === 2), [`feature_level_${id}`]: 4, ...changes.counters },
   };

@@ -3,7 +3,6 @@ import t from 'tap';
 import { NEVER, nextStep, type Silence } from '../../../../src/client/failover/silence.js';
 
 const LATE: Silence = {
-  hasTerm: true,
   owed: 'answers',
   sinceMs: 0,
   lateAtMs: 150,
@@ -12,7 +11,6 @@ const LATE: Silence = {
   doubt: undefined,
   checksFromMs: -500,
 };
-const older = { hasTerm: false };
 const pinged = (atMs: number, patienceMs: number) => ({ ping: { atMs, patienceMs } });
 const probing = (atMs: number) => ({ ...pinged(atMs, -150), isProbing: true });
 const doubt = (isPinged: boolean) => ({ doubt: { sinceMs: 0, forMs: 100, isPinged } });
@@ -35,9 +33,6 @@ const CASES: [string, Partial<Silence>, nowMs: number, wanted: string | number][
   ['a doubt comes before the late answer', doubt(false), 0, 100],
   ['a doubt is tested first', doubt(false), 100, 'suspect'],
   ['a doubt only hurries the probe', doubt(true), 100, 'hurry'],
-  ['an older node is pinged at a check', older, 150, 3_350],
-  ['an older node gets no probe', { ...older, ...pinged(3_500, 0) }, 3_500, 2_000],
-  ['an older node is left on a doubt', { ...older, ...doubt(true) }, 100, 'leave'],
 ];
 
 for (const [name, changes, nowMs, wanted] of CASES) {
