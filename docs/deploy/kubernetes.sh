@@ -390,7 +390,7 @@ forbid_joining() {
 }
 
 # admit_pod POD REASON: makes a pod with an empty volume a voter, in place of its old disk if it
-# had one. The node prints the arguments for that, up to version 0.5.0 only at the level info.
+# had one. The node prints the arguments for that.
 admit_pod() {
   local since=$SECONDS pattern='holdfast member (add|replace) ([0-9]+) (--disk [^"]*) --reason' flags
   echo "waiting until $1 asks to join"

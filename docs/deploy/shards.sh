@@ -21,7 +21,7 @@ nodes_in() {
   local command=holdfast own=${BASH_SOURCE[0]%/*}/../../src/cli/holdfast.mjs
   if ! command -v holdfast > /dev/null && [ -f "$own" ]; then set -- "$1" "$own"; command=node; fi
   $command "${@:2}" config nodes "$1" --installed-in /etc/holdfast && return
-  echo "Cannot read $1. This script needs a holdfast command that is newer than 0.3.0, and a valid file." >&2
+  echo "Cannot read $1. This script needs the holdfast command and a valid file." >&2
   return 64
 }
 
@@ -85,7 +85,7 @@ retire_node() {
     return 1
   fi
   directory=$(as_root "$2" holdfast config data "/etc/holdfast/$unit.yaml" "$1") || {
-    echo "Nothing of $unit was changed on $2. The check needs a holdfast newer than 0.3.0 there." >&2
+    echo "Nothing of $unit was changed on $2." >&2
     return 1
   }
   as_root "$2" systemctl disable --now "$unit" &&
@@ -137,9 +137,9 @@ from_status() {
   node -p "const all = JSON.parse(fs.readFileSync(0)), shards = all.shards ?? [all]; $1" <<< "$status"
 }
 
-# Prints the highest feature level that is active in any shard.
+# feature_level min | max prints the lowest or the highest of the shards' feature levels.
 feature_level() {
-  from_status 'Math.max(...shards.flatMap((each) => each.nodes.map((node) => node.feature_level ?? 0)))'
+  from_status "Math.$1(...shards.map(({ nodes }) => Math.max(...nodes.map((node) => node.feature_level ?? 0))))"
 }
 
 # Asks the cluster for its members, and prints the shard, host, client port and HTTP address of each.

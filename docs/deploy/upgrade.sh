@@ -2,7 +2,7 @@
 # The steps of an upgrade, for all machines of all shards. docs/operations/upgrading.md explains
 # them. A step checks every machine before it stops a node, and may be repeated.
 #
-#   bash upgrade.sh prepare | install HOST... | verify | back | rescue HOST | accept | update-files
+#   bash upgrade.sh prepare | install HOST... | verify | back | rescue HOST | accept
 #
 # In its home directory each machine has the previous package as holdfast.tgz and the new one as
 # holdfast-new.tgz. While the new one is installed, holdfast.installed has its checksum.
@@ -40,29 +40,25 @@ require_new_version() {
   require "$is_new" 'does not have the new version. Install it there first.'
 }
 
-# A directory from version 0.1.0 has fewer files, and its commands used variables of the shell.
-complete_directory() {
-  local file flags=()
-  for file in "$(npm root -g)"/holdfast/docs/deploy/*; do
-    [ -e "${file##*/}" ] || cp -R "$file" .
-  done
-  [[ $(holdfast profile list --json) = *'"profiles":[]'* ]] || return 0
-  use_shard main
-  if [ -f certs/ca.crt ]; then flags+=(--tls-ca "$PWD/certs/ca.crt"); fi
-  if [ -f root.token ]; then flags+=(--auth-token-file "$PWD/root.token"); fi
-  holdfast profile set production --endpoints "$endpoints" ${flags[@]+"${flags[@]}"}
-  holdfast profile use production
+# The new version refuses peers below this level, so it cannot join them one at a time.
+require_level() {
+  local lowest floor=12
+  lowest=$(feature_level min)
+  [ "$lowest" -lt "$floor" ] || return 0
+  echo "The cluster is at feature level $lowest, and these steps need level $floor. Upgrade it to 0.6.0" \
+    'first and accept that, or see "Upgrade from an earlier release" in docs/operations/older-versions.md.' >&2
+  exit 1
 }
 
 prepare() {
   local host level
-  complete_directory
+  require_level
   find_machines
   # shellcheck disable=SC2016 # The machine's shell expands this.
   require 'test -f holdfast.tgz || test -f "holdfast-$(holdfast --version).tgz"' \
     'lacks the package of its present version. Copy it there as holdfast.tgz.'
   holdfast backup --all-shards --to "backups/before-upgrade-$(date +%F-%H%M%S)"
-  level=$(feature_level)
+  level=$(feature_level max)
   for host in $machines; do
     state="No node was stopped. $host is not prepared, so repeat the step."
     ssh "$host" 'test -f holdfast.tgz || cp "holdfast-$(holdfast --version).tgz" holdfast.tgz'
@@ -79,7 +75,7 @@ install() {
     --run 'sudo npm install -g ./holdfast-new.tgz && cksum < holdfast-new.tgz > holdfast.installed' "$@"
 }
 
-# Nodes of version 0.1.0 do not report their HTTP ports, which a scrub needs.
+# A scrub needs the HTTP port, so it leaves out a node that has none.
 verify() {
   local all name http
   all=$(member_addresses)
@@ -128,32 +124,10 @@ accept() {
   done
 }
 
-update_files() {
-  local host fits options=
-  find_machines
-  require "$is_new && cmp -s holdfast-new.tgz holdfast.tgz" 'has not accepted the upgrade.'
-  if [[ $(holdfast auth whoami --json) = *'"auth_enabled":true'* ]]; then options+=' auth-required'; fi
-  # 2 GiB allow a state of 416 MiB. Leave a fifth of that free.
-  fits=$(from_status 'shards.every(({ nodes }) => nodes.every(({ counters = {} }) =>
-    counters.state_bytes < 332 * 2 ** 20 && counters.state_bytes_max >= 416 * 2 ** 20))')
-  if [[ $fits = *true* ]]; then options+=' memory-max'; else
-    echo 'No memory limit is added, because 2 GiB do not suit the state or a machine.' >&2
-  fi
-  # shellcheck disable=SC2086 # Each option is a word.
-  sh "$here/update-files.sh" . $options
-  for host in $machines; do
-    state="No node was stopped. The files on $host may have changed, and their originals end in .old."
-    ssh "$host" "sudo sh -s /etc/holdfast $options && sudo systemctl daemon-reload" < "$here/update-files.sh"
-  done
-  state='Every machine has the new files, and their originals end in .old.'
-  # shellcheck disable=SC2086 # Each host is a word.
-  bash "$here/rolling-restart.sh" $machines
-}
-
 case "${1:-} $#" in
-  'prepare 1' | 'install '[2-9] | 'install '?? | 'verify 1' | 'back 1' | 'rescue 2' | 'accept 1' | 'update-files 1')
-    "${1/-/_}" "${@:2}" ;;
+  'prepare 1' | 'install '[2-9] | 'install '?? | 'verify 1' | 'back 1' | 'rescue 2' | 'accept 1')
+    "$@" ;;
   *)
-    echo 'usage: bash upgrade.sh prepare | install HOST... | verify | back | rescue HOST | accept | update-files' >&2
+    echo 'usage: bash upgrade.sh prepare | install HOST... | verify | back | rescue HOST | accept' >&2
     exit 64 ;;
 esac

@@ -2,8 +2,8 @@
  * The rule of kubernetes.sh and of the chart's check. `npm run manifests` copies the function into
  * both, so it has no imports, and no single quote, which would end a string of the shell.
  *
- * Nodes report their `quorums`. The rest is for older ones, and errs on the safe side: of two nodes
- * without a link, only one counts.
+ * The leader reports the `quorums`. If no leader answers, the rest errs on the safe side: of two
+ * nodes without a link, only one counts.
  *
  * @type {(stopped: number[], cluster: { quorums?: number[][] | null | undefined, voters: number,
  *   faulty: number[], links: { from: number, to: number }[] }) => boolean}

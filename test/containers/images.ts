@@ -12,7 +12,7 @@ const installationOf = (program: string): string =>
   path.resolve(fs.realpathSync(toolPath(program)), '../..');
 
 /** The release whose image the labs have. */
-export const RELEASE_COMMIT = process.env['HOLDFAST_TEST_RELEASE_COMMIT'] ?? LAST_RELEASE_COMMIT;
+export const RELEASE_COMMIT = LAST_RELEASE_COMMIT;
 
 /** What lab/start.sh mounts. */
 export const LAB_DIRECTORIES = {

@@ -130,7 +130,7 @@ t.test('a pod has time to stop, and nothing creates a cluster', async (t) => {
  * @param answers JavaScript for a text with a letter for each pod at the second `s`: ready, not
  *   ready, absent, silent, cut off from holdfast-1, or failing in DNS. With `F`, DNS fails for the
  *   cluster's own names too.
- * @param bodies what each pod answers, in place of the fields of 0.5.0
+ * @param bodies what each pod answers, in place of a follower's fields
  */
 function check(nodes: number, answers: string, bodies: object[] = []): string {
   const world = `let ms = 0;

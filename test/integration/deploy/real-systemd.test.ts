@@ -1,6 +1,5 @@
 /** Follows the manual under Debian's systemd, on one machine that plays every host. */
 import t from 'tap';
-import { fileAt, LEVEL_6_COMMIT } from '../../model/older-build.js';
 import { blocksOf } from './site.js';
 import { VirtualMachine } from './virtual-machine.js';
 
@@ -80,20 +79,6 @@ t.test('a wrong configuration fails the start, and is not retried', async (t) =>
   await t.rejects(machine.run('systemctl start holdfast'), /Job for holdfast.service failed/);
   t.strictSame(await show('holdfast', 'ActiveState', 'ExecMainStatus'), ['failed', '64']);
   await machine.run("sed -i '$d' /etc/holdfast/holdfast.yaml; systemctl start holdfast");
-});
-
-t.test('the unit of version 0.1.0 still works, and the upgrade makes it report', async (t) => {
-  const unit = fileAt(LEVEL_6_COMMIT, 'docs/deploy/holdfast.service');
-  const restart = 'systemctl daemon-reload; systemctl restart holdfast';
-  await machine.run(`cd /etc/holdfast; cp holdfast.service shipped
-    cat > holdfast.service <<'END'\n${unit}END
-    sed -i /^memory-max/d holdfast.yaml; ${restart}`);
-  await machine.until('curl -sf holdfast-1:7501/readyz');
-  t.strictSame(await show('holdfast', 'Type', 'NRestarts'), ['exec', '0']);
-  await shell(`sh update-files.sh /etc/holdfast memory-max; ${restart}`);
-  const updated = await show('holdfast', 'StatusText', 'MemoryMax');
-  t.strictSame(updated, ['started', String(2 * 2 ** 30)]);
-  await machine.run('cd /etc/holdfast; mv shipped holdfast.service; systemctl daemon-reload');
 });
 
 t.test('the timer takes a backup', async (t) => {

@@ -1,4 +1,4 @@
-/** Sets up a site as an earlier release's manual did, with that release's build and files. */
+/** Sets up a site as the last release's manual did, with that release's build and files. */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -33,13 +33,13 @@ export class Release {
     for (const block of blocksOf(page, heading, this.commit)) await runBlock(site, block);
   }
 
-  /** Follows steps 1 to 5 of its deploying.md. `file` is that page's name for the package. */
-  async deploy(site: Site, file: string): Promise<void> {
+  /** Follows steps 1 to 5 of its deploying.md. */
+  async deploy(site: Site): Promise<void> {
     await installSystemd(site);
     site.operator.install('holdfast', this.tarball);
     for (const name of NODES) {
-      fs.writeFileSync(path.join(site.directory, name, 'home', file), this.tarball);
-      await site.shell(`ssh ${name} sudo npm install -g ./${file}`);
+      fs.writeFileSync(path.join(site.directory, name, 'home/holdfast.tgz'), this.tarball);
+      await site.shell(`ssh ${name} sudo npm install -g ./holdfast.tgz`);
     }
     const files = path.join(site.directory, 'files.tar');
     execFileSync('git', ['archive', '-o', files, `${this.commit}:docs/deploy`], {

@@ -20,7 +20,7 @@ const [IN_MAIN, IN_S1] = ['jobs/counter', 'eu/counter'];
 const PORTS = [7401, 7411];
 const BACKUPS = '/var/lib/holdfast-backup';
 
-const release = new Release(process.env['HOLDFAST_TEST_RELEASE_COMMIT'] ?? LAST_RELEASE_COMMIT);
+const release = new Release(LAST_RELEASE_COMMIT);
 const site = await Site.open(t, [...systemd.NODES, 'holdfast-4', 'holdfast-ops']);
 const follow = (page: string, heading: string) => systemd.follow(site, page, heading);
 const local = (name: string): string => path.join(site.workDirectory, name);
@@ -50,7 +50,7 @@ async function untilLogin(file: string, port: number, status: number): Promise<v
 
 /** The operator has the released command and the released files. */
 async function deployRelease(): Promise<void> {
-  await release.deploy(site, 'holdfast.tgz');
+  await release.deploy(site);
   await follow('sharding.md', 'Add a shard');
   await site.shell(`holdfast shard move eu/ --to s1
     holdfast auth role grant counter lock
@@ -128,8 +128,7 @@ t.test('an upgrade from the last release covers both shards', async (t) => {
   await follow('upgrading.md', 'Accept the upgrade');
   const isRaised = async () => (await levels()).every((level) => level === FEATURE_LEVEL_MAX);
   await waitFor('the new level', isRaised, PATIENCE_MS);
-  await follow('upgrading.md', 'Compare the shards');
-  await follow('upgrading.md', 'Update the units');
+  await site.shell('holdfast shard sync');
   t.equal(await onNodes('cat /run/units/*.notified | grep -c READY=1'), '2\n2\n2\n');
   await checkCounting(t);
 });

@@ -1,5 +1,5 @@
 /**
- * Pastes the upgrade of upgrading.md on clusters that the manuals of earlier releases have set up,
+ * Pastes the upgrade of upgrading.md on a cluster that the manual of the last release has set up,
  * while the release's own `holdfast lock` holds a lock.
  */
 import fs from 'node:fs';
@@ -8,13 +8,7 @@ import t, { type Test } from 'tap';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { readVersion } from '../../../src/server/version.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import {
-  LAST_RELEASE_COMMIT,
-  LEVEL_6_COMMIT,
-  LEVEL_9_COMMIT,
-  LEVEL_10_COMMIT,
-  VERSION_0_4_COMMIT,
-} from '../../model/older-build.js';
+import { LAST_RELEASE_COMMIT } from '../../model/older-build.js';
 import { Release } from './release.js';
 import { type Job, Site } from './site.js';
 import * as systemd from './systemd.js';
@@ -63,7 +57,7 @@ class Upgrade {
   }
 }
 
-async function upgradeAndGoBack(t: Test, upgrade: Upgrade, hasJobs: boolean): Promise<void> {
+async function upgradeAndGoBack(t: Test, upgrade: Upgrade): Promise<void> {
   const { site, release } = upgrade;
   await upgrade.hold();
   // The upgrade takes place in another shell than the deployment.
@@ -75,12 +69,11 @@ async function upgradeAndGoBack(t: Test, upgrade: Upgrade, hasJobs: boolean): Pr
   t.match(await site.shell(verify), /no fault/, 'the previous version reads the backup');
   const level = (await upgrade.nodes())[0]?.feature_level;
   const backUp = () => site.shell('ssh holdfast-ops sudo systemctl start holdfast-backup');
-  if (hasJobs) await upgrade.follow('Upgrade the scheduled jobs').then(backUp);
+  await upgrade.follow('Upgrade the scheduled jobs').then(backUp);
   await upgrade.follow('Install the new version');
   await upgrade.check(t, 'new');
   t.equal((await upgrade.nodes())[0]?.feature_level, level, 'the way back is open');
-  if (hasJobs) await backUp();
-  await t.rejects(upgrade.follow('Update the units'), /has not accepted.*No node was stopped/s);
+  await backUp();
   await upgrade.follow('Go back');
   await upgrade.check(t, 'old');
   t.equal(await upgrade.onNodes('cat /etc/default/holdfast'), '');
@@ -96,26 +89,8 @@ async function upgradeForGood(t: Test, upgrade: Upgrade): Promise<void> {
   await waitFor('the new level', isRaised, 120_000);
   t.equal(await site.shell('ssh holdfast-2 cat holdfast-previous.tgz'), release.tarball);
   await t.rejects(upgrade.follow('Go back'), /already accepted.*No node was stopped/s);
-  await upgrade.follow('Update the units');
-  const keys = '^(Type|NotifyAccess|TimeoutStartSec|MemoryMax|auth-required|memory-max)';
-  const grep = (directory: string): string =>
-    `cat ${directory}/holdfast.service ${directory}/holdfast.yaml | grep -E "${keys}" | sort`;
-  const shipped = await site.shell(grep('"$(npm root -g)"/holdfast/docs/deploy'));
-  t.equal(await site.shell(grep('.')), shipped);
-  t.equal(await upgrade.onNodes(grep('/etc/holdfast')), shipped.repeat(3));
-  t.equal(await upgrade.onNodes('grep -c READY=1 /run/units/holdfast.notified'), '1\n1\n1\n');
-  t.equal(await site.shell('sh update-files.sh . auth-required memory-max'), '', 'only once');
-  await site.shell('ls disk-id.sh backup.sh holdfast-backup.timer holdfast-client.env');
   await upgrade.check(t, 'new');
 }
-
-t.test('a cluster of version 0.1.0', async (t) => {
-  const site = await Site.open(t, systemd.NODES);
-  const upgrade = new Upgrade(site, new Release(LEVEL_6_COMMIT));
-  await upgrade.release.deploy(site, 'holdfast-0.1.0.tgz');
-  await upgradeAndGoBack(t, upgrade, false);
-  await upgradeForGood(t, upgrade);
-});
 
 async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
   const { site } = upgrade;
@@ -132,48 +107,30 @@ async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
   await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
 
   await site.shell(`printf '#!/bin/sh\\nexit 70' | ssh holdfast-3 'cat > holdfast-new.tgz'`);
-  // With Type=notify, systemd itself sees that the start has failed.
-  const unit = await site.shell('ssh holdfast-3 cat /etc/holdfast/holdfast.service');
-  const how = /^Type=notify/m.test(unit) ? 'did not start' : 'started, but is NOT READY';
-  const down = new RegExp(`on holdfast-3 ${how}.*Not touched: holdfast-1\n.*rescue HOST`, 's');
+  const down = /on holdfast-3 did not start.*Not touched: holdfast-1\n.*rescue HOST/s;
   await t.rejects(site.shell('WAIT_S=0 bash upgrade.sh install holdfast-3 holdfast-1'), down);
   await upgrade.follow('If a step fails');
   await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
   await upgrade.check(t, 'old');
 }
 
-async function undo(t: Test, upgrade: Upgrade, hasLevelRisen: boolean): Promise<void> {
-  const undone = upgrade.follow('At the same level');
-  if (hasLevelRisen) {
-    await t.rejects(undone, /on holdfast-1 did not start.*Not touched: holdfast-2 holdfast-3\n/s);
-    await upgrade.site.shell('bash upgrade.sh rescue holdfast-1');
-    await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
-  } else await undone;
-  await upgrade.check(t, hasLevelRisen ? 'new' : 'old');
+/** The level has risen, so the previous package does not start, and the manual's rescue helps. */
+async function tryToUndo(t: Test, upgrade: Upgrade): Promise<void> {
+  const down = /on holdfast-1 did not start.*Not touched: holdfast-2 holdfast-3\n/s;
+  await t.rejects(upgrade.follow('At the same level'), down);
+  await upgrade.site.shell('bash upgrade.sh rescue holdfast-1');
+  await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
+  await upgrade.check(t, 'new');
 }
 
-async function upgradeWithBackups(t: Test, commit: string): Promise<void> {
+t.test('a cluster of the last release, with scheduled backups', async (t) => {
   const site = await Site.open(t, [...systemd.NODES, 'holdfast-ops']);
-  const upgrade = new Upgrade(site, new Release(commit));
-  await upgrade.release.deploy(site, 'holdfast.tgz');
+  const upgrade = new Upgrade(site, new Release(LAST_RELEASE_COMMIT));
+  await upgrade.release.deploy(site);
   await upgrade.release.follow(site, 'maintenance.md', 'Prepare a machine');
   await upgrade.release.follow(site, 'backup.md', 'Schedule backups');
-  await upgradeAndGoBack(t, upgrade, true);
+  await upgradeAndGoBack(t, upgrade);
   await failSteps(t, upgrade);
-  const level = (await upgrade.nodes())[0]?.feature_level;
   await upgradeForGood(t, upgrade);
-  await undo(t, upgrade, level !== FEATURE_LEVEL_MAX);
-}
-
-t.test('a cluster of version 0.2.0, with scheduled backups', (t) =>
-  upgradeWithBackups(t, LEVEL_9_COMMIT),
-);
-t.test('a cluster of version 0.3.0, with scheduled backups', (t) =>
-  upgradeWithBackups(t, LEVEL_10_COMMIT),
-);
-t.test('a cluster of version 0.4.0, with scheduled backups', (t) =>
-  upgradeWithBackups(t, VERSION_0_4_COMMIT),
-);
-t.test('a cluster of the last release, with scheduled backups', (t) =>
-  upgradeWithBackups(t, LAST_RELEASE_COMMIT),
-);
+  await tryToUndo(t, upgrade);
+});

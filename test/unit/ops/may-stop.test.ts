@@ -1,4 +1,4 @@
-/** Neither the nodes' verdict nor the rule for older pods leaves a cluster without a majority. */
+/** Neither the leader's verdict nor the rule without it leaves a cluster without a majority. */
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
 import { brokenLinks, quorumsOf } from '../../../src/views/tolerance.js';
@@ -32,13 +32,13 @@ for (const [voters, cutsMax] of [
             const own = cuts.filter(([from]) => from === nodeId);
             return { nodeId, counters: Object.fromEntries(own.map(([, to]) => [`link_${to}`, 0])) };
           });
-        const older = { voters, faulty, links: brokenLinks(running) };
+        const seen = { voters, faulty, links: brokenLinks(running) };
         const quorums = quorumsOf(running, voters);
         for (const id of ids) {
           const isSafe = linked.some((all) => ![id, ...faulty].some((out) => all.includes(out)));
-          const isRight = mayStop([id], { ...older, quorums }) === isSafe;
-          const isOlderRight = mayStop([id], older) ? isSafe : cuts.length > 0 || !isSafe;
-          if (!isRight || !isOlderRight) wrong.push(JSON.stringify({ id, faulty, cuts }));
+          const isRight = mayStop([id], { ...seen, quorums }) === isSafe;
+          const isRightAlone = mayStop([id], seen) ? isSafe : cuts.length > 0 || !isSafe;
+          if (!isRight || !isRightAlone) wrong.push(JSON.stringify({ id, faulty, cuts }));
         }
       }
     }

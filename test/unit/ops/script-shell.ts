@@ -5,8 +5,6 @@ import path from 'node:path';
 import { compiledFile, projectFile } from '../../repo/paths.js';
 
 export const HOLDFAST = `exec '${process.execPath}' '${compiledFile('src/cli/main.ts')}' "$@"`;
-/** What releases up to 0.3.0 answer to `holdfast config`. */
-export const OLD_HOLDFAST = `echo "holdfast: USAGE: unknown command '$1'" >&2; exit 64`;
 
 /**
  * Runs bash in `directory`, which gets the scripts.
@@ -23,7 +21,7 @@ export function runScript(
   for (const [name, text] of Object.entries({ holdfast: HOLDFAST, ...programs })) {
     fs.writeFileSync(path.join(bin, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
   }
-  for (const name of ['shards.sh', 'rolling-restart.sh', 'update-files.sh']) {
+  for (const name of ['shards.sh', 'rolling-restart.sh', 'upgrade.sh']) {
     fs.copyFileSync(projectFile(`docs/deploy/${name}`), path.join(directory, name));
   }
   const env = { PATH: [bin, path.dirname(process.execPath), process.env['PATH']].join(':') };

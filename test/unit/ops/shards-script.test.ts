@@ -2,10 +2,11 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
+import { FEATURE_LEVEL_FLOOR } from '../../../src/schema/commands.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import { blocksOf } from '../../integration/deploy/site.js';
 import { matchExactly } from '../../repo/match-exactly.js';
-import { HOLDFAST, OLD_HOLDFAST, runScript } from './script-shell.js';
+import { HOLDFAST, runScript } from './script-shell.js';
 
 /** A script gets this path wrong if it splits it, or fails to quote it. */
 const PLACE = "ssd 2/it's $HOME & *";
@@ -69,10 +70,22 @@ t.test('use_shard and use_node have the values of the node', async (t) => {
   t.strictSame([status, stderr], [64, 'holdfast.yaml has no node 1 among its peers.\n']);
 });
 
-t.test('an older command gives an error, and no path', async (t) => {
+t.test('a command that fails gives an error, and no path', async (t) => {
   const script = '. ./shards.sh; data=/earlier; use_shard main; echo "$? $data"';
-  const end = runScript(deployment(t), script, { holdfast: OLD_HOLDFAST });
-  matchExactly(t, end, { stdout: /^64 \n$/, stderr: /newer than 0\.3\.0/ });
+  const end = runScript(deployment(t), script, { holdfast: 'exit 64' });
+  matchExactly(t, end, { stdout: /^64 \n$/, stderr: /^Cannot read holdfast.yaml/ });
+});
+
+t.test('an upgrade is not prepared while a shard is below the floor', async (t) => {
+  const shard = (level: number) => ({ nodes: [{ feature_level: level }, { reachable: false }] });
+  const status = { shards: [shard(FEATURE_LEVEL_FLOOR), shard(FEATURE_LEVEL_FLOOR - 1)] };
+  const programs = { holdfast: `echo '${JSON.stringify(status)}'`, ssh: 'echo ssh' };
+  const end = runScript(deployment(t), 'bash upgrade.sh prepare', programs);
+  const stderr = new RegExp(
+    `need level ${FEATURE_LEVEL_FLOOR}.*older-versions.md.*No node was`,
+    's',
+  );
+  matchExactly(t, end, { status: 1, stdout: '', stderr });
 });
 
 t.test('a restore puts each directory where its node looks for it', async (t) => {

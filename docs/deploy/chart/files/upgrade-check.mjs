@@ -30,8 +30,6 @@ function isClusterDnsUp() {
 }
 
 /**
- * Version 0.4.0 reports no `unreached_voters`, and 0.5.0 no `impairment` or `quorums`.
- *
  * @type {(id: number) => Promise<{ id: number, state: 'ready' | 'not ready' | 'not reached',
  *   term?: number, unreached_voters?: number[], impairment?: string | null,
  *   quorums?: number[][] | null }>}
@@ -64,11 +62,8 @@ function linksOf(pods) {
 function verdictOf(pods) {
   const unready = pods.filter(({ state }) => state !== 'ready').map(({ id }) => id);
   const faulty = pods.filter(({ impairment }) => impairment).map(({ id }) => id);
-  // A leader knows only what its followers report, so all pods must have this version.
-  const isCurrent = pods.every(({ state, quorums }) => state !== 'ready' || quorums !== undefined);
   const [leader] = pods.filter(({ quorums }) => quorums).sort((a, b) => b.term - a.term);
-  const quorums = isCurrent ? leader?.quorums : null;
-  const cluster = { quorums, voters: nodes, faulty, links: linksOf(pods) };
+  const cluster = { quorums: leader?.quorums, voters: nodes, faulty, links: linksOf(pods) };
   const allows = (...stopped) => mayStop([...unready, ...stopped], cluster);
   if (ids.every((first) => ids.every((second) => allows(first, second)))) return 'two';
   if (ids.every((id) => allows(id))) return 'one';
