@@ -178,7 +178,7 @@ export function checkField(field: FieldRow, value: unknown): PackValue {
   if (type === 'uint') {
     return checkInteger(name, value, POSITIVE.has(name) ? 1 : min, GREATEST.get(name) ?? max);
   }
-  // False is left out, so that nodes of earlier versions take the request.
+  // False is the default, so it is not sent.
   if (type === 'bool') return checkFlag(name, value) || null;
   if (name === 'metadata') return checkMetadata(value as string);
   if (value === '' && min === 0) return value;

@@ -20,12 +20,11 @@ export interface Member {
   readonly disk_free_bytes: number | null;
   readonly disk_low: boolean;
   readonly connections: number | null;
-  /** A shard of an older version leaves these out. */
-  readonly state_bytes?: number | null;
-  readonly state_bytes_max?: number | null;
-  readonly tls?: string | null;
-  readonly certificate_expires?: string | null;
-  readonly certificate_expired?: boolean;
+  readonly state_bytes: number | null;
+  readonly state_bytes_max: number | null;
+  readonly tls: string | null;
+  readonly certificate_expires: string | null;
+  readonly certificate_expired: boolean;
 }
 
 export interface Warning {

@@ -123,7 +123,7 @@ export const QUERY_COMMANDS = {
       optional('expires_in_ms', 'uint', 'when the token ends this connection, unless renewed'),
       optional('shard', 'uint', 'the number of this shard; nil if no shard was ever added'),
       TERM,
-      optional('connection_key', 'text', 'for `replaces`; nil below feature level 12'),
+      optional('connection_key', 'text', 'for `replaces`'),
     ],
   },
   Ping: {

@@ -53,7 +53,7 @@ export class NodePeers {
       credentials,
     };
     this.dialRelay = async (leaderId, caller, signal) => {
-      const peer = this.links.acceptsRelays(leaderId) ? addresses.peerOf(leaderId) : null;
+      const peer = this.links.reaches(leaderId) ? addresses.peerOf(leaderId) : null;
       return peer && dialForward(peer, this.links.hello, credentials(), signal, caller);
     };
   }

@@ -2,7 +2,7 @@
 
 const NEARLY_FULL = 0.8;
 
-/** `counters` are the leader's. Earlier releases lack them. Returns '' if all is well. */
+/** `counters` are the leader's. Returns '' if all is well. */
 export function storedResultsWarning(counters: Readonly<Record<string, number>>): string {
   const { free_results: stored = 0, free_results_max: bound = 0, results_paced: paced } = counters;
   if (bound === 0 || (stored < NEARLY_FULL * bound && paced !== 1)) return '';

@@ -8,7 +8,6 @@
  * log is the shortest. So that cluster tolerates one failure, and not two.
  */
 
-/** An older node lacks some counters. Its links then count as up. */
 export interface NodeCounters {
   readonly nodeId: number;
   readonly counters: Readonly<Record<string, number>>;

@@ -38,8 +38,7 @@ export const shortenGraceCommand: CommandSpec = {
     'A restored cluster grants nothing until the leases of the old cluster have run out. ' +
     `${RISK} So stop those holders first. Waiters are granted when the period ends. If no more ` +
     'than TIME is left, or there is no grace period, the command changes nothing and succeeds ' +
-    'with revision 0. The period of a restored shard starts only when it rejoins. The command ' +
-    'needs feature level 5.',
+    'with revision 0. The period of a restored shard starts only when it rejoins.',
   arguments: [{ name: 'TIME', summary: 'the most that may be left; 0 ends it', isRequired: true }],
   options: [...ADMIN_OPTIONS, ...CLUSTER_OPTIONS],
   examples: [

@@ -108,7 +108,7 @@ export const shardCommands: readonly CommandSpec[] = [
     details:
       'This completes the step of an interrupted move, and updates a shard that was down. It is ' +
       'safe at any time. Shards pass changes of access and settings on by themselves, so ' +
-      '--config-from is only for shards that differed before feature level 10. Exits with 69 if ' +
+      '--config-from is only for shards that have differed since 0.2.0. Exits with 69 if ' +
       'it missed a shard, and with 1 if the configurations differ and --config-from is not given.',
     arguments: [],
     options: [

@@ -52,7 +52,7 @@ const HEADINGS = [
 const DIGEST_SHOWN = 12;
 const DETACHED = 'not serving: this shard was restored, and waits for holdfast shard rejoin';
 
-/** The feature level that a member announced to this node. Older builds announce none. */
+/** The feature level that a member announced to this node. */
 function announcedBy({ counters, featureLevel }: NodeStatus, nodeId: number): number {
   return counters[`feature_level_${nodeId}`] ?? featureLevel;
 }
@@ -114,7 +114,7 @@ export function explainDisks(statuses: readonly NodeStatus[]): string[] {
   return lines;
 }
 
-/** Names the members that store plain text while others encrypt. Older builds report neither. */
+/** Names the members that store plain text while others encrypt. */
 function explainEncryption(statuses: readonly NodeStatus[]): string[] {
   const plain = statuses.filter(({ fields }) => fields['encrypted'] === false);
   if (!statuses.some(({ fields }) => fields['encrypted'] === true)) return [];

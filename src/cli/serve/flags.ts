@@ -34,7 +34,7 @@ import {
   whole,
 } from '../../ops/terminal/flag-rows.js';
 import { parseZone } from '../../ops/terminal/flag-values.js';
-import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
+import { FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { HISTORY_BYTES_KEPT, SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../../server/limits.js';
 import { MEMORY_BYTES_LEAST } from '../../server/memory.js';
@@ -171,8 +171,8 @@ export const SERVE_ROWS = {
     'feature-level-max',
     whole(FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX),
     'cap the cluster’s feature level while this node is a member, to allow a rollback to the ' +
-      'previous version (docs/operations/upgrading.md); by default, the highest level ' +
-      'that this version supports',
+      `previous version (docs/operations/upgrading.md); a value below ${FEATURE_LEVEL_FLOOR} ` +
+      'counts as that; by default, the highest level that this version supports',
   ),
   memoryBytesMax: optional(
     'memory-max',

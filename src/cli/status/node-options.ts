@@ -14,7 +14,6 @@ const COMPARED = [
   ['state_bytes_max', 'the bound that --memory-max gives', formatSize, MEMORY_TOLERANCE],
 ] as const;
 
-/** Earlier releases report none of these values, and are left out. */
 export function optionLines(statuses: readonly NodeStatus[]): string[] {
   const differences = COMPARED.flatMap(([key, name, format, tolerance]) => {
     const known = statuses.filter(({ counters }) => counters[key]);

@@ -6,7 +6,7 @@ import { Commands } from '../../schema/commands.js';
 import type { SyncStatus } from '../../views/sync-status.js';
 import { operationOf } from '../../wire/client/encode.js';
 
-/** Null without shards, for nodes of an earlier version, and if no node answers. */
+/** Null without shards, and if no node answers. */
 export async function readSyncStatus(options: ClusterOptions): Promise<SyncStatus | null> {
   const { endpoints, timeoutMs, credentials } = options;
   const { call } = await NodeCall.search('any node', endpoints, () => timeoutMs, { credentials });

@@ -86,8 +86,7 @@ function ruleFields(call: string, role: string, rule: Partial<RuleChange>) {
 /**
  * Every call but whoAmI needs the verb `auth`. A change resolves with revision 0 if nothing
  * changed. Calls reject with UNAUTHENTICATED, FORBIDDEN, BAD_REQUEST (also for a change that would
- * leave no administrator), LIMIT, UNSUPPORTED_VERSION (a member runs an earlier version),
- * OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
+ * leave no administrator), LIMIT, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
  *
  * Reads give the home shard's copy. Only `usage` and `lastUsedAtMs` are gathered from all shards.
  *

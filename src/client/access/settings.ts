@@ -12,7 +12,7 @@ import type { AccessRequests } from './requests.js';
 export interface SettingValues extends Readonly<Record<SettingName, number>> {
   /** `required`: every node refuses plain text. */
   readonly tls: 'optional' | 'required';
-  /** `required`: a member without a master key gets no data. Absent from an older node. */
+  /** `required`: a member without a master key gets no data. */
   readonly encryption?: 'optional' | 'required';
   /** The most results that all sessions together have not acknowledged. */
   readonly sessionResultsMax: number;

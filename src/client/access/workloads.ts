@@ -54,7 +54,7 @@ export interface Binding {
   readonly value: string;
   /** True to match everything that begins with `value`. */
   readonly byPrefix?: boolean | undefined;
-  /** Claims that must match too. They need feature level 10. */
+  /** Claims that must match too. */
   readonly moreClaims?: readonly ClaimCondition[] | undefined;
 }
 

@@ -45,10 +45,10 @@ export class Followers {
     return this.#unasked().some((follower) => this.#leads(follower));
   }
 
-  /** Ignores an older node. The caller keeps the connection. */
+  /** The caller keeps the connection. */
   add(connection: Connection): void {
     const { node } = connection;
-    if (node?.term === undefined) return;
+    if (node === null) return;
     this.#all.add({ connection, view: node, askedInTerm: -1 });
     this.#learn(node);
     this.#timer ??= this.context.after(ELECTION_POLL_MS, () => this.#poll());

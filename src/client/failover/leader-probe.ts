@@ -96,7 +96,7 @@ export class LeaderProbe {
   }
 
   #isNewer(term: number | undefined): boolean {
-    return (term ?? 0) > (this.#leader.term ?? 0);
+    return (term ?? 0) > this.#leader.term;
   }
 
   #review(): void {
@@ -122,7 +122,7 @@ export class LeaderProbe {
   #move(connection: Connection): void {
     this.#connections.delete(connection);
     const { term = Number.POSITIVE_INFINITY } = connection.node ?? {};
-    if (term < (this.#leader.term ?? 0)) connection.close('it is a former leader');
+    if (term < this.#leader.term) connection.close('it is a former leader');
     if (connection.isClosed) {
       this.#seekPath();
       return;

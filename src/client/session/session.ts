@@ -31,7 +31,7 @@ export interface SessionOptions {
 export interface SessionCredentials {
   readonly id: string;
   readonly secret: string;
-  /** detach() adds these if there are several. They are needed only below feature level 10. */
+  /** detach() adds these if there are several. Only a session of 0.2.0 needs them. */
   readonly parts?: readonly SessionPart[];
 }
 

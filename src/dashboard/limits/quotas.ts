@@ -19,8 +19,8 @@ type Limit = keyof typeof LABELS;
 interface Quota extends Readonly<Record<Limit, number | null>> {
   readonly scope: 'principal' | 'tenant' | 'address' | 'lock';
   readonly subject: string;
-  /** Null for an address or a lock. An older leader leaves it out. */
-  readonly used?: Readonly<Partial<Record<Limit, number>>> | null;
+  /** Null for an address or a lock. */
+  readonly used: Readonly<Partial<Record<Limit, number>>> | null;
 }
 
 function subjectOf({ scope, subject }: Quota) {

@@ -56,8 +56,7 @@ export type LockDetails = Lock & ReadPoint;
 export interface Explanation {
   readonly cause: string;
   readonly says: readonly string[];
-  /** Absent if the lock's shard runs an earlier release. */
-  readonly topics?: readonly string[];
+  readonly topics: readonly string[];
   readonly events: readonly EventJson[];
   readonly cluster_time: number;
 }

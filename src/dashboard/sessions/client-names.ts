@@ -40,7 +40,7 @@ export class ClientNames {
     for (let at = 0; at < due.length; at += REQUEST_IDS_MAX) {
       const ids = due.slice(at, at + REQUEST_IDS_MAX);
       const asked = read<{ clients: Client[] }>('v1/admin/clients', { session_ids: ids.join() });
-      // A leader that is gone, or of an older version, leaves the names unknown.
+      // A leader that is gone leaves the names unknown.
       const { clients } = await asked.catch(() => ({ clients: [] }));
       for (const client of clients) this.clients.set(client.session_id, client);
       for (const id of ids) this.askedAtMs.set(id, Date.now());

@@ -17,7 +17,7 @@ export function Differences({ caller, scope }: ViewProps) {
   const isCompared = missing.length === 0 && statuses.every(({ syncing }) => syncing);
   const none = isCompared
     ? 'The shards agree, except for changes that are on their way.'
-    : 'No difference is known. Shards compare their records while all answer at feature level 10.';
+    : 'No difference is known. Shards compare their records while all answer.';
   const covers = coverageOf({ ...scope, isAll: true }, missing);
   const needs = html`<${Needs} what="Naming the records" verb="auth" />`;
   return html`<${Card} title="Differences in access and settings" covers=${covers}>

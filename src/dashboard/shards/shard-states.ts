@@ -16,15 +16,13 @@ const UNKNOWN: Reading = {
   health: null,
   sync: null,
 };
-/** The feature level from which shards compare their access and settings. */
-const SYNC_LEVEL = 10;
 
 /** What a silent shard last said must not look like good news, so a failure keeps nothing. */
 async function readShard(shard: string, mayReadHealth: boolean): Promise<Reading> {
   try {
     const { attached } = await read<ShardMap>('v1/shards', { shard });
     const health = mayReadHealth ? await read<Health>('v1/cluster/health', { shard }) : null;
-    const compares = attached && health !== null && health.feature_level >= SYNC_LEVEL;
+    const compares = attached && health !== null;
     const readSync = () => read<SyncStatus>('v1/shards/sync', { shard, stale: 'true' });
     const sync = compares ? await readSync().catch(() => null) : null;
     return { ...UNKNOWN, contact: 'reached', isDetached: !attached, health, sync };

@@ -1,10 +1,11 @@
 /** The JSON of /v1/cluster/health and /v1/cluster/traffic, from one round of member reports. */
 import { MIB } from '../../collections/units.js';
+import type { NodeReport } from '../../replica/read/node-report.js';
 import type { Json } from '../../views/event-json.js';
 import { storedResultsWarning } from '../../views/stored-results.js';
 import { brokenLinks, describeLink } from '../../views/tolerance.js';
 import { MEMBER_LAG_ENTRIES_MAX, READY_AGE_MS_MAX } from '../limits.js';
-import type { MemberReport, MemberState, Round } from './member-poll.js';
+import type { MemberState, Round } from './member-poll.js';
 
 export const MEMBER_STATES = ['up', 'behind', 'cut_off', 'down'] as const;
 
@@ -33,15 +34,15 @@ type Warning = readonly [code: keyof typeof WARNING_SEVERITIES, message: string]
 /** What is derived from a round. */
 interface View extends Round {
   /** The report of the node that serves; null if none does, or it did not answer. */
-  readonly leader: MemberReport | null;
+  readonly leader: NodeReport | null;
   /** Its id, or else that of a silent member whom another still hears as leader; null for none. */
   readonly leaderId: number | null;
   /** The leader's report, or else the one with the newest state. */
-  readonly newest: MemberReport;
+  readonly newest: NodeReport;
 }
 
-function hearsLeader(report: MemberReport): boolean {
-  return report.leader_id !== 0 && (report.silence_ms ?? report.age_ms ?? 0) <= READY_AGE_MS_MAX;
+function hearsLeader(report: NodeReport): boolean {
+  return report.leader_id !== 0 && report.silence_ms <= READY_AGE_MS_MAX;
 }
 
 function viewOf(round: Round): View {
@@ -56,16 +57,16 @@ function viewOf(round: Round): View {
   return { ...round, leader, leaderId, newest: leader ?? furthest ?? round.own };
 }
 
-function lagOf({ newest }: View, report: MemberReport): number {
+function lagOf({ newest }: View, report: NodeReport): number {
   return Math.max(0, newest.commit_index - report.applied_index);
 }
 
 function stateOf(view: View, { report }: MemberState): (typeof MEMBER_STATES)[number] {
   if (report === null) return 'down';
-  if (report.disk_behind === true) return 'behind';
+  if (report.disk_behind) return 'behind';
   if (view.leaderId !== null && report !== view.leader) {
     if (!hearsLeader(report)) return 'cut_off';
-    if ((report.age_ms ?? 0) > READY_AGE_MS_MAX) return 'behind';
+    if (report.age_ms > READY_AGE_MS_MAX) return 'behind';
   }
   return lagOf(view, report) > MEMBER_LAG_ENTRIES_MAX ? 'behind' : 'up';
 }
@@ -153,8 +154,7 @@ function linkWarnings({ members }: View): Warning[] {
 
 /** The highest feature level that a member supports; 0 if that is not known. */
 function levelOf({ newest }: View, { nodeId, report }: MemberState): number {
-  const key = `feature_level_${nodeId}`;
-  return report === null ? (newest.counters[key] ?? 0) : (report.counters[key] ?? 1);
+  return (report ?? newest).counters[`feature_level_${nodeId}`] ?? 0;
 }
 
 function clusterWarnings(view: View, zone: string | null): Warning[] {
@@ -219,7 +219,6 @@ export function healthJson(round: Round, clusterId: string, zone: string | null)
     all.filter(([each]) => each === code).map(([, message]) => ({ code, severity, message })),
   );
   const { leases = 0, waits = 0, sessions = 0 } = newest.counters;
-  const clockMs = newest.clock_ms ?? newest.cluster_time;
   const sinceMs = leader === null ? 0 : Math.round(performance.now() - round.atMs);
   return {
     node: own.node_id,
@@ -231,7 +230,7 @@ export function healthJson(round: Round, clusterId: string, zone: string | null)
     grace_ms_left: newest.counters['grace_ms_left'] ?? 0,
     term: newest.term,
     revision: newest.revision,
-    cluster_time: clockMs + sinceMs,
+    cluster_time: newest.clock_ms + sinceMs,
     feature_level: newest.feature_level,
     leases,
     waits,
@@ -244,7 +243,7 @@ export function trafficJson(round: Round): Json {
   const members = round.members.flatMap(({ nodeId, report }) => {
     if (report === null) return [];
     const { proposed_operations: writes = 0, reads = 0, refusals = 0 } = report.counters;
-    return { node_id: nodeId, writes, reads, refusals, latencies: report.latencies ?? null };
+    return { node_id: nodeId, writes, reads, refusals, latencies: report.latencies };
   });
   return { node: round.own.node_id, uptime_ms: Math.round(round.atMs), leases, waits, members };
 }

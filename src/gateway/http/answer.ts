@@ -30,7 +30,7 @@ export const NO_MAP_YET = 'this node is catching up, and does not know the shard
 export interface NodeInfo {
   readonly nodeId: number;
   readonly leaderId: number;
-  /** The Raft term of that node. An older node of another shard names none. */
+  /** The Raft term of that node. A node that is starting has none. */
   readonly term?: number | undefined;
 }
 

@@ -15,6 +15,7 @@ import type { SyncingReplica } from '../shards/await-shards.js';
 import { acceptHop } from '../shards/hop.js';
 import { answerMap } from '../shards/map-route.js';
 import { ShardRouter, type ShardRouterOptions } from '../shards/shard-router.js';
+import type { ResultsReplica } from '../upstream/busy-sockets.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import {
   answerBad,
@@ -48,7 +49,7 @@ import {
   NodeRoutes,
   type NodeRoutesOptions,
 } from './node-routes.js';
-import { type OperatingReplica, type OperationMeter, OperationRoutes } from './operation-routes.js';
+import { type OperationMeter, OperationRoutes } from './operation-routes.js';
 import { OriginPolicy } from './origin.js';
 import { failCall } from './request-errors.js';
 import { tokenOf } from './request-head.js';
@@ -61,7 +62,7 @@ export interface GatewayReplica
   extends LeaderAwareReplica,
     InspectedReplica,
     GatedReplica,
-    OperatingReplica,
+    ResultsReplica,
     SyncingReplica,
     WaitingReplica {}
 

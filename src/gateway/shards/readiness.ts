@@ -20,7 +20,7 @@ export type Verdict = 'ready' | 'unready' | 'silent' | 'unreachable';
 
 export interface Finding {
   readonly verdict: Verdict;
-  /** The node's term, and how long ago it was level with the leader. An older node has no term. */
+  /** The node's term, and how long ago it was level with the leader. */
   readonly election?: { readonly term: number; readonly ageMs: number };
 }
 

@@ -19,8 +19,8 @@ import { type NodeEndpoint, openNodeSocket, type PeerCredentials } from './node-
 import { checksum, PeerSocket } from './peer-socket.js';
 
 /**
- * Resolves with null if the member is unreachable, refuses, or is too old to know this handshake.
- * `signal` aborts the attempt. With `caller`, the connection is a relay for that caller alone.
+ * Resolves with null if the member is unreachable or refuses. `signal` aborts the attempt.
+ * With `caller`, the connection is a relay for that caller alone.
  */
 export async function dialForward(
   address: NodeEndpoint,

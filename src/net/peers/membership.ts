@@ -42,8 +42,7 @@ function refusal(verdict: PeerVerdict, text: string): PeerHelloReply {
   return { verdict, text };
 }
 
-/** Checks only the protocol version and the cluster id, because a backup client is not a member. */
-export function judgeBackup(hello: PeerHello, { clusterId }: Membership): PeerHelloReply {
+function judgeCluster(hello: PeerHello, { clusterId }: Membership): PeerHelloReply {
   if (hello.version !== PEER_VERSION) {
     const text = `peer protocol ${hello.version} of node ${hello.nodeId}, wanted ${PEER_VERSION}`;
     return refusal(PeerVerdict.UnsupportedVersion, text);
@@ -53,6 +52,17 @@ export function judgeBackup(hello: PeerHello, { clusterId }: Membership): PeerHe
     return refusal(PeerVerdict.OtherCluster, `node ${hello.nodeId} is of cluster ${ids}`);
   }
   return refusal(PeerVerdict.Welcome, '');
+}
+
+/** A backup client is not a member. It must know the level, or it takes a snapshot for damaged. */
+export function judgeBackup(hello: PeerHello, membership: Membership): PeerHelloReply {
+  const general = judgeCluster(hello, membership);
+  const { clusterFeatureLevel: level } = membership;
+  if (general.verdict !== PeerVerdict.Welcome || hello.featureLevel >= level) return general;
+  const text =
+    `the holdfast command knows feature level ${hello.featureLevel}, and the cluster needs ` +
+    `${level}; upgrade the command`;
+  return refusal(PeerVerdict.FeatureLevel, text);
 }
 
 /** The membership in a peer's hello, and the index of its log entry. */
@@ -69,7 +79,7 @@ export interface ReportedMembers {
 export function newerMembers(hello: PeerHello, membership: Membership): ReportedMembers | null {
   const { members: announced } = hello;
   if (announced === undefined || announced.index <= membership.membersIndex) return null;
-  if (judgeBackup(hello, membership).verdict !== PeerVerdict.Welcome) return null;
+  if (judgeCluster(hello, membership).verdict !== PeerVerdict.Welcome) return null;
   const members = decodeMembers(announced.record);
   return typeof members === 'string' ? null : { members, membersIndex: announced.index };
 }
@@ -77,7 +87,7 @@ export function newerMembers(hello: PeerHello, membership: Membership): Reported
 /** Validates a member's hello. */
 export function judgeHello(hello: PeerHello, membership: Membership): PeerHelloReply {
   const { nodeId } = hello;
-  const general = judgeBackup(hello, membership);
+  const general = judgeCluster(hello, membership);
   if (general.verdict !== PeerVerdict.Welcome) return general;
   const member = membership.members.find((candidate) => candidate.nodeId === nodeId);
   if (member === undefined || nodeId === membership.nodeId) {
@@ -92,7 +102,11 @@ export function judgeHello(hello: PeerHello, membership: Membership): PeerHelloR
   }
   if (hello.featureLevel < membership.clusterFeatureLevel) {
     const levels = `${hello.featureLevel}, wanted at least ${membership.clusterFeatureLevel}`;
-    return refusal(PeerVerdict.FeatureLevel, `node ${nodeId} has feature level ${levels}`);
+    const remedy = `upgrade node ${nodeId}, and start it without a lower --feature-level-max`;
+    return refusal(
+      PeerVerdict.FeatureLevel,
+      `node ${nodeId} has feature level ${levels}; ${remedy}`,
+    );
   }
   return refusal(PeerVerdict.Welcome, '');
 }

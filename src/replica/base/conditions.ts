@@ -1,6 +1,6 @@
 /**
  * What the members tell their leader about themselves, in `hintTerm` of each heartbeat reply.
- * Earlier releases send 0 there, and ignore it. The numbers are part of the wire protocol.
+ * The numbers are part of the wire protocol.
  */
 
 export const Condition = {

@@ -59,7 +59,7 @@ function namesOf(
   };
 }
 
-/** `lock` with the names in its rows. Clients of earlier releases get the rows that they know. */
+/** `lock` with the names in its rows. A caller of protocol version 1 gets the rows without them. */
 export function withNames(
   state: NamingContext,
   caller: Connection,

@@ -30,7 +30,7 @@ export function announcedLevel({ options }: LevelContext, nodeId: number): numbe
  * The highest level that all `members` support, learners included; NOT_HEARD if one has not
  * announced any.
  */
-export function levelOfAll(state: BatchContext, { voters, learners }: Members): number {
+function levelOfAll(state: BatchContext, { voters, learners }: Members): number {
   let least = Number.POSITIVE_INFINITY;
   for (const nodeId of voters) least = Math.min(least, announcedLevel(state, nodeId));
   for (const nodeId of learners) least = Math.min(least, announcedLevel(state, nodeId));

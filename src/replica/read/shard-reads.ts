@@ -44,8 +44,8 @@ export type ShardStatus = {
   readonly grace_ms_needed: number;
   readonly grace_ms_left: number;
   readonly detour_ms_left: number;
-  /** From feature level 10: how many changes of the configuration a restored backup had seen. */
-  readonly restored_changes?: number;
+  /** How many changes of the configuration a restored backup had seen. */
+  readonly restored_changes: number;
 };
 
 const OLD_CLIENTS_NAMED_MAX = 10;
@@ -77,7 +77,7 @@ export type ShardConfigPage = {
   readonly digest: string;
   readonly records: readonly string[];
   readonly next_position: number | null;
-  /** On the last page, from feature level 10: the ids of the tokens that were revoked. */
+  /** On the last page: the ids of the tokens that were revoked. */
   readonly revoked?: readonly string[];
 };
 

@@ -43,7 +43,7 @@ export interface ExchangeContent {
   readonly digest: string;
   readonly revocations: number;
   readonly page: ShardConfigPage | null;
-  /** Null after the last page. An older node leaves it out. */
+  /** Null after the last page, and absent unless they were asked for. */
   readonly requests?: SentRequests | null;
 }
 
@@ -53,7 +53,7 @@ export interface ExchangeAnswer {
   readonly httpPort: number | null;
   /** Null unless the request had the right token. */
   readonly content: ExchangeContent | null;
-  /** The feature level of the answering shard, if that is 11 or more. */
+  /** The feature level of the answering shard. Absent from a shard that is too old. */
   readonly level?: number;
   /** True if this node is another one with the id of `asker`, or leads without being listed. */
   readonly isOriginal?: boolean;

@@ -52,7 +52,7 @@ function positionsOf(command: CommandRow): ReadonlyMap<string, number> {
 
 /**
  * The elements of an operation, with nil for a field that is not given. Trailing nils are left out:
- * an older node rejects an element that it does not know, even a nil.
+ * a node rejects an element that it does not know yet, even a nil.
  */
 export function operationOf<Row extends CommandRow>(
   command: Row,

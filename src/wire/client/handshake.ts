@@ -2,6 +2,7 @@
 
 import { hexOf, isBytes } from '../../collections/bytes.js';
 import { CommandKind } from '../../schema/commands.js';
+import { ErrorCode } from '../../schema/errors.js';
 import type { PackValue } from '../msgpack/writer.js';
 import type { Reply } from './reply-decoder.js';
 
@@ -33,14 +34,18 @@ export interface Handshake {
   readonly expiresInMs?: number;
   /** The number of the node's shard. Absent if no shard was ever added. */
   readonly shard?: number;
-  /** The node's Raft term. An older node has none, and cannot relay. */
-  readonly term?: number;
-  /** A later hello can give it as `replaces`. Absent below feature level 12. */
+  /** The node's Raft term. */
+  readonly term: number;
+  /** A later hello can give it as `replaces`. */
   readonly connectionKey?: string;
 }
 
 /** Who leads, according to one node. */
 export type Leadership = Pick<Handshake, 'leaderId' | 'members' | 'term'>;
+
+/** Positions in the reply to Hello. */
+const MEMBERS_AT = 7;
+const TERM_AT = 10;
 
 /** The fields between `credential` and `replaces`. */
 const UNUSED_FIELDS = [null, null, null, null, null];
@@ -58,9 +63,8 @@ export function helloOperation(
 export function decodeHandshake({ fields }: Reply): Handshake | null {
   const [version, featureLevel, nodeId, leaderId, , id, , rows, ...later] = fields;
   const [expiresInMs, shard, term, connectionKey] = later;
-  if (!isCount(version) || !isCount(featureLevel) || !isCount(nodeId) || !isCount(leaderId)) {
-    return null;
-  }
+  if (!isCount(version) || !isCount(featureLevel) || !isCount(term)) return null;
+  if (!isCount(nodeId) || !isCount(leaderId)) return null;
   const clusterId = isBytes(id) ? hexOf(id) : id;
   if (typeof clusterId !== 'string' || !Array.isArray(rows)) return null;
   const members = rows.flatMap((row: unknown) => decodeMember(row) ?? []);
@@ -68,8 +72,21 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
   const expiry = isCount(expiresInMs) && { expiresInMs };
   const placement = isCount(shard) && { shard };
   const key = typeof connectionKey === 'string' && { connectionKey };
-  const known = { ...expiry, ...placement, ...key, ...(isCount(term) && { term }) };
-  return { version, featureLevel, nodeId, leaderId, clusterId, members, ...known };
+  const known = { ...expiry, ...placement, ...key };
+  return { version, featureLevel, nodeId, leaderId, clusterId, members, term, ...known };
+}
+
+/**
+ * Turns the welcome of a node that is too old into a refusal, and returns any other reply as it is.
+ * Such a node sends no term. Its level cannot tell, because every node reports 1 after a start.
+ */
+export function refuseOldNode(reply: Reply, address: string): Reply {
+  const { code, fields } = reply;
+  if (code !== ErrorCode.Ok || !Array.isArray(fields[MEMBERS_AT]) || fields.length > TERM_AT) {
+    return reply;
+  }
+  const message = `${address} runs Holdfast 0.4.0 or earlier; upgrade the nodes first`;
+  return { ...reply, code: ErrorCode.UnsupportedVersion, message, fields: [] };
 }
 
 /** Decodes a successful reply to Members. Returns null if it is malformed or has no term. */

@@ -11,7 +11,7 @@ import { OutBuffer } from '../msgpack/out-buffer.js';
 import type { PackValue } from '../msgpack/writer.js';
 import { beginFrame, endFrame, FRAME_HEADER_BYTES, frameBytesAt } from './frame.js';
 import { FrameAssembler } from './frame-assembler.js';
-import { decodeHandshake, type Handshake, helloOperation } from './handshake.js';
+import { decodeHandshake, type Handshake, helloOperation, refuseOldNode } from './handshake.js';
 import { HELLO_CORRELATION, PendingRequests, type ReplyHandler } from './pending-requests.js';
 import { decodeReplies, type Reply } from './reply-decoder.js';
 import { encodeRequest } from './request.js';
@@ -188,9 +188,10 @@ export class ProtocolConnection<Request> {
       this.pending.route(reply, this.owner);
       return;
     }
-    const isAccepted = reply.code === ErrorCode.Ok;
+    const answer = refuseOldNode(reply, this.address);
+    const isAccepted = answer.code === ErrorCode.Ok;
     this.hello = isAccepted ? 'accepted' : 'rejected';
-    this.owner.onHandshake(reply, isAccepted ? decodeHandshake(reply) : null);
+    this.owner.onHandshake(answer, isAccepted ? decodeHandshake(answer) : null);
   }
 
   private fail(error: Error | undefined): void {

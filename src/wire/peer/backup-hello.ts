@@ -1,6 +1,6 @@
 /**
  * How a backup client promises to store no plain text, which a node that encrypts requires. The
- * promise is in the hello's disk id, which a backup does not have and older nodes ignore.
+ * promise is in the hello's disk id, which a backup does not have.
  */
 import { isSameBytes } from '../disk/membership-record.js';
 import { type PeerHello, type PeerHelloReply, PeerVerdict } from './messages.js';

@@ -1,4 +1,4 @@
-/** What a node says about encryption at rest when it welcomes a peer. Older nodes say nothing. */
+/** What a node says about encryption at rest when it welcomes a peer. */
 
 /** The text of a PeerHelloReply with the verdict Welcome. */
 export const Storage = {
