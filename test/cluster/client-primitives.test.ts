@@ -23,7 +23,6 @@ async function connected(t: Test): Promise<Client> {
 }
 
 const client = await connected(t);
-await waitFor('feature level 6', () => client.acquire('level', { mode: 'shared' }));
 
 async function aborted(signal: AbortSignal): Promise<void> {
   if (!signal.aborted) await once(signal, 'abort');

@@ -22,7 +22,6 @@ async function connected(t: Test, options: Partial<ConnectOptions> = {}) {
 }
 
 const client = await connected(t);
-await waitFor('feature level 7', () => client.acquire('level', { lockDelayMs: 1 }));
 
 t.test('a thousand resumes cost the sender no connection', async (t) => {
   const [sender, worker] = [await connected(t), await connected(t)];

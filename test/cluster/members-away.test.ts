@@ -35,8 +35,6 @@ async function acquire(from: number, count: number): Promise<void> {
 }
 
 t.test('one that was away learns who the members are from whoever reaches it', async (t) => {
-  // Nobody is added at the level of the bootstrap, which rises only while every member is heard.
-  await waitFor('the level to rise', async () => (await cluster.status(3)).featureLevel > 1);
   await cluster.kill(3);
   for (const old of [1, 2]) {
     await replace(old, old + 3);

@@ -73,7 +73,7 @@ export interface Plan {
   readonly hasAccess: boolean;
   /** An operator adds, promotes and removes members; so many nodes wait to be added. */
   readonly spares: number;
-  /** Nodes start at an older feature level, and upgrade at their next restart. */
+  /** Nodes start at the last release's feature level, and upgrade at their next restart. */
   readonly upgrades: boolean;
   /** Users hold many locks each, so that much is overdue at once behind a gap. */
   readonly hasManyLocks: boolean;
@@ -127,7 +127,6 @@ export const ACCESS_EVERY = 11;
 /** Time for an administrator to set up principals, on top of the drawn length of a run. */
 const ACCESS_SETUP_MS = 2_000;
 const SPARES = 2;
-/** Some of those in which neither members nor access change: that needs a higher feature level. */
 const UPGRADE_EVERY = 4;
 /** These seeds have a bound on the lock state that their load reaches. */
 const FULL_MEMORY_EVERY = 31;
@@ -263,7 +262,7 @@ function drawMix(seed: number, world: World): Plan {
     hasManyRules: seed % MANY_RULES_EVERY === 0,
     hasAccess,
     spares: seed % MEMBERS_EVERY === 0 ? SPARES : 0,
-    upgrades: seed % UPGRADE_EVERY === 1 && !hasAccess,
+    upgrades: seed % UPGRADE_EVERY === 1,
     hasManyLocks: world.chance(0.25),
   };
 }

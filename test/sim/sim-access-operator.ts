@@ -5,7 +5,6 @@
 import { Commands } from '../../src/schema/commands.js';
 import type { CommandRow } from '../../src/schema/define.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { NOT_AFTER } from '../../src/schema/not-after.js';
 import { operationOf } from '../../src/wire/client/encode.js';
 import type { Plan } from './plan.js';
 import { isDecided } from './sim-call.js';
@@ -114,7 +113,7 @@ export class SimAccessOperator {
     const { world } = this.cluster;
     const subject = this.pick(TENANTS);
     const roll = world.prng.below(100);
-    if (roll < 14 && !this.isLockingOut && this.hasIssuers) return this.rebind(subject);
+    if (roll < 14 && !this.isLockingOut) return this.rebind(subject);
     if (roll < 34 || this.isLockingOut) return this.rotate(subject);
     if (roll < 45) return [this.grant(subject, this.pick(['lock', 'lock', 'force', 'read']))];
     if (roll < 57) {
@@ -128,10 +127,6 @@ export class SimAccessOperator {
     if (roll < 93 && this.hasRoom) return [[Commands.AuthEnable, {}]];
     if (roll < 96) return [[Commands.AuthDisable, {}], ...this.draw(), ENABLE];
     return [[Commands.RoleRemove, { subject }]];
-  }
-
-  private get hasIssuers(): boolean {
-    return (this.cluster.serving()?.replica?.featureLevel ?? 0) >= Commands.IssuerSet.level;
   }
 
   private rebind(subject: string): Change[] {
@@ -185,8 +180,7 @@ export class SimAccessOperator {
     if (this.correlations.size > 0 || !client.isConnected) client.connect(serving);
     const [row, fields] = change;
     const machine = serving.parts?.machine;
-    if (machine && machine.featureLevel >= NOT_AFTER.level)
-      this.notAfter ??= machine.now + EXPIRY_MS;
+    if (machine) this.notAfter ??= machine.now + EXPIRY_MS;
     const named = { ...fields, notAfter: this.notAfter, actor: 'ops', reason: 'drill' };
     const operation = operationOf(row, named as never, { request: `access-${this.lastRequest}` });
     this.correlations.add(client.send(operation, DEADLINE_MS));

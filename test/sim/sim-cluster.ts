@@ -14,8 +14,7 @@ import type { CompactionPolicy, ReplicaOptions } from '../../src/replica/base/op
 import type { FetchedSnapshot, SnapshotEvents } from '../../src/replica/ports.js';
 import { Replica } from '../../src/replica/replica.js';
 import { DEFAULT_POLICY } from '../../src/replica/snapshot/compaction-state.js';
-import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
-import { FEATURE_LEVEL_FIRST } from '../../src/schema/define.js';
+import { FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
 import { restoreStart } from '../../src/server/disk/start-state.js';
 import { FailedWrite } from '../../src/storage/failed-write.js';
@@ -154,7 +153,7 @@ export interface SimClusterOptions {
   readonly stateBytesMax?: number | undefined;
   /** Bytes after which a chunk of a snapshot is closed. */
   readonly chunkBytes?: number;
-  /** Nodes are held at the first feature level until they start again, as in a rolling upgrade. */
+  /** Nodes are held at the last release's level until they start again, as in a rolling upgrade. */
   readonly upgrades?: boolean;
   readonly timers?: ReplicaOptions['timers'];
   readonly clusterId?: Uint8Array;
@@ -279,7 +278,7 @@ export class SimCluster {
   private begin(node: SimNode, opened: OpenedNode): void {
     node.life += 1;
     const isOld = this.options.upgrades === true && node.life === 1 && node.waiting === null;
-    node.featureLevel = isOld ? FEATURE_LEVEL_FIRST : FEATURE_LEVEL_MAX;
+    node.featureLevel = isOld ? FEATURE_LEVEL_FLOOR : FEATURE_LEVEL_MAX;
     node.diskId = opened.diskId;
     this.run(node, opened);
   }

@@ -8,7 +8,7 @@ import { type Entry, EntryKind } from '../../src/core/raft/message.js';
 import { judgeHello, type Membership, newerMembers } from '../../src/net/peers/membership.js';
 import type { CommittedMembers, KnownMembers } from '../../src/replica/base/members.js';
 import type { NewestMembers } from '../../src/replica/base/membership-view.js';
-import { FEATURE_LEVEL_FIRST } from '../../src/schema/define.js';
+import { FEATURE_LEVEL_FLOOR } from '../../src/schema/commands.js';
 import { membersResponse } from '../../src/server/bootstrap/peer-port.js';
 import { isSameBytes, type MemberRecord } from '../../src/wire/disk/membership-record.js';
 import { PEER_VERSION, type PeerHello, PeerVerdict } from '../../src/wire/peer/messages.js';
@@ -223,7 +223,7 @@ export class SimMembers {
       clusterId: this.clusterId,
       members: records.map(({ nodeId, diskId }) => ({ nodeId, diskId, host: 'sim', port: nodeId })),
       membersIndex: committed?.membersIndex ?? 0,
-      clusterFeatureLevel: replica?.featureLevel ?? FEATURE_LEVEL_FIRST,
+      clusterFeatureLevel: Math.max(FEATURE_LEVEL_FLOOR, replica?.featureLevel ?? 0),
     };
   }
 

@@ -3,9 +3,7 @@
  * once.
  */
 import { crc32 } from 'node:zlib';
-import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import { checksum } from '../../src/net/peers/peer-socket.js';
-import { FEATURE_LEVEL_WHOLE_DIGEST } from '../../src/schema/commands.js';
 import { snapshotPath } from '../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile } from '../../src/storage/snapshots/snapshot-files.js';
 import { SnapshotSender } from '../../src/storage/snapshots/snapshot-sender.js';
@@ -28,9 +26,8 @@ const NOTHING = new Uint8Array(0);
 export class SimSnapshotSender extends SnapshotSender {
   /** True while it sends altered data with matching checksums. */
   isRotten: () => boolean = () => false;
-  /** The feature level of the snapshot of `levelIndex`. */
-  private level = 0;
-  private levelIndex = 0;
+  /** The index of the snapshot for which `rottenPosition` was chosen. */
+  private chosenIndex = 0;
   /**
    * The one chunk of that snapshot that is altered. With several, one of them would nearly always
    * fail to decode, and the digest would not be asked. The first chunk has the head, and stays.
@@ -64,16 +61,14 @@ export class SimSnapshotSender extends SnapshotSender {
     return out.bytes.slice(0, out.length);
   }
 
-  /** A snapshot of a lower level is skipped: its digest is known to leave fields out. */
   private isRotting(media: Media): boolean {
     if (!this.isRotten()) return false;
-    if (this.levelIndex !== this.index) {
-      this.levelIndex = this.index;
+    if (this.chosenIndex !== this.index) {
+      this.chosenIndex = this.index;
       const chunks = this.readChunks(media);
-      this.level = levelOf(chunks);
       this.rottenPosition = 1 + (this.index % Math.max(1, chunks.length - 1));
     }
-    return this.level >= FEATURE_LEVEL_WHOLE_DIGEST;
+    return true;
   }
 
   private readChunks(media: Media): Uint8Array[] {
@@ -106,16 +101,6 @@ export class SimSnapshotSender extends SnapshotSender {
     changed[bit >>> 3] = (changed[bit >>> 3] as number) ^ (1 << (bit & 7));
     return changed;
   }
-}
-
-/** The feature level of a snapshot; 0 when it is absent or damaged. */
-function levelOf(chunks: readonly Uint8Array[]): number {
-  const restorer = new MachineRestorer(new Uint32Array(4), new Uint32Array(2));
-  for (const chunk of chunks) {
-    restorer.add(chunk);
-    restorer.step(Number.POSITIVE_INFINITY);
-  }
-  return restorer.finish()?.featureLevel ?? 0;
 }
 
 /** Nothing when the file is gone: its snapshot was replaced. */

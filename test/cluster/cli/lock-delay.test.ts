@@ -10,7 +10,6 @@ const cluster = await Cluster.start({ test: t, nodes: 1 });
 const ENVIRONMENT = { HOLDFAST_ENDPOINTS: cluster.endpointList };
 const client = await connect({ endpoints: cluster.endpoints });
 t.teardown(() => client.close());
-await waitFor('feature level 6', () => client.acquire('level', { mode: 'shared' }));
 
 t.test('the lock delay follows a job that was cut short, and no other', async (t) => {
   const cases = [

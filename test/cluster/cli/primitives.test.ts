@@ -16,7 +16,6 @@ const ENVIRONMENT = { HOLDFAST_ENDPOINTS: cluster.endpointList };
 const HOLDFAST = `"${process.execPath}" "${compiledFile('src/cli/main.ts')}"`;
 const client = await connect({ endpoints: cluster.endpoints });
 t.teardown(() => client.close());
-await waitFor('feature level 6', () => client.acquire('level', { mode: 'shared' }));
 
 function lockWords(line: string, script: string): string[] {
   return ['lock', ...line.split(' '), '--', '/bin/sh', '-c', script];

@@ -2,7 +2,6 @@
 import type { Cluster } from './cluster.js';
 import { HttpClient } from './http-client.js';
 
-/** A node of an older build has no such metrics, and counts as 0. */
 export async function readBatches(
   cluster: Cluster,
   nodeIds: readonly number[] = cluster.runningIds,

@@ -2,7 +2,6 @@
 import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
-import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { HttpClient } from '../harness/http-client.js';
@@ -15,8 +14,7 @@ const GRACE = /nothing is granted for another (1h\d+m|2h), the grace period of a
 
 const directory = scratch(t);
 const [backup, restored] = [path.join(directory, 'backup'), path.join(directory, 'restored')];
-const nodeArguments = () => ['--feature-level-max', '1'];
-const old = await Cluster.start({ test: t, nodes: 1, nodeArguments });
+const old = await Cluster.start({ test: t, nodes: 1 });
 await json('backup', '--to', backup, '--endpoints', old.endpointList);
 await old.close();
 await json('restore', '--from', backup, '--to', restored, '--grace', '2h', ...memberArguments(1));
@@ -58,10 +56,7 @@ t.test('status, get, explain, lock and the metrics show the grace period', async
   for (const ms of shown) t.ok(ms > HOUR_MS && ms <= 2 * HOUR_MS, `${ms} ms are left`);
 });
 
-t.test('it is shortened and ended in a cluster that began at level 1', async (t) => {
-  await waitFor('the level', async () => {
-    return (await cluster.status(1)).featureLevel === FEATURE_LEVEL_MAX;
-  });
+t.test('it is shortened and ended', async (t) => {
   const waiter = client.acquire('a', { waitMs: HOUR_MS });
   await waitFor('the waiter', async () => (await client.get('a')).waiters === 1);
   t.equal((await run('admin', 'shorten-grace', '0')).status, 64, 'a reason is required');

@@ -2,10 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
+import { buildNodeImage } from '../harness/node-image.js';
 import { reservePorts } from '../harness/ports.js';
 import { ask } from '../harness/tls.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -15,22 +17,28 @@ const why = { actor: 'test', reason: 'a test' };
 const init = (data: string) => runInProcess(['init', '--auth', '--data', data, '--timeout=5m']);
 
 /** Starts nodes of a cluster of two, which wait for `init`. */
-async function waitingPair(t: Test) {
+async function waitingPair(t: Test, program?: string) {
   const directory = t.testdir();
   const at = (await reservePorts(6)).map((port) => `127.0.0.1:${port}`);
   const lists = [`--peers=1=${at[0]},2=${at[1]}`, `--clients=1=${at[2]},2=${at[3]}`];
   const start = (id: number, ...more: string[]): Cli => {
     const own = [`--node-id=${id}`, `--data=${directory}/${id}`, `--http=${at[3 + id]}`];
-    return new Cli(t, ['serve', '--no-ballast', ...lists, ...own, ...more]);
+    return new Cli(t, ['serve', '--no-ballast', ...lists, ...own, ...more], {}, undefined, program);
   };
   return { start, data: `${directory}/1`, endpoints: at.slice(2, 4), url: `http://${at[5]}` };
 }
 
 t.test('init --auth leaves every node closed until its token is added', async (t) => {
-  const { start, data, endpoints, url } = await waitingPair(t);
-  // The second node keeps the feature level low, and so the first attempt fails halfway.
-  const nodes = [start(1), start(2, '--feature-level-max=7')];
-  matchExactly(t, await init(data), { status: 1, out: '', err: /needs feature level 8/ });
+  // The second node holds back a level that the token needs, so the first attempt fails halfway.
+  const find = '    number: 80,';
+  const patch = {
+    file: 'schema/identity-commands.ts',
+    find,
+    replace: `${find} level: ${FEATURE_LEVEL_MAX},`,
+  };
+  const { start, data, endpoints, url } = await waitingPair(t, buildNodeImage(t, 'init', [patch]));
+  const nodes = [start(1), start(2, `--feature-level-max=${FEATURE_LEVEL_FLOOR}`)];
+  matchExactly(t, await init(data), { status: 1, out: '', err: /needs feature level/ });
   await waitFor('the refusal', async () =>
     /admits nobody/.test((await ask(`${url}/v1/locks`)).body),
   );

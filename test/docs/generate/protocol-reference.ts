@@ -205,8 +205,7 @@ export function errorsPage(): string[] {
     '## Reasons',
     'A message is for people, and its wording can change. Where a program must tell apart errors ' +
       'that share a code, the error has a `reason`: `details.reason` in the TypeScript client, ' +
-      'and `error.reason` in HTTP. Treat an unknown reason like none. Nodes of earlier releases ' +
-      'send none.',
+      'and `error.reason` in HTTP. Treat an unknown reason like none.',
     table(
       ['reason', 'codes', 'meaning'],
       Object.entries(REASON_ROWS).map(([reason, { codes, meaning }]) => [

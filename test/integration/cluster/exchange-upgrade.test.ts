@@ -1,5 +1,5 @@
 /**
- * Two shards of a recent release upgrade node by node, go back, upgrade again and accept the new
+ * Two shards of the last release upgrade node by node, go back, upgrade again and accept the new
  * level one after the other. Their exchange of changes works in every mix of versions and levels.
  */
 import path from 'node:path';
@@ -15,9 +15,7 @@ import {
   buildOldCommit,
   LAST_RELEASE_COMMIT,
   LAST_RELEASE_LEVEL,
-  LEVEL_10_COMMIT,
   testWithOldBuild,
-  VERSION_0_4_COMMIT,
 } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 
@@ -127,8 +125,8 @@ async function checkAgreement(t: Test, shards: Sharded, levels: number[]): Promi
   }
 }
 
-async function upgrade(t: Test, commit: string, oldLevel: number): Promise<void> {
-  const build = buildOldCommit('whole', commit);
+async function upgrade(t: Test): Promise<void> {
+  const build = buildOldCommit('whole', LAST_RELEASE_COMMIT);
   const oldProgram = path.join(build, 'src/cli/main.js');
   const older: typeof Library = await import(
     pathToFileURL(path.join(build, 'src/client/index.js')).href
@@ -165,7 +163,11 @@ async function upgrade(t: Test, commit: string, oldLevel: number): Promise<void>
       revokeAcross(shards, old, 's1', 'main'),
     ]);
   };
-  const roll = async (name: string, to: string[], levels = [oldLevel, oldLevel]) => {
+  const roll = async (
+    name: string,
+    to: string[],
+    levels = [LAST_RELEASE_LEVEL, LAST_RELEASE_LEVEL],
+  ) => {
     t.comment(`${name} restarts as ${to.join(' ')}`);
     command = to;
     for (const nodeId of shards.at(name).nodeIds) {
@@ -181,16 +183,12 @@ async function upgrade(t: Test, commit: string, oldLevel: number): Promise<void>
     await revokeAcross(shards, now, 's1', 'main');
   };
 
-  const heldBack = [NEW_PROGRAM, '--feature-level-max', String(oldLevel)];
+  const heldBack = [NEW_PROGRAM, '--feature-level-max', String(LAST_RELEASE_LEVEL)];
   for (const to of [heldBack, [oldProgram], heldBack]) {
     for (const name of SHARDS) await roll(name, to);
   }
-  await roll('main', [NEW_PROGRAM], [FEATURE_LEVEL_MAX, oldLevel]);
+  await roll('main', [NEW_PROGRAM], [FEATURE_LEVEL_MAX, LAST_RELEASE_LEVEL]);
   await roll('s1', [NEW_PROGRAM], [FEATURE_LEVEL_MAX, FEATURE_LEVEL_MAX]);
 }
 
-testWithOldBuild(t, 'from feature level 10', (t) => upgrade(t, LEVEL_10_COMMIT, 10));
-testWithOldBuild(t, 'from version 0.4.0', (t) => upgrade(t, VERSION_0_4_COMMIT, 11));
-testWithOldBuild(t, 'from the last release', (t) =>
-  upgrade(t, LAST_RELEASE_COMMIT, LAST_RELEASE_LEVEL),
-);
+testWithOldBuild(t, 'from the last release', upgrade);

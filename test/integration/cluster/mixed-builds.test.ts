@@ -1,4 +1,4 @@
-/** Nodes of a recent release and of this checkout reach the same state under heavy loads. */
+/** Nodes of the last release and of this checkout reach the same state under heavy loads. */
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { ClosedLoop } from '../../../loadtest/loads/closed-loop.js';
@@ -8,13 +8,7 @@ import { connect } from '../../../src/client/index.js';
 import { parseEndpoint } from '../../../src/ops/terminal/flag-values.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import {
-  buildOldCommit,
-  LAST_RELEASE_COMMIT,
-  LEVEL_10_COMMIT,
-  testWithOldBuild,
-  VERSION_0_4_COMMIT,
-} from '../../model/older-build.js';
+import { buildOldCommit, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 
 const OLD_NODES = [1, 2];
@@ -57,8 +51,8 @@ async function run(t: Test, cluster: Cluster, load: Load, operations: number): P
   await compareDigests(t, cluster, 'with the sessions closed');
 }
 
-async function runMixed(t: Test, commit: string): Promise<void> {
-  const oldProgram = path.join(buildOldCommit('whole', commit), 'src/cli/main.js');
+async function runMixed(t: Test): Promise<void> {
+  const oldProgram = path.join(buildOldCommit('whole', LAST_RELEASE_COMMIT), 'src/cli/main.js');
   const newProgram = compiledFile('src/cli/main.ts');
   const cluster = await Cluster.start({
     test: t,
@@ -84,7 +78,4 @@ async function runMixed(t: Test, commit: string): Promise<void> {
   }
 }
 
-for (const commit of [LEVEL_10_COMMIT, VERSION_0_4_COMMIT, LAST_RELEASE_COMMIT]) {
-  const name = `two nodes of ${commit.slice(0, 7)} and three new nodes`;
-  testWithOldBuild(t, name, (t) => runMixed(t, commit));
-}
+testWithOldBuild(t, 'two nodes of the last release and three new nodes', runMixed);

@@ -1,5 +1,5 @@
 /**
- * Follows docs/operations/security.md on a loaded cluster that version 0.1.0 began: TLS,
+ * Follows docs/operations/security.md on a loaded cluster that the last release began: TLS,
  * authentication and encryption, then new certificates and a new master key. No lease may be lost.
  */
 import { execFile } from 'node:child_process';
@@ -21,7 +21,7 @@ import { shellLines } from '../../cluster/harness/runbook.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { Wire } from '../../cluster/security/wire.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
-import { buildOldCommit, testWithOldBuild, VERSION_0_1_COMMIT } from '../../model/older-build.js';
+import { buildOldCommit, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 import { filesContaining } from '../../unit/storage/encryption/disk-contents.js';
 
@@ -35,7 +35,7 @@ const RENEW = [1, 2, 3].map((id) => `holdfast certs node ${id} --dir certs --for
 const ROTATE = [...RENEW, ...shellLines('Rotate the master key'), ''].join('\n');
 
 class Site {
-  /** By node: the flags that it is started with. A node without any runs version 0.1.0. */
+  /** By node: the flags that it is started with. A node without any runs the last release. */
   readonly flags = new Map<number, string[]>();
   cluster!: Cluster;
   private exports = '';
@@ -105,14 +105,12 @@ function acquireInSession(client: Client): Promise<Lease[]> {
 }
 
 testWithOldBuild(t, 'a running cluster is secured and its keys are rotated', async (t) => {
-  const old = path.join(buildOldCommit('whole', VERSION_0_1_COMMIT), 'src/cli/main.js');
+  const old = path.join(buildOldCommit('whole', LAST_RELEASE_COMMIT), 'src/cli/main.js');
   const site = new Site(scratch(t));
   const cluster = await Cluster.start({
     test: t,
     nodes: 3,
     settings: { sessionTtlMsDefault: TTL_MS },
-    hasBallast: true, // version 0.1.0 has no --no-ballast
-    hasHttp: false, // its HTTP server does not run on Node 24
     nodeProgram: (nodeId) => (site.flags.has(nodeId) ? HOLDFAST : old),
     nodeArguments: (nodeId) => site.flags.get(nodeId) ?? [],
   });

@@ -4,7 +4,6 @@ import t from 'tap';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { SHORT_IDLE_MS, SHORT_WAIT_MS } from '../../guards/stops/every-point.js';
 import { commandFor } from '../../guards/stops/programs.js';
-import { fileAt, LAST_RELEASE_COMMIT } from '../../model/older-build.js';
 import { projectFile, projectRoot } from '../../repo/paths.js';
 import { run } from '../package/project.js';
 import { account, db, endIdleTransaction, teardown } from './database.js';
@@ -150,13 +149,6 @@ scenario("the page's retry stores each debit once, wherever it stops", async (t)
   const debit = 'export const debit = (id) => debitOnce(id, [process.pid, id].join());';
   const example = edited(knex, /export const debit.*/s, retry + debit);
   t.strictSame(await faultsOf(t, edited(example, ...knex.shorten)), []);
-});
-
-scenario('the retry that 0.5.0 advised stores a debit twice', async (t) => {
-  const page = fileAt(LAST_RELEASE_COMMIT, 'docs/guide/orms.md');
-  const text = codeUnder('TypeScript', page) + codeUnder('Knex', page);
-  const faults = await faultsOf(t, { ...knex, text }, [{ action: 'hold', hasRival: false }]);
-  t.match(faults.join('\n'), /stores 2 debits: .*failed: LEASE_EXPIRED/);
 });
 
 for (const hasTrigger of [false, true]) {

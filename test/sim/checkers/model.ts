@@ -31,11 +31,8 @@ const UNKNOWN = 2 ** 40;
 const KIND = { open: 32, close: 34, acquire: 36, renew: 37, release: 38, cancel: 39 } as const;
 const KEEP_WAITS = 40;
 const CHANGE_MEMBERS = 61;
-/** The feature level that it needs. */
-const CHANGE_LEVEL = 2;
 const ADMIN = { forceRelease: 42, disable: 43, enable: 44, expireSession: 45, report: 46 } as const;
 const PRIMITIVE = { takeOver: 35, upgrade: 48, downgrade: 49, policySet: 50 } as const;
-const PRIMITIVES_LEVEL = 6;
 const POLICY_LIMITS = [
   'ttlMsDefault',
   'ttlMsMin',
@@ -47,7 +44,8 @@ const POLICY_LIMITS = [
 const ENTROPY_OFFSET = 16;
 const PURPOSE = { lease: 1, session: 2, secret: 3 } as const;
 const NOTE = 75;
-const ACCESS_LEVEL = 4;
+/** No leader logs an entry below this feature level. */
+const LEVEL_FLOOR = 12;
 const QUOTAS = [
   'rate',
   'leases',
@@ -302,18 +300,13 @@ function compareEntry(
     return left === right;
   };
   machine.beginEntry(stampIn(entry.data), levelIn(entry.data));
+  if (!same(machine.featureLevel >= LEVEL_FLOOR, true, 'at the floor or above')) return false;
   reader.learn(machine, entry.data);
   const operations = operationsOf(entry.data);
   if (!same(entry.outcomes.length, operations.length, 'operations')) return false;
   const wanted: ModelOutcome[] = [];
   for (const [at, operation] of operations.entries()) {
     const command = reader.commandOf(operation);
-    const isEarly =
-      (command.kind === CHANGE_MEMBERS && machine.featureLevel < CHANGE_LEVEL) ||
-      (Object.values<number>(PRIMITIVE).includes(command.kind) &&
-        machine.featureLevel < PRIMITIVES_LEVEL) ||
-      (command.access !== undefined && machine.featureLevel < ACCESS_LEVEL);
-    if (!same(isEarly, false, 'logged above the feature level')) return false;
     const model = machine.applyCommand(command);
     wanted.push(model);
     const outcome = entry.outcomes[at] as SeenOutcome;

@@ -5,7 +5,6 @@
 import { crc32 } from 'node:zlib';
 import { connectWith } from '../../../src/client/connect.js';
 import * as fencing from '../../../src/guards/fence.js';
-import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/primitives.js';
 import { checkEventStream } from '../checkers/event-stream.js';
 import { checkExclusion } from '../checkers/exclusion.js';
 import { checkModel } from '../checkers/model.js';
@@ -116,9 +115,6 @@ class ClientRun implements Programs {
     const { plan, cluster } = scene;
     const isServing = (): boolean => cluster.serving() !== undefined;
     await scene.run(ELECTION_MS_MAX, isServing);
-    const level = (): number => cluster.serving()?.parts?.machine.featureLevel ?? 0;
-    if (plan.hasPrimitives)
-      await scene.run(ELECTION_MS_MAX, () => level() >= FEATURE_LEVEL_UNFINISHED);
     for (let count = 0; count < plan.processes; count += 1) this.startProgram(false);
     if (plan.hasPoller) this.startProgram(true);
     if (plan.hasFaults) faults.start();

@@ -3,9 +3,9 @@
  * script changes them under faults. After a rejoin and a sync, every name must be served.
  */
 import { crc32 } from 'node:zlib';
+import { FEATURE_LEVEL_FLOOR } from '../../../src/schema/commands.js';
 import { causeName, eventType } from '../../../src/schema/events.js';
 import { HASH_SLOTS } from '../../../src/schema/shards/hash-slot.js';
-import { FEATURE_LEVEL_SHARDS } from '../../../src/schema/shards/layout.js';
 import { checkPrimitives } from '../checkers/primitives.js';
 import { pick } from '../client/plan.js';
 import type { SeedResult } from '../sweep.js';
@@ -55,7 +55,7 @@ async function play(scene: ShardsScene): Promise<void> {
   const main = operator.startCluster('main');
   const joiners = plan.added.map((name) => operator.startCluster(name));
   scene.shards.set('main', main);
-  await scene.until(RECOVERY_MS_MAX, () => main.machine.featureLevel >= FEATURE_LEVEL_SHARDS);
+  await scene.until(RECOVERY_MS_MAX, () => main.machine.featureLevel >= FEATURE_LEVEL_FLOOR);
   await (plan.hasAccess ? new AccessScripts(scene, operator).secure() : workload.start());
   const users = [...workload.users];
   const faults = plan.hasFaults && injectFaults(scene, workload.users);

@@ -6,41 +6,39 @@ import type { HoldfastError } from '../../../src/client/errors.js';
 import { messageWithHint } from '../../../src/ops/terminal/error-hints.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { LoneLeader } from '../replica/access/lone-leader.js';
-import { REFUSALS, timedOut, VERSIONS } from '../replica/real-refusals.js';
+import { REFUSALS, reworded, timedOut } from '../replica/real-refusals.js';
 
-for (const [version, as] of VERSIONS) {
-  const errorFrom = (reply: Reply): HoldfastError => errorOf(as(reply), false);
+const errorFrom = (reply: Reply): HoldfastError => errorOf(reworded(reply), false);
 
-  t.test(`with ${version}, a missing verb and a feature level get their hints`, async (t) => {
-    t.match(messageWithHint(errorFrom(REFUSALS.missing_verb())), /holdfast auth whoami/);
-    t.match(messageWithHint(errorFrom(REFUSALS.feature_level())), /The level rises/);
-  });
+t.test('a missing verb and a feature level get their hints', async (t) => {
+  t.match(messageWithHint(errorFrom(REFUSALS.missing_verb())), /holdfast auth whoami/);
+  t.match(messageWithHint(errorFrom(REFUSALS.feature_level())), /The level rises/);
+});
 
-  t.test(`with ${version}, a token is advised only if it could help`, async (t) => {
-    const unknown = new LoneLeader().enable().connect('hf_unknown').hello;
-    t.match(messageWithHint(errorFrom(unknown)), /HOLDFAST_AUTH_TOKEN/);
-    const plain = {
-      ...unknown,
-      message: 'this node accepts only TLS',
-      fields: [null, 'tls_required'],
-    };
-    for (const reply of [REFUSALS.awaiting_auth(), REFUSALS.token_refused(), plain]) {
-      t.equal(messageWithHint(errorFrom(reply)), as(reply).message);
-    }
-  });
+t.test('a token is advised only if it could help', async (t) => {
+  const unknown = new LoneLeader().enable().connect('hf_unknown').hello;
+  t.match(messageWithHint(errorFrom(unknown)), /HOLDFAST_AUTH_TOKEN/);
+  const plain = {
+    ...unknown,
+    message: 'this node accepts only TLS',
+    fields: [null, 'tls_required'],
+  };
+  for (const reply of [REFUSALS.awaiting_auth(), REFUSALS.token_refused(), plain]) {
+    t.equal(messageWithHint(errorFrom(reply)), reworded(reply).message);
+  }
+});
 
-  t.test(`with ${version}, a value out of range is named by its option`, async (t) => {
-    t.match(errorFrom(REFUSALS.out_of_range()).message, /ttlMs/);
-    t.match(errorFrom(REFUSALS.policy()).message, /lockDelayMs/);
-  });
+t.test('a value out of range is named by its option', async (t) => {
+  t.match(errorFrom(REFUSALS.out_of_range()).message, /ttlMs/);
+  t.match(errorFrom(REFUSALS.policy()).message, /lockDelayMs/);
+});
 
-  t.test(`with ${version}, holdfast lock passes on what a policy allows`, async (t) => {
-    const error = errorFrom(REFUSALS.policy());
-    const [lock, input] = [{ names: ['p/a'] }, { text: () => '2s' }];
-    const explained = await explainRefusal(error, lock as never, input as never, null, 0);
-    t.equal((explained as Error).message, `--lock-delay: ${error.message}`);
-  });
-}
+t.test('holdfast lock passes on what a policy allows', async (t) => {
+  const error = errorFrom(REFUSALS.policy());
+  const [lock, input] = [{ names: ['p/a'] }, { text: () => '2s' }];
+  const explained = await explainRefusal(error, lock as never, input as never, null, 0);
+  t.equal((explained as Error).message, `--lock-delay: ${error.message}`);
+});
 
 t.test('a wait that timed out keeps the explanation of the node, in any words', async (t) => {
   const reply = timedOut();

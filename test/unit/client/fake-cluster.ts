@@ -7,7 +7,7 @@
  * its own tests.
  */
 import { WAIT_UNLIMITED_MS } from '../../../src/limits.js';
-import { CommandKind } from '../../../src/schema/commands.js';
+import { CommandKind, FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { beginFrame, endFrame } from '../../../src/wire/client/frame.js';
 import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
@@ -67,6 +67,10 @@ interface FakeWait {
 }
 
 const LEASE_TTL_DEFAULT = 30_000;
+const NO_SHARDS = {
+  ...{ shard: 0, attached: true, revision: 0, digest: '' },
+  ...{ shards: [], tables: [], next_position: null },
+};
 const GONE = { expired: 2, sessionExpired: 3, sessionClosed: 4, released: 1 };
 
 function hex(bytes: unknown): string {
@@ -88,6 +92,7 @@ export class FakeCluster {
   readonly free = new Map<string, FakeReply | null>();
   /** Node that leads, 0 for none. */
   leaderId = 1;
+  term = 1;
   /** What nodes say in hello; absent: the truth. */
   claimedLeaderId: number | undefined;
   isServing = true;
@@ -148,6 +153,7 @@ export class FakeCluster {
   elect(nodeId: number, isKilled: boolean): void {
     const former = this.leaderId;
     this.leaderId = nodeId;
+    this.term += 1;
     if (!isKilled || former === 0) return;
     this.network.down.add(this.address(former));
     this.network.reset(this.address(former));
@@ -290,10 +296,9 @@ export class FakeNode implements FakeServer {
   private answer(request: FakeRequest): FakeReply | null {
     const { command } = request;
     if (command < CommandKind.SessionOpen) return this.answerQuery(request);
+    if (command === CommandKind.ShardMap) return this.cluster.ok([NO_SHARDS]);
     if (!this.isLeader) return this.notLeader();
     if (!this.cluster.isServing) return refusal(ErrorCode.NoQuorum, [], 20);
-    // It is a node from before shards.
-    if (command === CommandKind.ShardMap) return refusal(ErrorCode.BadRequest, ['command']);
     return this.apply(request);
   }
 
@@ -315,17 +320,11 @@ export class FakeNode implements FakeServer {
     switch (request.command) {
       case CommandKind.Hello:
         return cluster.ok([
-          1,
-          1,
-          this.nodeId,
-          leaderId,
-          1,
-          cluster.clusterId,
-          1 << 20,
-          this.members,
+          ...[1, FEATURE_LEVEL_MAX, this.nodeId, leaderId, 1, cluster.clusterId, 1 << 20],
+          ...[this.members, null, null, cluster.term],
         ]);
       case CommandKind.Members:
-        return cluster.ok([leaderId, this.members]);
+        return cluster.ok([leaderId, this.members, cluster.term]);
       case CommandKind.Status:
         return cluster.ok([
           {

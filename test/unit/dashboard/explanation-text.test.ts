@@ -16,19 +16,12 @@ const lease = node.root.call(node.acquire('a')).fields[0] as Uint8Array;
 node.root.call(operationOf(Commands.Downgrade, { lease }, { request: node.id() }));
 node.root.call(node.acquire('a', { waitMs: 10_000 }));
 const held = explain();
-const { says, topics } = held as { says: string[]; topics: string[] };
+const { topics } = held as { topics: string[] };
 
 t.test('the panel shows the same sentences after they are reworded', async (t) => {
   const shown = sentencesOf({ says: topics, topics });
   t.strictSame(shown, ['cause', 'replacement', 'obstacle', 'forced']);
 });
-
-t.test(
-  'the panel shows the same sentences of a released node, which sends no topics',
-  async (t) => {
-    t.strictSame(sentencesOf({ says }), sentencesOf({ says, topics }));
-  },
-);
 
 t.test('an explanation says whether the lock is free', async (t) => {
   t.strictSame([unused['is_free'], held['is_free']], [true, false]);

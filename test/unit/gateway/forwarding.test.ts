@@ -1,4 +1,4 @@
-/** Forwarding to a leader's client address, as when its peer port is that of version 0.1.0. */
+/** Forwarding to a leader's client address, as when its peer port cannot be reached. */
 
 import net from 'node:net';
 import t from 'tap';
@@ -18,7 +18,8 @@ async function forward(test: { teardown(end: () => void): unknown }, clusterId: 
     server.on('connection', (socket) => {
       const out = new OutBuffer();
       const position = beginFrame(out);
-      encodeFields(out, 1, 0, -1, [1, 1, 2, 2, 1, new Uint8Array(16).fill(7), 1 << 20, []]);
+      const hello = [1, 1, 2, 2, 1, new Uint8Array(16).fill(7), 1 << 20, [], null, null, 1];
+      encodeFields(out, 1, 0, -1, hello);
       endFrame(out, position, 1);
       socket.on('error', () => undefined);
       socket.once('data', () => socket.once('data', () => resolve()).write(out.take()));

@@ -2,7 +2,7 @@
 import net from 'node:net';
 import t, { type Test } from 'tap';
 import { healthJson } from '../../../src/gateway/health/health-json.js';
-import { MemberPoll, type MemberReport } from '../../../src/gateway/health/member-poll.js';
+import { MemberPoll } from '../../../src/gateway/health/member-poll.js';
 import { MEMBER_LAG_ENTRIES_MAX } from '../../../src/gateway/limits.js';
 import type { NodeReport } from '../../../src/replica/read/node-report.js';
 import { CommandKind } from '../../../src/schema/commands.js';
@@ -18,7 +18,7 @@ import { matchExactly } from '../../repo/match-exactly.js';
 const CLUSTER_ID = '07'.repeat(16);
 
 /** A member of a healthy cluster that node 2 leads. */
-function statusOf(id: number, changes: Partial<MemberReport> = {}): MemberReport {
+function statusOf(id: number, changes: Partial<NodeReport> = {}): NodeReport {
   return {
     ...{ node_id: id, role: id === 2 ? 'leader' : 'follower', term: 3, leader_id: 2 },
     ...{
@@ -40,7 +40,7 @@ function recordOf(nodeId: number, client = `c:${nodeId}`) {
 }
 
 /** As node 1 sees it. Null is a member that is down. Members after the third are learners. */
-function healthOf(changes: readonly (Partial<MemberReport> | null)[], zone: string | null = null) {
+function healthOf(changes: readonly (Partial<NodeReport> | null)[], zone: string | null = null) {
   const members = changes.map((each, at) => {
     return { ...recordOf(at + 1), version: null, report: each && statusOf(at + 1, each) };
   });
@@ -56,7 +56,7 @@ t.test('states and warnings follow from the reports', async (t) => {
   const lost = { leader_id: 0, role: 'pre-candidate', counters: { serving: 0 } };
   const behind = { applied_index: 9_000 - MEMBER_LAG_ENTRIES_MAX - 1 };
   const knowing = (id: number) => ({ counters: { [`feature_level_${id}`]: 5 } });
-  const cases: [(Partial<MemberReport> | null)[], string, string?][] = [
+  const cases: [(Partial<NodeReport> | null)[], string, string?][] = [
     [[{}, {}, {}], '3 up, leader 2: up,up,up'],
     [[{}, {}, null], '2 up, leader 2: up,up,down member_down', 'node 3. One more failure'],
     [[{}, {}, {}, null], '3 up, leader 2: up,up,up,down member_down'],
@@ -71,7 +71,7 @@ t.test('states and warnings follow from the reports', async (t) => {
       '2 up, leader 2: cut_off,down,up leader_silent,member_down,member_cut_off',
       'Node 2 was last heard as leader, but does not answer node 1.',
     ],
-    [[{}, {}, { age_ms: 9_000 }], '3 up, leader 2: up,up,cut_off member_cut_off'],
+    [[{}, {}, { silence_ms: 9_000 }], '3 up, leader 2: up,up,cut_off member_cut_off'],
     [[{}, {}, { age_ms: 9_000, silence_ms: 40 }], '3 up, leader 2: up,up,behind member_behind'],
     [
       [{}, {}, { age_ms: 9_000, disk_behind: true }],
@@ -133,7 +133,7 @@ async function member(t: Test, nodeId: number, answers: Record<number, PackValue
       const [correlation, , operation] = frame.at(-1) as [number, number, [number]];
       received.push(operation);
       if (answers === null) return;
-      const hello = [1, 1, nodeId, 2, 1, new Uint8Array(16).fill(7), 1 << 20, []];
+      const hello = [1, 1, nodeId, 2, 1, new Uint8Array(16).fill(7), 1 << 20, [], null, null, 3];
       const answer = answers[operation[0]];
       const fields = operation[0] === CommandKind.Hello ? hello : answer && [answer];
       const out = new OutBuffer();
@@ -153,9 +153,9 @@ async function member(t: Test, nodeId: number, answers: Record<number, PackValue
   return { record, received, stop };
 }
 
-function pollOf(t: Test, level: number, ...others: { record: ReturnType<typeof recordOf> }[]) {
+function pollOf(t: Test, ...others: { record: ReturnType<typeof recordOf> }[]) {
   const records = [recordOf(1), ...others.map(({ record }) => record)];
-  const report = () => statusOf(1, { version: '9.0.0', feature_level: level }) as NodeReport;
+  const report = () => statusOf(1, { version: '9.0.0' });
   const forwarding = { clusterId: CLUSTER_ID, dialPeer: async () => null };
   const poll = new MemberPoll({ reachableMembers: records, report }, forwarding);
   t.teardown(() => poll.close());
@@ -168,21 +168,19 @@ function pollOf(t: Test, level: number, ...others: { record: ReturnType<typeof r
   return { poll, roundWith };
 }
 
-t.test('an older member gives its status, and one that stops keeps its version', async (t) => {
+t.test('a member that stops keeps its version', async (t) => {
   const report = statusOf(2, { version: '9.0.1' });
   const fresh = await member(t, 2, { [CommandKind.NodeReport]: report as PackValue });
-  const old = await member(t, 3, { [CommandKind.Status]: statusOf(3) as PackValue });
-  const { roundWith } = pollOf(t, 3, fresh, old);
-  t.strictSame(await roundWith('1,2,3'), ['9.0.0', '9.0.1', null]);
-  t.equal(old.received[0]?.length, 3, 'Hello has no field that an older version would refuse');
+  const { roundWith } = pollOf(t, fresh);
+  t.strictSame(await roundWith('1,2'), ['9.0.0', '9.0.1']);
   fresh.stop();
-  t.strictSame(await roundWith('1,3'), ['9.0.0', '9.0.1', null]);
+  t.strictSame(await roundWith('1'), ['9.0.0', '9.0.1']);
 });
 
 t.test('a silent member and a wrong node are down, and callers share a round', async (t) => {
   const silent = await member(t, 2, null);
   const wrong = await member(t, 3, { [CommandKind.NodeReport]: statusOf(7) as PackValue });
-  const { poll } = pollOf(t, 4, silent, wrong);
+  const { poll } = pollOf(t, silent, wrong);
   const [first, second] = await Promise.all([poll.read(), poll.read()]);
   t.equal(first, second);
   t.strictSame(

@@ -143,17 +143,6 @@ function connectionTo(t: Test, address: string, userAgent = 'busy') {
     });
 }
 
-t.test('below level 12, a session is not told to use sequences', async (t) => {
-  const node = new LoneLeader();
-  node.featureLevel = 11;
-  node.log.length = 0;
-  node.start(false);
-  node.lead();
-  const post = connectionTo(t, await serve(t, { node, clusterId: '' }));
-  const { statusCode, headers } = await post('/v1/sessions', {});
-  t.strictSame([statusCode, headers['holdfast-sequences']], [200, undefined]);
-});
-
 t.test('without sessions, a busy connection is slowed and another is served', async (t) => {
   const address = await serve(t, { node: new LoneLeader({ freeResultsMax: 400 }), clusterId: '' });
   const [busy, quiet] = [connectionTo(t, address), connectionTo(t, address)];

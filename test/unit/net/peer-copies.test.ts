@@ -1,5 +1,3 @@
-/** Which of two processes with one member's identity a node listens to. */
-import net from 'node:net';
 import t, { type Test } from 'tap';
 import { Message, MessageKind } from '../../../src/core/raft/message.js';
 import {
@@ -11,22 +9,12 @@ import {
 } from '../../../src/net/limits.js';
 import { PeerLinks } from '../../../src/net/peers/peer-links.js';
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
-import { checksum, PeerSocket } from '../../../src/net/peers/peer-socket.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { peersOf } from '../../../src/server/bootstrap/peer-port.js';
 import { MemberAddresses } from '../../../src/server/member-addresses.js';
 import { encodeBootstrap } from '../../../src/wire/disk/bootstrap-record.js';
 import { encodeMembers } from '../../../src/wire/disk/membership-record.js';
-import { encodeAddresses } from '../../../src/wire/peer/addresses.js';
-import { encodeBootstrapRequest } from '../../../src/wire/peer/bootstrap.js';
-import {
-  decodePeerHelloReply,
-  encodeMessage,
-  encodePeerHello,
-  type PeerHello,
-  PeerKind,
-  PeerVerdict,
-} from '../../../src/wire/peer/messages.js';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { useVirtualTime } from '../virtual-time.js';
@@ -75,7 +63,13 @@ async function site(t: Test, memberIds = [1, 2]) {
     });
     await server.listen();
     const links = new PeerLinks({
-      ...{ nodeId, diskId: id(nodeId), clusterId, featureLevel: 11, members: peersOf(members) },
+      ...{
+        nodeId,
+        diskId: id(nodeId),
+        clusterId,
+        featureLevel: FEATURE_LEVEL_MAX,
+        members: peersOf(members),
+      },
       ...{ addresses, server, onNote, hearsLeader: () => true },
       onMessage: ({ term }) => seen.terms.add(term),
       onNewerMembers: () => {
@@ -238,49 +232,4 @@ t.test('a refused copy backs off, even if it knows a member by two names', async
   const pauses = () => timers.calls.map(({ args }) => Number(args[1])).filter(isPause);
   await waitFor('six refusals', () => pauses().length >= 6);
   t.strictSame(pauses().slice(0, 6), [20, 40, 80, 160, 320, 500]);
-});
-
-/** Calls as version 0.4.0 does, which has no process id, and sends a heartbeat of term 9. */
-async function callAsOlder(t: Test, port: number, hello: PeerHello) {
-  const seen = { verdicts: [] as number[], isOpen: true, isRead: false };
-  const link = new PeerSocket(net.connect(port, host), {
-    onBody: (bytes, start, end) => {
-      const reply = decodePeerHelloReply(bytes, start, end);
-      if (reply !== null) seen.verdicts.push(reply.verdict);
-      seen.isRead ||= bytes[start] === PeerKind.BootstrapResponse;
-      return true;
-    },
-    onEnd: () => {
-      seen.isOpen = false;
-    },
-  });
-  t.teardown(() => link.destroy('the test is over'));
-  const probe = () => {
-    encodePeerHello(link.out, hello, checksum);
-    link.flush();
-  };
-  probe();
-  encodeAddresses(link.out, { peer: 'copy:1', client: 'copy:1', processId: '' }, checksum);
-  const heartbeat = Object.assign(new Message(MessageKind.Heartbeat, 2, 1), { term: 9 });
-  encodeMessage(link.out, heartbeat, checksum);
-  // The answer to this shows that the frames before it were read.
-  encodeBootstrapRequest(link.out, checksum);
-  link.flush();
-  await waitFor('an answer', () => seen.isRead || !seen.isOpen);
-  return { seen, probe };
-}
-
-t.test('an older copy is not heard, and is refused only at its next probe', async (t) => {
-  const { start, ports } = await site(t);
-  const [node, original] = [await start(1, ORIGINAL), await start(2, ORIGINAL)];
-  await node.hears(2);
-  const copy = await waitFor('a decision', async () => {
-    const call = await callAsOlder(t, ports[0]!, original.links.hello);
-    return call.seen.verdicts.includes(PeerVerdict.Undecided) ? null : call;
-  });
-  t.strictSame(copy.seen.verdicts, [PeerVerdict.Welcome]);
-  copy.probe();
-  await waitFor('its end', () => !copy.seen.isOpen);
-  t.strictSame(copy.seen.verdicts, [PeerVerdict.Welcome, PeerVerdict.OtherProcess]);
-  t.strictSame([[...node.seen.terms], node.addresses.peerOf(2)?.port], [[2], ports[1]]);
 });

@@ -20,6 +20,7 @@ import { PeerLinks, type PeerLinksOptions } from '../../../src/net/peers/peer-li
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
 import { checksum } from '../../../src/net/peers/peer-socket.js';
 import { RateLimitedLog } from '../../../src/net/peers/rate-limited-log.js';
+import { FEATURE_LEVEL_FLOOR as FLOOR } from '../../../src/schema/commands.js';
 import { peersOf } from '../../../src/server/bootstrap/peer-port.js';
 import { encodeMembers, type MemberRecord } from '../../../src/wire/disk/membership-record.js';
 import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
@@ -75,7 +76,7 @@ class Node {
       nodeId: this.nodeId,
       diskId: id(this.nodeId),
       clusterId: CLUSTER,
-      featureLevel: 1,
+      featureLevel: FLOOR,
       members,
       server: this.server,
       onMessage: (message) => this.received.push(message),
@@ -147,7 +148,7 @@ function heartbeat(from: number, to: number, term = 1): Message {
 }
 
 function helloOf(nodeId: number, changes: Partial<PeerHello> = {}): Uint8Array {
-  const hello = { version: PEER_VERSION, featureLevel: 1, nodeId, clusterId: CLUSTER };
+  const hello = { version: PEER_VERSION, featureLevel: FLOOR, nodeId, clusterId: CLUSTER };
   const out = new OutBuffer();
   encodePeerHello(out, { ...hello, diskId: id(nodeId), ...changes }, checksum);
   return out.take().slice();
@@ -298,7 +299,7 @@ t.test('a peer that falls behind loses messages beyond the bound, and no more', 
 
 function helloFields(nodeId: number): PeerHello {
   const ids = { clusterId: CLUSTER, diskId: id(nodeId) };
-  return { version: PEER_VERSION, featureLevel: 1, nodeId, ...ids };
+  return { version: PEER_VERSION, featureLevel: FLOOR, nodeId, ...ids };
 }
 
 /** The frame of a hello reply that says welcome. */
@@ -315,7 +316,10 @@ t.test('another cluster, disk, node or level is rejected, and both ends log why'
   const cases: [options: Partial<PeerLinksOptions>, words: RegExp][] = [
     [{ clusterId: id(0xdd) }, /node 2 is of cluster (dd)+, wanted (cc)+/],
     [{ diskId: id(0xee) }, /node 2 has disk (ee)+, wanted (02)+: not the one that is a member/],
-    [{ featureLevel: 0 }, /node 2 has feature level 0, wanted at least 1/],
+    [
+      { featureLevel: FLOOR - 1 },
+      /node 2 has feature level \d+, wanted at least \d+; upgrade node 2/,
+    ],
   ];
   for (const [options, words] of cases) {
     const { nodes, members } = await makeNodes(t, 2);
@@ -333,6 +337,21 @@ t.test('another cluster, disk, node or level is rejected, and both ends log why'
     t.equal(one.received.length, 0);
     t.strictSame([one.states, two.states], [[], []], 'no link either way');
   }
+});
+
+t.test('a peer below the floor needs the operator, and so does such a backup', async (t) => {
+  const { nodes, members } = await makeNodes(t, 2);
+  const warnings: string[] = [];
+  const onNote = (text: string, needsOperator?: boolean) => needsOperator && warnings.push(text);
+  nodes[0]!.join(members, { onNote });
+  nodes[1]!.join(members, { featureLevel: FLOOR - 1, onNote });
+  await waitFor('a warning of each end', () => warnings.length === 2);
+  for (const text of warnings) t.match(text, /upgrade node 2/);
+  const judge = (featureLevel: number) =>
+    nodes[0]!.links!.judge({ ...helloFields(0), featureLevel }, true).text;
+  t.equal(judge(FLOOR), '');
+  nodes[0]!.links!.setFeatureLevel(FLOOR + 1);
+  t.match(judge(FLOOR), /upgrade the command$/);
 });
 
 /** The members of `nodes` as a record of entry `index`. */
@@ -390,22 +409,22 @@ t.test('a node that a newer membership excludes learns that it was removed', asy
 t.test('a link reports the peer’s level, and closes if the cluster’s is higher', async (t) => {
   const { nodes, members } = await makeNodes(t, 3);
   const [one, two, three] = nodes as [Node, Node, Node];
-  one.join(members, { featureLevel: 2 });
-  two.join(members, { featureLevel: 2 });
+  one.join(members, { featureLevel: FLOOR + 1 });
+  two.join(members, { featureLevel: FLOOR + 1 });
   t.equal(one.links!.levelOf(3), 0, 'not heard');
   three.join(members);
   for (const node of nodes) await upTo(node, 2);
   t.same(
     [1, 2, 3, 4].map((nodeId) => one.links!.levelOf(nodeId)),
-    [0, 2, 1, 0],
+    [0, FLOOR + 1, FLOOR, 0],
     'of others, as far as they are members',
   );
-  one.links!.setFeatureLevel(2);
+  one.links!.setFeatureLevel(FLOOR + 1);
   await waitFor('the link to go', () => one.links!.levelOf(3) === 0);
-  const words = /node 3 has feature level 1, wanted at least 2/;
+  const words = new RegExp(`node 3 has feature level ${FLOOR}, wanted at least ${FLOOR + 1}`);
   await waitFor('words of the refused', () => three.notes.some((text) => words.test(text)));
-  t.equal(one.links!.levelOf(2), 2, 'who can apply it stays');
-  t.equal(two.links!.levelOf(3), 1, 'who has not applied the raise goes on with both');
+  t.equal(one.links!.levelOf(2), FLOOR + 1, 'who can apply it stays');
+  t.equal(two.links!.levelOf(3), FLOOR, 'who has not applied the raise goes on with both');
 });
 
 t.test('a membership of another cluster, or a malformed one, is ignored', async (t) => {

@@ -16,31 +16,49 @@ import {
 import { encodeFields, encodeRefusal } from '../../../src/wire/client/reply.js';
 import type { Endpoint } from '../../../src/wire/client/transport.js';
 import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
+import { unpackValue } from '../../../src/wire/msgpack/values.js';
+import type { PackValue } from '../../../src/wire/msgpack/writer.js';
 import { useVirtualTime } from '../virtual-time.js';
 
 interface Script {
   readonly nodeId: number;
   readonly cluster?: number;
   readonly refusal?: ErrorCode;
+  /** Its hello has no term. */
+  readonly isTooOld?: boolean;
   readonly hangs?: boolean;
   /** It closes the connection at this request, of which Hello is the first. */
   readonly closesAt?: number;
 }
+
+type Item = [correlation: number, deadlineMs: number, operation: [command: number]];
 
 const LEADER = 3;
 const MEMBERS = [1, 2, 3].map((nodeId) => [nodeId, `n${nodeId}:1`, 'voter']);
 const sockets: Duplex[] = [];
 const at = (host: string): Endpoint => ({ host, port: 1 });
 
-function answer(bytes: Buffer, { nodeId, cluster = 7, refusal }: Script): Uint8Array {
+function answer(bytes: Buffer, { nodeId, cluster = 7, refusal, isTooOld }: Script): Uint8Array {
   const reader = new FrameReader();
   reader.open(bytes, FRAME_HEADER_BYTES, bytes.length);
   reader.next();
   const out = new OutBuffer();
   const position = beginFrame(out);
-  const hello = [1, 1, nodeId, LEADER, 1, new Uint8Array(16).fill(cluster), 1 << 20, MEMBERS];
-  if (refusal === undefined) encodeFields(out, reader.correlation, ErrorCode.Ok, 0, hello);
-  else encodeRefusal(out, reader.correlation, refusal);
+  const hello: PackValue[] = [
+    1,
+    1,
+    nodeId,
+    LEADER,
+    1,
+    new Uint8Array(16).fill(cluster),
+    1 << 20,
+    MEMBERS,
+  ];
+  if (!isTooOld) hello.push(null, null, 1);
+  const [, , [command]] = (unpackValue(bytes, FRAME_HEADER_BYTES, bytes.length) as Item[]).at(-1)!;
+  const code = command === CommandKind.Relay ? ErrorCode.NotLeader : refusal;
+  if (code === undefined) encodeFields(out, reader.correlation, ErrorCode.Ok, 0, hello);
+  else encodeRefusal(out, reader.correlation, code);
   endFrame(out, position, 1);
   return out.take();
 }
@@ -124,6 +142,15 @@ await t.test('a refusal is not bypassed at a later endpoint of another cluster',
     await t.rejects(withLeader(network(hosts, given), whoAnswers), { code: 'UNAUTHENTICATED' });
   }
   t.equal(await withLeader(network(hosts, 'n3 meant'), whoAnswers), LEADER);
+});
+
+await t.test('a node that is too old is refused at once, but hides no current one', async (t) => {
+  const hosts = { n1: [{ nodeId: 1, isTooOld: true }], n3: nodes(3) };
+  const message = 'n1:1 runs Holdfast 0.4.0 or earlier; upgrade the nodes first';
+  const refusal = { code: 'UNSUPPORTED_VERSION', message };
+  await t.rejects(withLeader(network(hosts, 'down n1'), whoAnswers), refusal);
+  await t.rejects(NodeCall.open(at('n1'), 60_000), refusal);
+  t.equal(await withLeader(network(hosts, 'n1 n3'), whoAnswers), LEADER);
 });
 
 await t.test('a member is found through the endpoints, or its address is explained', async (t) => {

@@ -1,17 +1,23 @@
 /** When the feature level rises, and what is refused until then. */
 
 import t from 'tap';
-import { CommandKind, FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
+import {
+  CommandKind,
+  Commands,
+  FEATURE_LEVEL_FLOOR,
+  FEATURE_LEVEL_MAX,
+} from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { MembersAction } from '../../../src/schema/events.js';
 import { SimClient } from '../../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';
 import { World } from '../../sim/world.js';
+import { belowLevel } from './real-refusals.js';
 
 const SECOND_US = 1_000_000;
 const SAID = [null, null, null, null, 'ops', 'why'];
 
-/** Five nodes of the build before, one of which leads. */
+/** Five nodes of the last release, one of which leads. */
 function begin(seed: number): { cluster: SimCluster; leader: SimNode; pass: () => void } {
   const world = new World(seed);
   const cluster = new SimCluster(world, { upgrades: true });
@@ -37,14 +43,22 @@ t.test('the level rises when the last member announces it, and never before', as
   for (const node of others) {
     upgrade(cluster, node);
     pass();
-    t.same(levelsOf(cluster), [1, 1, 1, 1, 1], `node ${node.nodeId} knows more`);
+    t.same(
+      levelsOf(cluster),
+      new Array(5).fill(FEATURE_LEVEL_FLOOR),
+      `node ${node.nodeId} knows more`,
+    );
   }
   const digests = cluster.nodes.map(({ replica }) => replica?.status().digest);
   t.equal(new Set(digests).size, 1);
   cluster.crash(leader, false);
   pass();
   pass();
-  t.same(new Set(levelsOf(cluster)), new Set([1, undefined]), 'who is not heard may know less');
+  t.same(
+    new Set(levelsOf(cluster)),
+    new Set([FEATURE_LEVEL_FLOOR, undefined]),
+    'who is not heard may know less',
+  );
   cluster.start(leader);
   pass();
   pass();
@@ -54,26 +68,28 @@ t.test('the level rises when the last member announces it, and never before', as
 });
 
 t.test('what needs a higher level is refused before the log, with the level', async (t) => {
-  const { cluster, leader, pass } = begin(4);
-  const client = new SimClient(cluster, 1);
-  client.connect(leader);
-  pass();
-  const ask = (what: readonly unknown[]): readonly unknown[] => {
-    const correlation = client.send(what as never);
-    pass();
-    return client.replyTo(correlation) as readonly unknown[];
-  };
-  const last = leader.replica?.status().counters['last_index'];
-  const gone = cluster.nodes.find((node) => node !== leader) as SimNode;
-  const removal = [CommandKind.Member, MembersAction.Removed, gone.nodeId, ...SAID];
-  const refused = ask(removal);
-  t.equal(refused[1], ErrorCode.UnsupportedVersion);
-  t.match(String(refused), /member needs feature level 2; the cluster is at 1, held by node 1, 2/);
-  const head = [CommandKind.Acquire, 'id', null, null, null, 'name', null, null];
-  const owned = ask([...head, null, null, null, null, 'me']);
-  t.equal(owned[1], ErrorCode.UnsupportedVersion);
-  t.match(String(owned), /owner needs feature level 6; the cluster is at 1, held by node/);
-  t.equal(leader.replica?.status().counters['last_index'], last, 'nothing was logged');
+  const { level } = Commands.PolicySet;
+  const node = belowLevel(level);
+  const logged = node.log.length;
+  const held = `needs feature level ${level}; the cluster is at ${level - 1}, held by node 1`;
+  const command = node.ask(Commands.PolicySet, { subject: 'p/' });
+  t.strictSame(
+    [command.code, command.message],
+    [ErrorCode.UnsupportedVersion, `policy_set ${held}`],
+  );
+  const field = node.root.call(node.acquire('a', { owner: 'me' }));
+  t.strictSame([field.code, field.message], [ErrorCode.UnsupportedVersion, `owner ${held}`]);
+  t.equal(node.log.length, logged, 'nothing was logged');
+});
+
+t.test('the election raises the level to the floor, although a member is down', async (t) => {
+  const world = new World(4);
+  const cluster = new SimCluster(world);
+  cluster.crash(cluster.nodes[0]!);
+  world.run(10 * SECOND_US, () => cluster.serving() !== undefined);
+  t.equal(cluster.serving()?.replica?.featureLevel, FEATURE_LEVEL_FLOOR, 'from its first moment');
+  world.run(world.nowUs + 3 * SECOND_US);
+  t.same(new Set(levelsOf(cluster)), new Set([FEATURE_LEVEL_FLOOR, undefined]));
   cluster.close();
 });
 
@@ -93,7 +109,7 @@ t.test('a member that is lost for ever can be removed, which raises the level', 
     return client.replyTo(correlation)?.[1];
   };
   const place = [new Uint8Array(16).fill(99), 'sim:6', 'sim:6', null, 'ops', 'why'];
-  t.equal(ask(MembersAction.Added, 6, place), ErrorCode.Overloaded, 'it may come back yet');
+  t.same(new Set(levelsOf(cluster)), new Set([FEATURE_LEVEL_FLOOR, undefined]));
   t.equal(ask(MembersAction.Added, lost.nodeId, place), ErrorCode.Conflict, 'it is in the way');
   t.equal(ask(MembersAction.Removed, lost.nodeId, SAID), 0);
   t.same(new Set(levelsOf(cluster)), new Set([FEATURE_LEVEL_MAX, undefined]));

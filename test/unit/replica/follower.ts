@@ -1,10 +1,12 @@
 /** One replica that is fed a leader's messages by hand, with ports that only record their calls. */
+
 import { wordsOf } from '../../../src/collections/bytes.js';
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { Entry, EntryKind, Message, type MessageKind } from '../../../src/core/raft/message.js';
 import type { SnapshotPort } from '../../../src/replica/ports.js';
 import { Replica } from '../../../src/replica/replica.js';
 import { Replayer } from '../../../src/replica/snapshot/replay.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { EntryWriter } from '../../../src/wire/disk/entry.js';
 
@@ -62,7 +64,7 @@ export class Follower {
       members,
       membersIndex: 0,
       settings: SETTINGS,
-      featureLevel: 1,
+      featureLevel: FEATURE_LEVEL_MAX,
       seed: 1,
       log: {
         append: ({ appendId }) => onDisk.push(() => this.replica.onDurable(appendId)),

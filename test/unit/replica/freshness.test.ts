@@ -18,12 +18,11 @@ const ageOf = ({ replica }: Follower): number => {
   return ageMs === UNKNOWN ? ageMs : Math.round(ageMs / 100) * 100;
 };
 
-/** A leader with entries of term 1. One of an earlier release does not set `hintIndex`. */
-function leaderOf(follower: Follower, isOlder: boolean, nodeId = 1, term = 1) {
-  const told = (committed: number): number => (isOlder ? 0 : committed);
+/** A leader with entries of term 1. */
+function leaderOf(follower: Follower, nodeId = 1, term = 1) {
   return {
     append(index: number, last: number, commit: number): void {
-      const fields = { index, logTerm: Math.min(index, 1), commit, hintIndex: told(commit) };
+      const fields = { index, logTerm: Math.min(index, 1), commit, hintIndex: commit };
       const sent = entries.slice(index, last);
       follower.take(MessageKind.Append, nodeId, term, { ...fields, entries: sent });
     },
@@ -31,7 +30,7 @@ function leaderOf(follower: Follower, isOlder: boolean, nodeId = 1, term = 1) {
     beat(forMs: number, matched: number, committed: number): void {
       for (let ms = 0; ms < forMs; ms += 50) {
         follower.nowUs += 50 * MS;
-        const fields = { commit: matched, hintIndex: told(committed) };
+        const fields = { commit: matched, hintIndex: committed };
         follower.take(MessageKind.Heartbeat, nodeId, term, fields);
       }
     },
@@ -40,66 +39,62 @@ function leaderOf(follower: Follower, isOlder: boolean, nodeId = 1, term = 1) {
   };
 }
 
-for (const isOlder of [false, true]) {
-  const under = isOlder ? 'under a leader of an earlier release' : 'under a current leader';
+t.test('the age grows during a snapshot fetch and the entries after it', async (t) => {
+  const follower = new Follower();
+  const leader = leaderOf(follower);
+  leader.append(0, 10, 10);
+  leader.beat(3_000, 10, 10);
+  t.equal(ageOf(follower), 0, 'in step and idle');
+  t.equal(whyNotReady(follower.replica.health()), '');
+  leader.offer(50);
+  t.match(whyNotReady(follower.replica.health()), 'fetching a snapshot');
+  leader.beat(5_000, 10, 70);
+  t.equal(ageOf(follower), 5_000);
+  follower.fetched(50);
+  leader.beat(100, 50, 70);
+  t.equal(ageOf(follower), 5_100, 'the snapshot is not all');
+  t.match(whyNotReady(follower.replica.health()), 'catching up');
+  leader.append(50, 70, 70);
+  t.equal(ageOf(follower), 0);
+});
 
-  t.test(`the age grows during a snapshot fetch and the entries after it, ${under}`, async (t) => {
-    const follower = new Follower();
-    const leader = leaderOf(follower, isOlder);
-    leader.append(0, 10, 10);
-    leader.beat(3_000, 10, 10);
-    t.equal(ageOf(follower), 0, 'in step and idle');
-    t.equal(whyNotReady(follower.replica.health()), '');
-    leader.offer(50);
-    t.match(whyNotReady(follower.replica.health()), 'fetching a snapshot');
-    leader.beat(5_000, 10, 70);
-    t.equal(ageOf(follower), 5_000);
-    follower.fetched(50);
-    leader.beat(100, 50, 70);
-    t.equal(ageOf(follower), 5_100, 'the snapshot is not all');
-    t.match(whyNotReady(follower.replica.health()), 'catching up');
-    leader.append(50, 70, 70);
-    t.equal(ageOf(follower), 0);
-  });
+t.test('the age grows while the log arrives slowly', async (t) => {
+  const follower = new Follower();
+  const leader = leaderOf(follower);
+  leader.append(0, 10, 10);
+  for (let last = 20; last < 80; last += 10) {
+    leader.append(last - 10, last, 80);
+    leader.beat(500, last, 80);
+  }
+  t.equal(ageOf(follower), 3_000);
+  leader.append(70, 80, 80);
+  t.equal(ageOf(follower), 0);
+});
 
-  t.test(`the age grows while the log arrives slowly, ${under}`, async (t) => {
-    const follower = new Follower();
-    const leader = leaderOf(follower, isOlder);
-    leader.append(0, 10, 10);
-    for (let last = 20; last < 80; last += 10) {
-      leader.append(last - 10, last, 80);
-      leader.beat(500, last, 80);
-    }
-    t.equal(ageOf(follower), 3_000);
-    leader.append(70, 80, 80);
-    t.equal(ageOf(follower), 0);
-  });
+t.test('a node that has just started has no known age', async (t) => {
+  const follower = new Follower();
+  const leader = leaderOf(follower);
+  t.equal(ageOf(follower), UNKNOWN, 'however short its process has run');
+  leader.beat(100, 0, 80);
+  t.equal(ageOf(follower), UNKNOWN);
+  leader.append(0, 40, 80);
+  leader.beat(2_000, 40, 80);
+  t.equal(ageOf(follower), UNKNOWN);
+  leader.append(40, 80, 80);
+  t.equal(ageOf(follower), 0);
+});
 
-  t.test(`a node that has just started has no known age, ${under}`, async (t) => {
-    const follower = new Follower();
-    const leader = leaderOf(follower, isOlder);
-    t.equal(ageOf(follower), UNKNOWN, 'however short its process has run');
-    leader.beat(100, 0, 80);
-    t.equal(ageOf(follower), UNKNOWN);
-    leader.append(0, 40, 80);
-    leader.beat(2_000, 40, 80);
-    t.equal(ageOf(follower), UNKNOWN);
-    leader.append(40, 80, 80);
-    t.equal(ageOf(follower), 0);
-  });
-
-  t.test(`a node that lacks nothing becomes fresh by heartbeats alone, ${under}`, async (t) => {
-    const follower = new Follower();
-    leaderOf(follower, isOlder).append(0, 10, 10);
-    follower.nowUs += 9_000 * MS;
-    leaderOf(follower, isOlder, 3, 2).beat(2_000, 10, 10);
-    t.equal(ageOf(follower), 0);
-  });
-}
+t.test('a node that lacks nothing becomes fresh by heartbeats alone', async (t) => {
+  const follower = new Follower();
+  leaderOf(follower).append(0, 10, 10);
+  follower.nowUs += 9_000 * MS;
+  leaderOf(follower, 3, 2).beat(2_000, 10, 10);
+  t.equal(ageOf(follower), 0);
+});
 
 t.test('entries that are committed here but not applied yet do not count', async (t) => {
   const follower = new Follower();
-  const leader = leaderOf(follower, false);
+  const leader = leaderOf(follower);
   leader.append(0, 10, 10);
   const { settle } = follower;
   follower.settle = () => undefined;

@@ -1,8 +1,7 @@
-/** Refusals of a real replica, and how a later or an earlier release would send them. */
+/** Refusals of a real replica, and how a later release might send them. */
 import { SignedToken } from '../../../src/replica/base/signed-token.js';
 import { Commands } from '../../../src/schema/commands.js';
 import type { CommandRow } from '../../../src/schema/define.js';
-import { ErrorCode } from '../../../src/schema/errors.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import type { PackValue } from '../../../src/wire/msgpack/writer.js';
@@ -23,11 +22,19 @@ export function change(node: LoneLeader, command: CommandRow, fields: object): P
   return operationOf(command, all as never, { request: node.id() });
 }
 
-function startedAnew(options: Partial<Pick<LoneLeader, 'featureLevel' | 'port'>>): LoneLeader {
+function startedAnew(options: Partial<Pick<LoneLeader, 'port'>>): LoneLeader {
   const node = Object.assign(new LoneLeader(), options);
   node.log.length = 0;
   node.start(false);
   node.lead();
+  return node;
+}
+
+/** A leader that treats what needs `level` as it will treat the features of a coming level. */
+export function belowLevel(level: number): LoneLeader {
+  const node = new LoneLeader();
+  const state = Reflect.get(node.replica, 'state');
+  state.options.featureLevel = state.loggedLevel = state.machine.state.featureLevel = level - 1;
   return node;
 }
 
@@ -45,7 +52,7 @@ export const REFUSALS = {
     return node.ask(Commands.SettingsSet, { changes: 'tls=required' });
   },
   feature_level: (): Reply => {
-    return startedAnew({ featureLevel: 2 }).ask(Commands.PolicySet, { subject: 'p/' });
+    return belowLevel(Commands.PolicySet.level).ask(Commands.PolicySet, { subject: 'p/' });
   },
   missing_verb: (): Reply => {
     const node = new LoneLeader().enable();
@@ -69,17 +76,7 @@ export function timedOut(): Reply {
   return node.root.replies.get(correlation)!;
 }
 
-/** The reply with another message, which begins with none of the released ones. */
+/** The reply with another message. */
 export function reworded(reply: Reply): Reply {
   return { ...reply, message: `wrong ${reply.fields[0] ?? 'request'}` };
 }
-
-/** The reply without the fields that commit 1c37c9b does not send. */
-export function released(reply: Reply): Reply {
-  return { ...reply, fields: reply.fields.slice(0, reply.code === ErrorCode.BadRequest ? 1 : 0) };
-}
-
-export const VERSIONS = [
-  ['a reworded message', reworded],
-  ['a released node', released],
-] as const;

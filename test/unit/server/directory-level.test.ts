@@ -5,7 +5,10 @@
 import t from 'tap';
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { Entry, EntryKind } from '../../../src/core/raft/message.js';
-import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
+import {
+  FEATURE_LEVEL_FLOOR as FLOOR,
+  FEATURE_LEVEL_MAX as MAX,
+} from '../../../src/schema/commands.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { levelToAnnounce, refuseNewerDirectory } from '../../../src/server/disk/directory-level.js';
 import { LogErrorCode } from '../../../src/storage/log/log-error.js';
@@ -24,12 +27,12 @@ function logOf(...levels: number[]): { tail: Entry[] } {
 
 t.test('a log of a later level than this build knows is refused at the start', async (t) => {
   refuseNewerDirectory('data', logOf());
-  refuseNewerDirectory('data', logOf(1, FEATURE_LEVEL_MAX));
-  t.throws(() => refuseNewerDirectory('data', logOf(1, FEATURE_LEVEL_MAX + 1)), {
+  refuseNewerDirectory('data', logOf(1, MAX));
+  t.throws(() => refuseNewerDirectory('data', logOf(1, MAX + 1)), {
     code: LogErrorCode.FormatUnknown,
     message: new RegExp(
-      `^data is of feature level ${FEATURE_LEVEL_MAX + 1}; this build knows up to ` +
-        `${FEATURE_LEVEL_MAX}\\. Start the newer build`,
+      `^data is of feature level ${MAX + 1}; this build knows up to ` +
+        `${MAX}\\. Start the newer build`,
     ),
   });
 });
@@ -41,12 +44,14 @@ t.test('a node announces the configured level, but at least its directory’s', 
     const start = machine === undefined ? null : { index: 1, term: 1, bytes: 1, machine };
     return levelToAnnounce(wanted, logOf(...levels), start, logger as never);
   };
-  t.equal(announce(1, []), 1);
-  t.equal(announce(2, [1]), 2);
+  t.equal(announce(FLOOR, []), FLOOR);
+  t.equal(announce(MAX, [1]), MAX);
   t.same(warnings, []);
-  t.equal(announce(1, [1, 2]), 2);
+  t.equal(announce(FLOOR, [1, MAX]), MAX);
   const raised = new LockMachine(defaultSettings(), new Uint32Array(4));
-  raised.raiseLevel(2);
-  t.equal(announce(1, [], raised), 2, 'by its snapshot, with an empty log');
-  matchExactly(t, warnings, [/has no effect: the cluster is at level 2/, /has no effect/]);
+  raised.raiseLevel(MAX);
+  t.equal(announce(FLOOR, [], raised), MAX, 'by its snapshot, with an empty log');
+  t.equal(announce(FLOOR - 1, [FLOOR - 1]), FLOOR, 'a stored configuration still opens');
+  const passed = `--feature-level-max ${FLOOR} counts as ${MAX}: the cluster is at level ${MAX}`;
+  matchExactly(t, warnings, [passed, passed, /counts as \d+: .* as soon as a majority runs it/]);
 });

@@ -7,7 +7,7 @@ import {
   writeFirstToken,
 } from '../../../src/server/security/first-token.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
-import { REFUSALS, VERSIONS } from '../replica/real-refusals.js';
+import { REFUSALS, reworded } from '../replica/real-refusals.js';
 
 t.test('init --auth waits for a member that has not connected to the leader yet', async (t) => {
   const dataDirectory = t.testdir();
@@ -20,11 +20,9 @@ t.test('init --auth waits for a member that has not connected to the leader yet'
   };
   const refusal = REFUSALS.member_without_tls();
   const bare = { ...refusal, fields: [] };
-  for (const [version, as] of VERSIONS) {
-    writeFirstToken(dataDirectory, new Uint8Array(32));
-    t.equal(await answerTo(as(refusal)), '', version);
-    t.equal(await answerTo({ ...bare, code: ErrorCode.Ok, message: '' }), ACCEPTED);
-  }
+  writeFirstToken(dataDirectory, new Uint8Array(32));
+  t.equal(await answerTo(reworded(refusal)), '');
+  t.equal(await answerTo({ ...bare, code: ErrorCode.Ok, message: '' }), ACCEPTED);
   writeFirstToken(dataDirectory, new Uint8Array(32));
   t.equal(await answerTo({ ...bare, message: 'another reason' }), 'another reason');
 });

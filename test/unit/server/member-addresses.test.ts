@@ -34,17 +34,20 @@ t.test('until a member is reached, flags count only before the first membership 
   t.end();
 });
 
-t.test('a member that announces nothing has the client address that goes with its link', (t) => {
-  const { addresses, log, of } = book(7);
-  addresses.onReached(2, at('new2'));
-  t.equal(of(record(2)), 'new2:7601 new2:7401');
-  t.strictSame(log, []);
-  addresses.onReached(2, at('old2'));
-  addresses.onReached(2, at('old2'));
-  t.equal(of(record(2)), 'old2:7601 old2:7401');
-  t.equal(log.length, 2, 'each flag is reported once');
-  t.end();
-});
+t.test(
+  'until a member announces itself, it has the client address that goes with its link',
+  (t) => {
+    const { addresses, log, of } = book(7);
+    addresses.onReached(2, at('new2'));
+    t.equal(of(record(2)), 'new2:7601 new2:7401');
+    t.strictSame(log, []);
+    addresses.onReached(2, at('old2'));
+    addresses.onReached(2, at('old2'));
+    t.equal(of(record(2)), 'old2:7601 old2:7401');
+    t.equal(log.length, 1, 'the flag is reported once');
+    t.end();
+  },
+);
 
 t.test('what a member announced does not pass to its replacement', (t) => {
   const { addresses, of } = book(7);

@@ -1,8 +1,6 @@
 /** A lease never claims an exclusivity that a downgrade may have taken, whatever is answered. */
 import t from 'tap';
 import { CommandKind } from '../../../../src/schema/commands.js';
-import { ErrorCode } from '../../../../src/schema/errors.js';
-import { refusal } from '../fake-cluster.js';
 import { advanced, connected, rejected } from '../fixture.js';
 
 const NAMES = new Map<number, string>([
@@ -45,19 +43,14 @@ t.test('an upgrade waits until an unanswered downgrade is decided', async (t) =>
   await advanced(clock, client.close());
 });
 
-t.test('a conversion carries its expected token if the cluster supports that', async (t) => {
+t.test('a conversion carries its expected token', async (t) => {
   const { clock, cluster, client } = await converting();
   const lease = await advanced(clock, client.acquire('a'));
   const { token } = lease;
   await advanced(clock, Promise.all([lease.downgrade(), lease.upgrade()]));
-  const { interfere } = cluster;
-  cluster.interfere = (request, node) =>
-    request.elements[6]
-      ? { reply: refusal(ErrorCode.BadRequest, ['fields']) }
-      : interfere(request, node);
   await advanced(clock, lease.downgrade());
   const tokens = cluster.seen(CommandKind.Downgrade).map(({ elements }) => elements[6]);
-  t.strictSame(tokens, [token, 501, undefined]);
+  t.strictSame(tokens, [token, 501]);
   await advanced(clock, client.close());
 });
 

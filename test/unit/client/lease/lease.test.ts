@@ -299,23 +299,19 @@ t.test('a node that is slow to commit is not given up: it answers pings', async 
 });
 
 for (const ttlMs of [1_000, 3_000, 30_000]) {
-  t.test(
-    `a leader that falls silent costs a TTL of ${ttlMs} ms nothing but jeopardy`,
-    async (t) => {
-      const { clock, cluster, client } = await connected(5);
-      const lease = await advanced(clock, client.acquire('a', { ttlMs, session: null }));
-      await clock.advance(ttlMs * 2);
-      // Just after a renewal: the next one finds the former leader black-holed and another elected.
-      await clock.until(() => lease.remainingMs() > ttlMs * 0.95, ttlMs);
-      cluster.network.blackHole(cluster.address(1));
-      cluster.leaderId = 3;
-      await clock.until(() => lease.state === 'jeopardy', ttlMs);
-      await advanced(clock, lease.ready());
-      t.equal(lease.state, 'held');
-      t.equal(client.counters.connectionsSilent, 1);
-      await advanced(clock, client.close());
-    },
-  );
+  t.test(`a leader that falls silent costs a TTL of ${ttlMs} ms nothing`, async (t) => {
+    const { clock, cluster, client } = await connected(5);
+    const lease = await advanced(clock, client.acquire('a', { ttlMs, session: null }));
+    await clock.advance(ttlMs * 2);
+    // Just after a renewal: the next one finds the former leader black-holed and another elected.
+    await clock.until(() => lease.remainingMs() > ttlMs * 0.95, ttlMs);
+    cluster.network.blackHole(cluster.address(1));
+    cluster.elect(3, false);
+    await clock.advance(ttlMs * 2);
+    t.equal(lease.state, 'held');
+    t.equal(client.counters.connectionsSilent, 1);
+    await advanced(clock, client.close());
+  });
 }
 
 t.test('no rejection went unhandled', (t) => {

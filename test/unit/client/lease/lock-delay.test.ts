@@ -1,8 +1,7 @@
 /** Every end but a release after finished work tells the cluster that the lock delay follows. */
 import t from 'tap';
 import { CommandKind } from '../../../../src/schema/commands.js';
-import { ErrorCode } from '../../../../src/schema/errors.js';
-import { type FakeCluster, refusal } from '../fake-cluster.js';
+import type { FakeCluster } from '../fake-cluster.js';
 import type { FakeRequest } from '../fake-network.js';
 import { advanced, connected, rejected } from '../fixture.js';
 
@@ -99,36 +98,6 @@ t.test('every wrapper of a lease can release it as unfinished', async (t) => {
   t.strictSame(ends(cluster), Array(4).fill('unfinished release'));
   await advanced(clock, client.close());
 });
-
-for (const [node, reply] of [
-  ['an older node', refusal(ErrorCode.BadRequest, ['fields'])],
-  ['a node at an older level', refusal(ErrorCode.UnsupportedVersion, ['unfinished'])],
-] as const) {
-  t.test(`with ${node} the client waits out the delay, or leaves it to the expiry`, async (t) => {
-    const { clock, cluster, client } = await connected();
-    await advanced(clock, client.acquire('lost', DELAYED));
-    const given = await advanced(clock, client.acquire('given', { lockDelayMs: 8_000 }));
-    await advanced(clock, client.acquire('held', { lockDelayMs: 8_000 }));
-    const older = (request: FakeRequest) => (isUnfinished(request) ? { reply } : undefined);
-    cluster.interfere = (request) => older(request) ?? loseRenewals(request);
-    await clock.advance(3_000);
-    cluster.interfere = older;
-    await rejected(advanced(clock, given.release({ unfinished: true })), 'UNSUPPORTED_VERSION');
-    await clock.advance(7_000);
-    t.strictSame(ends(cluster), ['unfinished release', 'unfinished release']);
-    await clock.advance(2_000);
-    t.strictSame(ends(cluster).slice(2), ['release', 'release']);
-    await advanced(clock, client.acquire('plain'));
-    void client.acquire('held');
-    await clock.advance(10);
-    await advanced(clock, client.close());
-    t.equal(cluster.waits.length, 0);
-    t.strictSame(
-      cluster.live.map(({ name }) => name),
-      ['held'],
-    );
-  });
-}
 
 t.test('a detached session is neither renewed nor closed', async (t) => {
   const { clock, cluster, client } = await connected();

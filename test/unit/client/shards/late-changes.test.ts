@@ -160,35 +160,16 @@ t.test('an expired change says so, and whether an attempt may have taken effect'
   t.equal((await fails(grant(), 'UNKNOWN_OUTCOME')).outcome, 'unknown');
 });
 
-t.test('each shard gets its own time, and one at level 10 gets none', async (t) => {
-  const { client, all, main, a, b, run, grant } = await connected(({ a, b, join }) => {
-    b.node.featureLevel = 10;
-    b.node.log.length = 0;
-    b.node.start(false);
-    b.node.lead();
-    b.node.root = b.node.connect(null, {}, { versionMax: 2 });
+t.test('each shard gets its own time', async (t) => {
+  const { client, all, main, a, run, grant } = await connected(({ a, join }) => {
     a.node.pass(30_000);
     join();
   });
   await run(grant());
   t.ok(Number(timesAt(a)[1]) - Number(timesAt(main)[1]) > 30_000);
-  t.strictSame(timesAt(b), [0, undefined]);
   for (const { node } of all) node.change(Commands.RoleRemove, { subject: 'app' });
   await run(client.shard('a').auth.grant('app', RULE, WHO));
   t.ok(Number(timesAt(a)[3]) > 30_000, 'a client of one shard does the same');
-});
-
-t.test('an older node gets the change without the field', async (t) => {
-  const { main, run, grant } = await connected();
-  const deliver = main.onRequest.bind(main);
-  // With one more element, this node answers as one that does not know the field.
-  main.onRequest = (request) => {
-    const isNew =
-      request.command === RoleGrant.number && notAfterOf(request.elements) !== undefined;
-    deliver(isNew ? { ...request, elements: [...request.elements, 0] } : request);
-  };
-  t.ok((await run(grant())).revision);
-  t.strictSame(timesAt(main), [0, undefined]);
 });
 
 t.test('a grant that the shard commands copy expires too', async (t) => {

@@ -2,7 +2,6 @@
 import t from 'tap';
 import type { SessionCredentials, TakenOver } from '../../../../src/client/index.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
-import { FEATURE_LEVEL_SHARDS } from '../../../../src/schema/shards/layout.js';
 import { loneShards, sharded, WHO } from './lone-shards.js';
 
 const NAMES = ['a/1', 'b/1', 'x'];
@@ -104,14 +103,6 @@ for (const way of ['in turn', 'at once']) {
     t.strictSame(namesOf(...(await run(Promise.all(takings)))), NAMES);
   });
 }
-
-t.test('below feature level 10, detach() has the parts', async (t) => {
-  const { main, client, run, connect } = await sharded();
-  Reflect.get(main.node.replica, 'state').machine.state.featureLevel = FEATURE_LEVEL_SHARDS;
-  const session = await run(client.openSession());
-  await run(client.acquire('a/1', { session }));
-  t.strictSame(namesOf(await run((await connect()).takeOverSession(session.detach()))), ['a/1']);
-});
 
 t.test('a listener that cleans up during detach() frees no lock', async (t) => {
   const { session, leases, successor, run, clock } = await contended();

@@ -28,7 +28,7 @@ class Streams {
   /** The newest stream opens, its node accepts Hello, and the watch is sent. */
   async shakeHands(): Promise<void> {
     this.events.at(-1)?.onOpen();
-    const handshake = [1, 1, 1, 1, 1, new Uint8Array(16), 1 << 20, []];
+    const handshake = [1, 1, 1, 1, 1, new Uint8Array(16), 1 << 20, [], null, null, 1];
     this.deliver((out) => encodeFields(out, 1, ErrorCode.Ok, 100, handshake));
     await new Promise(setImmediate);
   }

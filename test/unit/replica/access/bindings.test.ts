@@ -16,7 +16,7 @@ const REPOSITORY = { subject: 'worker', issuerName: 'ci', claim: 'repository', v
 const MAIN = '[{"claim":"ref","value":"main"}]';
 
 /** A token is its claims as JSON, and its signature is always right. */
-function withIssuer(featureLevel?: number) {
+function withIssuer() {
   const node = new LoneLeader();
   const changed: string[] = [];
   const check = (token: Uint8Array) => {
@@ -30,7 +30,6 @@ function withIssuer(featureLevel?: number) {
     onPrincipalChanged: (before, now) => changed.push(`${before} ${now}`),
   };
   node.log.length = 0;
-  node.featureLevel = featureLevel ?? node.featureLevel;
   node.start(false);
   node.lead();
   node.enable();
@@ -70,7 +69,7 @@ t.test('a tool that knows one claim copies a binding with all its claims', async
   t.not(to.whoIs({ repository: 'shop/ä' }), 'worker');
 });
 
-t.test('bad further claims, and any below feature level 10, bind nothing', async (t) => {
+t.test('bad further claims bind nothing', async (t) => {
   const { node, listed } = withIssuer();
   const items = [
     ...['{"claim":"a"}', '{"claim":"a","value":""}', '{"claim":"a","value":true}', 'null'],
@@ -83,9 +82,7 @@ t.test('bad further claims, and any below feature level 10, bind nothing', async
   }
   const uri = { subject: 'worker', value: 'spiffe://a/b', moreClaims: MAIN };
   t.equal(outcomeOf(node.ask(Commands.BindingSet, uri)), 'BAD_REQUEST more_claims');
-  const old = withIssuer(9);
-  t.match(old.node.ask(Commands.BindingSet, { ...REPOSITORY, moreClaims: MAIN }).message, /level/);
-  t.strictSame([...listed(), ...old.listed()], []);
+  t.strictSame(listed(), []);
 });
 
 t.test('booleans and numbers match as they are written in JSON', async (t) => {

@@ -2,7 +2,11 @@
 import t from 'tap';
 import { SHORT_JOURNAL_CHANGES } from '../../../../src/core/locks/sync/records.js';
 import { newToken, tokenIdOf } from '../../../../src/net/bearer-token.js';
-import { Commands } from '../../../../src/schema/commands.js';
+import {
+  Commands,
+  FEATURE_LEVEL_FLOOR as FLOOR,
+  FEATURE_LEVEL_MAX as MAX,
+} from '../../../../src/schema/commands.js';
 import { savedCopy } from '../../../sim/saved-state.js';
 import { times } from '../access/lone-leader.js';
 import { type LinkedShards, linked, type Shard, secure } from './linked-shards.js';
@@ -87,9 +91,9 @@ const CUTS = [
 ] as const;
 
 /** Ann makes a token while s1 is cut off. A client then cuts her off at both shards. */
-function rotation([command, fieldsFor]: (typeof CUTS)[number], levels = [11, 11]) {
-  const { shards, main, s1 } = linked(2, secure, { level: 10 });
-  for (const shard of shards.all) shard.restart(levels[shard.number]);
+function rotation([command, fieldsFor]: (typeof CUTS)[number], levels: number[] = []) {
+  const { shards, main, s1 } = linked(2, secure, { level: FLOOR });
+  for (const shard of shards.all) shard.restart(levels[shard.number] ?? MAX);
   main.change(Commands.RoleGrant, { subject: 'keys', verbs: 'auth' });
   const [old, { token, hash: tokenHash }] = [main.principal('ann', 'keys'), newToken()];
   if (command === Commands.AuthEnable) main.change(Commands.AuthDisable);
@@ -110,9 +114,22 @@ for (const cut of CUTS) {
   });
 }
 
+t.test('nothing is taken from a shard below the floor, until it is upgraded', async (t) => {
+  const { shards, main, s1 } = linked();
+  s1.claimedLevel = FLOOR - 1;
+  const token = s1.principal('ann', 'app');
+  shards.pass();
+  const { answers, fault } = main.replica.syncStatus().peers[0]!;
+  t.strictSame([answers, main.accepts(token)], [false, false]);
+  t.equal(fault, `it is below feature level ${FLOOR}; upgrade its nodes`);
+  s1.claimedLevel = undefined;
+  shards.pass();
+  t.ok(main.accepts(token));
+});
+
 t.test('shards at different levels merge alike', async (t) => {
-  t.strictSame(rotation(CUTS[0], [11, 10]).valid, [false, false]);
-  t.strictSame(rotation(CUTS[0], [10, 11]).valid, [false, false]);
+  t.strictSame(rotation(CUTS[0], [MAX, FLOOR]).valid, [true, true]);
+  t.strictSame(rotation(CUTS[0], [FLOOR, MAX]).valid, [true, true]);
 });
 
 t.test('the copies of a grant do not vouch for each other', async (t) => {

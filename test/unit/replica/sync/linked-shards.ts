@@ -29,6 +29,8 @@ export class Shard extends LoneLeader {
   isCut = false;
   /** It can ask the others, but they cannot ask it. */
   isUnreachable = false;
+  /** It answers as a shard of this feature level does. */
+  claimedLevel: number | undefined;
   /** The last request that it sent to each address. */
   readonly requests = new Map<string, Uint8Array>();
   readonly warnings: string[] = [];
@@ -188,7 +190,10 @@ export class LinkedShards {
         ? null
         : answerOf(to.state, request, this.hasCertificates);
     const isAnswer = typeof answer === 'object' && answer !== null;
-    then(isAnswer ? encodeMessage(answer) : { code: answer, message: 'no answer' });
+    const claim = to?.claimedLevel !== undefined && { level: to.claimedLevel };
+    then(
+      isAnswer ? encodeMessage({ ...answer, ...claim }) : { code: answer, message: 'no answer' },
+    );
   }
 }
 

@@ -1,4 +1,4 @@
-/** From feature level 12, a name that is used again has nothing of the record that was removed. */
+/** A name that is used again has nothing of the record that was removed. */
 import t from 'tap';
 import { newToken, tokenIdOf } from '../../../../src/net/bearer-token.js';
 import { Commands } from '../../../../src/schema/commands.js';
@@ -8,7 +8,7 @@ import { REMOVALS, type Request, reviveGrants } from './revived-grants.js';
 for (const [name, removal] of Object.entries(REMOVALS)) {
   t.test(`a removed ${name} gets no grant back that was discarded at the time`, async (t) => {
     for (const isEarly of [false, true]) {
-      const { shards, main, s1, expected, discarded } = reviveGrants(removal, [12, 12], isEarly);
+      const { shards, main, s1, expected, discarded } = reviveGrants(removal, isEarly);
       t.equal(discarded, removal.grants.length, 's1 had discarded the grants');
       t.strictSame([main.config, s1.config], [expected, expected]);
       t.strictSame(s1.replica.syncStatus().conflicts, [], 'no conflict is left');
@@ -20,36 +20,8 @@ for (const [name, removal] of Object.entries(REMOVALS)) {
   });
 }
 
-t.test('until every shard has level 12, all follow the rules of level 11', async (t) => {
-  const configsAt = (...levels: number[]): string[][] =>
-    reviveGrants(REMOVALS.principal, levels, true).shards.all.map(({ config }) => config);
-  const [old] = configsAt(11, 11);
-  t.strictNotSame(old, configsAt(12, 12)[0]);
-  t.strictSame([...configsAt(11, 12), ...configsAt(12, 11)], [old, old, old, old]);
-});
-
-t.test('an operator can take away what level 11 has brought back', async (t) => {
-  const undoing = {
-    principal: [
-      [Commands.PrincipalSet, { subject: 'bob', roles: '', login: 'token' }],
-      [Commands.TokenRevoke, { subject: tokenIdOf('the token of bob') }],
-      [Commands.BindingRemove, REMOVALS.principal.grants[2]![1]],
-    ],
-    issuer: [[Commands.BindingRemove, REMOVALS.issuer.grants[0]![1]]],
-  } as const;
-  for (const name of ['principal', 'issuer'] as const) {
-    const { shards, main, s1, expected } = reviveGrants(REMOVALS[name], [11, 11]);
-    for (const shard of shards.all) shard.restart(12);
-    shards.pass();
-    t.strictNotSame(s1.config, expected, 'the upgrade takes nothing away');
-    for (const [command, fields] of undoing[name]) s1.change(command, fields);
-    shards.pass();
-    t.strictSame([main.config, s1.config], [expected, expected]);
-  }
-});
-
 t.test('a name that is used again can get the same grants anew', async (t) => {
-  const { shards, main, s1 } = reviveGrants(REMOVALS.role, [12, 12]);
+  const { shards, main, s1 } = reviveGrants(REMOVALS.role);
   for (const [command, fields] of REMOVALS.role.grants) main.change(command, fields);
   const granted = main.config;
   shards.pass();

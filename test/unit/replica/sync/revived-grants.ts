@@ -51,12 +51,11 @@ function send(shard: Shard, id: string, [command, fields]: Request, caller = sha
 }
 
 /**
- * Main and s1 run at `levels`. `expected` is the configuration without ann's token and her grants.
+ * `expected` is the configuration without ann's token and her grants.
  * The name is used again at main in the end, or with `isEarly` at s1 before the grants count again.
  */
-export function reviveGrants(removal: Removal, levels: readonly number[], isEarly = false) {
-  const { shards, main, s1 } = linked(2, secure, { level: Math.min(...levels) });
-  for (const shard of shards.all) shard.restart(levels[shard.number]);
+export function reviveGrants(removal: Removal, isEarly = false) {
+  const { shards, main, s1 } = linked(2, secure);
   main.change(Commands.PrincipalSet, { subject: 'eve' });
   main.change(Commands.PrincipalSet, { subject: 'ann', roles: 'admin' });
   send(main, 'create', removal.create);
