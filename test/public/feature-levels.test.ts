@@ -33,6 +33,12 @@ const isUnchanged = t.strictSame(
     '(for a setting or another stored number, see ADDED_AT in test/public/level-facts.ts)',
 );
 
+t.strictSame(
+  except(linesUpTo(Number.POSITIVE_INFINITY), linesUpTo(FEATURE_LEVEL_MAX)),
+  [],
+  'nothing needs a level above FEATURE_LEVEL_MAX',
+);
+
 const { version } = JSON.parse(readFileSync(projectFile('package.json'), 'utf8'));
 const heading = `version ${version}`;
 if (process.env['HOLDFAST_FREEZE_LEVELS'] === '1' && isUnchanged && !record.includes(heading)) {

@@ -87,6 +87,12 @@ class Node {
     this.links.start();
   }
 
+  /** A raw client then counts as the member that it names, although no dial has reached it. */
+  joinHearingAll(members: readonly PeerMember[]): void {
+    this.join(members);
+    this.links!.isMemberProcess = () => true;
+  }
+
   /** Closes everything and comes back on the same port. */
   async restart(members: readonly PeerMember[]): Promise<void> {
     await this.close();
@@ -504,7 +510,7 @@ t.test('garbage on the peer port ends its connection, and harms nobody', async (
 t.test('a peer cannot send as another node, or to another node', async (t) => {
   const { nodes, members } = await makeNodes(t, 3);
   const [one] = nodes as [Node];
-  one.join(members);
+  one.joinHearingAll(members);
   for (const wrong of [heartbeat(3, 1), heartbeat(2, 3)]) {
     const client = new RawClient(t, one.port);
     client.send(helloOf(2));
@@ -520,7 +526,7 @@ t.test('a peer cannot send as another node, or to another node', async (t) => {
 t.test('a new connection of a peer replaces its old one', async (t) => {
   const { nodes, members } = await makeNodes(t, 2);
   const [one] = nodes as [Node];
-  one.join(members);
+  one.joinHearingAll(members);
   const old = new RawClient(t, one.port);
   old.send(helloOf(2));
   await old.bytes(1);
