@@ -161,16 +161,23 @@ t.test('a slow leader stays when the majority needs its disk anyway', (t) => {
 });
 
 for (const site of [evenSite(300, 0), evenSite(0, 300)]) {
-  t.test(`a transfer under load takes one election with ${site.name}`, (t) => {
-    const { world, cluster, leader } = started(9);
-    const { ledTerm } = leader;
-    moveTo(cluster, site);
-    load(cluster, 20);
-    world.run(world.nowUs + 3 * SECOND_US);
-    const target = cluster.nodes.find((node) => node !== leader) as SimNode;
-    leader.parts?.raft.transfer(target.nodeId);
-    world.run(world.nowUs + 10 * SECOND_US);
-    t.equal(target.ledTerm, ledTerm + 1);
+  // A transfer that outlasts the election timeout is given up, and these delays come close to it.
+  t.test(`most transfers under load take one election with ${site.name}`, (t) => {
+    let direct = 0;
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const { world, cluster, leader } = started(seed);
+      const { ledTerm } = leader;
+      moveTo(cluster, site);
+      load(cluster, 20);
+      world.run(world.nowUs + 3 * SECOND_US);
+      const target = cluster.nodes.find((node) => node !== leader) as SimNode;
+      leader.parts?.raft.transfer(target.nodeId);
+      world.run(world.nowUs + 10 * SECOND_US);
+      t.ok(cluster.serving(), `a leader serves with seed ${seed}`);
+      if (target.ledTerm === ledTerm + 1) direct += 1;
+      cluster.close();
+    }
+    t.ok(direct > SEEDS / 2, `${direct} of ${SEEDS}`);
     t.end();
   });
 }
