@@ -23,7 +23,7 @@ import {
   tracer,
 } from './trace.js';
 
-const CURRENT = { LockMachine, MachineRestorer, Replayer };
+export const CURRENT_BUILD = { LockMachine, MachineRestorer, Replayer };
 const STEPS_BETWEEN_PAUSES = 16;
 
 /** Makes the machine interrupt long work, as it does in a node. */
@@ -47,7 +47,7 @@ function withPauses(machine: LockMachine): LockMachine {
 
 /** The digest of the first levels leaves fields out, so this takes that of the highest level. */
 function contentOf(snapshot: StoredSnapshot, idByte: number) {
-  const machine = openSnapshot(CURRENT, snapshot, idByte);
+  const machine = openSnapshot(CURRENT_BUILD, snapshot, idByte);
   const digest = machine.digest();
   if (machine.featureLevel < FEATURE_LEVEL_MAX) machine.raiseLevel(FEATURE_LEVEL_MAX);
   return { digest, wholeDigest: machine.digest(), bytes: snapshot.chunks.join('').length / 2 };
@@ -62,7 +62,7 @@ function checkState(machine: LockMachine, stored: StoredSnapshot, idByte: number
 }
 
 function checkEntries(log: OldLog, machine: LockMachine, first: number): void {
-  const apply = tracer(CURRENT, machine);
+  const apply = tracer(CURRENT_BUILD, machine);
   for (let at = first; at < log.entries.length; at += 1) {
     assert.deepEqual({ at, ...apply(log.entries[at]!) }, { at, ...log.steps[at] });
     const stored = log.snapshots.find(({ entryCount }) => entryCount === at + 1);
@@ -90,13 +90,17 @@ function checkEntryFormat(hex: string): void {
  * cluster from the last one. Throws at the first difference.
  */
 export function checkOldLog(log: OldLog): void {
-  checkEntries(log, firstMachine(CURRENT, log), 0);
+  checkEntries(log, firstMachine(CURRENT_BUILD, log), 0);
   for (const stored of log.snapshots) {
-    checkEntries(log, withPauses(openSnapshot(CURRENT, stored, log.idByte)), stored.entryCount);
+    checkEntries(
+      log,
+      withPauses(openSnapshot(CURRENT_BUILD, stored, log.idByte)),
+      stored.entryCount,
+    );
   }
   if (log.writtenBy !== null) checkEntryFormat(log.entries.at(-1)!);
   for (const { inputs, snapshot } of log.restores) {
-    const backup = openSnapshot(CURRENT, log.snapshots.at(-1)!, log.idByte);
+    const backup = openSnapshot(CURRENT_BUILD, log.snapshots.at(-1)!, log.idByte);
     checkState(backup.restored(inputs, keyOf(RESTORED_ID_BYTE)), snapshot, RESTORED_ID_BYTE);
   }
 }

@@ -1,13 +1,18 @@
 /** No backup lets its holder ask a shard as another shard, and the operator's addresses win. */
 import t from 'tap';
-import { syncOf } from '../../../../src/core/locks/sync/sync-state.js';
+import { peerOf, syncOf } from '../../../../src/core/locks/sync/sync-state.js';
+import { Entry, EntryKind } from '../../../../src/core/raft/message.js';
 import { RESTORED_REVISION_MAX } from '../../../../src/limits.js';
 import { hashToken } from '../../../../src/net/bearer-token.js';
 import { decodeAnswer, encodeMessage } from '../../../../src/replica/read/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { nextVersion } from '../../../../src/schema/shards/layout.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
-import { linked, ROOT, Shard, secure } from './linked-shards.js';
+import { RECORDED_ROOT, RECORDS_DIRECTORY, readOldLogs } from '../../../model/old-logs/records.js';
+import { CURRENT_BUILD } from '../../../model/old-logs/replay.js';
+import { openSnapshot } from '../../../model/old-logs/trace.js';
+import { projectFile } from '../../../repo/paths.js';
+import { LinkedShards, linked, ROOT, Shard } from './linked-shards.js';
 
 /** Asks `to` in the name of `from`, with another address. Returns what that achieves. */
 function poseAs(
@@ -39,6 +44,42 @@ function lastToken(from: Shard, to: Shard): string {
   return JSON.parse(Buffer.from(from.requests.get(to.address)!).toString('latin1')).token;
 }
 
+const OLD_LOGS = readOldLogs(projectFile(RECORDS_DIRECTORY));
+
+/** A shard that this build has started from a log of level 10. It has not yet asked the other. */
+class UpgradedShard extends Shard {
+  constructor(number: number, scene: string) {
+    super(number);
+    const { entries } = OLD_LOGS.find(({ name }) => name === `${scene}: ${this.record.name}`)!;
+    this.log.length = 0;
+    for (const [at, hex] of entries.entries()) {
+      this.log.push(new Entry(at + 1, 1, EntryKind.Batch, Buffer.from(hex, 'hex')));
+    }
+    this.rootToken = RECORDED_ROOT;
+    this.restart();
+  }
+
+  /** The log has the results of the usual ids. */
+  override id(): string {
+    return `upgraded-${super.id()}`;
+  }
+}
+
+function upgraded(scene: string) {
+  const shards = new LinkedShards(0);
+  const [main, s1] = [new UpgradedShard(0, scene), new UpgradedShard(1, scene)];
+  shards.all.push(main, s1);
+  for (const shard of shards.all) shards.link(shard);
+  return { shards, main, s1 };
+}
+
+/** The token for main that follows from a backup of s1 at level 10. */
+function tokenInBackup(scene: string, main: Shard): string {
+  const { snapshots, idByte } = OLD_LOGS.find(({ name }) => name === `${scene}: s1`)!;
+  const backup = openSnapshot(CURRENT_BUILD, snapshots.at(-1)!, idByte);
+  return tokenFrom(syncOf(backup.access).secret, main);
+}
+
 t.test('no text in the state of either shard is a token, or the secret of one', async (t) => {
   const { main, s1 } = linked();
   const stored = [main, s1].flatMap(({ machine }) => Object.values(machine.access.texts)).join();
@@ -51,31 +92,26 @@ t.test('no text in the state of either shard is a token, or the secret of one', 
   t.strictSame(poseAs(s1, main, lastToken(s1, main)), ['reads', 'moves']);
 });
 
-for (const order of [
-  [0, 1],
-  [1, 0],
-]) {
-  t.test(`an older backup is worthless after the upgrade of the shards ${order}`, async (t) => {
-    const { shards, main, s1 } = linked(2, secure, { level: 10 });
-    const token = tokenFrom(syncOf(s1.machine.access).secret, main);
-    t.strictSame(poseAs(s1, main, token), ['reads'], 'level 10 needs it, but takes no address');
-    for (const number of order) {
-      shards.all[number]?.restart(11);
-      const made = shards.all.map((shard) => shard.principal(`p${number}-${shard.number}`));
-      shards.pass();
-      t.ok(made.every((each) => main.accepts(each) && s1.accepts(each)));
-    }
-    t.strictSame(poseAs(s1, main, token), []);
-    t.equal(syncOf(s1.machine.access).secret, '');
-  });
-}
+t.test('a backup of level 10 is worthless after the upgrade', async (t) => {
+  const { shards, main, s1 } = upgraded('0.3.0, linked');
+  const token = tokenInBackup('0.3.0, linked', main);
+  const made = shards.all.map((shard) => shard.principal(`of-${shard.number}`));
+  shards.pass();
+  t.ok(made.every((each) => main.accepts(each) && s1.accepts(each)));
+  t.strictSame(poseAs(s1, main, token), []);
+  t.strictSame(
+    shards.all.map(({ machine }) => syncOf(machine.access).secret),
+    ['', ''],
+  );
+});
 
 t.test('it is also worthless if the shards have not talked since the upgrade', async (t) => {
-  const { shards, main, s1 } = linked(2, secure, { level: 10 });
-  const token = tokenFrom(syncOf(s1.machine.access).secret, main);
+  const { shards, main, s1 } = upgraded('0.3.0, linked');
+  const token = tokenInBackup('0.3.0, linked', main);
   s1.isCut = true;
-  for (const shard of shards.all) shard.restart(11);
+  t.strictSame(poseAs(s1, main, token), [], 'before main has asked');
   shards.pass(1_000);
+  t.equal(peerOf(main.machine, s1.record)?.key, hashToken(token).toString('hex'), 'its key stays');
   t.strictSame(poseAs(s1, main, token), []);
 });
 
@@ -100,12 +136,9 @@ t.test('with authentication, only a node certificate replaces the token', async 
 
 for (const version of [RESTORED_REVISION_MAX, RESTORED_REVISION_MAX - 1, 2 ** 51]) {
   t.test(`the operator replaces addresses that have the version ${version}`, async (t) => {
-    const { shards, main, s1 } = linked(2, secure, { level: 10 });
-    const wrong = { ...s1.record, version, addresses: ['elsewhere:1'] };
-    for (const shard of shards.all) {
-      shard.learn(wrong);
-      shard.restart(11);
-    }
+    const { shards, main, s1 } = upgraded(`0.3.0, an address of version ${version}`);
+    const wrong = main.machine.shards.shards[1]!;
+    t.strictSame([wrong.version, wrong.addresses], [version, ['elsewhere:1']]);
     main.learn({ ...s1.record, version: nextVersion(wrong) });
     shards.pass();
     const stored = shards.all.map(({ machine }) => machine.shards.shards[1]?.addresses);
@@ -113,17 +146,15 @@ for (const version of [RESTORED_REVISION_MAX, RESTORED_REVISION_MAX - 1, 2 ** 51
   });
 }
 
-for (const level of [10, 11]) {
-  t.test(`at level ${level}, a shard that knows only itself does not begin`, async (t) => {
-    const shard = new Shard(1, 2, { level });
-    shard.links = { ask: () => undefined };
-    for (const { record } of [shard, new Shard(0)]) {
-      shard.learn(record);
-      shard.pass(2_000);
-      t.equal(shard.replica.syncStatus().syncing, false);
-    }
-  });
-}
+t.test('a shard that knows only itself does not begin', async (t) => {
+  const shard = new Shard(1, 2);
+  shard.links = { ask: () => undefined };
+  for (const { record } of [shard, new Shard(0)]) {
+    shard.learn(record);
+    shard.pass(2_000);
+    t.equal(shard.replica.syncStatus().syncing, false);
+  }
+});
 
 t.test('without TLS, a new leader that the other shard cannot reach says so', async (t) => {
   const { shards, s1 } = linked();
