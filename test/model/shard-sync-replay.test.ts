@@ -1,28 +1,25 @@
 /**
- * A shard's log gives the same state and events without the pauses of its leader. At a released
- * feature level, it also does in the release of that level (I11).
+ * A shard's log gives the same state and events without the pauses of its leader. At the feature
+ * level of the last release, it also does in that release (I11). old-logs/ has the lower levels.
  */
 import assert from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { wordsOf } from '../../src/collections/bytes.js';
 import { Prng } from '../../src/collections/prng.js';
 import { LockMachine } from '../../src/core/locks/lock-machine.js';
 import { hashToken, tokenIdOf } from '../../src/net/bearer-token.js';
 import { Replayer } from '../../src/replica/snapshot/replay.js';
-import { Commands } from '../../src/schema/commands.js';
+import { Commands, FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import type { CommandRow } from '../../src/schema/define.js';
 import { defaultSettings } from '../../src/schema/settings.js';
 import { sized } from '../repo/size.js';
 import { LinkedShards, ROOT, type Shard, secure } from '../unit/replica/sync/linked-shards.js';
-import { REMOVALS, reviveGrants } from '../unit/replica/sync/revived-grants.js';
 import {
   buildOldCommit,
   LAST_RELEASE_COMMIT,
   LAST_RELEASE_LEVEL,
-  LEVEL_10_COMMIT,
   testWithOldBuild,
-  VERSION_0_4_COMMIT,
 } from './older-build.js';
 
 const SEEDS = sized(4, 24);
@@ -81,15 +78,15 @@ function replay(build: typeof CURRENT, { log, idByte }: Shard) {
   });
 }
 
-async function compareWithRelease(t: Test, commit: string, level: number): Promise<void> {
-  const root = pathToFileURL(buildOldCommit('whole', commit));
+testWithOldBuild(t, 'a node of the last release applies the exchange alike', async (t) => {
+  const root = pathToFileURL(buildOldCommit('whole', LAST_RELEASE_COMMIT));
   const older = {
     ...(await import(`${root}/src/core/locks/lock-machine.js`)),
     ...(await import(`${root}/src/replica/snapshot/replay.js`)),
   };
   let conflicts = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
-    for (const shard of randomRun(seed, level)) {
+    for (const shard of randomRun(seed, LAST_RELEASE_LEVEL)) {
       const expected = replay(older, shard);
       assert.deepEqual(replay(CURRENT, shard), expected, `seed ${seed}`);
       t.equal(shard.machine.digest(), expected[shard.state.appliedIndex - 1]?.digest);
@@ -97,29 +94,9 @@ async function compareWithRelease(t: Test, commit: string, level: number): Promi
     }
   }
   t.ok(conflicts > SEEDS, `${conflicts} writes have collided`);
-  if (level !== 11) return;
-  // Level 12 changes the outcome of these. A shard at level 11 keeps it, also beside one at 12.
-  for (const [name, removal] of Object.entries(REMOVALS)) {
-    for (const levels of [
-      [11, 12],
-      [12, 11],
-    ]) {
-      const shard = reviveGrants(removal, levels).shards.all[levels.indexOf(11)]!;
-      t.strictSame(replay(CURRENT, shard), replay(older, shard), `a ${name} at levels ${levels}`);
-    }
-  }
-}
+});
 
-for (const [commit, level] of [
-  [LEVEL_10_COMMIT, 10],
-  [VERSION_0_4_COMMIT, 11],
-  [LAST_RELEASE_COMMIT, LAST_RELEASE_LEVEL],
-] as const) {
-  const name = `at level ${level}, a node of ${commit.slice(0, 7)} applies the exchange alike`;
-  testWithOldBuild(t, name, (t) => compareWithRelease(t, commit, level));
-}
-
-for (const level of [11, 12]) {
+for (const level of [FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX]) {
   t.test(`at level ${level}, pauses change nothing, and the shards agree`, async (t) => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const all = randomRun(seed, level);
