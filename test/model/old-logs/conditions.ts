@@ -34,13 +34,6 @@ const LOCK_MACHINE: Record<string, readonly Row[]> = {
     ['fieldAbove(state.featureLevel, command)', 'fieldAbove(12, command)'],
     ['featureLevel >= FEATURE_LEVEL_UNLIMITED_WAITS', 'true'],
   ],
-  'commands/dispatch.ts': [
-    [
-      'featureLevel < FEATURE_LEVEL_PRIMITIVES && levelOfCommand(kind) >= FEATURE_LEVEL_PRIMITIVES',
-      'false',
-      { madeUpOnly: 'Below level 6, every release refuses a take-over before it is logged.' },
-    ],
-  ],
   'commands/lease.ts': [['state.featureLevel >= FEATURE_LEVEL_PRIMITIVES', 'true']],
   'commands/sync.ts': [
     [

@@ -2,10 +2,8 @@
 
 import { CommandKind, type LoggedCommands } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
 import type { Command } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
-import { levelOfCommand } from '../feature-levels.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { applyRestored } from '../snapshot/restored-state.js';
@@ -53,17 +51,9 @@ for (const [key, handler] of Object.entries(HANDLERS)) {
   BY_NUMBER[CommandKind[key as keyof LoggedCommands]] = handler;
 }
 
-/** Admission logs no such command, but older versions know the number of the take-over. */
-function isTooNew({ featureLevel }: MachineState, { kind }: Command): boolean {
-  return (
-    featureLevel < FEATURE_LEVEL_PRIMITIVES && levelOfCommand(kind) >= FEATURE_LEVEL_PRIMITIVES
-  );
-}
-
 export function dispatch(state: MachineState, command: Command, outcome: Outcome): void {
   // The two most frequent commands are called directly, so that V8 can inline them.
   if (command.kind === CommandKind.Acquire) applyAcquire(state, command, outcome);
   else if (command.kind === CommandKind.Release) applyRelease(state, command, outcome);
-  else if (isTooNew(state, command)) reject(state, command, outcome);
   else (BY_NUMBER[command.kind] ?? reject)(state, command, outcome);
 }
