@@ -1,44 +1,30 @@
 /** The data directory and the backup of every feature level open whole in this build. */
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import path from 'node:path';
 import t, { type Test } from 'tap';
-import { connect, isHoldfastError } from '../../../src/client/index.js';
-import { relocateLocalShards } from '../../../src/ops/local-cluster/local-shards.js';
+import { connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { FEATURE_LEVEL_TAIL } from '../../../src/storage/tail/write-ahead-tail.js';
 import { readPage } from '../../docs/markdown.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
-import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
-import { json, memberArguments, scratch } from '../harness/restored-cluster.js';
+import type { Cluster } from '../harness/cluster.js';
+import { json, memberArguments } from '../harness/restored-cluster.js';
 import { waitFor } from '../harness/wait-for.js';
-import { ARCHIVES, type Archive, type Contents, fileOf, jsonLines } from './archives.js';
+import { ARCHIVES, type Archive, type Contents, jsonLines } from './archives.js';
+import { PATIENT, refusesToken, releaseById, relocate, Unpacked } from './unpacked.js';
 
-const PATIENT = { deadlineMs: 60_000 };
 const LONG = { ttlMs: 600_000, ...PATIENT };
 
-class Unpacked {
-  readonly directory: string;
-  readonly contents: Contents;
+class Stored extends Unpacked<Contents> {
   readonly keyFlags: string[];
   readonly loginFlags: string[] = [];
 
-  constructor(
-    private readonly t: Test,
-    archive: Archive,
-  ) {
-    this.directory = scratch(t);
-    execFileSync('tar', ['-xzf', fileOf(archive), '--no-same-owner', '-C', this.directory]);
-    this.contents = JSON.parse(fs.readFileSync(this.at('contents.json'), 'utf8'));
+  constructor(t: Test, archive: Archive) {
+    super(t, archive.name);
     this.keyFlags = archive.isEncrypted ? ['--encryption-key-file', this.at('key')] : [];
     if (this.contents.authTokens === undefined) return;
     fs.writeFileSync(this.at('token'), this.contents.authTokens.admin);
     this.loginFlags.push('--auth-token-file', this.at('token'));
-  }
-
-  at(name: string): string {
-    return path.join(this.directory, name);
   }
 
   /** Counts the records that `verify` no longer finds when the write-ahead tail is taken away. */
@@ -56,12 +42,7 @@ class Unpacked {
   /** Starts s1, which gets a revocation from the journal of `main`, or by a rejoin. */
   async checkJournal(main: Cluster, isRestored: boolean): Promise<void> {
     const s1 = await this.start('data-s1');
-    const login = { endpoints: s1.endpoints, authToken: this.contents.revokedToken!, ...PATIENT };
-    const isRefused = () =>
-      connect(login).then(
-        (client) => client.close().then(() => false),
-        (error) => isHoldfastError(error, 'UNAUTHENTICATED') || Promise.reject(error),
-      );
+    const isRefused = () => refusesToken(s1, this.contents.revokedToken!);
     this.t.notOk(await isRefused(), 's1 has missed the revocation');
     // Both shards have new addresses.
     if (isRestored) {
@@ -77,25 +58,13 @@ class Unpacked {
         ...this.loginFlags,
       );
     } else {
-      const places = [main, s1].map(({ endpoints }) => ({ at: endpoints, http: [] }));
-      await relocateLocalShards(places, 'test', main.credentials);
+      await relocate(main, s1);
     }
     await waitFor('the revocation at s1', isRefused, PATIENT.deadlineMs);
   }
 
-  /** Starts a node on one of the archive's directories. */
-  async start(name: string): Promise<Cluster> {
-    const cluster = await Cluster.start({
-      test: this.t,
-      nodes: 1,
-      waitsForLeader: false,
-      nodeArguments: () => this.keyFlags,
-      prepareDirectory: (_, to) => fs.renameSync(this.at(name), path.join(to, 'data')),
-    });
-    const token = this.contents.authTokens?.admin;
-    if (token !== undefined) cluster.credentials = { authToken: () => token };
-    await cluster.leader(CLUSTER_START_MS_MAX);
-    return cluster;
+  override start(name: string): Promise<Cluster> {
+    return super.start(name, this.contents.authTokens?.admin, this.keyFlags);
   }
 
   /** Checks that the rules of the old cluster still hold: disabled names, policies and access. */
@@ -114,7 +83,7 @@ class Unpacked {
 }
 
 async function openDirectory(t: Test, archive: Archive): Promise<void> {
-  const stored = new Unpacked(t, archive);
+  const stored = new Stored(t, archive);
   const { revision, digest, tokens, leaseId, audit } = stored.contents;
   // A running node logs the use of a token, which changes its digest. So the replay is offline.
   const replayed = await json('verify', '--folder', stored.at('data'), ...stored.keyFlags);
@@ -143,20 +112,22 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
     t.equal((await client.get(name, PATIENT)).holder?.token, token, name);
   }
   const admin = stored.contents.authTokens?.admin;
-  const headers = admin === undefined ? {} : { authorization: `Bearer ${admin}` };
-  const url = `${cluster.httpUrl(1)}/v1/leases/${leaseId}`;
-  t.equal((await fetch(url, { method: 'DELETE', headers })).status, 200, 'an old lease id works');
+  t.equal(await releaseById(cluster.httpUrl(1), leaseId, admin), 200, 'an old lease id works');
   t.ok((await client.get('held/alone', PATIENT)).holder!.token > revision, 'the waiter is granted');
   await stored.checkRules(cluster, archive.level);
   if (archive.isShard) await stored.checkJournal(cluster, false);
+  const { ticket } = stored.contents;
+  if (ticket === undefined) return;
+  await using receiver = await connect({ endpoints, ...credentials, ...PATIENT });
+  t.equal((await receiver.resume(ticket, PATIENT)).name, 'eu/sent', 'the ticket of s1 works');
 }
 
 async function restoreBackup(t: Test, archive: Archive): Promise<void> {
-  const stored = new Unpacked(t, archive);
+  const stored = new Stored(t, archive);
   const checked = await json('verify', '--backup', stored.at('backup'), ...stored.keyFlags);
   t.equal(checked.feature_level, archive.level);
   const places = ['--from', stored.at('backup'), '--to', stored.at('restored')];
-  await json('restore', ...places, '--grace', '1s', ...memberArguments(1), ...stored.keyFlags);
+  await json('restore', ...places, '--grace', '1ms', ...memberArguments(1), ...stored.keyFlags);
   const cluster = await stored.start('restored/node-1');
   if (archive.isShard) await stored.checkJournal(cluster, true);
   const { endpoints, credentials } = cluster;
