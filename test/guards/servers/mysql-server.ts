@@ -2,7 +2,7 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import path from 'node:path';
-import type { Test } from 'tap';
+import type { HarnessTest } from '../../cluster/harness/cluster.js';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { findProgram, toolPath } from '../../integration/cluster/programs.js';
@@ -20,7 +20,10 @@ export interface MysqlServer {
 }
 
 /** Starts a server, which is ended and removed after the test. */
-export async function startMysql(t: Test, flavor: Flavor): Promise<MysqlServer> {
+export async function startMysql(
+  t: Pick<HarnessTest, 'teardown'>,
+  flavor: Flavor,
+): Promise<MysqlServer> {
   const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-mysql-'));
   const daemon = new Daemon(flavor, directory);
   t.teardown(async () => {

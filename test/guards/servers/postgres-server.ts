@@ -12,7 +12,7 @@ import { Daemon, type RunAs, runTool } from './daemon.js';
 
 const DEBIAN = '/usr/lib/postgresql';
 
-function programOf(name: string): string {
+export function programOf(name: string): string {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).sort().reverse() : [];
   const directories = versions.map((version) => `${DEBIAN}/${version}/bin`);
   return findProgram(name, 'postgresql', directories);
