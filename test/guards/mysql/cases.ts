@@ -6,6 +6,7 @@ import { waitFor } from '../../cluster/harness/wait-for.js';
 import { readPage } from '../../docs/markdown.js';
 import { fileAt, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import type { Flavor, MysqlServer } from '../servers/mysql-server.js';
+import { storedMysqlCases } from '../stored/mysql-cases.js';
 import { Connection, example, install, runScript, SCRIPT, startDatabase } from './database.js';
 
 const GREATEST = Number.MAX_SAFE_INTEGER;
@@ -311,6 +312,7 @@ export async function testProcedures(t: Test, flavor: Flavor): Promise<void> {
       await run(t, { server, open, root: open('root'), a: open(), b: open(), c: open() });
     });
   }
+  await t.test('stored marks open', (t) => storedMysqlCases(t, server));
   const name = "the script keeps the marks that the last release's procedures have stored";
   testWithOldBuild(t, name, (t) => upgradeFromRelease(t, server));
 }
