@@ -13,7 +13,7 @@ export async function objectReaderCases(t: Test, store: today.ObjectStore): Prom
       const guard = new ObjectGuard(store, 'mixed');
       return { guard, check: (fence) => guard.claim(fence) };
     };
-    await mixVersions(t, versionOf(released), versionOf(today), false);
+    await mixVersions(t, versionOf(released), versionOf(today));
   });
   await t.test('each version reads the objects of the other', async (t) => {
     const [old, now] = [new released.ObjectGuard(store, 'o'), new today.ObjectGuard(store, 'o')];

@@ -1,5 +1,5 @@
-/** Readers on a real PostgreSQL: concurrency, isolation levels, the trigger, released guards. */
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+/** Readers on a real PostgreSQL: concurrency, isolation levels and the trigger. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import pg from 'pg';
@@ -7,10 +7,9 @@ import t, { type Test } from 'tap';
 import { type Fence, fencesOf } from '../../src/guards/fence.js';
 import { PostgresGuard } from '../../src/guards/postgres/postgres-guard.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
-import { VERSION_0_1_COMMIT } from '../model/older-build.js';
 import { matchExactly } from '../repo/match-exactly.js';
+import { projectFile } from '../repo/paths.js';
 import { LOCK, reader, staleBelow, writer } from './fences.js';
-import { releasedGuards } from './released-guards.js';
 import { addressOf, PostgresServer } from './servers/postgres-server.js';
 
 const LEVELS = ['read committed', 'repeatable read', 'serializable'] as const;
@@ -19,7 +18,6 @@ const READ = 'SELECT n FROM counter';
 const PATIENT = { stallMsMax: 600_000 };
 const RETRY = { code: '40001' };
 
-const released = await releasedGuards();
 const scratch = mkdtempSync(path.join(tmpdir(), 'holdfast-postgres-'));
 mkdirSync(path.join(scratch, 'server'));
 const server = await PostgresServer.start(path.join(scratch, 'server'));
@@ -54,8 +52,8 @@ function untilOneWaits() {
   return waitFor('a lock wait', async () => (await admin.query(waiting)).rowCount === 1);
 }
 
-/** A new database with a counter that writer 5 has set to 1, migrated by the given version. */
-async function start(t: Test, Version = PostgresGuard) {
+/** A new database with a counter that writer 5 has set to 1. */
+async function start(t: Test) {
   databases += 1;
   const address = { ...addressOf(server.port), database: `test_${databases}` };
   await admin.query(`CREATE DATABASE ${address.database}`);
@@ -76,10 +74,10 @@ async function start(t: Test, Version = PostgresGuard) {
   const pool = poolOf();
   await pool.query(`CREATE TABLE counter AS SELECT 0 AS n; GRANT ALL ON counter TO app;
     ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC`);
-  const first = new Version(pool, PATIENT);
-  await first.migrate({ grantTo: ['app'] });
-  await add(first, writer(5));
-  return { pool, poolOf, begin, guard: new PostgresGuard(pool, PATIENT) };
+  const guard = new PostgresGuard(pool, PATIENT);
+  await guard.migrate({ grantTo: ['app'] });
+  await add(guard, writer(5));
+  return { pool, poolOf, begin, guard };
 }
 
 for (const isolation of LEVELS) {
@@ -221,28 +219,9 @@ t.test('a writer that the shared mark refuses does not satisfy the trigger', asy
   await t.rejects(client.query(ADD), { code: 'HF002' });
 });
 
-t.test('after the migration, released guards protect readers with their old grants', async (t) => {
-  const { pool, poolOf, guard } = await start(t, released.PostgresGuard);
-  const old = new released.PostgresGuard(poolOf('app'), PATIENT);
-  const now = new PostgresGuard(poolOf('app'), PATIENT);
-  await t.resolves(now.migrate(), 'a role that cannot update the schema can still start');
-  await t.resolves(read(now, reader(7)));
-  t.strictSame(await now.mark(LOCK), { lock: LOCK, token: 5, refused: 0 });
-  matchExactly(t, await now.weaknesses(), [/fsync/, /readers are not protected/]);
-  await guard.migrate();
-  await old.migrate();
-  await new released.PostgresGuard(pool, PATIENT).migrate();
-  await now.migrate();
-  matchExactly(t, await now.weaknesses(), [/fsync/]);
-  await read(old, reader(8));
-  for (const each of [old, now]) await t.rejects(add(each, writer(5)), staleBelow(8));
-  t.strictSame(await now.mark(LOCK), { lock: LOCK, token: 5, refused: 2, sharedToken: 8 });
-  await add(old, writer(9));
-});
-
-t.test('a migration that always replaces the functions leaves today’s guard whole', async (t) => {
+t.test('a schema whose functions the script of 0.1.0 has replaced still works', async (t) => {
   const { pool, begin, guard } = await start(t);
-  await new (await releasedGuards(VERSION_0_1_COMMIT)).PostgresGuard(pool).migrate();
+  await pool.query(readFileSync(projectFile('test/guards/released-marks.sql'), 'utf8'));
   await read(guard, reader(8));
   await t.rejects(add(guard, writer(5)), staleBelow(8));
   await t.rejects(guard.admit(await begin(), writer(5)), staleBelow(8));

@@ -169,7 +169,7 @@ t.test("the operator's command writes under a valid token, and its wait ends", a
   t.equal(await balance(), 0);
 });
 
-testWithOldBuild(t, 'the schema of 0.5.0 gets the functions beside a running holder', async (t) => {
+testWithOldBuild(t, 'the released schema is migrated beside a running holder', async (t) => {
   const released = fileAt(LAST_RELEASE_COMMIT, SCRIPT);
   const bodies = released.split('$$').filter((_, at) => at % 2 === 1);
   t.strictSame(
@@ -187,5 +187,5 @@ testWithOldBuild(t, 'the schema of 0.5.0 gets the functions beside a running hol
   t.equal(await run(DEBIT), 'ok', 'the migration attaches no trigger');
   await owner.query(`${TRIGGER}; ${released}`);
   const results = [await run(DEBIT), await commit(writer(7, 4)), await commit(writer(7, 5), DEBIT)];
-  t.strictSame(results, ['HF002', 'HF001', 'ok'], 'the script of 0.5.0 undoes nothing');
+  t.strictSame(results, ['HF002', 'HF001', 'ok'], 'the released script undoes nothing');
 });

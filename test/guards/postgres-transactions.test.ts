@@ -10,7 +10,7 @@ import {
   PostgresGuard,
   type RunStatement,
 } from '../../src/guards/index.js';
-import { LAST_RELEASE_COMMIT, testWithOldBuild, VERSION_0_4_COMMIT } from '../model/older-build.js';
+import { testWithOldBuild } from '../model/older-build.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { statementsIn } from './guide.js';
 import { releasedGuards } from './released-guards.js';
@@ -366,18 +366,15 @@ t.test("the guide's trigger lets the holder write every row, and nobody else", a
   t.equal((await client.query(insert)).rowCount, 2);
 });
 
-for (const commit of [VERSION_0_4_COMMIT, LAST_RELEASE_COMMIT]) {
-  const name = `the migration of ${commit.slice(0, 7)} changes nothing after this one`;
-  testWithOldBuild(t, name, async (t) => {
-    const lock = `mixed/${commit}`;
-    const released = new (await releasedGuards(commit)).PostgresGuard(pool, PATIENT);
-    const versions = `SELECT oid, xmin::text FROM pg_proc
+testWithOldBuild(t, 'the last release’s migration changes nothing after this one', async (t) => {
+  const lock = 'mixed';
+  const released = new (await releasedGuards()).PostgresGuard(pool, PATIENT);
+  const versions = `SELECT oid, xmin::text FROM pg_proc
       WHERE pronamespace = 'holdfast'::regnamespace ORDER BY oid`;
-    const before = (await pool.query(versions)).rows;
-    await released.migrate();
-    t.strictSame((await pool.query(versions)).rows, before);
-    await released.transaction({ lock, token: 2 }, async () => undefined);
-    const guarded = guardTransaction({ lock, token: 1 }, (await begin(t)).run, PATIENT);
-    await t.rejects(guarded, { code: 'STALE_TOKEN', seen: 2 }, 'both use the same mark');
-  });
-}
+  const before = (await pool.query(versions)).rows;
+  await released.migrate();
+  t.strictSame((await pool.query(versions)).rows, before);
+  await released.transaction({ lock, token: 2 }, async () => undefined);
+  const guarded = guardTransaction({ lock, token: 1 }, (await begin(t)).run, PATIENT);
+  await t.rejects(guarded, { code: 'STALE_TOKEN', seen: 2 }, 'both use the same mark');
+});

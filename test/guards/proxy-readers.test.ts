@@ -96,6 +96,6 @@ t.test('the marks and quarantines of the released proxy open, and the reverse', 
   t.match(await now.send('PUT', writer(4)), /^410 /);
   t.match(await now.send('PUT', writer(4, 'stuck')), /^503 /);
   await now.send('GET', reader(8));
-  t.equal(await old.send('PUT', writer(6)), '200 2', 'the released proxy ignores the shared mark');
-  matchExactly(t, await now.proxy.flights.mark(LOCK), { token: 6, sharedToken: 8 });
+  t.match(await old.send('PUT', writer(6)), /^410 .*"seen":8/);
+  matchExactly(t, await old.proxy.flights.mark(LOCK), { token: 5, sharedToken: 8 });
 });
