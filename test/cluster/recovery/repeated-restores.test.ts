@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
@@ -9,28 +10,25 @@ import {
   RESTORE_REVISION_BUMP,
   REVISIONS_PER_SECOND,
 } from '../../../src/core/locks/snapshot/restored-state.js';
-import { buildOldCommit, testWithOldBuild } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 import { Cluster } from '../harness/cluster.js';
 import { memberArguments, scratch } from '../harness/restored-cluster.js';
+import type { RestoredTwiceContents } from '../stored/archives.js';
+import { Unpacked } from '../stored/unpacked.js';
 
-/** The last release whose every restore added 2^40 to the counter. */
-const BUMPING_COMMIT = 'cf2fba9a48f48ecbd3d642962ef1224f6dbe0d96';
-const CURRENT = compiledFile('src/cli/main.ts');
+const PROGRAM = compiledFile('src/cli/main.ts');
 const CONSENT = '--i-know-that-acknowledged-operations-may-be-lost';
 const WAIT_MS = 60_000;
 
-const clockFloor = (): number => Math.floor(Date.now() / 1_000) * REVISIONS_PER_SECOND;
+const clockFloor = (unixMs = Date.now()) => Math.floor(unixMs / 1_000) * REVISIONS_PER_SECOND;
 
 /** A cluster of one node that is replaced at every restore. */
 class Site {
   private readonly directory: string;
+  private readonly nodeFlags: string[] = [];
   private restores = 0;
 
-  constructor(
-    private readonly t: Test,
-    public program: string,
-  ) {
+  constructor(private readonly t: Test) {
     this.directory = scratch(t);
   }
 
@@ -38,8 +36,17 @@ class Site {
     return path.join(this.directory, name);
   }
 
+  /** Sets the wall clock of the commands that run from now on. */
+  stopClockAt(unixMs: number): void {
+    fs.writeFileSync(this.at('clock'), `=${unixMs}`);
+    const preload = pathToFileURL(compiledFile('test/cluster/harness/shifted-clock.ts'));
+    this.nodeFlags.push(`--import=${preload.href}`);
+  }
+
   async run(...words: string[]): Promise<string> {
-    return (await promisify(execFile)(process.execPath, [this.program, ...words])).stdout;
+    const line = [...this.nodeFlags, PROGRAM, ...words];
+    const env = { ...process.env, TEST_CLOCK_FILE: this.at('clock') };
+    return (await promisify(execFile)(process.execPath, line, { env })).stdout;
   }
 
   /** Runs a node, takes a lock and a backup, and stops it. Returns the lock's token. */
@@ -48,7 +55,6 @@ class Site {
       test: this.t,
       nodes: 1,
       hasHttp: false,
-      nodeProgram: () => this.program,
       prepareDirectory: (_nodeId, directory) => {
         if (restored !== null) fs.renameSync(`${restored}/node-1`, path.join(directory, 'data'));
       },
@@ -78,7 +84,7 @@ class Site {
 }
 
 t.test('I2: tokens rise after restores of A, of a later B, and of A again', async (t) => {
-  const site = new Site(t, CURRENT);
+  const site = new Site(t);
   await site.serve(null, 'a');
   const first = await site.serve((await site.restore('a')).to, 'b');
   const ofB = await site.restore('b');
@@ -94,24 +100,25 @@ t.test('I2: tokens rise after restores of A, of a later B, and of A again', asyn
   t.ok(recovered.above <= clockFloor(), 'and leaves it below that of any later restore');
 });
 
-testWithOldBuild(t, 'I2: a cluster that an earlier release restored twice', async (t) => {
-  const site = new Site(t, path.join(buildOldCommit('whole', BUMPING_COMMIT), 'src/cli/main.js'));
-  await site.serve(null, 'a');
-  await site.serve((await site.restore('a')).to, 'b');
-  const ahead = await site.serve((await site.restore('b')).to, 'c');
-  t.ok(ahead > clockFloor(), 'its counter is ahead of the clock');
-  site.program = CURRENT;
-  const ofC = await site.restore('c');
-  t.match(ofC.out, /warning .*older backup.*--revision-floor/s);
-  const token = await site.serve(ofC.to, null);
+t.test('I2: a cluster that an earlier release restored twice', async (t) => {
+  const stored = new Unpacked<RestoredTwiceContents>(t, 'restored-twice');
+  const { token: ahead, unixMs } = stored.contents;
+  const site = new Site(t);
+  for (const name of ['first', 'last']) fs.renameSync(stored.at(name), site.at(name));
+  // The clock overtakes this counter within weeks, so the restores run a minute after the backup.
+  site.stopClockAt(unixMs + 60_000);
+  t.ok(ahead > clockFloor(unixMs + 60_000), 'its counter is ahead of the clock');
+  const ofLast = await site.restore('last');
+  t.match(ofLast.out, /warning .*older backup.*--revision-floor/s);
+  const token = await site.serve(ofLast.to, null);
   t.ok(token > ahead + RESTORE_REVISION_BUMP / 2, 'the bump is kept');
-  const ofA = await site.restore('a', '--revision-floor', String(token));
-  t.equal(ofA.above, token);
-  t.match(ofA.out, /warning .*--revision-floor/s, 'a floor ahead of the clock is needed again');
+  const ofFirst = await site.restore('first', '--revision-floor', String(token));
+  t.equal(ofFirst.above, token);
+  t.match(ofFirst.out, /warning .*--revision-floor/s, 'a floor ahead of the clock is needed again');
 });
 
 t.test('a minimum hold does not lengthen the grace, and the command says so', async (t) => {
-  const site = new Site(t, CURRENT);
+  const site = new Site(t);
   await site.serve(null, 'a', 25 * 60_000);
   const { out } = await site.create(['restore', '--from', site.at('a')]);
   t.match(out, /nothing is granted for 30s/);
