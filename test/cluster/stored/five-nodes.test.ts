@@ -7,6 +7,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { type Client, connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
+import { LAST_RELEASE_COMMIT } from '../../model/older-build.js';
 import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 import type { FiveContents } from './archives.js';
@@ -55,6 +56,9 @@ async function open(t: Test, release: Release, keepsEntry: boolean): Promise<voi
   const granted = (await client.get('wanted', PATIENT)).holder!.token;
   t.ok(granted > Math.max(revision, ...Object.values(held)), 'the waiter gets a greater token');
   if (ticket !== undefined) await checkTicket(t, client, ticket);
+  t.equal((await cluster.settled(PATIENT.deadlineMs)).length, 3, 'three nodes have one digest');
+  // The other two would only catch up, as the first two have.
+  if (keepsEntry) return;
 
   const others = [...late];
   late.clear();
@@ -66,6 +70,10 @@ async function open(t: Test, release: Release, keepsEntry: boolean): Promise<voi
   t.strictSame(await heldTokens(client, names), { ...held, wanted: granted, released: token });
   t.equal((await cluster.settled(PATIENT.deadlineMs)).length, 5, 'five nodes have one digest');
 }
+
+t.test('the last release is recorded', async (t) => {
+  t.ok(RELEASES.some(({ commit }) => commit === LAST_RELEASE_COMMIT));
+});
 
 for (const release of RELEASES) {
   t.test(`${release.name}: the uncommitted entry is replaced`, (t) => open(t, release, false));

@@ -137,6 +137,9 @@ async function restoreBackup(t: Test, archive: Archive): Promise<void> {
   await stored.checkRules(cluster, archive.level);
 }
 
+// Each test waits for elections and grace periods about half of its time.
+t.jobs = 2;
+
 t.test('every released feature level has an archive', async (t) => {
   // The newest level may be unreleased, and can then still change.
   const isReleased = !/^## Unreleased$/m.test(readPage('CHANGELOG.md'));
