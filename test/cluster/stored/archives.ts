@@ -1,6 +1,6 @@
 /**
  * The archives in this directory. Each has files as an older build wrote them, and what that build
- * said about them in `contents.json`. store.ts makes those that are missing.
+ * said about them in `contents.json`. store.ts makes those of a new release.
  */
 import * as commits from '../../model/older-build.js';
 import { projectFile } from '../../repo/paths.js';

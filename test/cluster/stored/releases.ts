@@ -1,4 +1,4 @@
-/** The releases whose stored data must open. The recorders write what is missing for each. */
+/** The releases whose stored data must open. The recorders write the files of the newest. */
 import * as commits from '../../model/older-build.js';
 
 export interface Release {

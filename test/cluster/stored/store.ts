@@ -1,19 +1,18 @@
 /**
- * `node src/tools/exec.mjs test/cluster/stored/store.ts` makes the archives that do not exist yet.
- * Only the release writes: its nodes, its client and its command.
+ * `node src/tools/exec.mjs test/cluster/stored/store.ts` makes the missing archives of the newest
+ * release in releases.ts. Only that release writes: its nodes, its client and its command.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { ARCHIVES, FILES_RELEASES, fileOf, GRACE_RELEASES } from './archives.js';
-import { recordDifferingShards, recordRestoredTwice } from './record/early-releases.js';
+import { ARCHIVES, fileOf } from './archives.js';
 import { recordFiles } from './record/files.js';
 import { recordFiveNodes } from './record/five-nodes.js';
+import { recordGrace } from './record/grace.js';
 import { OldBuild } from './record/old-build.js';
 import { recordOneNode } from './record/one-node.js';
-import { recordGrace } from './record/restored.js';
-import { RELEASES, type Release, releaseNamed } from './releases.js';
+import { RELEASES, type Release } from './releases.js';
 
 /** Fills a directory, and resolves with what belongs in its `contents.json`. */
 type Recorder = (build: OldBuild, directory: string) => Promise<object>;
@@ -35,12 +34,11 @@ async function store(name: string, release: Release, record: Recorder): Promise<
   }
 }
 
-for (const release of FILES_RELEASES) await store(`files-${release.name}`, release, recordFiles);
-for (const release of RELEASES) await store(`five-${release.name}`, release, recordFiveNodes);
-for (const release of GRACE_RELEASES) await store(`grace-${release.name}`, release, recordGrace);
-await store('restored-twice', releaseNamed('0.1.0-second'), recordRestoredTwice);
-await store('differing-shards', releaseNamed('0.2.0'), recordDifferingShards);
-for (const archive of ARCHIVES) {
+const newest = RELEASES.at(-1)!;
+await store(`files-${newest.name}`, newest, recordFiles);
+await store(`five-${newest.name}`, newest, recordFiveNodes);
+await store(`grace-${newest.name}`, newest, recordGrace);
+for (const archive of ARCHIVES.filter(({ commit }) => commit === newest.commit)) {
   await store(archive.name, archive, (build, to) => recordOneNode(build, to, archive));
 }
 // The clients are still open, because closing them would have released their leases.

@@ -21,7 +21,7 @@ export interface Recording {
   readonly bytes: Buffer;
 }
 
-export function guardReleases(guard: GuardName): readonly Release[] {
+function guardReleases(guard: GuardName): readonly Release[] {
   return releasesFrom(guard === 'mysql' ? '0.5.0' : '0.1.0-second');
 }
 

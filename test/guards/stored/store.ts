@@ -1,6 +1,6 @@
 /**
- * `node src/tools/exec.mjs test/guards/stored/store.ts` lets the guards of each release write to
- * real stores, and adds the files of recordings.ts that do not exist yet.
+ * `node src/tools/exec.mjs test/guards/stored/store.ts` lets the guards of the newest release
+ * write to real stores. It adds a file for each guard that stores something new.
  */
 import assert from 'node:assert';
 import { execFileSync } from 'node:child_process';
@@ -12,7 +12,7 @@ import pg from 'pg';
 import type { Fence } from '../../../src/guards/fence.js';
 import type { Guard } from '../../../src/guards/guard.js';
 import { Teardown } from '../../clients/teardown.js';
-import type { Release } from '../../cluster/stored/releases.js';
+import { RELEASES, type Release } from '../../cluster/stored/releases.js';
 import { fileAt } from '../../model/older-build.js';
 import { MemoryStore } from '../../unit/guards/memory-store.js';
 import { LOCK, reader, staleBelow, writer } from '../fences.js';
@@ -25,10 +25,8 @@ import {
   BARRIER,
   fileOf,
   type GuardName,
-  guardReleases,
-  hasRowTrigger,
-  keepsSharedMark,
   READER_TOKEN,
+  recordingsOf,
   WRITER_TOKEN,
 } from './recordings.js';
 
@@ -55,10 +53,8 @@ const postgres: Recorder = async (release, teardown) => {
   const guard = new (await releasedGuards(release.commit)).PostgresGuard(pool);
   await guard.migrate({ grantTo: ['app'] });
   await pool.query("SELECT holdfast.protect('counter', $1)", [LOCK]);
-  if (hasRowTrigger(release)) {
-    await pool.query(`CREATE TRIGGER guarded AFTER INSERT OR UPDATE OR DELETE ON accounts
+  await pool.query(`CREATE TRIGGER guarded AFTER INSERT OR UPDATE OR DELETE ON accounts
       FOR EACH ROW EXECUTE FUNCTION holdfast.require_row('accounts/', 'id')`);
-  }
   await leaveMarks(guard, (fence) => guard.transaction(fence, async () => undefined));
   const flags = ['--inserts', '--host=127.0.0.1', `--port=${server.port}`, '--username=postgres'];
   const dump = execFileSync(programOf('pg_dump'), flags, { encoding: 'utf8' });
@@ -122,7 +118,7 @@ const proxy: Recorder = async (release, teardown) => {
   );
   const { flights } = started;
   await leaveMarks(flights.guard, async (fence) => {
-    if (fence.kind === 'shared') return keepsSharedMark(release) && flights.admitRead(fence);
+    if (fence.kind === 'shared') return flights.admitRead(fence);
     flights.start(fence, 'PUT /');
     return flights.end(fence.lock);
   });
@@ -155,16 +151,12 @@ function comparable(bytes: Buffer): string {
 
 const RECORDERS: Record<GuardName, Recorder> = { postgres, mysql, redis, sqlite, proxy, objects };
 
+const newest = RELEASES.at(-1)!;
 for (const guard of Object.keys(RECORDERS) as GuardName[]) {
-  let before = '';
-  for (const release of guardReleases(guard)) {
-    await using teardown = new Teardown();
-    const bytes = Buffer.from(await RECORDERS[guard](release, teardown));
-    const file = fileOf(guard, release);
-    if (comparable(bytes) !== before && !fs.existsSync(file)) {
-      fs.writeFileSync(file, gzipSync(bytes, { level: 9 }));
-      console.log(file);
-    }
-    before = comparable(bytes);
-  }
+  await using teardown = new Teardown();
+  const bytes = Buffer.from(await RECORDERS[guard](newest, teardown));
+  const file = fileOf(guard, newest);
+  const isSame = comparable(bytes) === comparable(recordingsOf(guard).at(-1)!.bytes);
+  if (!isSame) fs.writeFileSync(file, gzipSync(bytes, { level: 9 }), { flag: 'wx' });
+  console.log(isSame ? `${guard} stores the same as before.` : file);
 }

@@ -4,16 +4,14 @@ import path from 'node:path';
 import { codeBlocks } from '../../../docs/markdown.js';
 import { fileAt } from '../../../model/older-build.js';
 import type { ConfigurationRow, FilesContents } from '../archives.js';
-import { releasesFrom } from '../releases.js';
 import type { OldBuild } from './old-build.js';
 
 function documentedFiles({ release }: OldBuild): Record<string, string> {
   const read = (file: string) => fileAt(release.commit, `docs/${file}`);
   const blocks = codeBlocks(read('operations/configuration.md'));
-  const hasShards = releasesFrom('0.2.0').includes(release);
   return {
     'holdfast.yaml': read('deploy/holdfast.yaml'),
-    ...(hasShards && { 'holdfast-s1.yaml': read('deploy/holdfast-s1.yaml') }),
+    'holdfast-s1.yaml': read('deploy/holdfast-s1.yaml'),
     // The example names a certificate, which is of no use without its key and its CA.
     'example.yaml': `${blocks.find(({ text }) => text.startsWith('data:'))!.text}
 tls-key: certs/node-{node-id}.key
@@ -48,7 +46,6 @@ export async function recordFiles(build: OldBuild, directory: string): Promise<F
     const { values } = json('serve', '--config', at(name), '--node-id', '1', '--check');
     configurations[name] = values.filter(({ source }: ConfigurationRow) => source !== 'default');
   }
-  const hasProfiles = releasesFrom('0.2.0').includes(build.release);
-  const ofProfiles = hasProfiles && { profiles: recordProfiles(build, directory) };
-  return { directory, unixMs: Date.now(), configurations, key, ...ofProfiles };
+  const profiles = recordProfiles(build, directory);
+  return { directory, unixMs: Date.now(), configurations, key, profiles };
 }

@@ -7,7 +7,6 @@ import type { Cluster } from '../../harness/cluster.js';
 import { json } from '../../harness/restored-cluster.js';
 import { waitFor } from '../../harness/wait-for.js';
 import type { FiveContents } from '../archives.js';
-import { releasesFrom } from '../releases.js';
 import { LONG, type OldBuild, tokensOf } from './old-build.js';
 
 const ALONE = { ...LONG, session: null };
@@ -49,9 +48,7 @@ export async function recordFiveNodes(build: OldBuild, directory: string): Promi
   await cluster.kill(behind);
   await acquireUpTo(72);
   await released.release();
-  const hasTickets = releasesFrom('0.4.0').includes(build.release);
-  const sent = hasTickets && (await client.acquire('sent', { ...LONG, detachable: true }));
-  const ofTicket = sent && { ticket: await sent.detach() };
+  const ticket = await (await client.acquire('sent', { ...LONG, detachable: true })).detach();
   client.acquire('wanted', { ...ALONE, waitMs: LONG.ttlMs }).catch(() => undefined);
   await waitFor('the waiter', async () => (await client.get('wanted')).waiters === 1);
   const { revision } = (await cluster.settled())[0]!;
@@ -71,5 +68,5 @@ export async function recordFiveNodes(build: OldBuild, directory: string): Promi
   // If the leader stepped down before the last request arrived, run the recorder again.
   assert.deepStrictEqual(revisions.slice(2), [revision, revision, revision + 1]);
   const nodeIds = { farBehind, behind, complete, ahead };
-  return { revision, tokens: tokensOf(leases), leaseId: leases[0]!.leaseId, nodeIds, ...ofTicket };
+  return { revision, tokens: tokensOf(leases), leaseId: leases[0]!.leaseId, nodeIds, ticket };
 }

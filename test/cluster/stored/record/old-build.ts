@@ -35,7 +35,7 @@ export class OldBuild {
       nodes: 1,
       hasHttp: false,
       hasSteadyLeader: true,
-      hasBallast: level < 4, // these builds have no --no-ballast
+      hasBallast: false,
       nodeProgram: () => this.program,
       nodeHost: () => STORED_HOST,
       ...options,
