@@ -16,6 +16,9 @@ async function checkConfigurations(t: Test, stored: Files): Promise<void> {
   fs.copyFileSync(stored.at('certs/node-1.crt'), stored.at('node-1.crt'));
   const { configurations, directory } = stored.contents;
   for (const [file, rows] of Object.entries(configurations)) {
+    // The check also reads the data directory, which must not be that of an installed node.
+    const text = fs.readFileSync(stored.at(file), 'utf8');
+    fs.writeFileSync(stored.at(file), text.replace('data: /', `data: ${stored.directory}/`));
     const { values } = await json(
       'serve',
       '--config',
