@@ -26,9 +26,6 @@ export const OLD_COMMIT = '1effd87e83d24b1ca5871f5a6a362b2780c3d957';
 /** The first release of version 0.1.0: feature levels 2 and 3. */
 export const VERSION_0_1_COMMIT = '37d15af9ef5a14175ce05637d5fdb9c2a647f92e';
 
-/** The last commit without feature level 4. */
-export const LEVEL_3_COMMIT = '92a3421732463a542c7c08f0be2d86fbd3a0c672';
-
 /** A commit that knows feature level 4, but not 5. */
 export const LEVEL_4_COMMIT = 'e650fc3edf55e3a906b9254cf484ca44867f4ac9';
 
