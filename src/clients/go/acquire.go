@@ -77,7 +77,7 @@ func (c *Client) acquireAs(
 			continue
 		}
 		left := greater(time.Millisecond, waitUntil-now())
-		if !isChosen && !isOfContext && s.takesUnlimited() {
+		if !isChosen && !isOfContext {
 			p.WaitMs = unlimitedWaitMs
 		} else if t.WaitMs > 0 {
 			p.WaitMs = toMs(lesser(left, s.waitLimit(isChosen)))
@@ -92,7 +92,7 @@ func (c *Client) acquireAs(
 			s.end("its session has ended")
 		case answer.Code == "CROSS_SHARD" && answer.OwnerShard != nil:
 			c.noteShard(own.names[0], fmt.Sprint(answer.OwnerShard))
-		case answer.Field == "wait_ms" && !isChosen && p.WaitMs > 1:
+		case answer.Field == "wait_ms" && isOfContext && p.WaitMs > 1:
 			s.lowerWaitLimit(p.WaitMs)
 			continue
 		case answer.Code == "WAIT_TIMEOUT" && isOfContext && now() >= waitUntil-time.Millisecond:

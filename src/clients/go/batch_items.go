@@ -28,9 +28,9 @@ type releaseItem struct {
 	Unused     bool   `json:"unused,omitempty"`
 }
 
-// isItem is false for a request that blocks, is on a detour after a move, or is very large.
+// isItem is false for a request that is on a detour after a move, or is very large.
 func isItem(r *request) bool {
-	return r.subject != "" && !r.blocks && !r.query.Has("checked_epoch") &&
+	return r.subject != "" && !r.query.Has("checked_epoch") &&
 		itemBytes(r) <= batchBytesMax/4
 }
 

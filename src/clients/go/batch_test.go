@@ -153,7 +153,7 @@ func TestCallsGoAloneWhereBatchesAreRefused(t *testing.T) {
 		}
 	}
 	for name, handler := range map[string]http.HandlerFunc{
-		"an older node":        page(404, `{"error":{"code":"NOT_FOUND","outcome":"none"}}`),
+		"a rewritten path":     page(404, `{"error":{"code":"NOT_FOUND","outcome":"none"}}`),
 		"a full queue":         page(429, `{"error":{"code":"OVERLOADED","outcome":"none"}}`),
 		"a proxy's rule":       page(403, "<h1>Forbidden</h1>"),
 		"a proxy's size":       page(413, ""),

@@ -124,7 +124,7 @@ func (s *session) withdrawAll(
 	}
 }
 
-// cancelTogether returns nil if each must be cancelled alone, as at an older node.
+// cancelTogether returns nil if each must be cancelled alone, as when a proxy refuses the route.
 func (s *session) cancelTogether(ctx context.Context, acquires []terms) []cancellation {
 	if len(acquires) < 2 {
 		return nil

@@ -19,7 +19,7 @@ const (
 var probeTime = time.Second
 
 type shardMap struct {
-	ClusterID string `json:"cluster_id"` // An older node does not send this.
+	ClusterID string `json:"cluster_id"`
 	Attached  bool
 	Shard     string
 	Shards    []struct {

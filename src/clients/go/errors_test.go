@@ -6,11 +6,10 @@ import (
 	"testing"
 )
 
-func TestTheReasonOrAReleasedMessageSaysThatTLSIsRequired(t *testing.T) {
+func TestTheReasonSaysThatTLSIsRequired(t *testing.T) {
 	for body, want := range map[string]error{
-		`{"code":"FORBIDDEN","message":"reworded","reason":"tls_required"}`:         ErrTLS,
-		`{"code":"FORBIDDEN","message":"this node accepts only TLS: use https://"}`: ErrTLS,
-		`{"code":"FORBIDDEN","message":"reworded","reason":"missing_verb"}`:         ErrForbidden,
+		`{"code":"FORBIDDEN","message":"reworded","reason":"tls_required"}`: ErrTLS,
+		`{"code":"FORBIDDEN","message":"reworded","reason":"missing_verb"}`: ErrForbidden,
 	} {
 		var r refusal
 		if err := json.Unmarshal([]byte(body), &r); err != nil {

@@ -38,7 +38,6 @@ type request struct {
 	timeout          time.Duration // A timeout of 0 selects that of the Config.
 	waitUntil        instant
 	once             bool // With once, no node is tried twice.
-	blocks           bool // The node answers only when the wait ends.
 	isCheck          bool // It asks a node for its cluster, so it may go to any node.
 	priority         priority
 	onFirstSend      func(at instant) // This runs once, after the wait for the first lane.
@@ -88,10 +87,8 @@ type connections struct {
 	answeredAt  atomic.Int64 // A node of the deployment last answered at this instant.
 	monitor     monitor
 	pool        pool
-	// Requests that block have a pool of their own, so that they leave a connection for a renewal.
-	blocking pool
-	names    sync.Map                 // The key is an endpoint, and the value its *hostName.
-	clusters atomic.Pointer[[]string] // These are the deployment's ids. It is nil without any.
+	names       sync.Map                 // The key is an endpoint, and the value its *hostName.
+	clusters    atomic.Pointer[[]string] // These are the deployment's ids. It is nil without any.
 
 	mu       sync.Mutex
 	attempts map[*request]func() // Each function interrupts its attempt.
@@ -117,7 +114,6 @@ func (c *connections) interrupt() {
 		cancel()
 	}
 	c.pool.dropIdle()
-	c.blocking.dropIdle()
 }
 
 // closingKey marks the context of the requests that a closed client may still send.
@@ -191,28 +187,24 @@ func (c *connections) send(
 func (c *connections) sendWith(
 	ctx context.Context, token string, config *tls.Config, r *request,
 ) *Error {
-	pool := &c.pool
-	if r.blocks {
-		pool = &c.blocking
-	}
 	name, began := c.nameOf(r.endpoint), now()
-	conn := pool.take(r.endpoint, name, config)
+	conn := c.pool.take(r.endpoint, name, config)
 	check := new(nodeCheck)
 	fault, err := c.exchangeChecked(ctx, conn, token, r, check)
 	r.peer = conn.peer.Load()
 	isInQuestion := check.isInQuestion.Load()
 	address, _ := conn.address.Load().(string)
-	// A wait, or an attempt that the caller has ended at once, says nothing about the address.
-	if err == nil || ctx.Err() == nil || (!r.blocks && now()-began >= attemptTime/20) {
+	// An attempt that the caller has ended at once says nothing about the address.
+	if err == nil || ctx.Err() == nil || now()-began >= attemptTime/20 {
 		name.note(address, err != nil)
 	}
 	isReusable := err == nil && check.hasPassed.Load() && r.stream == nil && c.closed.Err() == nil
-	pool.give(conn, isReusable)
+	c.pool.give(conn, isReusable)
 	if err == nil {
 		c.answeredAt.Store(int64(now()))
 		return fault
 	} else if instant(c.answeredAt.Load()) <= began {
-		pool.dropIdle()
+		c.pool.dropIdle()
 	}
 	// The error may be the context's cause, which can be any error, even another call's refusal.
 	fault = explain(err)

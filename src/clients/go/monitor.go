@@ -308,7 +308,6 @@ func (m *monitor) leaveLocked(p *peer, to *target) {
 	c.nameOf(from.endpoint).note(from.address, true)
 	c.nameOf(to.endpoint).prefer(to.address)
 	c.pool.dropIdle()
-	c.blocking.dropIdle()
 	if to.isBalanced && to.spare != nil {
 		// A new connection might lead to the silent node again.
 		c.answeredAt.Store(int64(now()))

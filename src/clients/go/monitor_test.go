@@ -28,6 +28,7 @@ type fakeCluster struct {
 	members   []*member
 	endpoints []string
 	leader    atomic.Int64
+	hidesTerm atomic.Bool // A proxy removes that header.
 }
 
 func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -39,6 +40,9 @@ func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	for name, value := range map[string]int64{"Node": m.number, "Leader": leader, "Term": leader} {
 		w.Header().Set("Holdfast-"+name, fmt.Sprint(value))
+	}
+	if m.cluster.hidesTerm.Load() {
+		w.Header().Del("Holdfast-Term")
 	}
 	if !isPing {
 		m.fakeNode.ServeHTTP(w, r)
@@ -102,6 +106,17 @@ func take(t *testing.T, client *Client, name string) {
 	defer time.AfterFunc(2*time.Minute, cancel).Stop()
 	_, err := client.TryAcquire(ctx, name)
 	wantError(t, err, nil)
+}
+
+func TestCallsFindTheLeaderBehindAProxyThatRemovesTheTerm(t *testing.T) {
+	cluster := startCluster(t)
+	cluster.hidesTerm.Store(true)
+	cluster.leader.Store(3)
+	client := cluster.connect(t)
+	waitFor(t, "a call at the leader", func() bool {
+		take(t, client, newKey())
+		return cluster.members[2].saw("/acquire") > 0
+	})
 }
 
 func TestACallFollowsAnElectionPastTwoSilentNodesUnderItsID(t *testing.T) {

@@ -147,9 +147,6 @@ func TestAKeptAddressGetsARequestOnlyIfItIsShownToBeOurs(t *testing.T) {
 		"a shard that was added": {
 			first: ours, later: always(mapOf("added", true, "ours", "added")), isOurs: true,
 		},
-		"a shard that names no id": {
-			first: ours, later: always(mapOf("", true, "ours", "added")), isOurs: true,
-		},
 		"another cluster": {first: ours, later: always(mapOf("theirs", true))},
 		"another, while DNS hangs": {
 			first: ours, later: always(mapOf("theirs", true)), dns: hanging(t, new(atomic.Int32)),
@@ -167,6 +164,7 @@ func TestAKeptAddressGetsARequestOnlyIfItIsShownToBeOurs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			node, _ := start(t)
 			spare, _ := start(t)
+			spare.scripts.Store("/v1/shards", always(each.first))
 			client := connected(t, each.first, node, spare.URL)
 			node.scripts.Store("/v1/shards", each.later)
 			node.Config.SetKeepAlivesEnabled(!each.closes)
@@ -200,11 +198,12 @@ func TestEveryNewConnectionIsChecked(t *testing.T) {
 		return client.call(context.Background(), r)
 	}
 	wantError(t, call(always(mapOf("theirs", true))), ErrUnavailable)
+	wantError(t, call(always(mapOf("", true))), ErrUnavailable)
 	wantError(t, call(refuse("FORBIDDEN", "")), ErrForbidden)
 	if node.saw("/acquire") > 0 {
 		t.Error("a node that failed the check got the call")
 	}
-	wantError(t, call(always(mapOf("", true))), nil) // An older node names no cluster.
+	wantError(t, call(always(mapOf("ours", true))), nil)
 }
 
 func TestWithoutAClusterIDAnAnswerThatCameLateIsUsed(t *testing.T) {

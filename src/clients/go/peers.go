@@ -27,7 +27,7 @@ type target struct {
 	peers      map[nodeID]*peer
 	node       nodeID // This node has answered last.
 	isBalanced bool   // Several nodes have answered here, as behind a load balancer.
-	isOlder    bool   // Its node names no term, so only timeouts apply.
+	hidesTerm  bool   // A proxy removes the header with the term, so only timeouts apply.
 	isSilent   bool   // It was left or has missed a ping, and has not answered since.
 	pings      int    // This many are unanswered.
 	// Other nodes have been asked about it, with hardly a break, between these times.
@@ -132,7 +132,7 @@ func (m *monitor) expect(r *request, p *peer) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	a.isIdle = r.stream != nil || (r.blocks && p != nil)
+	a.isIdle = r.stream != nil
 	if p == nil {
 		p = m.targetLocked(r.endpoint, "").peer(nodeID{})
 	} else if r.stream != nil {
@@ -140,7 +140,7 @@ func (m *monitor) expect(r *request, p *peer) {
 	}
 	a.peer, a.term, a.since = p, p.term, now()
 	// A batch can outlast Close, and must not start the goroutine again.
-	if !p.target.isOlder && (a.isClosing || m.connections.closed.Err() == nil) {
+	if !p.target.hidesTerm && (a.isClosing || m.connections.closed.Err() == nil) {
 		m.attempts[a] = struct{}{}
 		m.startLocked()
 	}
@@ -166,7 +166,7 @@ func (m *monitor) identify(conn connection, check *request, found *shardMap) *pe
 	address, _ := conn.address.Load().(string)
 	t := m.targetLocked(conn.endpoint, address)
 	t.onAnswer(nodeID{found.Shard, numberIn(check.header, "Holdfast-Node")})
-	t.isOlder = check.header.Get("Holdfast-Term") == ""
+	t.hidesTerm = check.header.Get("Holdfast-Term") == ""
 	return t.peer(t.node)
 }
 

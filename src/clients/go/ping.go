@@ -15,7 +15,7 @@ const pingBytesMax = 4096
 
 var pingTime = attemptTime
 
-// status is the answer to a ping. Its term is 0 from an older node, a proxy or another cluster.
+// status is the answer to a ping. Its term is 0 from a proxy or another cluster.
 type status struct {
 	askedAt        instant
 	node           nodeID

@@ -50,8 +50,7 @@ type session struct {
 	pending          map[string]*pending // The key is the free-form id, even if that is not sent.
 	window           window
 	// This is the longest wait that the cluster is not known to refuse.
-	waitMax     time.Duration
-	limitsWaits bool // The cluster has refused a wait without a limit.
+	waitMax time.Duration
 	// A background renewal has begun, and none has been answered or has failed since.
 	isAwaited  bool
 	isDetached bool // It belongs to the holder of its ticket, so nothing here may close it.
@@ -86,20 +85,11 @@ func (s *session) waitLimit(isChosen bool) time.Duration {
 	return s.waitMax
 }
 
-// takesUnlimited is false once the cluster has refused a wait without a limit, as older versions
-// do.
-func (s *session) takesUnlimited() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.limitsWaits
-}
-
 // lowerWaitLimit halves a wait that was refused, because the error does not have the cluster's
 // limit.
 func (s *session) lowerWaitLimit(refusedMs int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.limitsWaits = s.limitsWaits || refusedMs == unlimitedWaitMs
 	s.waitMax = lesser(s.waitMax, fromMs(refusedMs/2))
 }
 
@@ -229,7 +219,7 @@ func (s *session) tickLocked(t instant, spawn func(func()), renew func()) instan
 			next = lesser(next, l.deadline)
 		}
 	}
-	// A wait may be granted unseen. One that blocks relies on renewals to find a live node.
+	// A wait may be granted unseen.
 	for _, p := range s.pending {
 		if own := resendWaitTime; p.WaitMs > 0 && !p.isAbandoned {
 			if p.TTLMs > 0 {

@@ -45,8 +45,7 @@ func (w *standby) warnOfLimit(c *Client, err error) {
 func (s *session) stateOf(p *pending) (wasQueued, isOpen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A request that blocks is not told that it is queued, but may be found still waiting.
-	return p.isQueued || p.waitingAt > 0, s.pending[p.RequestID] != nil && s.ctx.Err() == nil
+	return p.isQueued, s.pending[p.RequestID] != nil && s.ctx.Err() == nil
 }
 
 // awaitCancel returns when the next request can no longer come to wait for this one.

@@ -11,12 +11,8 @@ import (
 	"time"
 )
 
-const (
-	// A wait whose end is this late is sent again, to find out what became of it.
-	overdueTime = time.Second
-	// After meeting a node that has no such streams, waits block for this long.
-	releasedNodeTime = 30 * time.Second
-)
+// A wait whose end is this late is sent again, to find out what became of it.
+const overdueTime = time.Second
 
 // The stream is dead after this silence, since a node reports progress every two seconds.
 var waitSilenceTime = 5 * time.Second
@@ -51,27 +47,19 @@ type waits struct {
 	isFollowing bool
 	// The stream may lack the result of an acquire that was last sent before this.
 	resendBefore instant
-	blocksUntil  instant
 }
 
 // decide fills in the grant, or returns the reason why there is none.
 func (s *session) decide(ctx context.Context, r *request, p *pending, g *grant) error {
 	body := s.attachBody(ctx, r, p)
 	for wasQueued := false; ; wasQueued = wasQueued || r.isQueued {
-		result, blocks := s.nextStep(p)
-		r.blocks = blocks
-		if result != nil {
+		if result := s.resultOf(p); result != nil {
 			return p.accept(result, g)
 		}
 		err := s.sendAcquire(ctx, r, p, body)
 		switch {
-		case err == errStillWaiting:
 		case err != nil && !body.AcceptsHoldMax && refusalOf(err).Field == "accepts_hold_max":
 			body.AcceptsHoldMax = true // That refusal is not stored, so the sequence stays.
-		case err != nil && body.AnswerQueued && refusalOf(err).Field == "answer_queued":
-			s.mu.Lock()
-			s.blocksUntil = now() + releasedNodeTime
-			s.mu.Unlock()
 		case err != nil || !r.isQueued:
 			p.isRefused = errors.Is(err, ErrLockBusy)
 			return err
@@ -109,22 +97,19 @@ func (s *session) attachBody(ctx context.Context, r *request, p *pending) *terms
 	return &body
 }
 
-// nextStep returns the stream's result, if any, and whether a request must block to get one.
-func (s *session) nextStep(p *pending) (result *waitResult, blocks bool) {
+// resultOf returns the stream's result, if any.
+func (s *session) resultOf(p *pending) *waitResult {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return p.result, p.WaitMs > 0 && s.blocksUntil > 0 && now() < s.blocksUntil
+	return p.result
 }
 
 // sendAcquire sends or repeats the request, and notes when it was found still waiting.
 func (s *session) sendAcquire(ctx context.Context, r *request, p *pending, body *terms) error {
-	if r.blocks {
-		p.claim.place()
-	}
-	body.AnswerQueued, r.isQueued = p.WaitMs > 0 && !r.blocks, false
+	body.AnswerQueued, r.isQueued = p.WaitMs > 0, false
 	err := s.client.call(ctx, r)
 	s.afterSequenceCall(r, p, body, err)
-	if err == errStillWaiting || (err == nil && r.isQueued) {
+	if err == nil && r.isQueued {
 		s.mu.Lock()
 		p.waitingAt = r.calledAt
 		s.mu.Unlock()
@@ -158,7 +143,7 @@ func (s *session) wait(ctx context.Context, r *request, p *pending) error {
 	for until := greater(r.waitUntil, r.sentAt) + overdueTime; ; await(ctx, s.ctx, p.wake, until) {
 		s.mu.Lock()
 		p.isQueued = true
-		if !s.isFollowing && now() >= s.blocksUntil {
+		if !s.isFollowing {
 			s.isFollowing = true
 			s.client.spawn(s.follow)
 		}
@@ -214,16 +199,13 @@ func (s *session) follow() {
 func (s *session) afterStream(err error, downSince instant) (isNeeded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if refusalOf(err).Code == "NOT_FOUND" {
-		s.blocksUntil = now() + releasedNodeTime
-	}
 	// Without a stream, a wait still gets its result in a replay.
 	isDue := now()-greater(downSince, s.resendBefore) >= resendWaitTime
-	if isDue || now() < s.blocksUntil || isReplaced(err) {
+	if isDue || isReplaced(err) {
 		s.resendLocked()
 	}
 	for _, p := range s.pending {
-		isNeeded = isNeeded || (p.isQueued && now() >= s.blocksUntil)
+		isNeeded = isNeeded || p.isQueued
 	}
 	s.isFollowing = isNeeded
 	return isNeeded

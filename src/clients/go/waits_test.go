@@ -67,22 +67,16 @@ func TestAGrantThatNoStreamHasIsFoundByAResend(t *testing.T) {
 	}
 }
 
-func TestAReleasedNodeIsAskedWithoutTheEarlyAnswer(t *testing.T) {
-	for _, refuses := range []string{"the member", "the stream"} {
-		node, client := start(t)
-		node.scripts.Store("/watch", refuse("NOT_FOUND", ""))
-		node.scripts.Store("/acquire", func(r *http.Request) object {
-			if bodyOf(r)["answer_queued"] == nil {
-				return nil
-			} else if refuses == "the stream" {
-				return queued(r)
-			}
-			return object{
-				"error": object{"code": "BAD_REQUEST", "field": "answer_queued", "outcome": "none"},
-			}
-		})
-		_, err := client.Acquire(background, "a")
-		wantError(t, err, nil)
+func TestAWaitGoesOnIfNoStreamCanBeOpened(t *testing.T) {
+	node, client := start(t)
+	node.scripts.Store("/acquire", queued)
+	node.scripts.Store("/watch", func(r *http.Request) object {
+		node.scripts.Delete("/acquire")
+		return refuse("NOT_FOUND", "")(r)
+	})
+	_, err := client.Acquire(background, "a")
+	if err != nil || node.saw("/acquire") != 1 {
+		t.Fatal(err, node.saw("/acquire"))
 	}
 }
 
@@ -115,9 +109,13 @@ func TestAWaitThatNobodyChoseFitsTheClustersLimit(t *testing.T) {
 		}
 		return object{"error": object{"code": "BAD_REQUEST", "field": "wait_ms", "outcome": "none"}}
 	})
-	_, err := client.Acquire(background, "a")
+	ctx, cancel := context.WithTimeout(background, time.Hour)
+	defer cancel()
+	_, err := client.Acquire(ctx, "a")
 	wantError(t, err, nil)
 	_, err = client.Acquire(background, "b", WithWait(time.Minute))
+	wantError(t, err, ErrBadRequest)
+	_, err = client.Acquire(background, "c") // A wait without a limit cannot be halved.
 	wantError(t, err, ErrBadRequest)
 }
 

@@ -57,7 +57,7 @@ type Watcher struct {
 	open     *stream
 	unread   *Event
 	revision int64 // This is the next revision to deliver, or 0 if it is unknown.
-	spread   error // After this refusal, a node is asked to merge the shards of the prefix.
+	isMerged bool  // Several shards have names under the prefix, so a node must merge them.
 }
 
 // Watch follows a lock or a prefix. No change after it returns is missed.
@@ -176,10 +176,8 @@ func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
 			return nil, ErrClosed
 		case errors.Is(err, ErrCompacted) && w.options.Snapshot:
 			w.revision = 0
-		case refusalOf(err).Code == "CROSS_SHARD" && w.spread == nil:
-			w.spread = err
-		case refusalOf(err).Field == "merge" && w.spread != nil:
-			return nil, w.spread // The node is of a release that cannot merge.
+		case refusalOf(err).Code == "CROSS_SHARD" && !w.isMerged:
+			w.isMerged = true
 		case !errors.As(err, &fault) || !fault.isTemporary() || now() >= giveUpAt:
 			return nil, err
 		}
@@ -202,7 +200,7 @@ func (w *Watcher) connect() (err error) {
 			query.Set(name, value)
 		}
 	}
-	if w.spread != nil {
+	if w.isMerged {
 		query.Set("merge", "true")
 	}
 	// Streams have their own route, so that a broken one does not move other requests.

@@ -55,6 +55,7 @@ type session struct {
 	ttlMs, deadline int64
 	isClosed        bool
 	secret          string
+	endedWaits      []*claim // These have left the queue, with or without a grant.
 }
 
 // body has the members of all requests that the node implements.
@@ -66,6 +67,7 @@ type body struct {
 	WaitMs         int64    `json:"wait_ms"`
 	HoldMsMin      int64    `json:"hold_ms_min"`
 	HoldMsMax      int64    `json:"hold_ms_max"`
+	AnswerQueued   bool     `json:"answer_queued"`
 	AcceptsHoldMax bool     `json:"accepts_hold_max"`
 	LockDelayMs    int64    `json:"lock_delay_ms"`
 	Mode, Owner    string
@@ -152,6 +154,7 @@ func (m *machine) settle() bool {
 		}
 		if canPass {
 			m.grant(c)
+			c.session.endedWaits = append(c.session.endedWaits, c)
 		}
 		for _, name := range c.names {
 			blocked[name] = blocked[name] || c.state == waiting
@@ -286,6 +289,7 @@ func (m *machine) renew(c *claim) {
 
 func (m *machine) leave(c *claim, cause string) {
 	c.state, c.cause = ended, cause
+	c.session.endedWaits = append(c.session.endedWaits, c)
 	m.emit("left", c, cause)
 }
 

@@ -206,7 +206,7 @@ func TestWhatAClusterRefusesOrTheNodeLacksIsAnError(t *testing.T) {
 	fails(t, err, holdfast.ErrBadRequest, "detects no deadlocks")
 }
 
-func TestNewerRequestsAreRefusedAsByAnEarlierRelease(t *testing.T) {
+func TestRequestsThatTheNodeDoesNotImplementAreRefused(t *testing.T) {
 	node := New(t)
 	send := func(method, path, body string) []any {
 		response := httptest.NewRecorder()
@@ -215,11 +215,8 @@ func TestNewerRequestsAreRefusedAsByAnEarlierRelease(t *testing.T) {
 		same(t, json.NewDecoder(response.Body).Decode(&answer), nil)
 		return []any{response.Code, answer.Error.Field}
 	}
-	same(
-		t, send("POST", "/v1/locks/a/acquire", `{"answer_queued":true}`),
-		[]any{400, "answer_queued"},
-	)
-	same(t, send("GET", "/v1/sessions/a/watch", ""), []any{404, ""})
+	same(t, send("POST", "/v1/locks/a/acquire", `{"sequence":1}`), []any{400, "sequence"})
+	same(t, send("GET", "/v1/status", ""), []any{404, ""})
 	same(t, send("POST", "/v1/requests/cancel", "{}"), []any{405, ""})
 	same(t, send("POST", "/v1/locks/a/acquire", "{"), []any{400, ""})
 }

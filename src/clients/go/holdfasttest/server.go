@@ -1,4 +1,4 @@
-// The part of the HTTP API that the clients use. A wait is answered on its own connection.
+// The part of the HTTP API that the clients use.
 
 package holdfasttest
 
@@ -59,6 +59,7 @@ var routes = map[string]func(*server, request) any{
 	"POST /v1/sessions/*/renew":     (*server).renewSession,
 	"POST /v1/sessions/*/take-over": (*server).takeOver,
 	"GET /v1/sessions/*/leases":     (*server).listLeases,
+	"GET /v1/sessions/*/watch":      (*server).followSession,
 	"DELETE /v1/sessions/*":         (*server).closeSession,
 	"POST /v1/locks/*/acquire":      (*server).acquireOnce,
 	"DELETE /v1/requests/*":         (*server).cancel,
@@ -133,8 +134,8 @@ func (s *server) await(ctx context.Context, timeout <-chan time.Time) bool {
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	switch answer := s.serve(r).(type) {
-	case *stream:
-		answer.run(w)
+	case stream:
+		serveStream(w, answer)
 	case refusal:
 		status, isListed := statuses[answer["code"]]
 		if !isListed {
@@ -142,7 +143,10 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		w.WriteHeader(status)
 		_ = json.NewEncoder(w).Encode(object{"error": answer})
-	default:
+	case object:
+		if answer["queued"] != nil {
+			w.WriteHeader(http.StatusAccepted)
+		}
 		_ = json.NewEncoder(w).Encode(answer)
 	}
 }
@@ -300,6 +304,8 @@ func (s *server) closeSession(r request) any {
 }
 
 func (s *server) acquireOnce(r request) any {
+	answersEarly := r.AnswerQueued
+	r.AnswerQueued = false // A retry may differ in this.
 	stored, isReplay := s.results[r.RequestID]
 	if !isReplay {
 		owner, refused := s.liveSession(r.SessionID)
@@ -316,18 +322,26 @@ func (s *server) acquireOnce(r request) any {
 		return stored.refusal.with("request_id", r.RequestID)
 	}
 	c := stored.claim
+	if c.state == waiting && answersEarly {
+		return object{"queued": true, "request_id": r.RequestID}
+	}
 	for c.state == waiting {
 		if !s.await(r.ctx, nil) {
 			return refuse("SHUTTING_DOWN", "The fake node is closed.").with("outcome", "unknown")
 		}
 	}
 	if c.grant == nil {
-		return refuse(c.cause, "The wait for %q has ended.", r.target).
-			with("request_id", r.RequestID)
+		return refusalOf(c)
 	}
 	return merge(c.grant, object{
 		"request_id": r.RequestID, "replay": isReplay, "held": c.state == held,
 	})
+}
+
+// refusalOf says why a wait has ended without a grant.
+func refusalOf(c *claim) refusal {
+	ended := refuse(c.cause, "The wait for %q has ended.", c.names[0])
+	return ended.with("request_id", c.RequestID)
 }
 
 func (s *server) cancel(r request) any {

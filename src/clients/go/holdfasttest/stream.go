@@ -1,4 +1,4 @@
-// Watches and the observers of elections, as server-sent events.
+// Watches, the observers of elections and the results of a session's waits, as server-sent events.
 
 package holdfasttest
 
@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"sort"
 	"strconv"
@@ -15,18 +16,44 @@ import (
 
 const progressTime = 2 * time.Second
 
-type stream struct {
+// stream is a source of messages.
+type stream interface {
+	// flush writes the messages that it has, or else reports its progress.
+	flush(to io.Writer)
+	// collect waits for news or for a timeout, and returns false if the stream is over.
+	collect(timeout <-chan time.Time) bool
+}
+
+// serveStream writes the messages until the client leaves or the node closes.
+func serveStream(response http.ResponseWriter, from stream) {
+	response.Header().Set("Content-Type", "text/event-stream")
+	progress := time.NewTicker(progressTime)
+	defer progress.Stop()
+	for isOpen := true; isOpen; isOpen = from.collect(progress.C) {
+		from.flush(response)
+		response.(http.Flusher).Flush()
+	}
+}
+
+type messages struct{ unsent bytes.Buffer }
+
+func (m *messages) add(kind string, data any) {
+	text, _ := json.Marshal(data)
+	fmt.Fprintf(&m.unsent, "event: %s\ndata: %s\n\n", kind, text)
+}
+
+type watcher struct {
 	request
+	messages
 	server     *server
 	isElection bool
 	sent       int // The stream has dealt with the events up to this revision.
 	leader     *claim
-	unsent     bytes.Buffer
 }
 
 // watch fixes the starting point of a stream.
-func (s *server) watch(r request, isElection bool) *stream {
-	w := &stream{request: r, server: s, isElection: isElection, sent: len(s.events)}
+func (s *server) watch(r request, isElection bool) *watcher {
+	w := &watcher{request: r, server: s, isElection: isElection, sent: len(s.events)}
 	if first, err := strconv.Atoi(r.query.Get("revision")); err == nil && first > 0 {
 		w.sent = first - 1
 	}
@@ -43,16 +70,11 @@ func (s *server) watch(r request, isElection bool) *stream {
 	return w
 }
 
-func (w *stream) matches(name string) bool {
+func (w *watcher) matches(name string) bool {
 	return name == w.target || (w.target == "" && strings.HasPrefix(name, w.query.Get("prefix")))
 }
 
-func (w *stream) add(kind string, data any) {
-	text, _ := json.Marshal(data)
-	fmt.Fprintf(&w.unsent, "event: %s\ndata: %s\n\n", kind, text)
-}
-
-func (w *stream) addSnapshot() {
+func (w *watcher) addSnapshot() {
 	locks, isListed := []object{}, map[string]bool{}
 	for _, c := range w.server.claims {
 		for _, name := range c.names {
@@ -67,7 +89,7 @@ func (w *stream) addSnapshot() {
 	w.add("snapshot", object{"locks": locks, "revision": w.sent, "first": true})
 }
 
-func (w *stream) addLeader() {
+func (w *watcher) addLeader() {
 	if c := w.leader; c == nil {
 		w.add("no_leader", object{"leader": nil, "revision": w.sent})
 	} else {
@@ -77,22 +99,14 @@ func (w *stream) addLeader() {
 	}
 }
 
-// run writes the messages until the client leaves or the node closes.
-func (w *stream) run(response http.ResponseWriter) {
-	response.Header().Set("Content-Type", "text/event-stream")
-	progress := time.NewTicker(progressTime)
-	defer progress.Stop()
-	for isOpen := true; isOpen; isOpen = w.collect(progress.C) {
-		if w.unsent.Len() == 0 {
-			w.add("progress", object{"revision": w.sent})
-		}
-		_, _ = w.unsent.WriteTo(response)
-		response.(http.Flusher).Flush()
+func (w *watcher) flush(to io.Writer) {
+	if w.unsent.Len() == 0 {
+		w.add("progress", object{"revision": w.sent})
 	}
+	_, _ = w.unsent.WriteTo(to)
 }
 
-// collect waits for new events or for a timeout, and returns false if the stream is over.
-func (w *stream) collect(timeout <-chan time.Time) bool {
+func (w *watcher) collect(timeout <-chan time.Time) bool {
 	s := w.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,6 +122,53 @@ func (w *stream) collect(timeout <-chan time.Time) bool {
 			w.leader = e.leader
 			w.addLeader()
 		}
+	}
+	return true
+}
+
+// waitResults is the stream of one session.
+type waitResults struct {
+	request
+	messages
+	server   *server
+	owner    *session
+	sent     int // The stream has dealt with this many of the session's ended waits.
+	hasEnded bool
+}
+
+func (s *server) followSession(r request) any {
+	owner, refused := s.liveSession(r.target)
+	if refused != nil {
+		return refused
+	}
+	return &waitResults{request: r, server: s, owner: owner, sent: len(owner.endedWaits)}
+}
+
+func (w *waitResults) flush(to io.Writer) {
+	if w.unsent.Len() == 0 {
+		w.add("progress", object{})
+	}
+	_, _ = w.unsent.WriteTo(to)
+}
+
+func (w *waitResults) collect(timeout <-chan time.Time) bool {
+	s := w.server
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w.hasEnded || (w.sent == len(w.owner.endedWaits) && !s.await(w.ctx, timeout)) {
+		return false
+	}
+	for _, c := range w.owner.endedWaits[w.sent:] {
+		result := c.grant
+		if result == nil {
+			result = object{"error": refusalOf(c)}
+		}
+		w.add("result", merge(result, object{"request_id": c.RequestID}))
+	}
+	w.sent = len(w.owner.endedWaits)
+	if _, refused := s.liveSession(w.target); refused != nil {
+		w.add("error", object{"error": refused})
+		w.hasEnded = true
 	}
 	return true
 }

@@ -141,7 +141,7 @@ class Core:
                 elif (
                     error.details.get("field") == "wait_ms"
                     and not standby.has_own_limit
-                    and wait_ms > 1
+                    and 1 < wait_ms < WAIT_UNLIMITED_MS
                 ):
                     session.lower_wait_max(wait_ms)
                     continue

@@ -50,6 +50,6 @@ class Deployment:
 
 
 def clusters_of(found: Json) -> list[str]:
-    """Return the ids of the node's shards and of its cluster. An older node may name none."""
+    """Return the ids of the node's shards and of its cluster. A fake node names none."""
     ids = [each["cluster_id"] for each in [*found["shards"], found] if "cluster_id" in each]
     return list(dict.fromkeys(ids))

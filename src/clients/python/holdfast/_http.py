@@ -238,21 +238,20 @@ class Connections:
         if clusters and CLUSTER_HEADER in reply.headers:
             deployment.learn(reply.headers[CLUSTER_HEADER].split(","))
         if request.is_check and not error:
-            connection.is_checked = self._accepts(connection, reply.body)
+            connection.is_checked = self._accepts(reply.body)
             if connection.is_checked:
                 connection.peer = self._peers.identify(peer.target, reply.headers, reply.body)
         if connection.peer:
             connection.peer.on_answer(reply.headers, reply.sent_at)
         return reply
 
-    def _accepts(self, connection: Connection, found: Json) -> bool:
-        deployment, ids = self._deployment, clusters_of(found)
-        if not ids or not deployment.ids:
-            # An older node names no cluster, so only DNS can vouch for it.
-            return not connection.is_in_question
+    def _accepts(self, found: Json) -> bool:
+        deployment = self._deployment
+        if not deployment.ids:
+            return True
         is_ours = deployment.is_ours(found)
         if is_ours and found.get("attached"):
-            deployment.learn(ids)
+            deployment.learn(clusters_of(found))
         return is_ours
 
     def _check_node(

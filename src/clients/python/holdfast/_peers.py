@@ -49,8 +49,8 @@ class Target:
     """This node has answered last."""
     is_balanced: bool = False
     """True if several nodes have answered here, as behind a load balancer."""
-    is_older: bool = False
-    """True if its node names no term, so that only timeouts apply."""
+    hides_term: bool = False
+    """True if a proxy removes the header with the term, so that only timeouts apply."""
     is_silent: bool = False
     """True if it was left or has missed a ping, and has not answered since."""
     strays_until: float = -math.inf
@@ -190,14 +190,14 @@ class Peers:
         self.shard_names.update({e["number"]: e["name"] for e in found["shards"] if "number" in e})
         node = Node(found.get("shard", "main"), number_in(headers, "holdfast-node"))
         target.on_answer(node)
-        target.is_older = "holdfast-term" not in headers
+        target.hides_term = "holdfast-term" not in headers
         return target.peer(node)
 
     def expect(self, attempt: Attempt, peer: Peer, sock: socket.socket, is_idle: bool) -> None:
         """Note what the attempt waits for from now on."""
         self.used_at = attempt.since = _clock.now()
         attempt.peer, attempt.term, attempt.sock, attempt.is_idle = peer, peer.term, sock, is_idle
-        if not peer.target.is_older:
+        if not peer.target.hides_term:
             self.attempts[attempt] = None
             self.on_wait()
             if peer.target.is_silent:

@@ -19,7 +19,7 @@ Verdict = Literal["undecided", "stay", "leave"]
 
 
 class Status(NamedTuple):
-    """The answer to a ping. Its term is 0 from an older node, a proxy or another cluster."""
+    """The answer to a ping. Its term is 0 from a proxy or another cluster."""
 
     asked_at: float
     node: Node = NO_NODE

@@ -20,7 +20,7 @@ from ._scope import Scope, block
 from ._session_state import SessionState
 from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
-from ._waits import WAIT_UNLIMITED_MS, Waits
+from ._waits import Waits
 
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer than this."""
@@ -40,8 +40,6 @@ class Session(SessionState):
         """The TTL at the opening, and the longest to which an acquire raises or has raised it."""
         self.wait_max: float = WAIT_MAX_S
         """The longest wait that the cluster is not known to refuse, in seconds."""
-        self.takes_unlimited = True
-        """False once the cluster has refused a wait without a limit, as older versions do."""
         self.cleanup = Cleanup(self)
         self.waits = Waits(self, self.cleanup)
         self._renewed_at = sent_at
@@ -73,7 +71,6 @@ class Session(SessionState):
 
     def lower_wait_max(self, refused_ms: int) -> None:
         """The refusal of a wait does not have the cluster's limit, so halving finds it."""
-        self.takes_unlimited &= refused_ms != WAIT_UNLIMITED_MS
         self.wait_max = min(self.wait_max, refused_ms // 2 / 1000)
 
     @exclusive

@@ -27,7 +27,7 @@ class Standby:
         most = WAIT_MAX_S if self.has_own_limit else session.wait_max
         wait_ms = math.ceil(1000 * min(left, most))
         self.is_partial = left > wait_ms / 1000
-        return WAIT_UNLIMITED_MS if left == math.inf and session.takes_unlimited else wait_ms
+        return WAIT_UNLIMITED_MS if left == math.inf else wait_ms
 
     def goes_on(self, error: HoldfastError, pending: Pending | None) -> bool:
         """Return whether to queue again. `pending` is None if no request was made."""

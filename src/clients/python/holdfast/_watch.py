@@ -74,7 +74,6 @@ class Watch(Generic[T]):
         self._transport, self._scope, self._convert = transport, scope, plan.convert
         self._path, self._query, self._namespace = plan.path, plan.query, plan.namespace
         self._resume: Json = {}
-        self._spread: HoldfastError | None = None
         self._messages = self._connect()
         # The first message fixes the starting point, so no change after this call is missed.
         self._unread = [self._receive(_clock.now() + transport.config.timeout)]
@@ -126,12 +125,10 @@ class Watch(Generic[T]):
                     raise
                 self._resume = {}
             except HoldfastError as error:
-                if error.code == "CROSS_SHARD" and self._spread is None:
+                if error.code == "CROSS_SHARD" and "merge" not in self._query:
                     # Several shards have names under the prefix, so a node must merge them.
-                    self._spread, self._query = error, self._query | {"merge": "true"}
+                    self._query = self._query | {"merge": "true"}
                     continue
-                if self._spread and error.details.get("field") == "merge":
-                    raise self._spread from None  # The node is of a release that cannot.
                 never_worked = give_up_at < math.inf and isinstance(error, TLSError)
                 if never_worked or _clock.now() >= give_up_at or not is_temporary(error):
                     raise

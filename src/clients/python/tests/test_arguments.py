@@ -83,8 +83,6 @@ class Arguments(NodeTest):
         self.assertRaisesRegex(TypeError, "wait", self.client.acquire, "a", timeout=3)
         self.node.scripts["/"] = lambda: refusal("UNAUTHENTICATED")
         self.assertRaisesRegex(holdfast.Unauthenticated, "no token", self.client.get, "a")
-        self.node.scripts["/"] = lambda: refusal("FORBIDDEN", message="this node accepts only TLS")
-        self.assertRaisesRegex(holdfast.TLSError, "HOLDFAST_TLS_CA", self.client.get, "a")
 
     def test_the_reason_decides_that_tls_is_required_whatever_the_message(self):
         self.node.scripts["/"] = lambda: refusal("FORBIDDEN", message="no", reason="tls_required")

@@ -152,13 +152,14 @@ class Faults(NodeTest):
         client = self.enterContext(holdfast.Client([self.node.url, other.url], timeout=600))
 
         def time_out_once():
-            if "answer_queued" in self.node.last_body:
-                return refusal("BAD_REQUEST", field="answer_queued")
+            self.assertNotIn("answer_queued", self.node.last_body)
             del self.node.scripts["acquire"]
             self.skipped += 130
             wait_for(lambda: self.node.saw("/leases?"))
             raise ConnectionError
 
+        # This is the state after no thread could be started for the stream.
+        client.acquire("first")._session.waits._blocks_until = math.inf
         self.node.scripts["acquire"] = time_out_once
         self.assertEqual(client.acquire("a", ttl=300, wait=None).state, "held")
         self.assertTrue(self.node.saw("/v1/sessions/s1/renew"))
@@ -170,18 +171,12 @@ class Faults(NodeTest):
         self.assertEqual(len(self.node.peers), 2)
 
     def test_a_watch_of_a_prefix_in_several_shards_is_merged(self):
-        answers = ["COMPACTED", "BAD_REQUEST"]  # The second is that of an older node.
-
         def unless_merged():
             is_merged = "merge=true" in self.node.requests[-1]
-            return refusal(answers[0], field="merge") if is_merged else refusal("CROSS_SHARD")
+            return refusal("COMPACTED" if is_merged else "CROSS_SHARD")
 
         self.node.scripts["/v1/watch"] = unless_merged
-        for raised in ("COMPACTED", "CROSS_SHARD"):
-            with self.assertRaises(holdfast.HoldfastError) as caught:
-                self.client.watch_prefix("jobs/", revision=7)
-            self.assertEqual(caught.exception.code, raised)
-            answers.pop(0)
+        self.assertRaises(holdfast.Compacted, self.client.watch_prefix, "jobs/", revision=7)
 
     def test_a_paused_acquire_names_the_closest_enclosing_lock(self):
         sent = []

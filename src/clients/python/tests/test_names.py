@@ -56,6 +56,7 @@ class Names(NameTest):
         self.get_anew()
         other = self.enterContext(FakeNode())
         self.addCleanup(other.shutdown)
+        other.scripts = self.node.scripts
         self.addresses = [other.server_address]
         with mock.patch("holdfast._names.LOOKUP_SLOW_S", 120):
             self.get_anew()
@@ -132,9 +133,9 @@ class KeptAddresses(NameTest):
                 self.answer_map(answer)
                 self.assert_served_by(self.spare)
 
-    def test_an_address_that_dns_confirms_is_checked_but_need_name_no_cluster(self):
+    def test_an_address_that_dns_confirms_is_checked_too(self):
         self.enterContext(mock.patch("holdfast._names.LOOKUP_SLOW_S", 120))
-        for own, node in (("theirs", self.spare), (None, self.node)):
+        for own, node in (("theirs", self.spare), (None, self.spare), ("ours", self.node)):
             with self.subTest(own):
                 self.connect(shard_map("ours"))
                 self.answer_map(shard_map(own))
@@ -153,12 +154,10 @@ class KeptAddresses(NameTest):
         self.assert_served_by(self.spare)
 
     def test_any_shard_of_the_deployment_is_accepted(self):
-        for answer in (shard_map("added", "ours", "added"), shard_map(None, "ours", "added")):
-            with self.subTest(answer):
-                self.connect(shard_map("ours"))
-                self.addresses = []
-                self.answer_map(answer)
-                self.assert_served_by(self.node)
+        self.connect(shard_map("ours"))
+        self.addresses = []
+        self.answer_map(shard_map("added", "ours", "added"))
+        self.assert_served_by(self.node)
 
     def test_the_check_holds_only_for_its_own_connection(self):
         self.connect(shard_map("ours"))

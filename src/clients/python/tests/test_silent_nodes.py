@@ -64,6 +64,14 @@ class SilentNodes(NodeTest):
         first, second, third = (list(each.acquires)[-1:] for each in self.nodes)
         self.assertEqual((second, third), ([], first))
 
+    def test_calls_find_the_leader_behind_a_proxy_that_removes_the_term(self):
+        self.leader = 3
+        for number, node in enumerate(self.nodes, 1):
+            node.identity = {"Node": number, "Leader": self.leader}.copy
+        self.connect(self.urls)
+        names = (f"next{each}" for each in itertools.count())
+        wait_for(lambda: self.client.acquire(next(names)) and self.nodes[2].saw("/next"))
+
     def test_a_task_passes_over_silent_nodes_at_the_start(self):
         self.silent, self.leader = {1, 2}, 3
         self.hasten()

@@ -55,26 +55,18 @@ class Waits(NodeTest):
         self.assertIn(waiting.exception().details["request_id"], self.node.acquires)
         wait_for(lambda: self.node.saw("DELETE /v1/requests/"))
 
-    def test_a_released_node_is_asked_without_the_early_answer(self):
-        def refuse():
-            if "answer_queued" in self.node.last_body:
-                return refusal("BAD_REQUEST", field="answer_queued")
-
-        self.node.scripts["acquire"] = refuse
-        self.client.acquire("a").release()
-        self.client.acquire("b").release()
-        self.assertEqual((len(self.node.saw("acquire")), len(self.node.acquires)), (3, 2))
-
     def test_a_wait_that_nobody_chose_fits_the_clusters_limit(self):
         def refuse():
             if self.node.last_body["wait_ms"] > 4000:
                 return refusal("BAD_REQUEST", field="wait_ms")
 
         self.node.scripts["acquire"] = refuse
-        self.client.elect("a", "me").release()
+        self.client.acquire("a").release()
         self.assertTrue(2000 <= self.node.last_wait_ms <= 4000)
         self.client.acquire("b").release()
         self.assertRaises(holdfast.BadRequest, self.client.acquire, "c", wait=10)
+        # A wait without a limit cannot be halved.
+        self.assertRaises(holdfast.BadRequest, self.client.elect, "d", "me")
 
     def test_only_a_wait_behind_another_claim_takes_a_session_with_its_ttl(self):
         with self.client.acquire("a", ttl=600), ThreadPoolExecutor(1) as pool:

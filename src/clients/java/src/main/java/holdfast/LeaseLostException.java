@@ -7,7 +7,7 @@ import java.util.concurrent.ExecutionException;
 public class LeaseLostException extends HoldfastException {
   private static final long serialVersionUID = 1;
 
-  /** Null stands for UNKNOWN, also in an exception that an earlier version has serialized. */
+  /** Null stands for UNKNOWN. */
   private WorkEnd workEnd;
 
   private transient Object result;

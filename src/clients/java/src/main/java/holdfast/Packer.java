@@ -25,7 +25,7 @@ final class Packer {
     return out.position() == 0;
   }
 
-  /** Trailing nulls of the operation are left out, because an older node would refuse them. */
+  /** Trailing nulls are left out, because a node refuses more fields than it knows. */
   void request(long correlation, long deadlineMs, Object[] operation) {
     if (items == 0) {
       reserve(11);

@@ -6,10 +6,8 @@ import holdfast.Schema.MembersReply;
 import java.util.List;
 import java.util.Optional;
 
-/** What one node knows of the leader and the members. An older node reports no term. */
+/** What one node knows of the leader and the members. */
 record View(long leaderId, long term, List<Row> members) {
-  private static final long NO_TERM = -1;
-
   static View ofHello(Row reply) {
     return of(reply, HelloReply.LEADER_ID, HelloReply.TERM, HelloReply.MEMBERS);
   }
@@ -19,12 +17,7 @@ record View(long leaderId, long term, List<Row> members) {
   }
 
   private static View of(Row reply, Field leaderId, Field term, Field members) {
-    long known = reply.has(term) ? reply.number(term) : NO_TERM;
-    return new View(reply.number(leaderId), known, reply.row(members).rows());
-  }
-
-  boolean hasTerm() {
-    return term != NO_TERM;
+    return new View(reply.number(leaderId), reply.number(term), reply.row(members).rows());
   }
 
   boolean knowsLeader() {

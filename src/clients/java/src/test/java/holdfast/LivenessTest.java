@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 
 /** The steps of a silence, on a virtual clock. */
 class LivenessTest {
-  private Liveness liveness = new Liveness(true, 0, 0);
+  private final Liveness liveness = new Liveness(0, 0);
   private long now;
 
   private List<Step> pass(long ms) {
@@ -68,14 +68,5 @@ class LivenessTest {
       liveness.onHeard(now, false);
     }
     assertEquals(0, Collections.frequency(steps, Step.PROBE));
-  }
-
-  @Test
-  void anOlderNodeGetsOnePingAndATimeout() {
-    liveness = new Liveness(false, 0, 0);
-    liveness.onAsked(now);
-    assertEquals(List.of(), pass(999));
-    assertEquals(List.of(Step.PING), pass(1_000));
-    assertEquals(List.of(Step.LEAVE), pass(1));
   }
 }
