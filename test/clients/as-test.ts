@@ -14,7 +14,7 @@ export interface ConformanceChoice {
   readonly commit?: string;
 }
 
-/** The runs share their clusters. Time is skipped, unless a client or the nodes are older. */
+/** The runs share their clusters. Time is skipped, unless clients or nodes are of a release. */
 export async function testConformance(
   t: Test,
   runs: readonly ConformanceChoice[],

@@ -1,10 +1,12 @@
 /** Prepares the adapter of each client in this repository. */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import ts from 'typescript';
 import type { TestClock } from '../../cluster/harness/test-clock.js';
 import { toolPath } from '../../integration/cluster/programs.js';
+import { buildOldCommit, fileAt } from '../../model/older-build.js';
 import { compiledFile, projectFile, projectRoot } from '../../repo/paths.js';
 import { JAVA_SKIPS, javaCommand } from './java.js';
 
@@ -35,7 +37,7 @@ interface BuildOptions {
   readonly hasPostgres?: boolean;
   /** The client is to follow this clock. By default it keeps its own. */
   readonly clock?: TestClock;
-  /** Takes the Python, Go or Java client and its adapter from this commit. They follow no clock. */
+  /** Takes the client and its adapter from this commit. They follow no clock. */
   readonly commit?: string;
 }
 
@@ -63,6 +65,18 @@ async function copyDirectory(from: string, to: string, commit?: string): Promise
   await run('tar', ['-x', '-f', archive, '-C', to]);
 }
 
+/** Puts the TypeScript adapter of `commit` beside the build of that commit, which it imports. */
+function typescriptAdapterOf(commit: string, directory: string): string {
+  const adapter = 'test/clients/adapters/typescript';
+  const program = path.join(directory, `${adapter}.mjs`);
+  mkdirSync(path.dirname(program), { recursive: true });
+  symlinkSync(path.join(buildOldCommit('whole', commit), 'src'), path.join(directory, 'src'));
+  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022 };
+  const { outputText } = ts.transpileModule(fileAt(commit, `${adapter}.ts`), { compilerOptions });
+  writeFileSync(program, outputText);
+  return program;
+}
+
 /** Every scenario starts Python anew, so this avoids a version manager's shim and a compilation. */
 async function pythonCommand(name: ClientName, directory: string, options: BuildOptions) {
   const isNewest = name === 'python-newest';
@@ -72,8 +86,8 @@ async function pythonCommand(name: ClientName, directory: string, options: Build
   const found = await run(interpreter, ['-c', 'import sys; print(sys.executable)']);
   const python = needsPackages ? '/usr/bin/python3' : found.stdout.trim();
   await run(python, ['-m', 'compileall', '-q', '-x', '/tests/', directory]);
-  const program = options.commit === undefined ? 'python_main.py' : 'python.py';
-  const words = [...(needsPackages ? [] : ['-S']), path.join(directory, 'src/adapters', program)];
+  const program = path.join(directory, 'src/adapters/python_main.py');
+  const words = [...(needsPackages ? [] : ['-S']), program];
   return ['env', `PYTHONPATH=${directory}/src/holdfast`, python, ...words, ...green];
 }
 
@@ -100,7 +114,10 @@ export async function buildAdapter(
 ): Promise<string[]> {
   const { patches = [], clock, commit } = options;
   if (name === 'typescript') {
-    const program = compiledFile('test/clients/adapters/typescript.ts');
+    const program =
+      commit === undefined
+        ? compiledFile('test/clients/adapters/typescript.ts')
+        : typescriptAdapterOf(commit, directory);
     return [process.execPath, ...(clock?.nodeFlags ?? []), program];
   }
   const client = path.join(directory, 'src/holdfast');

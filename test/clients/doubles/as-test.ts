@@ -2,7 +2,7 @@
 import type { Test } from 'tap';
 import { TestClock } from '../../cluster/harness/test-clock.js';
 import { buildAdapter } from '../adapters/build.js';
-import { LONG_MS, NotApplicable, type Scenario, type Scene } from '../scene.js';
+import { NotApplicable, type Scenario } from '../scene.js';
 import { SCENARIOS, Suite, subjectOf } from '../suite.js';
 import { Teardown } from '../teardown.js';
 import { Double, type DoubleLanguage } from './double.js';
@@ -17,11 +17,7 @@ const LEFT_OUT: Record<string, string> = {
   'slow-leader': 'a double is one node',
   'frozen-leader': 'a double is one node',
   'only-a-follower': 'a double is one node',
-  'mixed-nodes': 'a double is one node',
-  'released-nodes': 'a double always answers as a released node does',
   'many-aborts': 'a double has no bulk cancel',
-  'many-waiters': 'a double answers each wait on its own connection',
-  'many-tasks': 'a double answers each wait on its own connection',
   'ticket-failover': 'a double is one node',
   'replaced-cluster': 'it needs a second cluster',
   'outage-warnings': 'it needs a second cluster',
@@ -32,22 +28,6 @@ const LEFT_OUT: Record<string, string> = {
   suspend: 'it uses no node',
 };
 
-/** These hold back the first reply to a wait, which must be a grant. */
-const HOLDS_FIRST_REPLY = ['abort-granted', 'late-grant'];
-
-/** Lets each new client learn that the double refuses `answer_queued`. */
-function waitOnceAtConnect(scene: Scene): void {
-  const connect = scene.connect.bind(scene);
-  scene.connect = async (fields) => {
-    const client = await connect(fields);
-    // Python's adapter has a second client for the acquires that can be aborted.
-    for (const abortable of [false, true]) {
-      await scene.acquire(client, { wait_ms: LONG_MS, abortable }, `${scene.name}-${abortable}`);
-    }
-    return client;
-  };
-}
-
 export async function testDouble(t: Test, language: DoubleLanguage): Promise<void> {
   t.setTimeout(0);
   await using teardown = new Teardown();
@@ -56,7 +36,6 @@ export async function testDouble(t: Test, language: DoubleLanguage): Promise<voi
   const double = await Double.start(language, teardown, clock);
   const run = async (scenario: Scenario): Promise<void> => {
     const scene = double.scene(subject);
-    if (HOLDS_FIRST_REPLY.includes(scenario.id)) waitOnceAtConnect(scene);
     const error = await scenario.run(scene).catch((thrown: Error) => thrown);
     scene.close();
     if (error instanceof NotApplicable)

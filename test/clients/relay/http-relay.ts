@@ -15,21 +15,6 @@ const ROUTES: readonly [RegExp, Kind][] = [
 ];
 /** The status of the answer to an acquire that waits, and whose result comes on a stream. */
 const QUEUED = 202;
-/** A node plays a released one when it gets these under names that it does not know. */
-const NEW_ROUTES = /^\/v1\/(sessions\/[^/]*\/(watch|cancel)|requests\/cancel|batch)(?=\?|$)/;
-const NEW_MEMBER = 'answer_queued';
-/** It has the same length, so that Content-Length stays right. */
-const UNKNOWN_MEMBER = 'answer_QUEUED';
-
-function replaced(bytes: Buffer, text: string, replacement: string): Buffer {
-  return Buffer.from(bytes.toString('latin1').replaceAll(text, replacement), 'latin1');
-}
-
-/** A released node's refusal of the new member decides as little as "queued" does. */
-function isInterim({ statusCode }: http.IncomingMessage, body: Buffer): boolean {
-  const isRefused = statusCode === 400 && /"field":"answer_queued"/i.test(body.toString());
-  return statusCode === QUEUED || isRefused;
-}
 
 function kindOf({ method, url = '' }: http.IncomingMessage): Kind {
   const line = `${method} ${url.split('?')[0]}`;
@@ -47,10 +32,6 @@ interface Ids {
 /** A secret tells the sessions apart. */
 function keyIn({ request_id, sequence }: Ids, secret: string): string {
   return request_id ?? (sequence === undefined ? '' : `${secret}/${sequence}`);
-}
-
-export function hasSequence({ key, secret }: Call): boolean {
-  return key.startsWith(`${secret}/`);
 }
 
 function keyOf({ headers }: http.IncomingMessage, body: Buffer, secret: string): string {
@@ -82,7 +63,7 @@ function callsOf(traffic: Traffic, nodeId: number, request: http.IncomingMessage
 function stagesOf(calls: readonly Call[], reply: http.IncomingMessage, body: Buffer): Stage[] {
   const [first] = calls as [Call];
   if (!first.isBatched) {
-    return [first.kind === 'acquire' && isInterim(reply, body) ? 'interim' : 'reply'];
+    return [first.kind === 'acquire' && reply.statusCode === QUEUED ? 'interim' : 'reply'];
   }
   const statuses: number[] = reply.statusCode === 200 ? JSON.parse(`${body}`).statuses : [];
   return calls.map((_, at) => ((statuses[at] ?? QUEUED) === QUEUED ? 'interim' : 'reply'));
@@ -142,15 +123,13 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
   const agent = new http.Agent({ keepAlive: true });
 
   async function relay(request: http.IncomingMessage, response: http.ServerResponse) {
-    const given = await buffer(request);
-    const calls = callsOf(traffic, nodeId, request, given);
+    const body = await buffer(request);
+    const calls = callsOf(traffic, nodeId, request, body);
     const [call] = calls as [Call];
-    const isReleased = traffic.releasedNodes.has(nodeId);
-    const path = isReleased ? request.url?.replace(NEW_ROUTES, '$&-unknown') : request.url;
-    const body = isReleased ? replaced(given, NEW_MEMBER, UNKNOWN_MEMBER) : given;
+    if (call.isBatched && traffic.refusesBatches) return response.writeHead(404).end();
     const forward = () =>
       new Promise<http.IncomingMessage>((resolve, reject) => {
-        const { method, headers } = request;
+        const { method, headers, url: path } = request;
         const sent = http.request({ host: '127.0.0.1', port, agent, method, path, headers });
         sent.on('response', resolve).on('error', reject).end(body);
         // A delayed request still reaches the node if its client has left before this point.
@@ -162,7 +141,6 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
     const isStream = call.kind === 'watch' || call.kind === 'results';
     if (action === 'repeat' && !isStream) await buffer(await forward());
     const reply = await forward();
-    if (isReleased) delete reply.headers['holdfast-sequences'];
     response.writeHead(reply.statusCode ?? 502, reply.headers);
     if (call.kind === 'results' && reply.statusCode === 200) {
       return passResults(traffic, call, reply, response);
@@ -172,7 +150,7 @@ export function httpRelay(traffic: Traffic, nodeId: number, port: number): http.
       const stages = stagesOf(calls, reply, part);
       if ((await decideAll(traffic, calls, stages)) === 'drop') return response.destroy();
       for (const [at, each] of calls.entries()) each.isAnswered ||= stages[at] === 'reply';
-      response.write(isReleased ? replaced(part, UNKNOWN_MEMBER, NEW_MEMBER) : part);
+      response.write(part);
     }
     return response.end();
   }

@@ -47,8 +47,8 @@ export interface Gate {
 export class Traffic {
   readonly calls: Call[] = [];
   readonly faults = new Set<Fault>();
-  /** These nodes refuse what the HTTP API of version 0.2.0 lacks. */
-  readonly releasedNodes = new Set<number>();
+  /** The HTTP relays answer each batch with 404, as a proxy that lists the allowed paths. */
+  refusesBatches = false;
   /** The most connections that clients have had open at one time, to all relays together. */
   connectionsMax = 0;
 

@@ -80,9 +80,9 @@ export const BATCHES: readonly Scenario[] = [
   },
   {
     id: 'batch-unknown',
-    rule: 'with nodes that have no batches, every call goes alone',
+    rule: 'behind a proxy that refuses batches, every call goes alone',
     async run(scene) {
-      for (const nodeId of scene.shards.main.nodeIds) scene.traffic.releasedNodes.add(nodeId);
+      scene.traffic.refusesBatches = true;
       await checkServed(scene, await overlap(scene));
     },
   },

@@ -1,9 +1,8 @@
-/** Waits at nodes that fall silent, lose a connection, or are of an earlier release. */
+/** Waits at nodes that fall silent or lose a connection. */
 
 import assert from 'node:assert/strict';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import type { Adapter, Operation } from '../adapter.js';
-import { hasSequence } from '../relay/http-relay.js';
+import type { Adapter } from '../adapter.js';
 import {
   BRIEF_MS,
   LONG_MS,
@@ -13,7 +12,6 @@ import {
   type Scenario,
   type Scene,
 } from '../scene.js';
-import { abortAll } from './crowds.js';
 
 function needsHttp(scene: Scene): void {
   if (scene.subject.protocol === 'http') return;
@@ -33,25 +31,6 @@ async function queueBetween(scene: Scene, client: Adapter, name: string) {
     assert.equal((await scene.lock(name)).waiters, 1);
   };
   return { ahead, served };
-}
-
-/** Waits time out, are aborted together, and are granted. `disturb` runs while they wait. */
-async function useWaits(scene: Scene, name: string, disturb = (): void => undefined) {
-  const client = await scene.connect();
-  const rival = await scene.rival(name);
-  const wait = (wait_ms: number): Operation =>
-    scene.request(client, { names: [name], wait_ms, abortable: true });
-  await assert.rejects(wait(50).result, { code: 'WAIT_TIMEOUT' });
-  const aborted = Array.from({ length: 12 }, () => wait(LONG_MS));
-  await scene.queued(aborted.length, name);
-  const kept = wait(LONG_MS);
-  await scene.queued(aborted.length + 1, name);
-  disturb();
-  await abortAll(client, aborted);
-  await scene.queued(1, name);
-  await rival.release(PATIENT);
-  await scene.release(await scene.granted(client, kept, name));
-  await scene.free(name);
 }
 
 export const WAITS: readonly Scenario[] = [
@@ -116,48 +95,6 @@ export const WAITS: readonly Scenario[] = [
       await granted.served();
       await waiting.ahead.release(PATIENT);
       await waiting.served();
-    },
-  },
-  {
-    id: 'released-nodes',
-    rule: 'waits, cancels and grants work on nodes without the stream of results',
-    async run(scene) {
-      needsHttp(scene);
-      for (const nodeId of scene.shards.main.nodeIds) scene.traffic.releasedNodes.add(nodeId);
-      await useWaits(scene, scene.name);
-      const streams = scene.traffic.of('results').length;
-      assert.ok(streams <= scene.shards.main.nodeIds.length, `it asked for ${streams} streams`);
-    },
-  },
-  {
-    id: 'mixed-nodes',
-    rule: 'they also work while only some nodes have that stream, and after a downgrade',
-    async run(scene) {
-      needsHttp(scene);
-      const { traffic, shards } = scene;
-      const leader = await shards.main.leader();
-      const followers = shards.main.nodeIds.filter((nodeId) => nodeId !== leader);
-      const release = (nodeIds: readonly number[]): void => {
-        traffic.releasedNodes.clear();
-        for (const nodeId of nodeIds) traffic.releasedNodes.add(nodeId);
-      };
-      // Each lost message sends the client on to a node of the other kind.
-      const moveOn = (): void => {
-        traffic.dropNext('request', 'cancel');
-        traffic.dropNext('reply', 'acquire');
-      };
-      for (const nodeIds of [[leader], followers]) {
-        release(nodeIds);
-        traffic.dropNext('request', 'results');
-        await useWaits(scene, `${scene.name}-${nodeIds}`, moveOn);
-      }
-      // Sequences need a feature level from which there is no way back to such nodes.
-      if (traffic.of('acquire').some(hasSequence)) return;
-      release([]);
-      await useWaits(scene, scene.name, () => {
-        release(shards.main.nodeIds);
-        moveOn();
-      });
     },
   },
 ];

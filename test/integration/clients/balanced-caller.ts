@@ -11,7 +11,7 @@ export const HEADER = 'holdfast-cluster';
 /** One client behind a load balancer of its own, which passes each request to `target`. */
 export class Caller {
   requests = 0;
-  /** The nodes then behave like those of version 0.3.0. */
+  /** The balancer then removes the header that names the cluster. */
   dropsHeader = false;
   closesConnections = false;
   readonly pathsWithoutHeader = new Set<string | undefined>();

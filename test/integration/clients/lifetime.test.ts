@@ -72,7 +72,7 @@ async function meetOther(t: Test, caller: Caller): Promise<void> {
 }
 
 for (const [name, behaviour] of Object.entries({
-  'a new connection is checked, also where nodes ignore the header': { dropsHeader: true },
+  'a new connection is checked, also where a proxy removes the header': { dropsHeader: true },
   'the header protects a connection that a load balancer keeps open': {},
   'a proxy may close each connection after one answer': { closesConnections: true },
 })) {
