@@ -59,8 +59,7 @@ Options:
                     --duration seconds (${SLICE_S}, at most ${SLICE_S_MAX}); only for
                     ${SLICED.join(', ')}.
                     A round of node-cpu is all slices until every node has made a snapshot
-  --sequences       for ${SEQUENCED.join(', ')}: autocannon and Go number their acquires, unless
-                    the build is too old
+  --sequences       for ${SEQUENCED.join(', ')}: autocannon and Go number their acquires
   --build COMMIT    for open-loop and network: measures that commit instead of this checkout
   --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is each near its best;
                     ${SYSTEM_KEYS.join(', ')}

@@ -47,7 +47,7 @@ export interface BenchOptions {
   readonly against: string | null;
   /** With `against`: both clusters stay up, and a round is one slice of `durationS` on each. */
   readonly isSliced: boolean;
-  /** The acquires have sequences, in a build that has them. */
+  /** The acquires have sequences. */
   readonly hasSequences: boolean;
   /** The commit whose nodes are measured in place of this checkout's, as given. */
   readonly build: string | null;
@@ -93,8 +93,7 @@ const OWN_NODES = [
 ];
 /**
  * With --against, these profiles use this benchmark with the other build's nodes and client,
- * because older builds lack them, their measures or their method. All others run that build's own
- * benchmark.
+ * so that both builds get the same load and measures. All others run that build's own benchmark.
  */
 export const DRIVEN_FROM_HERE = [
   'node-cpu',

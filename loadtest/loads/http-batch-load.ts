@@ -96,10 +96,10 @@ class BatchConnection implements Connection {
 export function batchConnections(
   size: number,
   sessionTtlMs: number,
-  wantsSequences: boolean,
+  hasSequences: boolean,
 ): OpenConnection {
   return async (host, load) => {
     const session = await openSession(host, load.meter, sessionTtlMs);
-    return new BatchConnection(load, host, session, size, wantsSequences && session.takesSequences);
+    return new BatchConnection(load, host, session, size, hasSequences);
   };
 }

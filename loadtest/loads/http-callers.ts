@@ -58,7 +58,6 @@ export interface HttpSession {
   readonly id: string;
   /** The header line with its secret. */
   readonly header: string;
-  readonly takesSequences: boolean;
   /** Returns a new request id. */
   nextKey(): string;
   close(): Promise<void>;
@@ -78,7 +77,6 @@ export async function openSession(host: string, meter: Meter, ttlMs: number): Pr
   return {
     id: String(id),
     header: `holdfast-session-secret: ${secret}\r\n`,
-    takesSequences: opened.headers.has('holdfast-sequences'),
     nextKey() {
       requests += 1;
       return `${stem}-${requests}`;

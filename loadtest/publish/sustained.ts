@@ -25,7 +25,7 @@ export interface Attempt {
   readonly refusals: number | null;
   readonly snapshots: number | null;
   readonly is_sustained: boolean;
-  /** The earlier runs of this round, which the machine disturbed. Older results lack it. */
+  /** The earlier runs of this round, which the machine disturbed. */
   readonly repeats?: number;
   /** The rest is absent if the leader was lost. */
   readonly probe?: ProbeReading | undefined;
@@ -69,9 +69,9 @@ function attemptOf(rate: number, report: Summary | null): Attempt {
     snapshots: cluster.snapshots.made,
     is_sustained: failed.length === 0 && refusals === 0 && latency.p99 < P99_MS_MAX,
     probe: report.probe,
-    warm_up_dropped: report.warm_up_dropped ?? null,
+    warm_up_dropped: report.warm_up_dropped,
     ops_per_commit: report.ops_per_commit,
-    leader_main_cpu_us_per_op: report.leader_main_cpu_us_per_op ?? null,
+    leader_main_cpu_us_per_op: report.leader_main_cpu_us_per_op,
     leader_cpu_us_per_op: report.cpu_us_per_op.leader,
   };
 }

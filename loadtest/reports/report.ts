@@ -63,10 +63,9 @@ export interface Report {
   readonly cpu_us_per_op: PerProcess & { readonly user: PerProcess; readonly system: PerProcess };
   /** Of the nodes' threads, without the client. */
   readonly thread_cpu_us_per_op: ThreadCpu | null;
-  /** This and the next two are absent from the reports of older builds. */
-  readonly leader_main_cpu_us_per_op?: number | null;
+  readonly leader_main_cpu_us_per_op: number | null;
   /** Operations that were due in the warm-up and never sent; null in a closed loop. */
-  readonly warm_up_dropped?: number | null;
+  readonly warm_up_dropped: number | null;
   readonly warm_up?: readonly WarmUpStep[];
   /** Only in the profiles `open-loop` and `node-cpu`. */
   readonly probe?: ProbeReading;

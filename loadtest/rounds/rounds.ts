@@ -16,7 +16,6 @@ import { isSound, type Report } from '../reports/report.js';
 import { type Spread, spreadOf } from '../reports/spread.js';
 import { engineRatios } from './engines.js';
 import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
-import { repeatUntilValid } from './repeat.js';
 import { type Finished, runRound } from './round.js';
 import { compareSlices, type SlicesOfBuilds } from './sliced-builds.js';
 
@@ -31,8 +30,6 @@ export interface Summary extends Report, Partial<Omit<Comparison, 'measures'>> {
     readonly measures: Measures;
     /** This build ÷ the other. */
     readonly ratios: Measures;
-    /** How often a round of the other build was repeated because it failed. */
-    readonly repeated?: number;
   };
 }
 
@@ -106,11 +103,11 @@ export function summarize(
   const reports = rounds.map(({ report }) => report);
   const byRate = [...rounds].sort((a, b) => a.report.ops_per_second - b.report.ops_per_second);
   const middle = byRate[(byRate.length - 1) >> 1] as Finished;
-  const against = (commit: string): NonNullable<Summary['against']> => {
-    const repeated = others.reduce((sum, other) => sum + Number(other['repeated'] ?? 0), 0);
-    const ratios = ratiosBetween(reports, others);
-    return { commit, measures: measuresOf(others), ratios, repeated };
-  };
+  const against = (commit: string): NonNullable<Summary['against']> => ({
+    commit,
+    measures: measuresOf(others),
+    ratios: ratiosBetween(reports, others),
+  });
   const report: Summary = {
     ...middle.report,
     verified: [
@@ -135,14 +132,8 @@ async function runOther(
   if (build !== null && !DRIVEN_FROM_HERE.includes(options.profile)) {
     return runOwnBenchmark(build, loadFlags(options));
   }
-  const place = { index, build };
-  if (build === null) return (await runRound({ ...options, httpEngine: 'uws' }, place)).report;
-  const { result, repeats } = await repeatUntilValid(
-    async () => (await runRound({ ...options, ioThreads: null }, place)).report,
-    isSound,
-  );
-  if (repeats > 0) say(`${build.commit} needed ${repeats + 1} attempts at this round`);
-  return { ...result, repeated: repeats };
+  const own = build === null ? { httpEngine: 'uws' as const } : { ioThreads: null };
+  return (await runRound({ ...options, ...own }, { index, build })).report;
 }
 
 /** The report covers all slices of this build, and its measures compare them round by round. */

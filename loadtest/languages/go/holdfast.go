@@ -5,19 +5,13 @@ package main
 import (
 	"context"
 	"os"
-	"reflect"
 	"time"
 
 	"holdfast"
 )
 
-// configOf sets Sequences by its name, because the client may be of a build that lacks it.
 func configOf(endpoints []string) holdfast.Config {
-	config := holdfast.Config{Endpoints: endpoints}
-	if field := reflect.ValueOf(&config).Elem().FieldByName("Sequences"); field.IsValid() {
-		field.SetBool(os.Getenv("WORKER_SEQUENCES") == "true")
-	}
-	return config
+	return holdfast.Config{Endpoints: endpoints, Sequences: os.Getenv("WORKER_SEQUENCES") == "true"}
 }
 
 // connect opens one Holdfast client for all callers.
