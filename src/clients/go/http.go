@@ -311,7 +311,7 @@ func (r *request) readAnswer(status int, text []byte) (*Error, error) {
 
 func explain(err error) *Error {
 	switch {
-	case err == errOtherCluster:
+	case err == errOtherCluster || err == errTooOld:
 		return newError("NO_QUORUM", "%v", err).wrapping(err)
 	case strings.Contains(err.Error(), "x509: "):
 		const advice = "check the CA and the endpoint's host name"

@@ -76,7 +76,10 @@ func (n *fakeNode) serveBatch(w http.ResponseWriter, r *http.Request) {
 }
 
 func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == batchPath {
+	if _, isScripted := n.scripts.Load("/readyz"); r.URL.Path == "/readyz" && !isScripted {
+		http.NotFound(w, r)
+		return
+	} else if r.URL.Path == batchPath {
 		n.batches.Add(1)
 		if handler := n.onBatch.Load(); handler != nil {
 			(*handler)(w, r)

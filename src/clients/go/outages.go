@@ -70,6 +70,11 @@ func (t *transport) noteFault(r *request, seen faults) (endsWait bool) {
 
 // failure returns the error of a call that has given up.
 func (t *transport) failure(ctx context.Context, r *request, seen faults) error {
+	if r.isCheck && t.areTooOld(seen) {
+		refused := seen.failure(ctx, r, false)
+		refused.(*Error).Code = "UNSUPPORTED_VERSION"
+		return refused
+	}
 	// A load balancer may lead to our nodes and to others in turn.
 	since := t.foreignSince.Load()
 	isGone := since > t.answeredAt.Load() && now()-instant(since) >= t.config.Timeout/2

@@ -64,23 +64,33 @@ func (m *monitor) pingLocked(t *target) {
 }
 
 func ping(ctx context.Context, conn *connection, clusters []string) (found readiness, _ error) {
-	// For a ping, the header stands in for the check of the connection.
-	ctx = context.WithValue(ctx, nodeCheckKey{}, new(nodeCheck))
-	sent, err := http.NewRequestWithContext(ctx, http.MethodGet, conn.endpoint+"/readyz", nil)
-	if err != nil {
-		return found, err
-	}
-	sent.Header.Set(clusterHeader, strings.Join(clusters, ","))
-	response, err := conn.RoundTrip(sent)
-	if err != nil {
-		return found, err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, pingBytesMax))
-	if json.Unmarshal(text, &found) != nil {
+	isAnswer, err := askReady(ctx, conn, clusters, &found)
+	if !isAnswer {
 		return readiness{}, err
 	} else if found.Node == found.LeaderID {
 		found.AgeMs = 0 // A leader's own age only says when it last committed.
 	}
 	return found, err
+}
+
+// askReady decodes the body of /readyz into found. isAnswer is false for a proxy's page.
+func askReady(
+	ctx context.Context, conn *connection, clusters []string, found any,
+) (isAnswer bool, _ error) {
+	// For a ping, the header stands in for the check of the connection.
+	ctx = context.WithValue(ctx, nodeCheckKey{}, new(nodeCheck))
+	sent, err := http.NewRequestWithContext(ctx, http.MethodGet, conn.endpoint+"/readyz", nil)
+	if err != nil {
+		return false, err
+	}
+	if len(clusters) > 0 {
+		sent.Header.Set(clusterHeader, strings.Join(clusters, ","))
+	}
+	response, err := conn.RoundTrip(sent)
+	if err != nil {
+		return false, err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(response.Body, pingBytesMax))
+	return json.Unmarshal(text, found) == nil, err
 }

@@ -4,7 +4,7 @@
 // Invariant: an acquire that is in doubt never changes its id. For example, its answer is lost, and
 // the next node is too old for sequences. Under a free-form id it could run twice, so it goes on to
 // another node. An acquire that is in no doubt takes a free-form id whenever a sequence would delay
-// it: while the window is full, at an older node, and during a move of its lock.
+// it: while the window is full, at such a node, and during a move of its lock.
 
 package holdfast
 
@@ -53,7 +53,7 @@ func (s *session) onSequenceFault(r *request, p *pending, body *terms, fault ref
 	s.window.onCarried(body.Acknowledged, fault.hasAcknowledged())
 	body.Acknowledged = nil
 	switch {
-	case fault.isOfOlderNode():
+	case fault.lacksSequences():
 		s.takesSequences.Store(false)
 	case fault.isOfWindow():
 		s.window.shrink(r.sequence, fault.hasAcknowledged())
@@ -87,7 +87,9 @@ func (r *refusal) hasAcknowledged() bool {
 	return r.ClusterTime != nil && r.Field != "acknowledged"
 }
 
-func (r *refusal) isOfOlderNode() bool {
+// lacksSequences is true for a node of 0.5.0, which may still answer at one endpoint after a
+// majority has been upgraded.
+func (r *refusal) lacksSequences() bool {
 	return r.Code == "NOT_FOUND" || (r.Code == "BAD_REQUEST" && r.Field == "sequence")
 }
 
@@ -100,7 +102,7 @@ func (r *refusal) isOfWindow() bool {
 // refusals at another node, or with other acknowledgements.
 func (r *refusal) toSequenceError() *Error {
 	e := r.toError()
-	if r.isOfOlderNode() || r.isOfWindow() {
+	if r.lacksSequences() || r.isOfWindow() {
 		e.Code = "NO_QUORUM"
 	}
 	return e

@@ -19,6 +19,11 @@ OTHER_CLUSTER = (
     "if the cluster was replaced or restored, create a new client"
 )
 DETACHED = "it is a node of a restored shard that has not rejoined yet"
+TOO_OLD = "it runs Holdfast 0.4.0 or earlier; upgrade the nodes first"
+
+
+class TooOld(Unavailable):
+    """One endpoint has answered as a node that the client does not support."""
 
 
 class OtherCluster(Unavailable):

@@ -19,8 +19,10 @@ from ._deployment import (
     CLUSTER_HEADER,
     DETACHED,
     OTHER_CLUSTER,
+    TOO_OLD,
     Deployment,
     OtherCluster,
+    TooOld,
     clusters_of,
 )
 from ._errors import HoldfastError, Json, TLSError, Unavailable, error_of
@@ -39,6 +41,7 @@ STREAM = "text/event-stream"
 QUEUED = 202
 RESEND_WAIT_S = 5
 """A wait without a stream is resent this often. It keeps its place in the queue."""
+VERSION_CHECK_S = 1
 _JSON = json.JSONEncoder(ensure_ascii=False)
 
 
@@ -237,22 +240,42 @@ class Connections:
             raise ValueError(OTHER_CLUSTER)
         if clusters and CLUSTER_HEADER in reply.headers:
             deployment.learn(reply.headers[CLUSTER_HEADER].split(","))
-        if request.is_check and not error:
-            connection.is_checked = self._accepts(reply.body)
-            if connection.is_checked:
+        if request.is_check:
+            is_ours = not error and (not deployment.ids or deployment.is_ours(reply.body))
+            lacks_shards = error and error.get("code") == "NOT_FOUND"  # As version 0.1.0 does.
+            may_be_old = "holdfast-term" not in reply.headers and not peer.target.hides_term
+            if (is_ours or lacks_shards) and may_be_old and self._is_too_old(scope, connection, to):
+                raise ValueError(TOO_OLD)
+            connection.is_checked = is_ours
+            if is_ours and deployment.ids and reply.body.get("attached"):
+                deployment.learn(clusters_of(reply.body))
+            if is_ours:
                 connection.peer = self._peers.identify(peer.target, reply.headers, reply.body)
         if connection.peer:
             connection.peer.on_answer(reply.headers, reply.sent_at)
         return reply
 
-    def _accepts(self, found: Json) -> bool:
-        deployment = self._deployment
-        if not deployment.ids:
-            return True
-        is_ours = deployment.is_ours(found)
-        if is_ours and found.get("attached"):
-            deployment.learn(clusters_of(found))
-        return is_ours
+    def _is_too_old(self, scope: Scope, checked: Connection, to: Endpoint) -> bool:
+        """Ask /readyz for the term, because a proxy may have removed its header.
+
+        A proxy may hide that path too. So only a node's own answer counts, and the request has a
+        connection of its own.
+        """
+        assert checked.address is not None
+        other, began = Connection(to.host, to.port), _clock.now()
+        try:
+            other.open(scope, self._names.of(to), [checked.address], checked.tls, VERSION_CHECK_S)
+            with listening(partial(shut_down, other.sock), scope.signals):
+                scope.check()
+                found = exchange(other, to, Request("GET", "/readyz", "leader_id"), "", "").body
+            return "leader_id" in found and "term" not in found
+        except (OSError, HTTPException, ValueError) as error:
+            if is_from_signal(error, began, VERSION_CHECK_S):
+                raise
+            scope.check()
+            return False
+        finally:
+            other.close()
 
     def _check_node(
         self,
@@ -362,6 +385,8 @@ def _answers(body: object, request: Request, expects: str) -> bool:
 def _explain(error: Exception) -> Unavailable:
     if error.args == (OTHER_CLUSTER,):
         return OtherCluster(OTHER_CLUSTER)
+    if error.args == (TOO_OLD,):
+        return TooOld(TOO_OLD)
     if isinstance(error, ssl.SSLCertVerificationError):
         advice = "check the CA and the endpoint's host name"
         return TLSError(f"its TLS certificate is not trusted ({error.verify_message}); {advice}")

@@ -41,6 +41,8 @@ class Handler(BaseHTTPRequestHandler):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}")
         line = f"{self.command} {self.path}"
         node = self.server
+        if line == "GET /readyz" and "/readyz" not in node.scripts and node.identity is dict:
+            return self.send_error(404)
         node.requests.append(line)
         node.peers.add(self.client_address)
         node.last_body, node.last_token = body, self.headers["Authorization"]
@@ -147,6 +149,7 @@ class NodeTest(unittest.TestCase):
             "cleanup.CLOSE_S",
             "waits.SILENCE_S",
             "cluster.PROBE_S",
+            "http.VERSION_CHECK_S",
             "lanes.UNUSED_S",
             "monitor.LATE_S",
             "pings.PING_S",

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import math
 import signal
 import threading
 from unittest import mock
@@ -159,7 +160,7 @@ class Faults(NodeTest):
             raise ConnectionError
 
         # This is the state after no thread could be started for the stream.
-        client.acquire("first")._session.waits._blocks_until = math.inf
+        client.acquire("first")._hold.session.waits._blocks_until = math.inf
         self.node.scripts["acquire"] = time_out_once
         self.assertEqual(client.acquire("a", ttl=300, wait=None).state, "held")
         self.assertTrue(self.node.saw("/v1/sessions/s1/renew"))

@@ -25,7 +25,9 @@ final class Dialer {
     /** A node answered, but does not serve this client now. */
     PASSING,
     /** The credentials or the TLS settings were refused, which waiting does not cure. */
-    REFUSED
+    REFUSED,
+    /** A node of 0.4.0 or earlier answered. It says nothing about the other addresses. */
+    TOO_OLD
   }
 
   /** Why an address gave no connection to the leader. */
@@ -169,6 +171,9 @@ final class Dialer {
     String fault = ReplyCheck.faultOf(Schema.HelloRequest.COMMAND, reply);
     if (fault != null) {
       throw new Fault(Kind.REFUSED, fault);
+    } else if (reply.code() == Schema.OK && !reply.has(HelloReply.TERM)) {
+      String advice = "it runs Holdfast 0.4.0 or earlier; upgrade the nodes first";
+      throw new Fault(Kind.TOO_OLD, "UNSUPPORTED_VERSION", advice);
     } else if (reply.code() == Schema.OK) {
       return reply;
     }

@@ -218,10 +218,12 @@ final class Search {
     }
   }
 
-  /** The fault of the nodes, if all that answer refuse this client. */
+  /** The fault of the nodes, if all that answer refuse this client, or if all are too old. */
   private Fault refusal() {
     if (faults.values().stream().anyMatch(each -> each.kind == Kind.PASSING)) {
       return null;
+    } else if (faults.values().stream().allMatch(each -> each.kind == Kind.TOO_OLD)) {
+      return faults.values().stream().findAny().orElse(null);
     }
     return faults.values().stream().filter(f -> f.kind == Kind.REFUSED).findAny().orElse(null);
   }
