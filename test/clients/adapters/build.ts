@@ -42,7 +42,11 @@ interface BuildOptions {
 }
 
 /** Makes the Go client add the skipped time, with a function of adapters/go-clock. */
-const GO_SKIPS: Patch = ['clock_linux.go', 'instant(ts.Nano())', 'instant(ts.Nano()) + skipped()'];
+export const GO_SKIPS: Patch = [
+  'clock_linux.go',
+  'instant(ts.Nano())',
+  'instant(ts.Nano()) + skipped()',
+];
 
 /** Copies the source of a client, and patches the copy. Throws if a patch does not apply. */
 export function copyClient(language: Language, to: string, patches: readonly Patch[]): void {

@@ -18,6 +18,8 @@ const LEFT_OUT: Record<string, string> = {
   'frozen-leader': 'a double is one node',
   'only-a-follower': 'a double is one node',
   'many-aborts': 'a double has no bulk cancel',
+  'many-waiters': "a double's rival takes no sets",
+  'many-tasks': "a double's rival takes no sets",
   'ticket-failover': 'a double is one node',
   'replaced-cluster': 'it needs a second cluster',
   'outage-warnings': 'it needs a second cluster',

@@ -11,18 +11,19 @@ import type { TestClock } from '../../cluster/harness/test-clock.js';
 import type { Sharded } from '../../cluster/shards/sharded.js';
 import { projectFile } from '../../repo/paths.js';
 import { Adapter } from '../adapter.js';
-import { copyClient, type Patch } from '../adapters/build.js';
+import { copyClient, GO_SKIPS, type Patch } from '../adapters/build.js';
 import { LONG_MS, Scene, type Subject } from '../scene.js';
 import type { Teardown } from '../teardown.js';
 
 export type DoubleLanguage = 'python' | 'go';
 
-/** A double gets the suite's long sessions, and follows its clock. */
+/** A double gets the suite's long sessions, and follows its clock. So does its rival. */
 const PATCHES: Record<DoubleLanguage, Patch[]> = {
   python: [
     ['holdfast/testing/_machine.py', 'SESSION_TTL_MS = 30_000', `SESSION_TTL_MS = ${LONG_MS}`],
   ],
   go: [
+    GO_SKIPS,
     ['holdfasttest/machine.go', 'sessionTTLMs = 30_000', `sessionTTLMs = ${LONG_MS}`],
     ['holdfasttest/machine.go', 'time.Since(m.began)', '(time.Since(m.began) + skipped())'],
   ],
@@ -35,6 +36,7 @@ async function buildHost(language: DoubleLanguage, directory: string): Promise<s
     return ['env', `PYTHONPATH=${client}`, 'python3', projectFile('test/clients/doubles/host.py')];
   }
   const skips = readFileSync(projectFile('test/clients/adapters/go-clock/skipped.go'), 'utf8');
+  writeFileSync(path.join(client, 'skipped.go'), skips);
   const inDouble = skips.replace('package holdfast', 'package holdfasttest');
   writeFileSync(path.join(client, 'holdfasttest/skipped.go'), inDouble);
   const cwd = path.join(directory, 'src/host');
