@@ -2,9 +2,9 @@
 // it is acknowledged.
 //
 // Invariant: an acquire that is in doubt never changes its id. For example, its answer is lost, and
-// the next node is too old for sequences. Under a free-form id it could run twice, so it goes on to
-// another node. An acquire that is in no doubt takes a free-form id whenever a sequence would delay
-// it: while the window is full, at such a node, and during a move of its lock.
+// its retry finds the window full. Under a free-form id it could run twice, so it keeps its
+// sequence. An acquire that is in no doubt takes a free-form id whenever a sequence would delay it:
+// while the window is full, and during a move of its lock.
 
 package holdfast
 
@@ -53,8 +53,6 @@ func (s *session) onSequenceFault(r *request, p *pending, body *terms, fault ref
 	s.window.onCarried(body.Acknowledged, fault.hasAcknowledged())
 	body.Acknowledged = nil
 	switch {
-	case fault.lacksSequences():
-		s.takesSequences.Store(false)
 	case fault.isOfWindow():
 		s.window.shrink(r.sequence, fault.hasAcknowledged())
 	case fault.Code != "SHARD_MOVING":
@@ -87,22 +85,16 @@ func (r *refusal) hasAcknowledged() bool {
 	return r.ClusterTime != nil && r.Field != "acknowledged"
 }
 
-// lacksSequences is true for a node of 0.5.0, which may still answer at one endpoint after a
-// majority has been upgraded.
-func (r *refusal) lacksSequences() bool {
-	return r.Code == "NOT_FOUND" || (r.Code == "BAD_REQUEST" && r.Field == "sequence")
-}
-
 // isOfWindow is true if the cluster's sessionWindow is below that of the client.
 func (r *refusal) isOfWindow() bool {
 	return r.Field == "acknowledged" || (r.Code == "LIMIT" && r.Field == "sequence")
 }
 
-// toSequenceError is toError for a request about sequences. Such a request gets past these
-// refusals at another node, or with other acknowledgements.
+// toSequenceError is toError for a request about sequences. Such a request gets past a refusal of
+// the window with other acknowledgements.
 func (r *refusal) toSequenceError() *Error {
 	e := r.toError()
-	if r.lacksSequences() || r.isOfWindow() {
+	if r.isOfWindow() {
 		e.Code = "NO_QUORUM"
 	}
 	return e

@@ -122,8 +122,8 @@ func TestSequencesNeedTheOptionAndTheWordOfTheNodes(t *testing.T) {
 
 func TestOnlyAnAcquireInNoDoubtLeavesItsSequence(t *testing.T) {
 	for _, refusal := range []script{
-		refuseField("BAD_REQUEST", "sequence"), refuseField("BAD_REQUEST", "acknowledged"),
-		refuseField("LIMIT", "sequence"), refuseField("SHARD_MOVING", ""),
+		refuseField("BAD_REQUEST", "acknowledged"), refuseField("LIMIT", "sequence"),
+		refuseField("SHARD_MOVING", ""),
 	} {
 		node, client := startSequences(t)
 		node.answer("a", refusal)

@@ -25,11 +25,12 @@ func (c *connections) isTooOld(ctx context.Context, conn connection, check *requ
 	other := newConnection(at, c.nameOf(at.endpoint), conn.tls, probeTime)
 	defer other.CloseIdleConnections()
 	var found struct {
-		LeaderID *int64 `json:"leader_id"`
+		LeaderID int64 `json:"leader_id"`
 		Term     *int64
 	}
 	isAnswer, _ := askReady(ctx, &other, nil, &found)
-	return isAnswer && found.LeaderID != nil && found.Term == nil
+	// A node that is starting names neither a leader nor a term.
+	return isAnswer && found.LeaderID != 0 && found.Term == nil
 }
 
 func (m *monitor) hidesTerm(at place) bool {

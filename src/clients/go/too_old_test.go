@@ -67,6 +67,7 @@ func TestANodeThatIsTooOldEndsNoOutageOfAnother(t *testing.T) {
 func TestOnlyANodesOwnAnswerShowsThatItIsTooOld(t *testing.T) {
 	for name, readyz := range map[string]script{
 		"a term":               always(object{"ready": false, "leader_id": 0, "term": 0}),
+		"a node that starts":   always(object{"ready": false, "leader_id": 0}),
 		"a proxy's own answer": always(object{"ready": true}),
 		"a refusal":            refuse("FORBIDDEN", ""),
 		"a dropped connection": func(*http.Request) object { panic(http.ErrAbortHandler) },

@@ -268,7 +268,8 @@ class Connections:
             with listening(partial(shut_down, other.sock), scope.signals):
                 scope.check()
                 found = exchange(other, to, Request("GET", "/readyz", "leader_id"), "", "").body
-            return "leader_id" in found and "term" not in found
+            # A node that is starting names neither a leader nor a term.
+            return bool(found.get("leader_id")) and "term" not in found
         except (OSError, HTTPException, ValueError) as error:
             if is_from_signal(error, began, VERSION_CHECK_S):
                 raise

@@ -50,7 +50,8 @@ class TooOld(NodeTest):
         self.assertEqual(old.saw("/v1/sessions"), [])
 
     def test_only_a_nodes_own_answer_shows_its_version_and_it_is_asked_once(self):
-        answers = TOO_OLD | {"term": 0}, {"ready": True}, refusal("FORBIDDEN")
+        starting = {"ready": False, "leader_id": 0}
+        answers = TOO_OLD | {"term": 0}, starting, {"ready": True}, refusal("FORBIDDEN")
         for readyz in (*(each.copy for each in answers), drop):
             with self.subTest(readyz):
                 client = self.connect(node := self.start(readyz))

@@ -152,14 +152,6 @@ class RouteTest extends Site {
   }
 
   @Test
-  void anOlderFollowerIsNotAskedForARelay() throws Exception {
-    toFollower.edit = inHello(TERM, NIL);
-    keep(toFollower.builder().connectInBackground());
-    until("several rounds", () -> toFollower.connections.get() > 5 || toFollower.used.get() > 0);
-    assertEquals(0, toFollower.used.get());
-  }
-
-  @Test
   void aSilentAddressOfAHostDoesNotHoldUpItsOthers() throws Exception {
     InetAddress silent = InetAddress.getByAddress(new byte[] {127, 0, 0, 2});
     Address address = Address.parse(toLeader.endpoint()).orElseThrow();
