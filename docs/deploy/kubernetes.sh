@@ -344,7 +344,7 @@ replace_outdated_pods() {
 
     if [ "$count" != "$replicas" ] || [ -n "$unready" ]; then
       reason="waiting for${unready:- a new pod}"
-      # A node of version 0.4.0 is ready before the DNS caches of all others have its new address.
+      # A client's DNS cache may have the pod's old address for 30 s, so the next pod stays.
       stop_after=$((SECONDS + 25))
     elif [ -z "$next" ]; then
       return 0

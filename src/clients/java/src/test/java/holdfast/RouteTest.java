@@ -16,15 +16,13 @@ import org.junit.jupiter.api.Test;
 
 /** A client that reaches the nodes of a cluster only through proxies, which fail in turn. */
 class RouteTest extends Site {
-  private static final byte NIL = (byte) 0xc0;
 
   /** Two nils, a term, and a key such as 3.1.17. */
   private static final Pattern END_OF_HELLO =
       Pattern.compile("\\xc0\\xc0[\\x01-\\x7f]([\\xa0-\\xbf])\\d+\\.\\d+\\.\\d+");
 
-  // The positions of two fields in a reply to hello, counted from its key.
+  // The position of a field in a reply to hello, counted from its key.
   private static final int EXPIRES_IN_MS = 3;
-  private static final int TERM = 1;
 
   private final List<Address> leaderFirst =
       connectionOf(connect(builder(given("THREE_NODES")))).link.view().addresses();
