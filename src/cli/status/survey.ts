@@ -26,11 +26,10 @@ export interface SurveyedNode {
   /** Why it did not answer; '' when it did. */
   readonly reason: string;
   readonly error: string;
-  /** Set if the node refused the caller's credentials. */
+  /** Set if the node refused the caller's credentials, or is too old. */
   readonly refusal?: HoldfastError;
 }
 
-/** The first release has no report. */
 async function askVersion(call: NodeCall): Promise<{ version?: string }> {
   const reply = await call.request([CommandKind.NodeReport]).catch(() => null);
   const { version } = Object(reply?.fields[0]) as { version?: unknown };
@@ -56,7 +55,8 @@ async function ask(
     const text = messageOf(error);
     const reason = details.silent?.[0]?.reason ?? text;
     const isRefused =
-      error instanceof HoldfastError && exitCodeOf(error.code) === ExitCode.Forbidden;
+      error instanceof HoldfastError &&
+      (exitCodeOf(error.code) === ExitCode.Forbidden || error.code === 'UNSUPPORTED_VERSION');
     return {
       endpoint,
       nodeId,

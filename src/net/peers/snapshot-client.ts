@@ -39,6 +39,9 @@ export interface FetchTask {
 /** The node encrypts its data, and the backup would be stored in plain text. */
 export class BackupNeedsKey extends Error {}
 
+/** The cluster is at a feature level that the fetching side does not know. */
+export class LevelUnknown extends Error {}
+
 type ManifestTask = Omit<FetchTask, 'dataDirectory'>;
 
 async function shakeHands(
@@ -51,6 +54,7 @@ async function shakeHands(
     decodePeerHelloReply,
   );
   if (reply.verdict === PeerVerdict.BackupNeedsKey) throw new BackupNeedsKey(reply.text);
+  if (reply.verdict === PeerVerdict.FeatureLevel) throw new LevelUnknown(reply.text);
   if (reply.verdict !== PeerVerdict.Welcome) throw new Error(`it refuses this node: ${reply.text}`);
 }
 

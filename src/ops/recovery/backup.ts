@@ -13,7 +13,7 @@ import { MS_PER_S } from '../../collections/units.js';
 import { ID_BYTES } from '../../limits.js';
 import { askIdentity } from '../../net/peers/bootstrap-client.js';
 import { CredentialsRefused, type PeerCredentials } from '../../net/peers/node-socket.js';
-import { BackupNeedsKey, fetchSnapshot } from '../../net/peers/snapshot-client.js';
+import { BackupNeedsKey, fetchSnapshot, LevelUnknown } from '../../net/peers/snapshot-client.js';
 import { type FetchResult, NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import { readRecord } from '../../server/bootstrap/bootstrap-peers.js';
@@ -147,6 +147,7 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
       } catch (error) {
         if (isDiskFailure(error)) throw error;
         if (error instanceof BackupNeedsKey) throw keyNeededBy(name);
+        if (error instanceof LevelUnknown) throw new RestoreRefused('BACKUP_NEWER', error.message);
         if (error instanceof RestoreRefused && plan.arePeersNamed === true) throw error;
         const text = messageOf(error);
         reasons.push(text.startsWith(name) ? text : `${name}: ${text}`);
@@ -171,8 +172,8 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
 
 /**
  * Writes a backup to `to`, and resolves when it is complete, durable and verified. Rejects with
- * RestoreRefused FOLDER_NOT_EMPTY, NO_SNAPSHOT, BACKUP_DAMAGED or SYSTEM, or with LogError
- * KEY_MISSING, leaving nothing behind.
+ * RestoreRefused FOLDER_NOT_EMPTY, NO_SNAPSHOT, BACKUP_NEWER, BACKUP_DAMAGED or SYSTEM, or with
+ * LogError KEY_MISSING, leaving nothing behind.
  */
 export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
   demandEmpty('--to', plan.to);

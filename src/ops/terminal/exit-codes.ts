@@ -119,7 +119,7 @@ export const CLI_CODES = {
   },
   BACKUP_NEWER: {
     status: ExitCode.Configuration,
-    meaning: '`restore`, `verify`: the backup was made by a newer release.',
+    meaning: '`backup`, `restore`, `verify`: the data is of a newer release.',
   },
   KEY_MISSING: {
     status: ExitCode.Configuration,

@@ -115,6 +115,14 @@ t.test('without a leader the verdict says so, and the exit code is 69', async (t
   t.strictSame(nobody.json.not_members, [], 'nobody knows who is a member');
 });
 
+t.test('nodes that are too old are not reported as silent', async (t) => {
+  const error = new HoldfastError(ErrorCode.UnsupportedVersion, { message: 'upgrade the nodes' });
+  const findings = new Map([[addressOf(1), { kind: 'refusal', error } as const]]);
+  NodeCall.search = async () => ({ call: undefined, findings });
+  const { out, err } = await runInProcess(['status'], addressOf(1));
+  t.strictSame([out, err.includes('UNSUPPORTED_VERSION: upgrade the nodes')], ['', true]);
+});
+
 t.test('a grace period and a disagreement are part of the verdict', async (t) => {
   const counters = { serving: 1, grace_ms_left: 3_596_803 };
   script([1, 2], membersOf([1, 2]), { 1: { counters }, 2: { digest: 'cd'.repeat(16) } });

@@ -12,6 +12,7 @@ import { checksum } from '../../../src/net/peers/peer-socket.js';
 import { fetchSnapshot } from '../../../src/net/peers/snapshot-client.js';
 import { type BackupPlan, takeBackup } from '../../../src/ops/recovery/backup.js';
 import { demandSnapshot } from '../../../src/ops/recovery/request-snapshot.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { checkBackup } from '../../../src/storage/backup/backup-directory.js';
 import { snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile, SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
@@ -38,7 +39,7 @@ const DISK_ID = new Uint8Array(16).fill(1);
 /**
  * A peer port as node 1 of a bootstrapped cluster has it; its snapshot is made when it is wanted.
  */
-async function node(t: Test, { isBootstrapped = true, makes = true } = {}) {
+async function node(t: Test, { isBootstrapped = true, makes = true, level = 1 } = {}) {
   useVirtualTime(t);
   const dataDirectory = path.join(t.testdir({}), 'node');
   const wanted: number[] = [];
@@ -60,7 +61,7 @@ async function node(t: Test, { isBootstrapped = true, makes = true } = {}) {
   const port = await server.listen();
   t.teardown(() => server.close());
   server.snapshotSender = snapshotSender;
-  const known = { members: [], membersIndex: 0, clusterFeatureLevel: 1 };
+  const known = { members: [], membersIndex: 0, clusterFeatureLevel: level };
   const membership = { nodeId: 1, clusterId: CLUSTER_ID, ...known };
   const hello = { version: PEER_VERSION, featureLevel: 1, nodeId: 1, clusterId: CLUSTER_ID };
   server.setValidator({
@@ -94,6 +95,13 @@ async function node(t: Test, { isBootstrapped = true, makes = true } = {}) {
   const plan: BackupPlan = { to, peers: [address], leastIndex: 150, waitMs: 5_000, onNote };
   return { server, dataDirectory, snapshotSender, wanted, plan, to, address, notes, hello };
 }
+
+t.test('a command that does not know the cluster’s level ends at once', async (t) => {
+  const { plan, wanted, notes } = await node(t, { level: FEATURE_LEVEL_MAX + 1 });
+  const refusal = { code: 'BACKUP_NEWER', message: /upgrade the command$/ };
+  await t.rejects(takeBackup({ ...plan, waitMs: 0 }), refusal);
+  t.strictSame([wanted, notes], [[], []]);
+});
 
 t.test('a snapshot that is not there yet is asked for, fetched, checked and named', async (t) => {
   const { plan, to, wanted, snapshotSender } = await node(t);

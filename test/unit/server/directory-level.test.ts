@@ -53,5 +53,5 @@ t.test('a node announces the configured level, but at least its directory’s', 
   t.equal(announce(FLOOR, [], raised), MAX, 'by its snapshot, with an empty log');
   t.equal(announce(FLOOR - 1, [FLOOR - 1]), FLOOR, 'a stored configuration still opens');
   const passed = `--feature-level-max ${FLOOR} counts as ${MAX}: the cluster is at level ${MAX}`;
-  matchExactly(t, warnings, [passed, passed, /counts as \d+: .* as soon as a majority runs it/]);
+  matchExactly(t, warnings, [passed, passed, /counts as \d+: .* as soon as it leads/]);
 });

@@ -51,7 +51,7 @@ export function routeOperation(
     const field = byName.get(name)?.field;
     if (field === undefined) continue;
     const value = values.get(name) as PackValue;
-    // False is the default, and a cluster below the field's feature level would refuse it.
+    // False is the default, so a retry that leaves it out is the same request.
     if (value === false && field.level >= FEATURE_LEVEL_UNFINISHED) continue;
     putField(
       operation,

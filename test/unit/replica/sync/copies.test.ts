@@ -1,12 +1,15 @@
 /** The copies and retries of one request count as one change, whichever shards they reach. */
+
 import t from 'tap';
 import { SHORT_JOURNAL_CHANGES } from '../../../../src/core/locks/sync/records.js';
 import { newToken, tokenIdOf } from '../../../../src/net/bearer-token.js';
+import { answerOf } from '../../../../src/replica/read/sync-answers.js';
 import {
   Commands,
   FEATURE_LEVEL_FLOOR as FLOOR,
   FEATURE_LEVEL_MAX as MAX,
 } from '../../../../src/schema/commands.js';
+import { ErrorCode } from '../../../../src/schema/errors.js';
 import { savedCopy } from '../../../sim/saved-state.js';
 import { times } from '../access/lone-leader.js';
 import { type LinkedShards, linked, type Shard, secure } from './linked-shards.js';
@@ -125,6 +128,14 @@ t.test('nothing is taken from a shard below the floor, until it is upgraded', as
   s1.claimedLevel = undefined;
   shards.pass();
   t.ok(main.accepts(token));
+});
+
+t.test('a node that follows a leader below the floor answers no other shard', async (t) => {
+  const { main, s1 } = linked();
+  const request = main.requests.get(s1.address)!;
+  t.type(answerOf(s1.state, request, true), 'object');
+  Reflect.get(s1.machine, 'state').featureLevel = FLOOR - 1;
+  t.equal(answerOf(s1.state, request, true), ErrorCode.NoQuorum);
 });
 
 t.test('shards at different levels merge alike', async (t) => {
