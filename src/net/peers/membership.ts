@@ -6,6 +6,7 @@
  */
 
 import { hexOf } from '../../collections/bytes.js';
+import { FEATURE_LEVEL_FLOOR } from '../../schema/commands.js';
 import {
   decodeMembers,
   isSameBytes,
@@ -37,6 +38,8 @@ export interface Membership {
   /** The level that every member must be able to apply. */
   clusterFeatureLevel: number;
 }
+
+const OLD_CLUSTER_ADVICE = 'read docs/operations/older-versions.md before you upgrade it';
 
 function refusal(verdict: PeerVerdict, text: string): PeerHelloReply {
   return { verdict, text };
@@ -102,7 +105,11 @@ export function judgeHello(hello: PeerHello, membership: Membership): PeerHelloR
   }
   if (hello.featureLevel < membership.clusterFeatureLevel) {
     const levels = `${hello.featureLevel}, wanted at least ${membership.clusterFeatureLevel}`;
-    const remedy = `upgrade node ${nodeId}, and start it without a lower --feature-level-max`;
+    // Below the floor, the upgrade of one more node may pause the cluster, and be final.
+    const remedy =
+      hello.featureLevel < FEATURE_LEVEL_FLOOR
+        ? OLD_CLUSTER_ADVICE
+        : `upgrade node ${nodeId}, and start it without a lower --feature-level-max`;
     return refusal(
       PeerVerdict.FeatureLevel,
       `node ${nodeId} has feature level ${levels}; ${remedy}`,

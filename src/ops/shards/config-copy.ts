@@ -7,6 +7,7 @@ import { recordName } from '../../replica/read/sync-status.js';
 import { Commands } from '../../schema/commands.js';
 import { DETACHED_REQUEST } from '../../schema/shards/layout.js';
 import { type Config, type ConfigChange, configChanges, widenings } from './config-changes.js';
+import { demandLevel } from './levels.js';
 import type { ShardLink } from './link.js';
 import { conflict, within } from './refusal.js';
 import { nameOf, type Shard, type ShardSet } from './shard-set.js';
@@ -74,6 +75,8 @@ async function differencesOf(shards: readonly Shard[]): Promise<string[]> {
 /** It first waits for the changes that are on their way between the shards. */
 export async function demandEqualConfig(set: ShardSet, shards: readonly Shard[]): Promise<void> {
   if (await awaitEqualConfig(set, shards)) return;
+  // Such a shard exchanges nothing, so its upgrade may be all that is missing.
+  for (const shard of shards) await demandLevel(set, shard);
   const records = (await differencesOf(shards)).join(', ');
   throw conflict(
     `the configuration is not the same in ${shards.map(nameOf).join(', ')}` +

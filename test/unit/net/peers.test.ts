@@ -322,10 +322,7 @@ t.test('another cluster, disk, node or level is rejected, and both ends log why'
   const cases: [options: Partial<PeerLinksOptions>, words: RegExp][] = [
     [{ clusterId: id(0xdd) }, /node 2 is of cluster (dd)+, wanted (cc)+/],
     [{ diskId: id(0xee) }, /node 2 has disk (ee)+, wanted (02)+: not the one that is a member/],
-    [
-      { featureLevel: FLOOR - 1 },
-      /node 2 has feature level \d+, wanted at least \d+; upgrade node 2/,
-    ],
+    [{ featureLevel: FLOOR - 1 }, /node 2 has feature level \d+, wanted at least \d+; read docs/],
   ];
   for (const [options, words] of cases) {
     const { nodes, members } = await makeNodes(t, 2);
@@ -352,7 +349,7 @@ t.test('a peer below the floor needs the operator, and so does such a backup', a
   nodes[0]!.join(members, { onNote });
   nodes[1]!.join(members, { featureLevel: FLOOR - 1, onNote });
   await waitFor('a warning of each end', () => warnings.length === 2);
-  for (const text of warnings) t.match(text, /upgrade node 2/);
+  for (const text of warnings) t.match(text, /older-versions.md before you upgrade it/);
   const judge = (featureLevel: number) =>
     nodes[0]!.links!.judge({ ...helloFields(0), featureLevel }, true).text;
   t.equal(judge(FLOOR), '');
@@ -427,7 +424,9 @@ t.test('a link reports the peer’s level, and closes if the cluster’s is high
   );
   one.links!.setFeatureLevel(FLOOR + 1);
   await waitFor('the link to go', () => one.links!.levelOf(3) === 0);
-  const words = new RegExp(`node 3 has feature level ${FLOOR}, wanted at least ${FLOOR + 1}`);
+  const words = new RegExp(
+    `node 3 has feature level ${FLOOR}, wanted at least ${FLOOR + 1}; upgrade node 3`,
+  );
   await waitFor('words of the refused', () => three.notes.some((text) => words.test(text)));
   t.equal(one.links!.levelOf(2), FLOOR + 1, 'who can apply it stays');
   t.equal(two.links!.levelOf(3), FLOOR, 'who has not applied the raise goes on with both');

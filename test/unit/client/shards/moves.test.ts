@@ -79,6 +79,14 @@ t.test(
   },
 );
 
+t.test('a shard that differs and is below the floor is told to upgrade', async (t) => {
+  const { b, move, fails } = await movable();
+  b.node.change(Commands.RoleGrant, { subject: 'app', verbs: 'lock' });
+  const state = Reflect.get(b.node.replica, 'state');
+  state.options.featureLevel = state.loggedLevel = state.machine.state.featureLevel = 11;
+  t.match((await fails(move({}), 'UNSUPPORTED_VERSION')).message, /upgrade every node of/);
+});
+
 t.test('a move that old clients could not follow names them', async (t) => {
   const { main, move, fails } = await movable();
   main.node.connect(null, {}, { clientName: 'billing-1 pid 7' });
