@@ -22,6 +22,7 @@ export class Link<Value> {
     else previous.next = next;
     if (next === undefined) list.last = previous;
     else next.previous = previous;
+    list.size -= 1;
     this.list = this.previous = this.next = undefined;
   }
 }
@@ -29,6 +30,7 @@ export class Link<Value> {
 export class LinkedList<Value> {
   first: Link<Value> | undefined = undefined;
   last: Link<Value> | undefined = undefined;
+  size = 0;
 
   get isEmpty(): boolean {
     return this.first === undefined;
@@ -39,6 +41,7 @@ export class LinkedList<Value> {
     if (this.last === undefined) this.first = link;
     else this.last.next = link;
     this.last = link;
+    this.size += 1;
     return link;
   }
 

@@ -155,6 +155,7 @@ export class Call {
   /** An attempt was lost without an answer. */
   #wasLost = false;
   #link: Link<Call> | undefined;
+  #queueLink: Link<Call> | undefined;
   readonly #result = new LazyResult<Reply>();
 
   constructor(context: ClientContext, spec: CallSpec) {
@@ -174,6 +175,11 @@ export class Call {
   /** Keeps the call in `calls` until it settles. */
   join(calls: LinkedList<Call>): void {
     this.#link = calls.add(this);
+  }
+
+  /** Keeps the call in `queue` until it settles, or until its link is removed. */
+  waitIn(queue: LinkedList<Call>): void {
+    this.#queueLink = queue.add(this);
   }
 
   /** True when an attempt of a logged operation was written whose outcome is not known. */
@@ -272,6 +278,7 @@ export class Call {
     this.#endAcknowledgement(false);
     this.connection?.forget(this);
     this.#link?.remove();
+    this.#queueLink?.remove();
     this.#result.settle(outcome);
     return true;
   }
