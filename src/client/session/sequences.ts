@@ -2,9 +2,12 @@
  * A session's sequence numbers, acknowledgements and window (I6). A sequence is settled once its
  * result is final for the caller. A queued acquire is not settled, because the cluster rejects a
  * request that acknowledges a pending wait.
+ *
+ * Invariant: memory follows the window and the waits, however many sequences a wait outlasts.
  */
 
 import { assert } from '../../collections/assert.js';
+import { type Link, LinkedList } from '../../collections/linked-list.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
 import { SESSION_SEQUENCES_MAX } from '../bounds.js';
 
@@ -27,15 +30,15 @@ export class Sequences {
   #cumulative = 0;
   /** Replies show that every sequence up to this one has reached the cluster. */
   #known = 0;
-  /** Settled, above the cumulative ack. */
-  readonly #settled = new Set<number>();
   /** Settled or seen in the queue, above #known. */
   readonly #reached = new Set<number>();
   /** Settled above the cumulative ack and not yet carried by a request. */
   readonly #unsent = new Set<number>();
   /** Sent or about to be, neither settled nor queued. */
   #open = 0;
-  readonly #queued = new Set<number>();
+  /** The queued sequences. Those up to #known have a link in #waits, which is in rising order. */
+  readonly #queued = new Map<number, Link<number> | null>();
+  readonly #waits = new LinkedList<number>();
   /** Carried by a request that is not answered yet. */
   #carried = 0;
 
@@ -74,30 +77,23 @@ export class Sequences {
   /** The cluster answered that the wait of this sequence stands in the queue. */
   queued(sequence: number): void {
     assert(sequence <= this.#last, 'a sequence is taken before it is queued');
-    if (this.#queued.has(sequence) || sequence <= this.#cumulative || this.#settled.has(sequence))
-      return;
-    this.#queued.add(sequence);
-    this.#open -= 1;
+    if (!this.#isOpen(sequence)) return;
+    this.#queued.set(sequence, null);
     this.#reach(sequence);
+    this.#raiseCumulative();
   }
 
   /** The caller has the final result of this sequence, or will never ask for it. */
   settle(sequence: number): void {
     assert(sequence <= this.#last, 'I6: a sequence is taken before it is acknowledged');
-    if (sequence <= this.#cumulative || this.#settled.has(sequence)) return;
-    if (!this.#queued.delete(sequence)) this.#open -= 1;
-    assert(this.#open >= 0, 'a sequence leaves the window once');
-    this.#reach(sequence);
-    if (sequence === this.#cumulative + 1) {
-      this.#cumulative = sequence;
+    if (this.#isOpen(sequence)) {
+      this.#reach(sequence);
     } else {
-      this.#settled.add(sequence);
-      this.#unsent.add(sequence);
+      this.#queued.get(sequence)?.remove();
+      if (!this.#queued.delete(sequence)) return;
     }
-    while (this.#settled.size > 0 && this.#settled.delete(this.#cumulative + 1)) {
-      this.#cumulative += 1;
-      this.#unsent.delete(this.#cumulative);
-    }
+    this.#raiseCumulative();
+    if (sequence > this.#cumulative) this.#unsent.add(sequence);
   }
 
   /** The acknowledgement for the next request. Pass it to confirm() or requeue() exactly once. */
@@ -128,9 +124,38 @@ export class Sequences {
     }
   }
 
+  #isOpen(sequence: number): boolean {
+    return sequence > this.#known && (this.#reached.size === 0 || !this.#reached.has(sequence));
+  }
+
+  /** An open sequence has been queued or settled. */
   #reach(sequence: number): void {
-    if (sequence === this.#known + 1) this.#known = sequence;
-    else if (sequence > this.#known) this.#reached.add(sequence);
-    while (this.#reached.size > 0 && this.#reached.delete(this.#known + 1)) this.#known += 1;
+    this.#open -= 1;
+    assert(this.#open >= 0, 'a sequence leaves the window once');
+    if (sequence > this.#known + 1) {
+      this.#reached.add(sequence);
+      return;
+    }
+    do {
+      this.#known += 1;
+      const isWait = this.#queued.size > 0 && this.#queued.has(this.#known);
+      if (isWait) this.#queued.set(this.#known, this.#waits.add(this.#known));
+    } while (this.#reached.size > 0 && this.#reached.delete(this.#known + 1));
+  }
+
+  /** Raises the cumulative ack as far as the oldest wait allows, and drops the covered singles. */
+  #raiseCumulative(): void {
+    const unsent = this.#unsent;
+    const from = this.#cumulative;
+    const to = (this.#waits.first?.value ?? this.#known + 1) - 1;
+    assert(to >= from, 'I6: the cumulative ack never falls');
+    this.#cumulative = to;
+    if (unsent.size === 0) return;
+    // A long wait may end far below the newest sequence, so this walks the shorter of the two.
+    if (to - from <= unsent.size) {
+      for (let sequence = from + 1; sequence <= to; sequence += 1) unsent.delete(sequence);
+    } else {
+      for (const sequence of unsent) if (sequence <= to) unsent.delete(sequence);
+    }
   }
 }

@@ -68,6 +68,40 @@ t.test('a wait in the queue does not use the window up', (t) => {
   t.end();
 });
 
+t.test('beside a wait, nothing is kept of the sequences that were acknowledged', async (t) => {
+  const sequences = new Sequences();
+  sequences.queued(sequences.take());
+  const { add } = Set.prototype;
+  let largest = 0;
+  Set.prototype.add = function (value) {
+    largest = Math.max(largest, this.size);
+    return add.call(this, value);
+  };
+  try {
+    for (let round = 0; round < 1_000_000; round += 1) {
+      const sequence = sequences.take();
+      sequences.confirm(sequences.acknowledge());
+      sequences.settle(sequence);
+    }
+  } finally {
+    Set.prototype.add = add;
+  }
+  t.ok(largest <= 1, `a set had ${largest} members`);
+  sequences.settle(1);
+  t.same(sequences.acknowledge(), { cumulative: 1_000_001, singles: [] });
+});
+
+t.test('the cumulative ack stays below the oldest wait, in any order of replies', async (t) => {
+  const sequences = new Sequences();
+  for (let count = 0; count < 5; count += 1) sequences.take();
+  for (const sequence of [4, 2, 1]) sequences.queued(sequence);
+  const acks = [3, 5, 1, 3, 4, 2].map((sequence) => {
+    sequences.settle(sequence);
+    return sequences.cumulative;
+  });
+  t.strictSame(acks, [0, 0, 1, 1, 1, 5]);
+});
+
 t.test('unanswered sequences fill the window', (t) => {
   const sequences = new Sequences(3);
   t.same([sequences.take(), sequences.take(), sequences.take()], [1, 2, 3]);
