@@ -278,13 +278,19 @@ export class Watches {
 }
 
 /** True if a snapshot page showed the lock as of `revision` or later. */
-export function isInSnapshot(watch: Watch, name: Uint8Array, revision: number): boolean {
-  if (watch.pages.length === 0) return false;
+export function isInSnapshot({ pages }: Watch, name: Uint8Array, revision: number): boolean {
+  if (pages.length === 0) return false;
   const key = keyOf(name);
-  for (const page of watch.pages) {
-    if (page.end === null || key <= page.end) return revision <= page.revision;
+  // The pages are in the order of their names. This finds the first that ends at or after the key.
+  let [low, high] = [0, pages.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const { end } = pages[middle] as SnapshotPage;
+    if (end === null || key <= end) high = middle;
+    else low = middle + 1;
   }
-  return false;
+  const page = pages[low];
+  return page !== undefined && revision <= page.revision;
 }
 
 /** True when the ring no longer has what the watch needs next. */
