@@ -53,6 +53,15 @@ t.test('many equal callers are all slowed, and leave room for a quiet one', asyn
   t.equal(Math.min(...served.at(-1)!), 10);
 });
 
+t.test('the last places are kept for quiet callers, also while the pace has room', async (t) => {
+  const pace = new ResultPace();
+  const admits = (caller: number, stored: number, atS: number): boolean =>
+    pace.tryAdmit(caller, { stored, bound: BOUND, retentionUs: RETENTION_S * 1e6 }, atS * 1e6);
+  times(1_000, () => admits(1, BOUND / 2, 1));
+  t.ok(admits(1, 0.99 * BOUND, 2), 'the busy caller has its trickle');
+  t.strictSame([admits(1, 0.995 * BOUND, 3), admits(2, 0.995 * BOUND, 3)], [false, true]);
+});
+
 /** Each second, `busy` tries a lock at twice the bound's rate, and `quiet` once. */
 function contend(node: LoneLeader, busy: () => Caller, quiet: Caller, perSecond: number) {
   const [refused, quiets] = [[], []] as [string[], string[]];
