@@ -28,8 +28,10 @@ export type OnFault = (line: number, reason: string) => void;
 const NODES_MAX = 10_000;
 const DEPTH_MAX = 8;
 const NULL = /^(~|null|Null|NULL)$/;
+/** It also takes an unclosed string or comment, so that no text is scanned twice. */
 const JSON_STRING_OR_COMMENT =
-  /"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|(?<=^|[\s,{}[\]"])(?:#.*|\/\/.*|\/\*[\s\S]*?\*\/)/g;
+  /"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'|(?<=^|[\s,{}[\]"])(?:#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$))/g;
+const STRING_OR_UNCLOSED = /^["']|^\/\*(?![\s\S]*\*\/$)/;
 const HINTS: Readonly<Record<string, string>> = {
   TAB_AS_INDENT: 'indent with spaces',
   BAD_DQ_ESCAPE: 'write a backslash as \\\\',
@@ -55,27 +57,41 @@ function decode(bytes: Buffer): string {
   return text
     .replace(/^\ufeff+/, '')
     .replace(/\r\n?/g, '\n')
-    .replace(/(?<=^[ \u00a0]*|[:-])\u00a0/gm, ' ');
+    .replace(/^[ \u00a0]+|[:-]\u00a0/gm, (match) => match.replaceAll('\u00a0', ' '));
 }
 
 /** YAML reads JSON and its trailing commas, but not its comments. Lines keep their numbers. */
 function withoutJsonComments(text: string): string {
   const blanked = text.replace(JSON_STRING_OR_COMMENT, (match) =>
-    /^["']/.test(match) ? match : match.replace(/[^\n]/g, ' '),
+    STRING_OR_UNCLOSED.test(match) ? match : match.replace(/[^\n]/g, ' '),
   );
   return /^\s*(\{|$)/.test(blanked) ? blanked.replace(/^[ \t]+/gm, ' ') : text;
 }
 
+/** The node that each alias names. The library's own lookup walks the document for each alias. */
+function targetsOf(document: Document): Map<unknown, unknown> {
+  const anchors = new Map<string, unknown>();
+  const targets = new Map<unknown, unknown>();
+  yaml().visit(document, {
+    Alias: (_, alias) => void targets.set(alias, anchors.get(alias.source)),
+    Value: (_, node) => void (node.anchor && anchors.set(node.anchor, node)),
+  });
+  return targets;
+}
+
 function treeOf(document: Document, lines: LineCounter, onFault: OnFault): ConfigNode {
   const { isAlias, isMap, isScalar, isSeq } = yaml();
+  const targets = targetsOf(document);
   let nodesLeft = NODES_MAX;
   const convert = (given: unknown, outerLine: number, depth: number): ConfigNode => {
     const offset = (given as { range?: readonly number[] } | null)?.range?.[0];
     const line = offset === undefined ? outerLine : lines.linePos(offset).line;
-    const node = isAlias(given) ? given.resolve(document) : given;
+    const node = isAlias(given) ? targets.get(given) : given;
     nodesLeft -= 1;
+    if (nodesLeft === -1) onFault(line, `the file has more than ${NODES_MAX} values`);
+    if (nodesLeft < 0) return { kind: 'text', line, text: '' };
     if (node === undefined) onFault(line, `an alias has no anchor; ${QUOTE_HINT}`);
-    else if (depth > DEPTH_MAX || nodesLeft < 0) onFault(line, 'the value is nested too deeply');
+    else if (depth > DEPTH_MAX) onFault(line, 'the value is nested too deeply');
     else if (isSeq(node)) {
       return { kind: 'list', line, items: node.items.map((at) => convert(at, line, depth + 1)) };
     } else if (isMap(node)) {
