@@ -4,7 +4,9 @@
  * Callers may pass anything, so no check relies on a declared type. Each one throws BAD_REQUEST
  * with the given value and the wanted one, before anything is sent.
  */
+
 import { defaultRangeNote } from '../views/range-message.js';
+import { printableJson } from '../views/shell-quote.js';
 import { badRequest } from './errors.js';
 import { optionOfField } from './field-options.js';
 
@@ -15,7 +17,7 @@ export function shown(value: unknown): string {
   switch (typeof value) {
     case 'string': {
       const isLong = value.length > SHOWN_CHARACTERS_MAX;
-      return JSON.stringify(isLong ? `${value.slice(0, SHOWN_CHARACTERS_MAX)}…` : value);
+      return printableJson(isLong ? `${value.slice(0, SHOWN_CHARACTERS_MAX)}…` : value);
     }
     case 'object':
       return value === null ? 'null' : 'an object';

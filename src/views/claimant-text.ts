@@ -1,4 +1,5 @@
 /** Names a holder or waiter in the same words in errors, explanations and the CLI. */
+import { printableJson } from './shell-quote.js';
 
 export interface ClaimantNames {
   readonly metadata?: string | null | undefined;
@@ -8,7 +9,7 @@ export interface ClaimantNames {
 
 /** For a sentence: `"report 7" on "billing-1 pid 7" (principal worker)`. '' if nothing is known. */
 export function describeClaimant(names: ClaimantNames): string {
-  return join(names, JSON.stringify);
+  return join(names, printableJson);
 }
 
 /** The same without quotes, for a column of its own. */

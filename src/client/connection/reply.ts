@@ -9,6 +9,7 @@ import { leaseEndName } from '../../schema/events.js';
 import { HOLDER } from '../../schema/fields.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { errorReasonOf } from '../../views/error-reason.js';
+import { printableJson } from '../../views/shell-quote.js';
 import type { Member } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
@@ -241,7 +242,7 @@ function cycleMessage(cycle: readonly CycleStep[], length: number): string {
   const steps = cycle.map(({ owner, name }) =>
     owner === ''
       ? 'an owner of another principal waits'
-      : `${JSON.stringify(owner)} waits for ${JSON.stringify(name)}`,
+      : `${printableJson(owner)} waits for ${printableJson(name)}`,
   );
   if (length > cycle.length) steps.push(`${length - cycle.length} more wait`);
   return `waiting would close a cycle of owners: ${steps.join(', ')}`;
@@ -284,7 +285,7 @@ function withOptionName(message: string, { field, reason }: ErrorDetails): strin
 }
 
 function quoted(metadata: Uint8Array): string {
-  return JSON.stringify(decodeText(metadata));
+  return printableJson(decodeText(metadata));
 }
 
 /**

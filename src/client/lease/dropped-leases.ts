@@ -2,6 +2,7 @@
  * Warns of a lease that the program has dropped, such as that of an acquire that lost a
  * `Promise.race`. It stays held, because work may rely on a lock without a reference to its lease.
  */
+import { printableJson } from '../../views/shell-quote.js';
 import type { ClientContext } from '../context.js';
 import type { Hold } from './hold.js';
 
@@ -17,7 +18,7 @@ interface Handle {
 
 const registry = new FinalizationRegistry<Handle>(({ isReleased, ownedLease }) => {
   if (isReleased || ownedLease.hold.hasEnded) return;
-  const what = `the program has dropped its lease of ${JSON.stringify(ownedLease.name)}`;
+  const what = `the program has dropped its lease of ${printableJson(ownedLease.name)}`;
   const advice = 'to give up an acquire, use waitMs or signal';
   const message = `${what}, which stays held until the client is closed; ${advice}`;
   ownedLease.shard.context.warn?.(message, 'HOLDFAST_KEPT_LOCK');

@@ -6,6 +6,7 @@
  * has read a balance and ignores its signal. If the close freed its lock, a rival would deposit at
  * once, and the request would then overwrite that.
  */
+import { printableJson } from '../../views/shell-quote.js';
 import { CLOSE_LOOK_MS, WORK_STOP_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
@@ -55,7 +56,7 @@ export async function awaitWork(
   const haveReturned = (): boolean => leases.every(({ isKept }) => !isKept);
   await until(context, haveReturned, Math.min(WORK_STOP_MS, deadlineMs));
   for (const loop of loops) loop.stop();
-  const names = leases.filter(({ isKept }) => isKept).map(({ name }) => JSON.stringify(name));
+  const names = leases.filter(({ isKept }) => isKept).map(({ name }) => printableJson(name));
   if (names.length === 0) return true;
   const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : '';
   const shown = `${names.slice(0, NAMES_SHOWN).join(', ')}${more}`;

@@ -1,5 +1,7 @@
 /** Tells a program which shards there are, and which of them owns a lock. */
+
 import { shardNumbered } from '../../schema/shards/layout.js';
+import { printableJson } from '../../views/shell-quote.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { checkOptions, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
@@ -23,7 +25,7 @@ export interface ShardView {
 export function shardNamed({ live }: ShardMapCache, name: string): Shard {
   const shard = live.find((each) => each.name === name);
   if (shard !== undefined) return shard;
-  const given = typeof name === 'string' ? JSON.stringify(name) : shown(name);
+  const given = typeof name === 'string' ? printableJson(name) : shown(name);
   const names = live.map((each) => each.name).join(', ');
   throw badRequest('shard', `shard is ${given}, wanted one of: ${names}`);
 }

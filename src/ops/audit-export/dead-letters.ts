@@ -5,8 +5,10 @@
  * one may be delivered twice. A retry renames the file; a concurrent writer notices the rename and
  * appends again.
  */
+
 import fs from 'node:fs';
 import type { Json } from '../../views/event-json.js';
+import { printableJson } from '../../views/shell-quote.js';
 import { CliError } from '../terminal/exit-codes.js';
 import { appendLines, cutTornLine } from './checkpoint.js';
 import type { Delivered, Sink } from './sinks.js';
@@ -20,7 +22,7 @@ interface Letter {
 /** Appends a dead letter durably. */
 export function addLetter(file: string, letter: Letter): void {
   cutTornLine(file);
-  while (appendLines(file, [JSON.stringify(letter)]) !== inodeOf(file)) {
+  while (appendLines(file, [printableJson(letter)]) !== inodeOf(file)) {
     // A retry renamed the file and may have read it before this line was added. Append again.
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Json } from '../../views/event-json.js';
+import { printableJson } from '../../views/shell-quote.js';
 import { OptionError } from '../terminal/option-error.js';
 import { appendLines, cutTornLine, lastLinesWith } from './checkpoint.js';
 import { headerSource, type SinkHeaders, splitCredentials } from './sink-credentials.js';
@@ -38,7 +39,7 @@ export class FileSink implements Sink {
   async deliver(events: readonly Json[]): Promise<Delivered> {
     const fresh = this.isRetry ? events : events.filter((event) => this.isFresh(event));
     if (fresh.length === 0) return 'taken';
-    const lines = fresh.map((event) => JSON.stringify(event));
+    const lines = fresh.map((event) => printableJson(event));
     try {
       appendLines(this.file, lines);
     } catch (error) {

@@ -7,7 +7,7 @@ import { commandName } from '../../schema/commands.js';
 import type { Json } from '../event-json.js';
 import { countAt } from '../lock-json.js';
 import { textOrBytes } from '../row-json.js';
-import { holdfastCommand } from '../shell-quote.js';
+import { holdfastCommand, printableJson } from '../shell-quote.js';
 
 /** Rows [revision, command, actor, asked_by|nil, reason|nil] as JSON. */
 export function attributionJson(rows: readonly unknown[] | null): Json[] {
@@ -26,7 +26,7 @@ export function attributionJson(rows: readonly unknown[] | null): Json[] {
 /** Describes the locks that a rule disables. */
 export function ruledBy(rule: Json): string {
   if (rule['is_prefix'] !== true) return 'this lock';
-  return rule['name'] === '' ? 'every lock' : `every lock under ${JSON.stringify(rule['name'])}`;
+  return rule['name'] === '' ? 'every lock' : `every lock under ${printableJson(rule['name'])}`;
 }
 
 /** `ago`: the formatted age of the rule. */
