@@ -1,5 +1,5 @@
 /** `holdfast auth issuer …`: adds, changes, removes and lists the issuers of JSON Web Tokens. */
-import { readFileSync } from 'node:fs';
+
 import type { IssuerTerms, ListedIssuer } from '../../client/index.js';
 import { decodeTextFile } from '../../net/tls/pem-text.js';
 import {
@@ -10,6 +10,7 @@ import {
 import { CliError } from '../../ops/terminal/exit-codes.js';
 import { anyText, FILE, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import {
   asCreation,
@@ -29,11 +30,11 @@ function readKeys(input: CommandInput): Pick<IssuerTerms, 'jwks' | 'jwksUrl'> {
   }
   if (file === undefined) return { jwksUrl };
   try {
-    return { jwks: decodeTextFile(readFileSync(file === '-' ? 0 : file)) };
+    return { jwks: decodeTextFile(readSmallFile(file === '-' ? 0 : file)) };
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
+    const why = whyUnreadable(error);
     const name = file.includes('{') ? 'the file' : file;
-    throw new OptionError('--jwks-file', `cannot read ${name} (${code})`);
+    throw new OptionError('--jwks-file', `cannot read ${name} (${why})`);
   }
 }
 

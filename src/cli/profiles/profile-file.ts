@@ -2,11 +2,13 @@
  * Reads the file that stores a user's profiles: for each cluster, the flags with which commands
  * reach it. It holds the paths of keys and tokens, and never their contents.
  */
+
 import fs from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { decodeTextFile } from '../../net/tls/pem-text.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
 import { type ConfigEntry, type ConfigNode, parseConfig } from '../serve/config-file.js';
 import { normalName, suggestName } from '../serve/given.js';
 import { isObject, type Profile, readEntry, withPathsFrom } from './profile-entry.js';
@@ -48,7 +50,7 @@ function isBehindForeignDirectory(file: string): boolean {
 /** Empty if there is no file. */
 function readBytes(file: string): Buffer {
   try {
-    return fs.readFileSync(file);
+    return readSmallFile(file);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const isAbsent =
@@ -60,7 +62,7 @@ function readBytes(file: string): Buffer {
       code === 'EACCES'
         ? 'check the owner and mode of it and its directories'
         : 'correct or remove it';
-    throw new OptionError(file, `cannot be read (${code}); ${advice}`);
+    throw new OptionError(file, `cannot be read (${whyUnreadable(error)}); ${advice}`);
   }
 }
 

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"os"
@@ -256,7 +257,16 @@ func (c *Config) loadPair() (tls.Certificate, error) {
 
 // readText removes byte order marks, of which a bundle may have several.
 func readText(file string) ([]byte, error) {
-	content, err := os.ReadFile(file)
+	const bytesMax = 4 << 20 // The path may be that of a dump.
+	source, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer source.Close()
+	content, err := io.ReadAll(io.LimitReader(source, bytesMax+1))
+	if len(content) > bytesMax {
+		return nil, fmt.Errorf("%s is larger than %d MiB", file, bytesMax>>20)
+	}
 	return bytes.ReplaceAll(content, []byte("\ufeff"), nil), err
 }
 

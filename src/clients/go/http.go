@@ -23,6 +23,7 @@ import (
 const (
 	eventStream      = "text/event-stream"
 	answerBytesUsual = 128 << 10 // A longer answer gets its memory only as it arrives.
+	answerBytesMax   = 32 << 20  // No node sends a longer answer or line.
 )
 
 type request struct {
@@ -271,13 +272,22 @@ func roundTrip(
 		return nil, nil
 	}
 	defer response.Body.Close()
-	size := lesser(greater(0, response.ContentLength), answerBytesUsual) + bytes.MinRead
-	text := bytes.NewBuffer(make([]byte, 0, size))
-	if _, err := text.ReadFrom(response.Body); err != nil {
+	text, err := readBody(response)
+	if err != nil {
 		return nil, err
 	}
 	r.status = response.StatusCode
-	return r.readAnswer(response.StatusCode, text.Bytes())
+	return r.readAnswer(response.StatusCode, text)
+}
+
+func readBody(response *http.Response) ([]byte, error) {
+	size := lesser(greater(0, response.ContentLength), answerBytesUsual) + bytes.MinRead
+	text := bytes.NewBuffer(make([]byte, 0, size))
+	_, err := text.ReadFrom(io.LimitReader(response.Body, answerBytesMax+1))
+	if text.Len() > answerBytesMax {
+		return nil, fmt.Errorf("its answer is longer than %d MiB", answerBytesMax>>20)
+	}
+	return text.Bytes(), err
 }
 
 // readAnswer returns a node's refusal, or else an error if this is no answer of a node.

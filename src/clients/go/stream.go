@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"io"
 	"strings"
 	"time"
 )
@@ -14,7 +15,7 @@ type stream struct {
 	request *request
 	route   *route
 	monitor *monitor
-	lines   *bufio.Reader
+	lines   *bufio.Scanner
 }
 
 // openStream returns a stream that the caller must close.
@@ -23,7 +24,13 @@ func (t *transport) openStream(ctx context.Context, r *request) (*stream, error)
 	if err := t.call(ctx, r); err != nil {
 		return nil, err
 	}
-	return &stream{r, t.route(r.shard), &t.monitor, bufio.NewReader(r.stream)}, nil
+	return &stream{r, t.route(r.shard), &t.monitor, linesOf(r.stream)}, nil
+}
+
+func linesOf(source io.Reader) *bufio.Scanner {
+	lines := bufio.NewScanner(source)
+	lines.Buffer(nil, answerBytesMax)
+	return lines
 }
 
 func (s *stream) close() { s.request.endStream() }
@@ -32,14 +39,14 @@ func (s *stream) close() { s.request.endStream() }
 func (s *stream) next(silence time.Duration, data any) (kind string, err error) {
 	defer time.AfterFunc(silence, s.close).Stop()
 	for {
-		line, err := s.lines.ReadString('\n')
-		field, value, _ := strings.Cut(line, ":")
+		hasLine := s.lines.Scan()
+		field, value, _ := strings.Cut(s.lines.Text(), ":")
 		var failed struct{ Error refusal }
 		if kind == "error" {
 			data = &failed
 		}
 		switch {
-		case err != nil || (field == "data" && json.Unmarshal([]byte(value), data) != nil):
+		case !hasLine || (field == "data" && json.Unmarshal([]byte(value), data) != nil):
 			return "", newError("NO_QUORUM", "the stream of events has ended or is silent")
 		case field == "event":
 			kind = strings.TrimSpace(value)

@@ -4,9 +4,9 @@
  */
 
 import { constants, type X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { Duplex, PassThrough } from 'node:stream';
 import tls from 'node:tls';
+import { readSmallFileAsync } from '../../storage/small-file.js';
 import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import { TLS_VERSION_MIN } from '../dial.js';
 import { chainExpiryMs, firstToExpire, type Issuers, issuersOf } from './chain.js';
@@ -84,7 +84,7 @@ export async function readTlsFiles(paths: TlsParts<string>): Promise<TlsParts<Pe
   ): Promise<PemFile> => {
     const label = `--tls-${flag} ${file}`;
     try {
-      const bytes = await readFile(file);
+      const bytes = await readSmallFileAsync(file);
       // The files are read every second, and a revocation list can have megabytes.
       const known = lastRead.get(label);
       const text = known?.bytes.equals(bytes) ? known.text : toPem(bytes, label);

@@ -1,5 +1,7 @@
 /** Reads certificates and keys from PEM files. Each error names the file and the cause. */
+
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
+import { whyUnreadable } from '../../storage/small-file.js';
 import { certificateOf, decodeTextFile, normalizePem, pemBlocksIn } from './pem-text.js';
 
 /** A certificate, key or CA that cannot be used. */
@@ -23,7 +25,7 @@ export function allowsUsage(certificate: X509Certificate, usage: keyof typeof US
 }
 
 export function unreadable(label: string, error: unknown): BadCertificate {
-  return new BadCertificate(`${label} cannot be read (${(error as NodeJS.ErrnoException).code})`);
+  return new BadCertificate(`${label} cannot be read (${whyUnreadable(error)})`);
 }
 
 /** Throws BadCertificate if a part of the file has another encoding, and so would be skipped. */

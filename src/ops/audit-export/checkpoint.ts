@@ -2,13 +2,15 @@
  * Crash-safe files for consumers of the audit stream: the checkpoint, and files of lines. A reader
  * sees the old content or the new, never a partial write.
  */
+
 import fs from 'node:fs';
 import { createBeside } from '../../storage/ownership.js';
 import { replaceFile } from '../../storage/replace-file.js';
+import { FileTooLarge, readSmallFile } from '../../storage/small-file.js';
 import { CliError } from '../terminal/exit-codes.js';
 
 /** How much of a file's end is searched for the last line. */
-const TAIL_BYTES = 64 * 1_024;
+export const TAIL_BYTES = 64 * 1_024;
 const SEARCH_BYTES = 1_024 * 1_024;
 const NEWLINE = 10;
 
@@ -104,8 +106,9 @@ function positionJson({ clusterId, next, shard, isEnded }: Position): object {
 /** Null if the file does not exist. Throws CliError USAGE if it is not a checkpoint. */
 export function readCheckpoint(file: string): Checkpoint | null {
   if (!fs.existsSync(file)) return null;
+  let what = 'not an audit checkpoint';
   try {
-    const found = Object(JSON.parse(fs.readFileSync(file, 'utf8')));
+    const found = Object(JSON.parse(readSmallFile(file).toString()));
     const { prefix, other_shards: listed = [] } = found;
     const first = positionOf(found);
     const others = Array.isArray(listed) ? listed.map(positionOf) : [null];
@@ -114,9 +117,10 @@ export function readCheckpoint(file: string): Checkpoint | null {
       return { ...first, next: first.next, prefix, ...(others.length > 0 && { others }) };
     }
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
+    if (error instanceof FileTooLarge) what = `${error.message}, and so ${what}`;
+    else if (!(error instanceof SyntaxError)) throw error;
   }
-  throw new CliError('USAGE', `${file} is not an audit checkpoint: name another file`, {
+  throw new CliError('USAGE', `${file} is ${what}: name another file`, {
     option: '--checkpoint',
   });
 }

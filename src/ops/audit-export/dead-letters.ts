@@ -7,10 +7,11 @@
  */
 
 import fs from 'node:fs';
+import { piecesOf } from '../../storage/small-file.js';
 import type { Json } from '../../views/event-json.js';
 import { printableJson } from '../../views/shell-quote.js';
 import { CliError } from '../terminal/exit-codes.js';
-import { appendLines, cutTornLine } from './checkpoint.js';
+import { appendLines, cutTornLine, TAIL_BYTES } from './checkpoint.js';
 import type { Delivered, Sink } from './sinks.js';
 
 /** An event and the sink's last reason for refusing it. */
@@ -33,9 +34,23 @@ function inodeOf(file: string): number {
 }
 
 /** Ignores an incomplete last line. The checkpoint has not passed its event, so nothing is lost. */
-function readLetters(file: string): Letter[] {
-  const lines = fs.readFileSync(file, 'utf8').split('\n').slice(0, -1);
-  return lines.map((line, at) => letterOf(line, file, at + 1));
+function* readLetters(file: string): Generator<Letter> {
+  let rest: Buffer = Buffer.alloc(0);
+  let number = 1;
+  for (const piece of piecesOf(file)) {
+    rest = Buffer.concat([rest, piece]);
+    for (let end = rest.indexOf('\n'); end >= 0; end = rest.indexOf('\n')) {
+      yield letterOf(rest.toString('utf8', 0, end), file, number);
+      rest = rest.subarray(end + 1);
+      number += 1;
+    }
+    if (rest.length > TAIL_BYTES) throw notALetter(file, number);
+  }
+}
+
+/** Throws CliError USAGE if the file has anything else. */
+function checkLetters(file: string): void {
+  for (const _letter of readLetters(file));
 }
 
 function letterOf(line: string, file: string, number: number): Letter {
@@ -45,7 +60,11 @@ function letterOf(line: string, file: string, number: number): Letter {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
   }
-  throw new CliError('USAGE', `${file}: line ${number} is not a dead letter of holdfast audit`, {
+  throw notALetter(file, number);
+}
+
+function notALetter(file: string, number: number): CliError {
+  return new CliError('USAGE', `${file}: line ${number} is not a dead letter of holdfast audit`, {
     option: '--dead-letters',
   });
 }
@@ -62,12 +81,13 @@ export async function retryLetters(
 ): Promise<{ readonly delivered: number; readonly left: number }> {
   const claimed = `${file}.retry`;
   if (fs.existsSync(claimed)) {
+    checkLetters(claimed);
     for (const letter of readLetters(claimed)) addLetter(file, letter);
     fs.rmSync(claimed);
   }
   const counts = { delivered: 0, left: 0 };
   if (!fs.existsSync(file)) return counts;
-  readLetters(file);
+  checkLetters(file);
   fs.renameSync(file, claimed);
   for (const { reason, event } of readLetters(claimed)) {
     const result = signal.aborted ? null : await sink.deliver([event], signal);

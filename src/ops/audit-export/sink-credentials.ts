@@ -1,6 +1,8 @@
 /** The credentials of an HTTP sink: those in its URL, and headers from a file. None is quoted. */
-import { readFileSync, statSync } from 'node:fs';
+
+import { statSync } from 'node:fs';
 import { decodeTextFile } from '../../net/tls/pem-text.js';
+import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
 import { OptionError } from '../terminal/option-error.js';
 
 export type SinkHeaders = Readonly<Record<string, string>>;
@@ -27,10 +29,10 @@ export function splitCredentials(target: string): { url: string; headers: SinkHe
 function readHeaders(file: string): SinkHeaders {
   let text: string;
   try {
-    text = decodeTextFile(readFileSync(file));
+    text = decodeTextFile(readSmallFile(file));
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    throw new OptionError(OPTION, `cannot read the file (${code})`);
+    const why = whyUnreadable(error);
+    throw new OptionError(OPTION, `cannot read the file (${why})`);
   }
   const entries = text.split('\n').flatMap((line, at) => {
     if (/^\s*(#|$)/.test(line)) return [];

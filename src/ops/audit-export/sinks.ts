@@ -3,6 +3,7 @@
  * disk or the response status is 2xx. A full disk counts as an unreachable sink.
  */
 
+import { readStart } from '../../net/read-start.js';
 import type { Json } from '../../views/event-json.js';
 import { printableJson } from '../../views/shell-quote.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -84,6 +85,9 @@ function clusterOf(event: Json): string {
   return String(event['id']).replace(/\d+$/, '');
 }
 
+/** An answer of up to this size is read to its end, so that its connection can be used again. */
+const ANSWER_BYTES_MAX = 64 * 1_024;
+
 /** POST of `{"events":[…]}`; a single event has its id as Idempotency-Key. */
 export class HttpSink implements Sink {
   constructor(
@@ -109,7 +113,8 @@ export class HttpSink implements Sink {
         redirect: 'error',
         signal: request.signal,
       });
-      const text = (await answer.text()).slice(0, 200);
+      const start = answer.body && (await readStart(answer.body, ANSWER_BYTES_MAX));
+      const text = start?.text.slice(0, 200) ?? '';
       if (answer.ok) return 'taken';
       const reason = `${answer.status} ${text}`.trim();
       return LATER.has(answer.status) ? { unreachable: reason } : { refused: reason };

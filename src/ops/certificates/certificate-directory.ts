@@ -16,6 +16,7 @@ import {
 import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import { firstMissing, giveTo, type Owner, ownerFor } from '../../storage/ownership.js';
 import { replaceFile } from '../../storage/replace-file.js';
+import { readSmallFile } from '../../storage/small-file.js';
 import { OptionError } from '../terminal/option-error.js';
 import type { KeyPair, Subject } from './issue.js';
 
@@ -50,7 +51,7 @@ export function tlsArguments(directory: string, nodeId: number): string[] {
 
 function readFile(label: string): PemFile {
   try {
-    return { label, text: normalizePem(decodeTextFile(fs.readFileSync(label))) };
+    return { label, text: normalizePem(decodeTextFile(readSmallFile(label))) };
   } catch (error) {
     throw unreadable(label, error);
   }

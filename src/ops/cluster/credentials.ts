@@ -3,7 +3,7 @@
  * never a flag's value, because other users of the machine can read a process's arguments.
  */
 
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { tokenBytes, tokenFault } from '../../client/connection/credentials.js';
 import type { TlsTexts } from '../../client/connection/tls-source.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
@@ -15,6 +15,7 @@ import {
   type PemFile,
 } from '../../net/tls/pem.js';
 import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
+import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
 import type { CommandInput } from '../terminal/command.js';
 import { OptionError } from '../terminal/option-error.js';
 import { typedPath, unquoted } from '../terminal/typed-value.js';
@@ -43,12 +44,12 @@ const piped = new Map<string, Buffer>();
 /** A value that is not a path may be a secret that was given by mistake, so it is not shown. */
 function readText(option: string, file: string, isPathShown: boolean): string {
   try {
-    const bytes = piped.get(file) ?? readFileSync(file);
+    const bytes = piped.get(file) ?? readSmallFile(file);
     if (!statSync(file).isFile()) piped.set(file, bytes);
     return decodeTextFile(bytes);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    throw new OptionError(option, `cannot read ${isPathShown ? file : 'the file'} (${code})`);
+    const why = whyUnreadable(error);
+    throw new OptionError(option, `cannot read ${isPathShown ? file : 'the file'} (${why})`);
   }
 }
 

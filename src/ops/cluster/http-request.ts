@@ -1,12 +1,14 @@
 /** Sends one JSON request to a node's HTTP port, with a command's credentials. */
+
 import { once } from 'node:events';
 import type { request as httpRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkCredentials } from '../../client/connection/credentials.js';
+import { MIB } from '../../collections/units.js';
 import { type DialOptions, dialSocket, isLoopback } from '../../net/dial.js';
 import { withDnsFault } from '../../net/name-lookup.js';
+import { readStart } from '../../net/read-start.js';
 import { adviceFor, TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from './credentials.js';
@@ -18,6 +20,7 @@ export interface HttpOptions {
 
 /** A read that one address of a host name has not answered after this also goes to the next. */
 const NEXT_ADDRESS_MS = 250;
+const ANSWER_MIB_MAX = 32;
 
 function connect(endpoint: Endpoint, options: DialOptions): Promise<Socket> {
   return new Promise((resolve, reject) => {
@@ -27,6 +30,12 @@ function connect(endpoint: Endpoint, options: DialOptions): Promise<Socket> {
       reject(fault === undefined ? error : new Error(`${fault}. ${adviceFor(fault)}`));
     });
   });
+}
+
+async function json(response: IncomingMessage): Promise<unknown> {
+  const { text, isWhole } = await readStart(response, ANSWER_MIB_MAX * MIB);
+  if (!isWhole) throw new Error(`its answer is longer than ${ANSWER_MIB_MAX} MiB`);
+  return JSON.parse(text);
 }
 
 async function refusalOf(response: IncomingMessage): Promise<Error> {

@@ -1,13 +1,10 @@
 /** A backup of all shards: a directory that holds an ordinary backup under each shard's name. */
+
 import fs from 'node:fs';
 import path from 'node:path';
 import { SHARD_NAME } from '../../schema/shards/layout.js';
-import { isBackup } from '../../storage/backup/backup-directory.js';
-import {
-  BACKUP_FILE,
-  type BackupRecord,
-  decodeBackup,
-} from '../../storage/backup/backup-record.js';
+import { isBackup, readBackupFile } from '../../storage/backup/backup-directory.js';
+import type { BackupRecord } from '../../storage/backup/backup-record.js';
 import { syncDirectory } from '../../storage/sync-directory.js';
 import { OptionError } from '../terminal/option-error.js';
 
@@ -44,7 +41,7 @@ export function recordsBeside(backup: string, names: readonly string[]): BackupR
   return names.flatMap((name) => {
     const beside = path.resolve(backup, '..', name);
     if (!isBackup(beside)) return [];
-    const record = decodeBackup(fs.readFileSync(path.join(beside, BACKUP_FILE), 'utf8'));
+    const record = readBackupFile(beside);
     return 'clusterId' in record ? [record] : [];
   });
 }

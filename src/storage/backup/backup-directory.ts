@@ -13,6 +13,7 @@ import type { OptionalKeys } from '../encryption/cipher.js';
 import { KEYS_FILE, readKeysFile } from '../encryption/keys-file.js';
 import type { MasterKeys } from '../encryption/master-key.js';
 import type { OnProgress } from '../progress.js';
+import { FileTooLarge, readSmallFile } from '../small-file.js';
 import { loadSnapshot } from '../snapshots/restore.js';
 import {
   chunkFile,
@@ -68,6 +69,16 @@ export function stateOfManifest(manifest: SnapshotManifest) {
   };
 }
 
+/** The directory's BACKUP.json, or what is wrong with it. Throws system errors. */
+export function readBackupFile(directory: string): ReturnType<typeof decodeBackup> {
+  try {
+    return decodeBackup(readSmallFile(path.join(directory, BACKUP_FILE)).toString());
+  } catch (error) {
+    if (error instanceof FileTooLarge) return { found: `is ${error.message}` };
+    throw error;
+  }
+}
+
 /**
  * Reads and restores the whole backup. Throws system errors, and LogError KEY_MISSING or KEY_WRONG.
  */
@@ -80,7 +91,7 @@ export function checkBackup(
   const fault = (file: string, found: string): void => {
     faults.push({ file: path.join(directory, file), found });
   };
-  const text = decodeBackup(fs.readFileSync(path.join(directory, BACKUP_FILE), 'utf8'));
+  const text = readBackupFile(directory);
   if ('newer' in text) {
     fault(BACKUP_FILE, `has format ${text.newer}`);
     return { record: null, machine: null, faults, ignored: [], newerFormat: text.newer };

@@ -62,7 +62,9 @@ for (const [line, file] of [
     const command = run(t, line);
     t.match(command.stderr, /USAGE.*--endpoints/);
     t.strictSame(matching(command, COMMAND_FILE), [`cli/commands/${file}.js`]);
-    t.strictSame(matching(command, /^(core|replica|storage|gateway|guards|pino|lmdb)\//), []);
+    // The one file of storage reads tokens and certificates.
+    const ofNode = matching(command, /^(core|replica|storage|gateway|guards|pino|lmdb)\//);
+    t.strictSame(ofNode, ['storage/small-file.js']);
   });
 }
 

@@ -24,6 +24,7 @@ HTTP_PORT_OFFSET = 100
 """By default, a node's HTTP port is this far above its client port."""
 RELOAD_S = 1
 """Files that stay unusable are read again this often."""
+_FILE_BYTES_MAX = 4 << 20
 
 
 class ClientOptions(TypedDict, total=False):
@@ -139,7 +140,16 @@ def _token(given: object) -> str:
 
 def _stored_token(given: object, file: str | None) -> Reloaded[str]:
     fixed = "" if given is None else _token(given)
-    return Reloaded([file], lambda: _token(Path(file).read_text("utf-8-sig")) if file else fixed)
+    return Reloaded([file], lambda: _token(_read_text(file)) if file else fixed)
+
+
+def _read_text(file: str) -> str:
+    """Read a bounded amount, because the path may be that of a dump."""
+    with Path(file).open("rb") as source:
+        data = source.read(_FILE_BYTES_MAX + 1)
+    if len(data) > _FILE_BYTES_MAX:
+        raise BadRequest(f"it is larger than {_FILE_BYTES_MAX >> 20} MiB")
+    return data.decode("utf-8-sig")
 
 
 def _file(what: str, given: object) -> str | None:

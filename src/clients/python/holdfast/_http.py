@@ -359,7 +359,10 @@ def exchange(
     # After its own request, `http.client` would refuse another one.
     if answer.ends_connection or not plain:
         connection.close()
-    body = json.loads(answer.data or "{}")
+    try:
+        body = json.loads(answer.data or "{}")
+    except RecursionError:
+        body = None
     if not _answers(body, request, "queued" if answer.status == QUEUED else request.expects):
         raise ValueError(f"the response with status {answer.status} is not a node's answer")
     if "error" in body and body["error"]["outcome"] == "none":

@@ -14,6 +14,8 @@ from http.client import HTTPResponse, IncompleteRead
 from typing import NamedTuple, cast
 
 JSON = "application/json"
+ANSWER_BYTES_MAX = 32 << 20
+"""No node sends a longer answer or line."""
 _READ_BYTES = 16_384
 _TEXT = re.compile("[!-~]+")
 _HEAD = re.compile(rb"HTTP/1\.1 (?!204|304)([2-5]\d\d) [ -~]*\r\n((?:[-\w]+:[ -~]*\r\n)+)\r\n")
@@ -101,11 +103,22 @@ def _recv(sock: socket.socket, most: int, until: float) -> bytes:
 def answer_of(response: HTTPResponse) -> Answer:
     headers = headers_of(response)
     is_json = media_type(headers) == JSON
-    data = response.read() if is_json else b""
+    data = b""
+    if is_json:
+        _check_length(response.length or 0)
+        # Without an argument, `read` notices an answer that is shorter than its stated length.
+        data = response.read(ANSWER_BYTES_MAX + 1 if response.length is None else None)
+        _check_length(len(data))
     return Answer(response.status, headers, data, response.will_close or not is_json)
 
 
+def _check_length(length: int) -> None:
+    if length > ANSWER_BYTES_MAX:
+        raise ValueError(f"its answer is longer than {ANSWER_BYTES_MAX >> 20} MiB")
+
+
 def _read_rest(sock: socket.socket, begun: bytes, length: int, until: float) -> bytes:
+    _check_length(length)
     parts, left = [begun], length - len(begun)
     while left > 0:
         parts.append(_recv(sock, min(left, 16 * _READ_BYTES), until))

@@ -10,6 +10,7 @@ from ._connection import is_from_signal
 from ._errors import HoldfastError, Json, Unavailable, error_of
 from ._http import Request
 from ._peers import Attempt
+from ._plain_http import ANSWER_BYTES_MAX
 from ._scope import Scope, block
 from ._sockets import shut_down
 from ._threads import listening
@@ -49,7 +50,7 @@ def _read_line(scope: Scope, stream: HTTPResponse, silence: float) -> bytes:
     scope.check()
     began = _clock.now()
     try:
-        line = stream.readline()
+        line = stream.readline(ANSWER_BYTES_MAX)
     except (OSError, HTTPException, ValueError) as error:
         if is_from_signal(error, began, silence):
             raise
@@ -63,7 +64,7 @@ def _read_line(scope: Scope, stream: HTTPResponse, silence: float) -> bytes:
 def _data_of(kind: str, text: bytes) -> Json:
     try:
         data: Json = json.loads(text)
-    except ValueError:
+    except (ValueError, RecursionError):
         raise Unavailable("the stream of events has a broken message") from None
     if kind != "error":
         return data

@@ -1,7 +1,9 @@
 /** Fetches a small document, directly or through the proxy that the environment names. */
+
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { HttpsProxyAgent } from 'https-proxy-agent';
+import { readStart } from '../../../net/read-start.js';
 import { type ProxyChoice, proxyFor } from './proxy.js';
 
 const ANSWER_BYTES_MAX = 256 * 1_024;
@@ -23,14 +25,9 @@ async function read(url: URL, proxy: ProxyChoice | null, signal: AbortSignal): P
     });
   });
   if (answer.statusCode !== 200) throw new Error(`the answer has the status ${answer.statusCode}`);
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new Error(`the answer exceeds ${ANSWER_BYTES_MAX} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString();
+  const { text, isWhole } = await readStart(answer, ANSWER_BYTES_MAX);
+  if (!isWhole) throw new Error(`the answer exceeds ${ANSWER_BYTES_MAX} bytes`);
+  return text;
 }
 
 /** Rejects with a short message for the operator. Abort `signal` afterwards to free the socket. */

@@ -3,6 +3,7 @@ package holdfast;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -15,6 +16,8 @@ import javax.net.ssl.SSLContext;
  * files are half replaced, its last good value stays. These calls block, and need no mutex.
  */
 final class Credentials {
+  private static final int FILE_BYTES_MAX = 4 << 20;
+
   /** Any of the files may be null. */
   record TlsFiles(Path ca, Path cert, Path key) {}
 
@@ -53,7 +56,7 @@ final class Credentials {
   }
 
   static String readToken(Path file) throws IOException {
-    return new String(Files.readAllBytes(file), UTF_8).replace("\uFEFF", "");
+    return new String(read(file), UTF_8).replace("\uFEFF", "");
   }
 
   /** For a new connection. Returns null without a token. */
@@ -86,7 +89,17 @@ final class Credentials {
     return loaded.context;
   }
 
+  /** Reads a bounded amount, because the path may be that of a dump. */
   private static byte[] read(Path file) throws IOException {
-    return file == null ? null : Files.readAllBytes(file);
+    if (file == null) {
+      return null;
+    }
+    try (InputStream source = Files.newInputStream(file)) {
+      byte[] content = source.readNBytes(FILE_BYTES_MAX + 1);
+      if (content.length > FILE_BYTES_MAX) {
+        throw new IOException(file + " is larger than " + (FILE_BYTES_MAX >> 20) + " MiB");
+      }
+      return content;
+    }
   }
 }
