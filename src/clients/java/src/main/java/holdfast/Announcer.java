@@ -38,6 +38,12 @@ final class Announcer {
     callThread();
   }
 
+  /** Keeps one thread from now on, so that a task also runs while no thread can be started. */
+  void keepThread() {
+    pool.setCorePoolSize(1);
+    pool.prestartCoreThread();
+  }
+
   /** Does nothing unless a task waits and no thread is on its way. */
   void callThread() {
     if (!tasks.isEmpty() && isCalled.compareAndSet(false, true)) {

@@ -5,7 +5,6 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.function.Consumer;
 
@@ -15,6 +14,9 @@ import java.util.function.Consumer;
  * <p>The stages of futures share a pool that grows while they block. The news of a loss never waits
  * for them, and an interrupt does not wait for listeners. The hook and the logger have one thread,
  * which keeps their order.
+ *
+ * <p>Invariant: a report or a line of the log never throws, because its caller may be in the middle
+ * of a change. A task for which no thread can be started waits for a later tick.
  */
 final class Callbacks {
   private static final int REPORTS_MAX = 65_536;
@@ -34,7 +36,6 @@ final class Callbacks {
     losses = new Announcer(threads, "listener");
     interrupts = new Announcer(threads, "interrupt");
     reports = pool(threads, "reports", REPORTS_MAX);
-    reports.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
   }
 
   private static ThreadPoolExecutor pool(Threads threads, String role, int queueMax) {
@@ -44,14 +45,28 @@ final class Callbacks {
     return pool;
   }
 
-  /** Returns false, without running it, after the close. */
-  boolean submit(Runnable listener) {
-    try {
-      listeners.execute(guarded(listener, "a listener failed"));
-      return true;
-    } catch (RejectedExecutionException closed) {
+  void start() {
+    losses.keepThread();
+    interrupts.keepThread();
+  }
+
+  /** Returns false if the pool is closed or its queue is full. */
+  private static boolean execute(ThreadPoolExecutor pool, Runnable task) {
+    // `pool.execute` would not tell whether it has queued a task for which it found no thread.
+    if (pool.isShutdown() || !pool.getQueue().offer(task)) {
       return false;
     }
+    try {
+      pool.prestartCoreThread();
+    } catch (OutOfMemoryError noThread) {
+      // The next tick tries again.
+    }
+    return !(pool.isShutdown() && pool.remove(task));
+  }
+
+  /** Returns false, without running it, after the close. */
+  boolean submit(Runnable listener) {
+    return execute(listeners, guarded(listener, "a listener failed"));
   }
 
   void announceLoss(Runnable listener) {
@@ -68,38 +83,63 @@ final class Callbacks {
     interrupts.callThread();
     losses.callThread();
     Runnable first = listeners.getQueue().peek();
-    if (first != null && first == oldest) {
-      listeners.setMaximumPoolSize(Integer.MAX_VALUE);
-      listeners.setCorePoolSize(2 * Math.max(1, listeners.getPoolSize()));
-    } else if (listeners.getPoolSize() == 0) {
-      listeners.setCorePoolSize(1);
+    try {
+      if (first != null && first == oldest) {
+        listeners.setMaximumPoolSize(Integer.MAX_VALUE);
+        listeners.setCorePoolSize(2 * Math.max(1, listeners.getPoolSize()));
+        listeners.prestartCoreThread();
+      } else if (listeners.getPoolSize() == 0) {
+        listeners.setCorePoolSize(1);
+      }
+      if (!reports.getQueue().isEmpty()) {
+        reports.prestartCoreThread();
+      }
+    } catch (OutOfMemoryError noThread) {
+      // The next tick tries again.
     }
     oldest = first;
   }
 
   void report(Activity.Kind kind, String name, long since, HoldfastException error) {
-    if (hook != null) {
+    if (hook == null) {
+      return;
+    }
+    try {
       var activity = new Activity(kind, name, Duration.ofNanos(Clock.now() - since), error);
-      reports.execute(guarded(() -> hook.accept(activity), "onActivity failed"));
+      execute(reports, guarded(() -> hook.accept(activity), "onActivity failed"));
+    } catch (OutOfMemoryError noHeap) {
+      // The report is dropped, as when the queue is full.
     }
   }
 
   void warn(String message, Throwable error) {
-    reports.execute(() -> logger.log(Level.WARNING, message, error));
+    log(Level.WARNING, message, error);
   }
 
   void debug(String message) {
-    reports.execute(() -> logger.log(Level.DEBUG, message));
+    log(Level.DEBUG, message, null);
+  }
+
+  private void log(Level level, String message, Throwable error) {
+    try {
+      execute(reports, () -> logger.log(level, message, error));
+    } catch (OutOfMemoryError noHeap) {
+      // The line is dropped, as when the queue is full.
+    }
   }
 
   /** What was submitted still runs, and up to 256 listeners cannot block each other. */
   void close() {
     listeners.setMaximumPoolSize(Integer.MAX_VALUE);
-    listeners.setCorePoolSize(listeners.getPoolSize() + Math.min(listeners.getQueue().size(), 256));
-    listeners.shutdown();
-    losses.close();
-    interrupts.close();
-    reports.shutdown();
+    int waiting = Math.min(listeners.getQueue().size(), 256);
+    try {
+      listeners.setCorePoolSize(listeners.getPoolSize() + waiting);
+    } finally {
+      listeners.shutdown();
+      losses.close();
+      interrupts.close();
+      reports.shutdown();
+    }
   }
 
   private Runnable guarded(Runnable work, String complaint) {

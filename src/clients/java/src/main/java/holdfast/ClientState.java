@@ -1,6 +1,7 @@
 package holdfast;
 
 import holdfast.LockOptions.Terms;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -29,6 +30,9 @@ final class ClientState {
 
   /** The leases that all sessions keep for work. */
   final Set<Hold> kept = new LinkedHashSet<>();
+
+  /** The lost leases whose holders are yet to be told, because the heap was full. */
+  final List<Hold> untold = new ArrayList<>();
 
   final Set<Feed> feeds = new HashSet<>();
 
@@ -151,6 +155,9 @@ final class ClientState {
   }
 
   void tick(long now) {
+    while (!untold.isEmpty()) {
+      untold.get(0).tell();
+    }
     List.copyOf(router.all).forEach(shard -> shard.tick(now));
     List.copyOf(acquires).forEach(acquire -> acquire.tick(now));
     List.copyOf(feeds).forEach(feed -> feed.tick(now));

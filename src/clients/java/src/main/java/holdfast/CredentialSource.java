@@ -57,21 +57,25 @@ final class CredentialSource<T> {
     var own = new CountDownLatch(1);
     Reading running = reading.updateAndGet(old -> old.next(now, own));
     if (running.done == own) {
-      scheduler.threads.start(
-          "credentials",
-          () -> {
-            try {
-              read();
-            } finally {
-              own.countDown();
-            }
-          });
+      try {
+        scheduler.threads.start("credentials", () -> readAndTell(own));
+      } catch (OutOfMemoryError noThread) {
+        own.countDown(); // This caller gets the last value, and the next one tries again.
+      }
     }
     boolean isDone = running.done.await(running.since + PATIENCE - now, NANOSECONDS);
     if (!isDone && now - running.since > Clock.SECOND) {
       warn("its source has not answered yet");
     }
     return last.get().value;
+  }
+
+  private void readAndTell(CountDownLatch done) {
+    try {
+      read();
+    } finally {
+      done.countDown();
+    }
   }
 
   /** Waits for as long as the source takes. */

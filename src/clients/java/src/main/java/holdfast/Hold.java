@@ -3,8 +3,9 @@ package holdfast;
 import holdfast.Schema.AcquireReply;
 import holdfast.Schema.RenewReply;
 import java.lang.ref.Reference;
-import java.util.ArrayList;
+import java.util.ArrayDeque;
 import java.util.List;
+import java.util.Queue;
 import java.util.function.Consumer;
 
 /**
@@ -71,10 +72,11 @@ final class Hold {
   private final Session session;
 
   final long heldSince = Clock.now();
-  private final List<Consumer<LeaseLostException>> listeners = new ArrayList<>();
+  private final Queue<Consumer<LeaseLostException>> listeners = new ArrayDeque<>(0);
   private volatile boolean isEnded;
   private volatile LeaseLostException loss;
   private long lostAt;
+  private boolean isInterruptDue;
   private boolean isReleaseSent;
   private boolean isLetGo;
   private boolean isKept;
@@ -184,16 +186,30 @@ final class Hold {
     if (isEnded) {
       return;
     }
-    loss = lossOf(code, reason);
+    LeaseLostException found = lossOf(code, reason);
+    state.untold.add(this);
+    loss = found;
     lostAt = Clock.now();
+    isInterruptDue = interruptible != null;
     end(Activity.Kind.LOST);
+    tell();
+  }
+
+  /** Announces the loss. If the heap is full, the next tick goes on where this has stopped. */
+  void tell() {
     Callbacks callbacks = state.scheduler.callbacks;
-    if (interruptible != null) {
-      state.beginChore(session);
+    if (isInterruptDue) {
       callbacks.interrupt(this::interruptAndRelease);
+      isInterruptDue = false;
+      state.beginChore(session);
     }
-    listeners.forEach(listener -> callbacks.announceLoss(() -> listener.accept(loss())));
-    listeners.clear();
+    while (!listeners.isEmpty()) {
+      Consumer<LeaseLostException> listener = listeners.peek();
+      LeaseLostException own = loss();
+      callbacks.announceLoss(() -> listener.accept(own));
+      listeners.remove();
+    }
+    state.untold.remove(this);
     if (session != null) {
       callbacks.warn(loss.getMessage(), null);
       if (interruptible == null) {

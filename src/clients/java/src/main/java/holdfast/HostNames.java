@@ -62,21 +62,27 @@ final class HostNames {
     }
   }
 
-  private CompletableFuture<List<InetAddress>> lookUp(String host) {
+  CompletableFuture<List<InetAddress>> lookUp(String host) {
     var own = new CompletableFuture<List<InetAddress>>();
     var running = lookups.merge(host, own, (old, fresh) -> old.isDone() ? fresh : old);
     if (running == own) {
-      threads.start(
-          "dns",
-          () -> {
-            try {
-              answers.put(host, List.of(resolver.resolve(host)));
-              own.complete(answers.get(host));
-            } catch (UnknownHostException | RuntimeException e) {
-              own.completeExceptionally(e);
-            }
-          });
+      try {
+        threads.start("dns", () -> ask(host, own));
+      } catch (OutOfMemoryError noThread) {
+        lookups.remove(host, own);
+        own.completeExceptionally(noThread);
+        throw noThread;
+      }
     }
     return running;
+  }
+
+  private void ask(String host, CompletableFuture<List<InetAddress>> answer) {
+    try {
+      answers.put(host, List.of(resolver.resolve(host)));
+      answer.complete(answers.get(host));
+    } catch (UnknownHostException | RuntimeException | Error e) {
+      answer.completeExceptionally(e);
+    }
   }
 }

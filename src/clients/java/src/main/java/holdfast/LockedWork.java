@@ -1,5 +1,6 @@
 package holdfast;
 
+import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 
 /** Runs work under a lease in the caller's thread, and releases the lease afterwards. */
@@ -94,6 +95,17 @@ final class LockedWork {
 
   /** Is called without the mutex. */
   void interrupt() {
+    while (true) {
+      try {
+        interruptIfInside();
+        return;
+      } catch (OutOfMemoryError noHeap) {
+        LockSupport.parkNanos(100 * Clock.MS); // The lease must not be released before this.
+      }
+    }
+  }
+
+  private void interruptIfInside() {
     guard.lock();
     try {
       if (isInside) {

@@ -103,12 +103,19 @@ final class Scheduler {
 
   private void unlock() {
     List<Runnable> wakes = List.of();
-    if (!deferred.isEmpty() && mutex.getHoldCount() == 1) {
-      wakes = deferred;
-      deferred = new ArrayList<>();
+    try {
+      if (!deferred.isEmpty() && mutex.getHoldCount() == 1) {
+        // If the heap is full, the next unlock runs them.
+        List<Runnable> empty = new ArrayList<>();
+        wakes = deferred;
+        deferred = empty;
+      }
+    } finally {
+      mutex.unlock();
     }
-    mutex.unlock();
-    wakes.forEach(Runnable::run);
+    for (int at = 0; at < wakes.size(); at++) {
+      wakes.get(at).run();
+    }
   }
 
   /** A timer cannot be cancelled, so its task must check whether it is still needed. */
@@ -128,6 +135,7 @@ final class Scheduler {
   }
 
   void start(LongConsumer tick) {
+    callbacks.start();
     run(() -> renewer = threads.start("renewal", () -> loop(tick)));
   }
 
@@ -140,13 +148,15 @@ final class Scheduler {
     LockSupport.unpark(renewer);
   }
 
+  /** Nothing but a close ends it. Even a string literal needs heap when it is first used. */
   private void loop(LongConsumer tick) {
+    String complaint = "a step of the renewal thread failed";
     while (!isStopped || !handed.isEmpty()) {
       long sleep = TICK;
       try {
         sleep = get(() -> runDue(tick));
       } catch (Throwable error) {
-        callbacks.warn("a step of the renewal thread failed", error);
+        callbacks.warn(complaint, error);
       }
       Thread.interrupted(); // A stray interrupt would make it spin.
       if (handed.isEmpty() && !isStopped) {

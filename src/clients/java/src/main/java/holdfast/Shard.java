@@ -209,8 +209,8 @@ final class Shard {
 
   private void disconnect(String reason) {
     Connection connection = leader;
-    leader = null;
     scheduler.callbacks.debug("leaving " + connection.address() + ": " + reason);
+    leader = null;
     for (Call call : connection.close()) {
       call.endAttempt(false);
       if (call.isPinned) {

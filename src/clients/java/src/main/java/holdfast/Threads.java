@@ -7,10 +7,13 @@ import java.util.concurrent.ConcurrentHashMap;
 final class Threads {
   private final Set<Thread> made = ConcurrentHashMap.newKeySet();
 
+  /** 0 is the JVM's default. */
+  volatile long stackBytes;
+
   Thread make(String role, Runnable work) {
     made.removeIf(each -> each.getState() == Thread.State.TERMINATED);
     // It inherits no thread-local of whichever caller has caused it.
-    Thread thread = new Thread(null, work, "holdfast-" + role, 0, false);
+    Thread thread = new Thread(null, work, "holdfast-" + role, stackBytes, false);
     thread.setDaemon(true);
     made.add(thread);
     return thread;

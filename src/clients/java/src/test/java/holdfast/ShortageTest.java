@@ -1,0 +1,100 @@
+package holdfast;
+
+import static java.util.concurrent.TimeUnit.SECONDS;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import org.junit.jupiter.api.Test;
+
+/** A JVM that can start no thread for a while, as under a container's {@code pids.max}. */
+class ShortageTest extends Site {
+  /** No system has room for such a stack, so each start of a thread really fails. */
+  private static void refuseThreads(HoldfastClient own, boolean isRefused) {
+    own.state.scheduler.threads.stackBytes = isRefused ? 1L << 60 : 0;
+  }
+
+  private static <T> T result(CompletableFuture<T> future) throws Exception {
+    return future.get(PATIENCE.toSeconds() / 2, SECONDS);
+  }
+
+  @Test
+  void theRenewalThreadOutlivesAFailedStep() throws Exception {
+    Scheduler scheduler = client.state.scheduler;
+    var later = new CompletableFuture<String>();
+    refuseThreads(client, true);
+    scheduler.run(
+        () ->
+            scheduler.after(
+                0,
+                () -> {
+                  scheduler.after(1, () -> later.complete(Thread.currentThread().getName()));
+                  throw new OutOfMemoryError("in a step");
+                }));
+    assertEquals("holdfast-renewal", result(later));
+    try (Warnings warnings = new Warnings()) {
+      scheduler.callbacks.warn("written in the shortage", null);
+      refuseThreads(client, false);
+      until("the warning", () -> warnings.count("written in the shortage") == 1);
+    }
+  }
+
+  @Test
+  void aHolderHearsOfItsLossDuringTheShortage() throws Exception {
+    var held = new CompletableFuture<Lease>();
+    var told = new CompletableFuture<LeaseLostException>();
+    Work<Lease, Void, RuntimeException> work =
+        lease -> {
+          lease.onLost(told::complete);
+          held.complete(lease);
+          new Semaphore(0).acquire();
+          return null;
+        };
+    LockOptions options = LONG.withInterruptOnLoss();
+    var worker =
+        inThread(
+            () ->
+                assertThrows(LeaseLostException.class, () -> client.withLock(name, options, work)));
+    Lease lease = result(held);
+    refuseThreads(client, true);
+    lose(lease);
+    assertEquals("LEASE_EXPIRED", result(told).code());
+    assertEquals("LEASE_EXPIRED", worker.result().get(PATIENCE.toSeconds(), SECONDS).code());
+  }
+
+  @Test
+  void aStageRunsOnceThreadsStartAgain() throws Exception {
+    Lease ahead = rival.acquire(name, LONG);
+    var stage = client.acquireAsync(name, LONG).thenApply(Lease::isHeld);
+    untilQueued(1);
+    refuseThreads(client, true);
+    ahead.release();
+    until("the grant", () -> client.state.scheduler.get(() -> !client.state.holds.isEmpty()));
+    refuseThreads(client, false);
+    assertEquals(true, result(stage.toCompletableFuture()));
+  }
+
+  @Test
+  void aConnectionThatBreaksInTheShortageIsReplacedAfterIt() throws Exception {
+    Relay relay = keep(new Relay());
+    HoldfastClient own = connect(relay.builder());
+    Lease lease = own.acquire(name, LONG);
+    refuseThreads(own, true);
+    relay.cut();
+    relay.heal();
+    until("the break", () -> own.state.scheduler.get(() -> !own.state.router.home().isAnswering()));
+    refuseThreads(own, false);
+    lease.verify();
+    own.acquire(prefix + "later", LONG).release();
+  }
+
+  @Test
+  void aLookupThatCouldNotStartIsRepeated() throws Exception {
+    HostNames names = client.state.dialer.names;
+    refuseThreads(client, true);
+    assertThrows(OutOfMemoryError.class, () -> names.lookUp("localhost"));
+    refuseThreads(client, false);
+    assertEquals(true, result(names.lookUp("localhost")).get(0).isLoopbackAddress());
+  }
+}
