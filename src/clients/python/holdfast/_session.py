@@ -6,6 +6,7 @@ Every timestamp in this module is a reading of `_clock.now()`, in seconds.
 import logging
 import threading
 from contextlib import suppress
+from functools import partial
 
 from . import _clock
 from ._activity import Activity
@@ -18,7 +19,7 @@ from ._mutex import exclusive
 from ._pending import Pending
 from ._scope import Scope, block
 from ._session_state import SessionState
-from ._threads import start_thread
+from ._threads import start_or_run, start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._waits import Waits
 
@@ -144,6 +145,7 @@ class Session(SessionState):
                         self.cleanup.find_abandoned()
                     self.cleanup.resume()
                     self.waits.resume()
+            self._run_unstarted()
             if is_idle:
                 self.cleanup.close()
             self.wake.wait(self._wake_at - _clock.now())
@@ -152,6 +154,14 @@ class Session(SessionState):
                 if self.ending:
                     self._end(*self.ending)  # The caller's thread may have been interrupted.
                 self.cleanup.resume()
+            self._run_unstarted()
+
+    def _run_unstarted(self) -> None:
+        while self.unstarted and not self.scope.process.is_inherited():
+            try:
+                start_or_run(self.unstarted.popleft())
+            except BaseException:  # Not even `sys.exit` in a callback may end the renewals.
+                log.exception("a callback failed")
 
     @exclusive
     def _tick_soon(self) -> None:
@@ -178,8 +188,12 @@ class Session(SessionState):
                 self.transport.skip_node(self.shard)
             self._tried_at = now
             self._retry_at = due = now + patience
-            with suppress(RuntimeError):  # Without a thread, this counts as unanswered.
-                start_thread(self._renew)
+            try:
+                start_thread(self._renew_and_compare)
+            except RuntimeError:
+                # It blocks this thread, so it must end before the next renewal or loss.
+                until = min([due, *(hold.deadline for hold in held)])
+                self.unstarted.append(partial(self._renew, max(0.001, until - now)))
         return min(due, now + TICK_S, *(hold.deadline for hold in held))
 
     def _renewal(self, body: Json) -> Request:
@@ -187,13 +201,17 @@ class Session(SessionState):
         request.lane = "urgent" if body else None
         return request
 
-    def _renew(self) -> None:
+    def _renew_and_compare(self) -> None:
+        if self._renew():
+            self.cleanup.compare()
+
+    def _renew(self, timeout: float = 10) -> bool:
         began = _clock.now()
         if self._is_awaited:
             self._report_failure(Unavailable("no answer has come yet"), 0)
         self._is_awaited = True
         try:
-            reply = block(self.transport.call(self.scope, self._renewal({}), 10, once=True))
+            reply = block(self.transport.call(self.scope, self._renewal({}), timeout, once=True))
         except HoldfastError as error:
             self._is_awaited = False
             if isinstance(error, LeaseLost):
@@ -203,11 +221,11 @@ class Session(SessionState):
                 self._report_failure(error, _clock.now() - began)
                 self._retry_at = _clock.now() + backoff(self._failures)
                 self._tick_soon()
-        else:
-            self._is_awaited = False
-            self._on_renewed(reply)
-            self.transport.report_later(Activity("renewed", "", _clock.now() - began))
-            self.cleanup.compare()
+            return False
+        self._is_awaited = False
+        self._on_renewed(reply)
+        self.transport.report_later(Activity("renewed", "", _clock.now() - began))
+        return True
 
     def _report_failure(self, error: HoldfastError, seconds: float) -> None:
         self._failures += 1

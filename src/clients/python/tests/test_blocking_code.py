@@ -1,5 +1,6 @@
 """Code of the program that blocks delays neither a renewal nor the news of a loss."""
 
+import io
 import logging
 import tempfile
 import threading
@@ -90,7 +91,7 @@ class BlockingCode(NodeTest):
     def test_a_token_file(self):
         lease = self.acquire(token_file=(file := self.token_file()))
         file.write_text("changed")
-        with mock.patch.object(Path, "read_text", self.block):
+        with mock.patch.object(Path, "open", lambda *_: io.BytesIO(self.block().encode())):
             self.outlast_source(lease)
 
     def test_a_missing_file_gives_one_warning(self):

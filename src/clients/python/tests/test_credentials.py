@@ -43,7 +43,7 @@ class Credentials(NodeTest):
     def test_a_file_is_read_again_after_a_failed_read(self):
         config = Config(self.node.url, {"token_file": self.file})
         self.file.write_text("newer")
-        with mock.patch.object(Path, "read_text", side_effect=OSError("too many open files")):
+        with mock.patch.object(Path, "open", side_effect=OSError("too many open files")):
             self.assertEqual(config.token.get(), "old")
         self.assertEqual(config.token.get(), "newer")
 

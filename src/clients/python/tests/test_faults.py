@@ -70,6 +70,24 @@ class Faults(NodeTest):
             self.assertEqual(lease.state, "lost")
         wait_for(lambda: self.node.saw("DELETE /v1/leases/a"))
 
+    def test_a_lease_is_renewed_while_no_thread_can_be_started(self):
+        lease = self.client.acquire("a")
+        with without_threads():
+            for _ in range(2):
+                renewed_at = lease._hold.renewed_at
+                self.skipped += 1300
+                wait_for(lambda before=renewed_at: lease._hold.renewed_at > before)
+        self.assertEqual(lease.state, "held")
+
+    def test_a_loss_is_announced_while_no_thread_can_be_started(self):
+        lease, told = self.client.acquire("a"), []
+        lease.on_lost(lambda _: 1 / 0)
+        lease.on_lost(told.append)
+        with self.assertLogs("holdfast", "ERROR"), without_threads():
+            self.skipped += 3600
+            wait_for(lambda: told)
+        self.assertIsInstance(told[0], holdfast.LeaseLost)
+
     def test_a_task_releases_even_without_a_thread(self):
         async def work():
             lease = holdfast.aio.Lease(self.client.acquire("a"))
