@@ -108,7 +108,9 @@ def answer_of(response: HTTPResponse) -> Answer:
         _check_length(response.length or 0)
         # Without an argument, `read` notices an answer that is shorter than its stated length.
         data = response.read(ANSWER_BYTES_MAX + 1 if response.length is None else None)
-        _check_length(len(data))
+        if (length := len(data)) > ANSWER_BYTES_MAX:
+            del data  # The error of each attempt would keep it through its traceback.
+            _check_length(length)
     return Answer(response.status, headers, data, response.will_close or not is_json)
 
 

@@ -2,6 +2,7 @@
 
 import io
 import tempfile
+import tracemalloc
 import unittest
 from unittest import mock
 
@@ -21,6 +22,17 @@ class Sizes(unittest.TestCase):
                 with self.assertRaisesRegex(ValueError, "longer than 32 MiB"):
                     _plain_http.receive(sock)
                 self.assertLess(sock.tell(), len(LONG))
+
+    def test_the_error_does_not_keep_the_answer(self):
+        sock = Socket(OK + b"\r\n" + LONG, 1 << 20)
+        tracemalloc.start()
+        self.addCleanup(tracemalloc.stop)
+        try:
+            _plain_http.receive(sock)
+        except ValueError:
+            self.assertLess(tracemalloc.get_traced_memory()[0], 8 << 20)
+        else:
+            self.fail("it was accepted")
 
     def test_a_long_line_ends_a_stream(self):
         stream = io.BytesIO(LONG)
