@@ -21,6 +21,9 @@ import java.util.function.Consumer;
 final class Callbacks {
   private static final int REPORTS_MAX = 65_536;
 
+  /** A class that is first initialized while the heap is full fails for good. */
+  private static final Level WARNING = Level.WARNING;
+
   private final System.Logger logger = System.getLogger("holdfast");
   private final Consumer<Activity> hook;
   private final ThreadPoolExecutor listeners;
@@ -107,13 +110,13 @@ final class Callbacks {
     try {
       var activity = new Activity(kind, name, Duration.ofNanos(Clock.now() - since), error);
       execute(reports, guarded(() -> hook.accept(activity), "onActivity failed"));
-    } catch (OutOfMemoryError noHeap) {
+    } catch (VirtualMachineError noHeap) {
       // The report is dropped, as when the queue is full.
     }
   }
 
   void warn(String message, Throwable error) {
-    log(Level.WARNING, message, error);
+    log(WARNING, message, error);
   }
 
   void debug(String message) {
@@ -123,7 +126,7 @@ final class Callbacks {
   private void log(Level level, String message, Throwable error) {
     try {
       execute(reports, () -> logger.log(level, message, error));
-    } catch (OutOfMemoryError noHeap) {
+    } catch (VirtualMachineError noHeap) {
       // The line is dropped, as when the queue is full.
     }
   }

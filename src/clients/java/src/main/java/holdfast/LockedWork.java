@@ -99,7 +99,7 @@ final class LockedWork {
       try {
         interruptIfInside();
         return;
-      } catch (OutOfMemoryError noHeap) {
+      } catch (VirtualMachineError noHeap) {
         LockSupport.parkNanos(100 * Clock.MS); // The lease must not be released before this.
       }
     }

@@ -148,15 +148,23 @@ final class Scheduler {
     LockSupport.unpark(renewer);
   }
 
-  /** Nothing but a close ends it. Even a string literal needs heap when it is first used. */
+  /** Nothing but a close ends it. The first use of any call may need heap, even in a handler. */
   private void loop(LongConsumer tick) {
-    String complaint = "a step of the renewal thread failed";
+    Throwable failure = null;
     while (!isStopped || !handed.isEmpty()) {
       long sleep = TICK;
       try {
         sleep = get(() -> runDue(tick));
       } catch (Throwable error) {
-        callbacks.warn(complaint, error);
+        failure = error;
+      }
+      try {
+        if (failure != null) {
+          callbacks.warn("a step of the renewal thread failed", failure);
+          failure = null;
+        }
+      } catch (Throwable error) {
+        // The next round tries again.
       }
       Thread.interrupted(); // A stray interrupt would make it spin.
       if (handed.isEmpty() && !isStopped) {

@@ -1,14 +1,16 @@
 package holdfast;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
 
-/** A JVM that can start no thread for a while, as under a container's {@code pids.max}. */
+/** A JVM whose heap is full for a while, or that can start no thread, as under {@code pids.max}. */
 class ShortageTest extends Site {
   /** No system has room for such a stack, so each start of a thread really fails. */
   private static void refuseThreads(HoldfastClient own, boolean isRefused) {
@@ -17,6 +19,45 @@ class ShortageTest extends Site {
 
   private static <T> T result(CompletableFuture<T> future) throws Exception {
     return future.get(PATIENCE.toSeconds() / 2, SECONDS);
+  }
+
+  /** Fills the heap for several ticks, and ends with 0 if the renewal thread then still works. */
+  static final class FullHeap {
+    private static volatile Object[] ballast;
+
+    public static void main(String[] endpoints) throws Exception {
+      HoldfastClient own = Site.builder(endpoints[0]).connect();
+      own.acquire(endpoints[1], LONG);
+      int size = 1 << 18;
+      for (long end = System.nanoTime() + Clock.SECOND; size > 1 || System.nanoTime() < end; ) {
+        try {
+          Object[] more = new Object[size];
+          more[0] = ballast;
+          ballast = more;
+        } catch (OutOfMemoryError full) {
+          size = Math.max(1, size / 2);
+        }
+      }
+      ballast = null;
+      var ticked = new CompletableFuture<Boolean>();
+      Scheduler scheduler = own.state.scheduler;
+      scheduler.run(() -> scheduler.after(0, () -> ticked.complete(true)));
+      result(ticked);
+    }
+  }
+
+  @Test
+  void theRenewalThreadOutlivesAFullHeap() throws Exception {
+    String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+    String path = System.getProperty("java.class.path");
+    String main = FullHeap.class.getName();
+    Process process =
+        new ProcessBuilder(java, "-Xmx16m", "-XX:+UseSerialGC", "-cp", path, main, NODE, name)
+            .redirectErrorStream(true)
+            .start();
+    keep(process::destroyForcibly);
+    String output = new String(process.getInputStream().readAllBytes(), UTF_8);
+    assertEquals(0, process.waitFor(), output);
   }
 
   @Test
