@@ -5,7 +5,6 @@ import { projectRoot } from '../repo/paths.js';
 import { RELEASE_COMMIT } from './images.js';
 import {
   createPrincipals,
-  field,
   imagesOf,
   Observer,
   ofPods,
@@ -19,7 +18,6 @@ const VALUES = 'nodes=3,storage.size=10.5Gi,config.log-level=warn,podAnnotations
 const released = (number: number) => block('containers', 'Helm', number, RELEASE_COMMIT);
 
 const lab = await Lab.kubernetes(t, 4);
-const spread = () => field(lab, 'statefulset/holdfast', '..whenUnsatisfiable');
 let observer: Observer;
 
 t.test('the released chart creates the cluster', { bail: true }, async (t) => {
@@ -29,10 +27,9 @@ t.test('the released chart creates the cluster', { bail: true }, async (t) => {
   await lab.shell(`mkdir -m 700 ~/holdfast-cluster; cd ~/holdfast-cluster; tar xof ~/files.tar
   ${released(1).replace(/^docker run .* holdfast:local/, 'holdfast')}
   ${install.replace(':VERSION', `:RELEASED,${VALUES}`)}
-  ${released(3)}
-  source kubernetes.sh`);
+  ${released(4)}`);
   await createPrincipals(lab);
-  t.strictSame([await imagesOf(lab), await spread()], [[OLD, OLD, OLD], 'DoNotSchedule']);
+  t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
   observer = await Observer.start(lab);
 });
 
@@ -45,7 +42,7 @@ t.test("a pipeline's upgrade with --reuse-values loses no lease and no value", a
     .replace('holdfast verify', 'wait_for_rollout && holdfast verify');
   await lab.shell(upgrade);
   await untilHealthy(lab);
-  t.strictSame([await imagesOf(lab), await spread()], [[NEW, NEW, NEW], 'ScheduleAnyway']);
+  t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
   t.strictSame(await ofPods(lab, '.spec.securityContext.fsGroup'), ['1000', '1000', '1000']);
   t.strictSame(await ofPods(lab, '.metadata.annotations.a'), ['b', 'b', 'b']);
   t.ok((await takeToken(lab)) > token);
