@@ -22,12 +22,20 @@ import {
 const SAFE_SHARE = 0.975;
 const SUSPEND_SECONDS = 1_000_000;
 
-/** As `scene.claim`, and checks it against the times at which the relay received the requests. */
-async function checkDeadline(scene: Scene, grant: Grant, ttlMs: number): Promise<number> {
+/**
+ * As `scene.claim`, and checks it against the times at which the relay received the requests. After
+ * a wait, a TTL may also count from the grant, which has happened by `grantedByMs`.
+ */
+async function checkDeadline(
+  scene: Scene,
+  grant: Grant,
+  ttlMs: number,
+  grantedByMs = 0,
+): Promise<number> {
   const claimedUntilMs = await scene.claim(grant);
   if (claimedUntilMs === 0) return 0;
   const requests = [...scene.traffic.answered('acquire'), ...scene.traffic.answered('renew')];
-  const sentAtMs = Math.max(...requests.map((call) => call.receivedAtMs));
+  const sentAtMs = Math.max(grantedByMs, ...requests.map((call) => call.receivedAtMs));
   const excessMs = Math.floor(claimedUntilMs - (sentAtMs + ttlMs * SAFE_SHARE));
   assert.ok(excessMs <= ROUNDING_MS, `the safe deadline is ${excessMs} ms too late`);
   return claimedUntilMs;
@@ -106,11 +114,13 @@ export const DEADLINES: readonly Scenario[] = [
       const other = await scene.acquire(client, { ttl_ms: scene.shortMs }, `${scene.name}-other`);
       for (let round = 0; round < 3; round += 1) await scene.renewed(other);
       await rival.release(PATIENT);
+      const grantedByMs = scene.nowMs();
       await assert.doesNotReject(request.result, 'expected a lease after the wait');
       const keys = new Set(scene.traffic.of('acquire').map(({ key }) => key));
       assert.equal(keys.size, 2, 'expected a lease after the wait, but it queued again');
       const grant = await scene.granted(client, request);
-      assert.ok(await checkDeadline(scene, grant, scene.shortMs), 'the lease cannot be used');
+      const untilMs = await checkDeadline(scene, grant, scene.shortMs, grantedByMs);
+      assert.ok(untilMs, 'the lease cannot be used');
     },
   },
   {
