@@ -85,13 +85,13 @@ t.test('a mistake stops only the commands that it concerns, and is kept', async 
 });
 
 t.test('a file that cannot be read is not taken for none', async (t) => {
-  const { readFileSync } = fs;
-  const refuse = (file: string, ...rest: []) => {
+  const { openSync } = fs;
+  const refuse = (file: string, ...rest: [string]) => {
     if (file === FILE) throw Object.assign(new Error('denied'), { code: 'EACCES' });
-    return readFileSync(file, ...rest);
+    return openSync(file, ...rest);
   };
   // Root can read a file of any mode.
-  patchFs(t, { readFileSync: refuse });
+  patchFs(t, { openSync: refuse });
   t.throws(() => used(), /cannot be read \(EACCES\)/);
   t.match(used({ endpoints: 'x:1' }).join(), /^x:1,,no profile is used.*EACCES/);
   t.strictSame(used({ profile: 'none' }), [undefined, undefined]);
