@@ -13,8 +13,9 @@ import { Teardown } from '../clients/teardown.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { Fleet } from './fleet.js';
 import { type Growth, growthOf, growthTable, type Sample } from './growth.js';
+import { Incumbent } from './incumbent.js';
 import { Operator } from './operator.js';
-import { Resident } from './resident.js';
+import { RESIDENTS, Resident } from './resident.js';
 import { SoakCluster } from './soak-cluster.js';
 import { type Usage, usageOf } from './usage.js';
 import { noVisits, Visitor } from './visitor.js';
@@ -128,6 +129,7 @@ async function run(): Promise<string[]> {
   }
   const soak = await SoakCluster.start(end, flags.minutes, flags.plantLeaks === true);
   const operator = await Operator.start(end, soak, runMs);
+  const incumbent = await Incumbent.start(end, soak, RESIDENTS);
   const residents = await Resident.startAll(end, soak, flags.rate, flags.plantLeaks === true);
   const ending = new AbortController();
   end.teardown(() => ending.abort());
@@ -144,7 +146,8 @@ async function run(): Promise<string[]> {
   const { growth, unfilled } = await observe(soak, residents);
   ending.abort();
   await others;
-  const faults = (await Promise.all(residents.map((each) => each.stop()))).flat();
+  const faults = await incumbent.resign();
+  faults.push(...(await Promise.all(residents.map((each) => each.stop()))).flat());
   faults.push(...(await leftOver(soak)));
   const settled = await soak.cluster.settled(SETTLED_MS_MAX);
   if (new Set(settled.map(({ digest }) => digest)).size !== 1) faults.push('the digests differ');

@@ -1,7 +1,8 @@
 /**
- * Runs the long-lived process of each client, from residents/. Such a process holds one lease all
- * the time, churns locks and watches, and prints its counts each second as a line of JSON. When its
- * standard input ends, it releases that lease, and exits with 0 if it still had it.
+ * Runs the long-lived process of each client, from residents/. Such a process holds one lease and
+ * stands by in one election all the time. It churns locks and watches, and prints its counts each
+ * second as a line of JSON. When its standard input ends, it exits with 0 if it wins that election
+ * and still has its lease.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,10 +10,12 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
+import { clientSources, compileJava } from '../../loadtest/java/programs.js';
 import type { Teardown } from '../clients/teardown.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { GO_ENVIRONMENT } from '../integration/clients/go-environment.js';
-import { compiledFile, projectFile } from '../repo/paths.js';
+import { javaHome } from '../repo/java.js';
+import { compiledFile, projectFile, projectRoot } from '../repo/paths.js';
 import { leakEnvironment } from './leaks.js';
 import type { SoakCluster } from './soak-cluster.js';
 import type { Subject } from './usage.js';
@@ -24,7 +27,19 @@ export interface ResidentCounts {
   failures: number;
 }
 
+export const RESIDENTS = ['TypeScript', 'Python', 'Go', 'Java'] as const;
+
 const START_MS_MAX = 60_000;
+const STOP_MS_MAX = 120_000;
+/** A JVM's size says little about its heap, so that is fixed and small, and a leak ends the JVM. */
+const JVM_FLAGS = [
+  '-Xms24m',
+  '-Xmx24m',
+  '-XX:+AlwaysPreTouch',
+  '-XX:+ExitOnOutOfMemoryError',
+  '-XX:+UseSerialGC',
+  '-XX:TieredStopAtLevel=1',
+];
 const run = promisify(execFile);
 
 export class Resident implements Subject {
@@ -49,6 +64,9 @@ export class Resident implements Subject {
     const go = path.join(end.directory(), 'resident');
     const cwd = projectFile('test/soak/residents/go');
     await run('go', ['build', '-o', go], { cwd, env: { ...process.env, ...GO_ENVIRONMENT } });
+    const classes = end.directory();
+    const source = projectFile('test/soak/residents/java/Resident.java');
+    await compileJava([source, ...clientSources(projectRoot)], classes, classes);
     // A version manager's shim would be measured in place of the interpreter.
     const python = (await run('python3', ['-c', 'import sys; print(sys.executable)'])).stdout;
     const env = {
@@ -59,10 +77,11 @@ export class Resident implements Subject {
       PYTHONPATH: projectFile('src/clients/python'),
       ...leakEnvironment(isLeaking ? 'memory' : undefined),
     };
-    const commands = {
+    const commands: Record<(typeof RESIDENTS)[number], string[]> = {
       TypeScript: [process.execPath, compiledFile('test/soak/residents/typescript.ts'), `${rate}`],
       Python: [python.trim(), '-B', projectFile('test/soak/residents/python.py')],
       Go: [go],
+      Java: [path.join(javaHome(), 'bin/java'), ...JVM_FLAGS, '-cp', classes, 'soak.Resident'],
     };
     const residents = Object.entries(commands).map(([name, [file = '', ...words]]) => {
       const all = [...words, soak.tokenFile];
@@ -79,7 +98,10 @@ export class Resident implements Subject {
   /** Resolves with what went wrong, a line each. */
   async stop(): Promise<string[]> {
     this.child.stdin?.end();
+    const timer = setTimeout(() => this.child.kill('SIGKILL'), STOP_MS_MAX);
     const [status, signal] = await this.exited;
-    return status === 0 ? [] : [`${this.name}: it lost its lease, or failed (${signal ?? status})`];
+    clearTimeout(timer);
+    if (status === 0) return [];
+    return [`${this.name}: it lost its lease, was not elected, or failed (${signal ?? status})`];
   }
 }

@@ -70,6 +70,8 @@ export async function testJava(t: Test, checks: readonly string[], runs: [JavaRu
   cpSync(projectFile('src/clients/java/.mvn'), path.join(module, '.mvn'), { recursive: true });
   // The formatter also reads the benchmark's workers, whose libraries only the benchmark fetches.
   cpSync(projectFile('loadtest/java'), path.join(module, 'src/bench'), { recursive: true });
+  const resident = projectFile('test/soak/residents/java');
+  cpSync(resident, path.join(module, 'src/soak'), { recursive: true });
   const build = [...checks, 'test-compile'];
   const built = maven(module, build, { version: runs[0].version });
   // Idle nodes use CPU time, so they start only after the build.

@@ -5,6 +5,7 @@ import json
 import random
 import sys
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from threading import Event, Lock, Thread
 
 import holdfast
@@ -60,6 +61,7 @@ def report(_: holdfast.Client) -> None:
 
 def main() -> None:
     with holdfast.Client(token_file=sys.argv[1]) as client, client.lock("resident/python") as held:
+        standby = ThreadPoolExecutor().submit(client.lead, "standby/Python", "python", id)
         steps = [report, *[lock] * CALLERS, *[watch] * WATCHERS]
         threads = [Thread(target=repeat, args=(step, client), daemon=True) for step in steps]
         for thread in threads:
@@ -69,6 +71,7 @@ def main() -> None:
         client.acquire("bell").release()  # This event ends the watches.
         for thread in threads:
             thread.join()
+        standby.result()
         held.check()
 
 

@@ -82,6 +82,7 @@ async function ring(): Promise<void> {
 
 const report = (): void => console.log(JSON.stringify(counts));
 const held = await client.acquire('resident/typescript');
+const standby = client.elect('standby/TypeScript', 'typescript', { waitMs: Infinity });
 const reports = setInterval(report, 1_000);
 const work = [burst, ring, ...Array.from({ length: WATCHERS }, () => watch)].map(repeat);
 await once(process.stdin.resume(), 'end');
@@ -89,5 +90,6 @@ ending.abort();
 await Promise.all(work);
 clearInterval(reports);
 report();
+await (await standby).resign();
 await held.renew();
 await client.close();

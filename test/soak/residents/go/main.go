@@ -107,7 +107,13 @@ func main() {
 		log.Fatal(err)
 	}
 	err = client.WithLock(ctx, "resident/go", func(_ context.Context, held *holdfast.Lease) error {
+		elected := make(chan error)
+		resign := func(context.Context, *holdfast.Leadership) error { return nil }
+		go func() { elected <- client.Lead(ctx, "standby/Go", "go", resign) }()
 		churn(client)
+		if err := <-elected; err != nil {
+			return err
+		}
 		return held.Err()
 	})
 	if err != nil {
