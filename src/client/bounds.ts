@@ -28,7 +28,7 @@ export const ABORT_WAIT_MS = 1_500;
 /** How long acquireInOrder first keeps a lock out of order, after a deadlock. It doubles. */
 export const OUT_OF_ORDER_MS = 250;
 
-/** Requests unanswered on one connection. Full: the next ones wait in the client. */
+/** Requests unanswered on one connection, without queued waits. Full: the next ones wait in the client. */
 export const IN_FLIGHT_MAX = 8_192;
 /** A turn's requests are written in parts of this size, so that the cluster works meanwhile. */
 export const WRITE_REQUESTS_MAX = 512;
@@ -36,6 +36,8 @@ export const WRITE_REQUESTS_MAX = 512;
 export const WAITING_REQUESTS_MAX = 65_536;
 /** Sequences of one session in flight or unacknowledged. Full: the next acquire waits. */
 export const SESSION_SEQUENCES_MAX = 1_024;
+/** The pause after an `acknowledge` has failed. */
+export const ACKNOWLEDGE_PAUSE_MS = 250;
 /** Releases and cancels that are repeated in the background. Full: the new one is counted, lost. */
 export const CLEANUP_TASKS_MAX = 65_536;
 

@@ -133,6 +133,7 @@ function withBoundListener(spec: CallSpec): CallSpec {
     onFailure: (error) => scope.runInAsyncScope(() => listener.onFailure(error)),
     onQueued: () => listener.onQueued?.(),
     onMoving: () => listener.onMoving?.() ?? true,
+    onWindowFull: () => listener.onWindowFull?.(),
   };
   return { ...spec, listener: bound };
 }

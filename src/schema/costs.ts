@@ -75,6 +75,7 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   Cancel: CHANGE,
   Upgrade: CHANGE,
   Downgrade: CHANGE,
+  Acknowledge: CHANGE,
   KeepWaits: FIXED,
 
   Settings: FIXED,

@@ -79,6 +79,8 @@ const CONVERSION = {
   ],
 } as const;
 
+const FEATURE_LEVEL_ACKNOWLEDGE = 13;
+
 export const LOCK_COMMANDS = {
   SessionOpen: {
     number: 32,
@@ -290,6 +292,23 @@ export const LOCK_COMMANDS = {
       path: '/v1/leases/{lease_id}/downgrade',
       answer: 'Conversion',
       echoesPath: true,
+    },
+  },
+  Acknowledge: {
+    number: 51,
+    level: FEATURE_LEVEL_ACKNOWLEDGE,
+    verb: 'self',
+    meaning: 'Acknowledges results of a session without an acquire. It never adds to the state.',
+    session: 'needed',
+    isRepeatable: true,
+    fields: [],
+    replyFields: [],
+    http: {
+      method: 'POST',
+      path: '/v1/sessions/{session_id}/acknowledge',
+      answer: 'Acknowledgement',
+      echoesPath: true,
+      confirms: 'acknowledged',
     },
   },
   KeepWaits: {

@@ -210,6 +210,10 @@ class Acquisition implements CallListener, SessionRequest {
     return this.#call.hasLostAttempt;
   }
 
+  onWindowFull(): void {
+    this.#sessionCore?.acknowledger.send(0);
+  }
+
   #beginWait(): void {
     if (!this.#hasWaited) this.#timeLeft.extend(this.#plan.extensionMs);
     this.#hasWaited = true;

@@ -182,9 +182,10 @@ export class Leader implements ConnectionListener {
     if (isSuccess) this.#onSuccess(connection, call, reply);
     if (reply.code === ErrorCode.Queued) {
       call.queued();
+      this.#dispatchWaiting();
       return;
     }
-    call.attemptAnswered(reply.clusterTimeMs >= 0);
+    call.attemptAnswered(isSuccess || hasAcknowledged(call, reply));
     call.answeredBy = connection;
     if (isSuccess || answersProbe(call, reply)) call.settle(reply);
     else this.#onRefusal(connection, call, reply);
@@ -252,7 +253,11 @@ export class Leader implements ConnectionListener {
   #onFinalRefusal(connection: Connection, call: Call, error: HoldfastError): void {
     const { binding } = call.spec;
     const isDetached = error.number === ErrorCode.Forbidden && call.refusals < ATTACHES_MAX;
-    if (isWindowFull(error) || isOverRate(error) || isOverShare(error)) {
+    if (isWindowFull(error)) {
+      call.hasRefusedSingles ||= error.number === ErrorCode.BadRequest;
+      call.spec.listener?.onWindowFull?.();
+      this.#retry(call, error);
+    } else if (isOverRate(error) || isOverShare(error)) {
       this.#retry(call, error);
     } else if (error.number === ErrorCode.DeadlinePassed && this.#waitedForLeader(call)) {
       call.fail(this.#leaderless);
@@ -331,7 +336,7 @@ export class Leader implements ConnectionListener {
       this.#sessions.park(call, binding);
       return;
     }
-    if (isEssential === true || current.unanswered < IN_FLIGHT_MAX) {
+    if (isEssential === true || current.inFlight < IN_FLIGHT_MAX) {
       current.send(call);
       return;
     }
@@ -356,7 +361,7 @@ export class Leader implements ConnectionListener {
     for (;;) {
       const current = this.#tracker.leader;
       if (current === undefined) return;
-      const call = this.#waiting.take(current.unanswered < IN_FLIGHT_MAX);
+      const call = this.#waiting.take(current.inFlight < IN_FLIGHT_MAX);
       if (call === undefined) return;
       this.#dispatch(call);
     }
@@ -407,6 +412,12 @@ function answersProbe({ spec }: Call, { code, clusterTimeMs }: Reply): boolean {
   return spec.isTimeProbe === true && code === ErrorCode.DeadlinePassed && clusterTimeMs >= 0;
 }
 
+/** True if the cluster has applied all the acknowledgements of a request that it has refused. */
+function hasAcknowledged({ spec }: Call, { clusterTimeMs, fields }: Reply): boolean {
+  const isOnlyThat = spec.operation[0] === CommandKind.Acknowledge;
+  return clusterTimeMs >= 0 && fields[0] !== 'acknowledged' && !isOnlyThat;
+}
+
 /** An earlier attempt of the call may have had an effect, whatever `error` says of itself. */
 function failWith(call: Call, error: HoldfastError): void {
   call.fail(call.mayHaveEffect ? withOutcome(error, 'unknown') : error);
@@ -432,7 +443,8 @@ function isOverShare(error: HoldfastError): boolean {
   return error.number === ErrorCode.Limit && error.details.field === 'operations';
 }
 
-/** The session's window is full. Nothing was stored, so the same sequence number may be resent. */
-function isWindowFull(error: HoldfastError): boolean {
-  return error.number === ErrorCode.Limit && error.details.field === 'sequence';
+/** The sequence or a single ack is beyond the window. Nothing was stored, so it may be resent. */
+function isWindowFull({ number, details: { field } }: HoldfastError): boolean {
+  if (number === ErrorCode.BadRequest) return field === 'acknowledged';
+  return number === ErrorCode.Limit && field === 'sequence';
 }

@@ -4,6 +4,8 @@
  */
 
 import type { Link, LinkedList } from '../../collections/linked-list.js';
+import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
+import { CommandKind } from '../../schema/commands.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { ClientContext } from '../context.js';
@@ -44,6 +46,8 @@ export interface CallListener {
   onQueued?(): void;
   /** Called for each SHARD_MOVING. False fails the call, which is otherwise resent. */
   onMoving?(): boolean;
+  /** Called when the call is resent because the cluster's window has refused it. */
+  onWindowFull?(): void;
 }
 
 /** A listener of two functions. */
@@ -143,6 +147,8 @@ export class Call {
   isSettled = false;
   isQueued = false;
   hasWaited = false;
+  /** The cluster has refused the singles of an attempt, so later ones carry none. */
+  hasRefusedSingles = false;
   /** Included in the message of a timeout. */
   lastError: HoldfastError | undefined;
 
@@ -223,7 +229,10 @@ export class Call {
     const { sequences, operation, request } = this.spec;
     if (request !== undefined) request.firstSentAt ??= sentAt;
     if (sequences === undefined) return operation;
-    const acknowledgement = sequences.acknowledge();
+    const acknowledgement =
+      operation[0] === CommandKind.Acknowledge
+        ? sequences.acknowledgeLowest()
+        : sequences.acknowledge(this.hasRefusedSingles ? 0 : ACKNOWLEDGED_SINGLES_MAX);
     this.#acknowledgement = acknowledgement;
     const { cumulative, singles } = acknowledgement;
     operation[ACKNOWLEDGED_ELEMENT] = singles.length === 0 ? cumulative : [cumulative, ...singles];
@@ -243,7 +252,7 @@ export class Call {
     return this.sample;
   }
 
-  /** The current attempt was answered. `wasApplied` is true when a log entry carried it. */
+  /** The current attempt was answered. `wasApplied` says that of all its acknowledgements. */
   attemptAnswered(wasApplied: boolean): void {
     this.#isAttempting = false;
     this.#endAcknowledgement(wasApplied);

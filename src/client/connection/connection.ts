@@ -144,6 +144,11 @@ export class Connection implements Greeted {
     return this.#protocol.pending.size;
   }
 
+  /** The unanswered calls, without the waits and watches that the node has accepted. */
+  get inFlight(): number {
+    return this.unanswered - this.#queued.size;
+  }
+
   /** True when requests were written and no byte has arrived since, even if all have timed out. */
   get isAnswerDue(): boolean {
     return this.#isAnswerDue;
@@ -151,7 +156,7 @@ export class Connection implements Greeted {
 
   /** True while the node owes an answer, other than the end of a wait or a watch. */
   get isWaiting(): boolean {
-    return this.#isAnswerDue || this.unanswered > this.#queued.size;
+    return this.#isAnswerDue || this.inFlight > 0;
   }
 
   /** Time since the last byte arrived, not counting time when the connection was idle. */
@@ -245,7 +250,7 @@ export class Connection implements Greeted {
     const sentAt = this.#context.clock.read();
     const wasIdle = protocol.pending.size === batch.length && !this.#isAnswerDue;
     if (wasIdle) this.times.heardAtMs = sentAt.awakeMs;
-    const wasWaiting = this.#isAnswerDue || this.unanswered - this.#queued.size > batch.length;
+    const wasWaiting = this.#isAnswerDue || this.inFlight > batch.length;
     if (!wasWaiting) this.times.waitingSinceMs = sentAt.awakeMs;
     this.watcher?.onWritten(sentAt.awakeMs);
     for (const call of batch) {

@@ -3,7 +3,11 @@
  * result is final for the caller. A queued acquire is not settled, because the cluster rejects a
  * request that acknowledges a pending wait.
  *
- * Invariant: memory follows the window and the waits, however many sequences a wait outlasts.
+ * Invariants, which the windows of Go and Java share (test/clients/window-cases.txt):
+ * - Memory follows the window and the waits, however many sequences a wait outlasts.
+ * - Acknowledgements do not depend on acquires, which may all be refused. Whenever more singles are
+ *   unsent than one acquire can carry, the session sends the command `acknowledge`. So once nothing
+ *   is under way, the window has room, and the next acquire acknowledges everything that is left.
  */
 
 import { assert } from '../../collections/assert.js';
@@ -32,15 +36,17 @@ export class Sequences {
   #known = 0;
   /** Settled or seen in the queue, above #known. */
   readonly #reached = new Set<number>();
-  /** Settled above the cumulative ack and not yet carried by a request. */
+  /** The greatest cumulative ack that the cluster has applied. */
+  #confirmed = 0;
+  /** Settled above the cumulative ack, and not known to be acknowledged at the cluster. */
+  readonly #singles = new Set<number>();
+  /** Those of #singles that no request is carrying. */
   readonly #unsent = new Set<number>();
   /** Sent or about to be, neither settled nor queued. */
   #open = 0;
   /** The queued sequences. Those up to #known have a link in #waits, which is in rising order. */
   readonly #queued = new Map<number, Link<number> | null>();
   readonly #waits = new LinkedList<number>();
-  /** Carried by a request that is not answered yet. */
-  #carried = 0;
 
   /** `windowMax`: sequences that may be open or unacknowledged, 1 … SESSION_SEQUENCES_MAX. */
   constructor(windowMax: number = SESSION_SEQUENCES_MAX) {
@@ -54,16 +60,24 @@ export class Sequences {
 
   /**
    * True when the next sequence is inside the window of the cluster. The singles that its request
-   * will carry do not count: only acquires carry them, so a full window could never drain.
+   * will carry do not count. A cluster of 0.6.0 has no `acknowledge`, so there is always room when
+   * nothing is under way.
    */
   get hasCapacity(): boolean {
-    const unsent = Math.max(0, this.#unsent.size - ACKNOWLEDGED_SINGLES_MAX);
-    const unacknowledged = this.#open + unsent + this.#carried;
-    return this.#last + 1 <= this.#floor + this.#windowMax && unacknowledged < this.#windowMax;
+    const underWay = this.#open + this.#singles.size - this.#unsent.size;
+    const left = Math.max(0, this.#unsent.size - ACKNOWLEDGED_SINGLES_MAX);
+    const hasRoom = underWay === 0 || underWay + left < this.#windowMax;
+    return hasRoom && this.#last < this.#known + this.#windowMax;
   }
 
-  get #floor(): number {
-    return Math.max(this.#cumulative, this.#known);
+  /** True while the session must send `acknowledge`. */
+  get isBacklogged(): boolean {
+    return this.#unsent.size > ACKNOWLEDGED_SINGLES_MAX;
+  }
+
+  /** The cluster keeps at most this many results that are no longer needed. */
+  get unacknowledged(): number {
+    return this.#cumulative - this.#confirmed + this.#singles.size;
   }
 
   /** Takes the next number, starting at 1. Requires hasCapacity. */
@@ -93,35 +107,47 @@ export class Sequences {
       if (!this.#queued.delete(sequence)) return;
     }
     this.#raiseCumulative();
-    if (sequence > this.#cumulative) this.#unsent.add(sequence);
+    if (sequence <= this.#cumulative) return;
+    this.#singles.add(sequence);
+    this.#unsent.add(sequence);
   }
 
-  /** The acknowledgement for the next request. Pass it to confirm() or requeue() exactly once. */
-  acknowledge(): Acknowledgement {
+  /** The acknowledgement for an acquire. Pass it to confirm() or requeue(). */
+  acknowledge(singlesMax: number = ACKNOWLEDGED_SINGLES_MAX): Acknowledgement {
     if (this.#unsent.size === 0) return new Acknowledgement(this.#cumulative, NO_SINGLES);
     const singles: number[] = [];
     for (const single of this.#unsent) {
-      if (singles.length === ACKNOWLEDGED_SINGLES_MAX) break;
+      if (singles.length === singlesMax) break;
       singles.push(single);
       this.#unsent.delete(single);
     }
-    this.#carried += singles.length;
     return new Acknowledgement(this.#cumulative, singles);
   }
 
-  /** The request that carried it was applied. */
-  confirm(acknowledgement: Acknowledgement): void {
-    this.#carried -= acknowledgement.singles.length;
-    assert(this.#carried >= 0, 'an acknowledgement is confirmed or requeued once');
+  /**
+   * The acknowledgement for the command `acknowledge`. The cluster takes no refused sequence behind
+   * a gap, so it has the lowest singles, even those on an acquire that may yet be refused.
+   */
+  acknowledgeLowest(): Acknowledgement {
+    const singles = [...this.#singles].sort((a, b) => a - b).slice(0, ACKNOWLEDGED_SINGLES_MAX);
+    for (const single of singles) this.#unsent.delete(single);
+    return new Acknowledgement(this.#cumulative, singles);
   }
 
-  /** The request that carried it may not have been applied, so its singles are sent again. */
-  requeue(acknowledgement: Acknowledgement): void {
-    this.#carried -= acknowledgement.singles.length;
-    assert(this.#carried >= 0, 'an acknowledgement is confirmed or requeued once');
-    for (const single of acknowledgement.singles) {
-      if (single > this.#cumulative) this.#unsent.add(single);
-    }
+  /** The cluster has applied all of it. */
+  confirm({ cumulative, singles }: Acknowledgement): void {
+    if (cumulative > this.#confirmed) this.#confirmed = cumulative;
+    if (this.#singles.size > 0) for (const single of singles) this.#forget(single);
+  }
+
+  /** The cluster may not have applied all of it, so its singles are sent again. */
+  requeue({ singles }: Acknowledgement): void {
+    for (const single of singles) if (this.#singles.has(single)) this.#unsent.add(single);
+  }
+
+  #forget(single: number): void {
+    this.#singles.delete(single);
+    this.#unsent.delete(single);
   }
 
   #isOpen(sequence: number): boolean {
@@ -145,17 +171,17 @@ export class Sequences {
 
   /** Raises the cumulative ack as far as the oldest wait allows, and drops the covered singles. */
   #raiseCumulative(): void {
-    const unsent = this.#unsent;
+    const singles = this.#singles;
     const from = this.#cumulative;
     const to = (this.#waits.first?.value ?? this.#known + 1) - 1;
     assert(to >= from, 'I6: the cumulative ack never falls');
     this.#cumulative = to;
-    if (unsent.size === 0) return;
+    if (singles.size === 0) return;
     // A long wait may end far below the newest sequence, so this walks the shorter of the two.
-    if (to - from <= unsent.size) {
-      for (let sequence = from + 1; sequence <= to; sequence += 1) unsent.delete(sequence);
+    if (to - from <= singles.size) {
+      for (let sequence = from + 1; sequence <= to; sequence += 1) this.#forget(sequence);
     } else {
-      for (const sequence of unsent) if (sequence <= to) unsent.delete(sequence);
+      for (const sequence of singles) if (sequence <= to) this.#forget(sequence);
     }
   }
 }

@@ -50,11 +50,13 @@ func (s *session) number(r *request, p *pending, body *terms, isFirst bool, sing
 func (s *session) onSequenceFault(r *request, p *pending, body *terms, fault refusal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.drainLocked()
 	s.window.onCarried(body.Acknowledged, fault.hasAcknowledged())
 	body.Acknowledged = nil
 	switch {
 	case fault.isOfWindow():
 		s.window.shrink(r.sequence, fault.hasAcknowledged())
+		s.acknowledgeLocked(0)
 	case fault.Code != "SHARD_MOVING":
 		return
 	}
@@ -68,7 +70,7 @@ func (s *session) onSequenceFault(r *request, p *pending, body *terms, fault ref
 
 // afterSequenceCall takes account of the last attempt of a call.
 func (s *session) afterSequenceCall(r *request, p *pending, body *terms, err error) {
-	if len(body.Acknowledged) > 1 || r.isQueued {
+	if len(body.Acknowledged) > 0 || r.isQueued {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		fault := refusalOf(err)
@@ -76,6 +78,7 @@ func (s *session) afterSequenceCall(r *request, p *pending, body *terms, err err
 		if r.isQueued {
 			s.window.reach(&p.number, numberQueued)
 		}
+		s.drainLocked()
 	}
 	body.Acknowledged = nil
 }

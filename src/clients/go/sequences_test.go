@@ -261,7 +261,7 @@ func TestTheWindowAcknowledgesOnlySettledNumbersAndNeverSticks(t *testing.T) {
 		for at := range live {
 			end(at, numberQueued)
 		}
-		if !w.take(new(pending), 2) || w.carried != 0 {
+		if !w.take(new(pending), 2) || len(w.carried) != 0 {
 			t.Fatal("seed", seed, "gives no number although nothing is under way")
 		}
 	}

@@ -26,6 +26,7 @@ type session struct {
 	ctx               context.Context // This context ends with the session.
 	cancel            func()
 	wake              chan struct{}
+	acknowledgeDue    chan struct{}
 	chores            chores
 	firstTTLMs        int64
 
@@ -49,6 +50,7 @@ type session struct {
 	ttlMs, longestMs int64
 	pending          map[string]*pending // The key is the free-form id, even if that is not sent.
 	window           window
+	isAcknowledging  bool // It is true from acknowledgeDue until the end of that request.
 	// This is the longest wait that the cluster is not known to refuse.
 	waitMax time.Duration
 	// A background renewal has begun, and none has been answered or has failed since.
@@ -109,6 +111,7 @@ func (s *session) settleLocked(key string) {
 	if p := s.pending[key]; p != nil {
 		s.window.reach(&p.number, numberSettled)
 		delete(s.pending, key)
+		s.drainLocked()
 	}
 }
 
@@ -200,6 +203,8 @@ func (s *session) supervise() {
 		select {
 		case <-timer.C:
 		case <-s.wake:
+		case <-s.acknowledgeDue:
+			s.client.spawn(s.acknowledge)
 		case <-s.ctx.Done():
 		}
 		timer.Stop()
@@ -255,6 +260,9 @@ func (s *session) renewInBackground() {
 	switch {
 	case err == nil:
 		s.client.reportLater(Activity{Kind: Renewed, Duration: now() - began})
+		s.mu.Lock()
+		s.acknowledgeLocked(1) // The results of a burst must not fill a quota while it is idle.
+		s.mu.Unlock()
 		s.compare()
 	case errors.Is(err, ErrLeaseLost):
 		s.end("its session has ended")

@@ -179,7 +179,8 @@ type openedSession struct {
 func (c *Client) newSession(key sessionKey) *session {
 	return &session{
 		client: c, shard: key.shard, own: key.own, wake: make(chan struct{}, 1),
-		fault: unanswered, waitMax: waitMax, renewedAt: now(),
+		acknowledgeDue: make(chan struct{}, 1),
+		fault:          unanswered, waitMax: waitMax, renewedAt: now(),
 		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]*pending{},
 	}
 }

@@ -1,5 +1,5 @@
 // A session's sequence numbers and acknowledgements. It does no I/O, and the session's mutex
-// protects it.
+// protects it. It follows testdata/window-cases.txt, which the clients share.
 //
 // Invariant: only a settled number is acknowledged. A number is settled when its acquire can no
 // longer be granted, or its lease has reached the program. For example, 1 waits in a queue, and 2
@@ -44,9 +44,12 @@ type window struct {
 	waits   list.List
 	waiting map[int64]*list.Element
 	// These numbers are settled, and no request under way carries them.
-	unsent        []int64
-	isSorted      bool
-	open, carried int64
+	unsent   []int64
+	isSorted bool
+	// These are settled, and on a request that is not answered yet.
+	carried   map[int64]bool
+	open      int64
+	confirmed int64 // This is the greatest cumulative number that the cluster has applied.
 }
 
 func (w *window) last() int64 { return w.known + int64(len(w.recent)) }
@@ -66,13 +69,32 @@ func (w *window) cumulative() int64 {
 	return w.known
 }
 
-// take gives the acquire the next number, unless the cluster would refuse that. Only acquires carry
-// acknowledgements, so one always gets a number when no other is under way.
-func (w *window) take(p *pending, singles int) bool {
+// hasRoom says whether the cluster would take an acquire that carries so many single numbers.
+// A cluster of 0.6.0 has no "acknowledge", so there is always room when nothing is under way.
+func (w *window) hasRoom(singles int) bool {
 	w.prune()
-	unacknowledged := w.open + w.carried + int64(greater(0, len(w.unsent)-singles))
-	isFull := w.open+w.carried > 0 && unacknowledged >= w.limit()
-	if isFull || int64(len(w.recent)) >= w.limit() {
+	unacknowledged := w.open + int64(len(w.carried)+greater(0, len(w.unsent)-singles))
+	isIdle := w.open == 0 && len(w.carried) == 0
+	return (unacknowledged < w.limit() || isIdle) && int64(len(w.recent)) < w.limit()
+}
+
+// isBacklogged is true while the session must send "acknowledge".
+func (w *window) isBacklogged() bool {
+	if len(w.unsent) > singlesMax {
+		w.prune()
+	}
+	return len(w.unsent) > singlesMax
+}
+
+// unacknowledged bounds the results that the cluster keeps although they are no longer needed.
+func (w *window) unacknowledged() int64 {
+	w.prune()
+	return w.cumulative() - w.confirmed + int64(len(w.unsent)+len(w.carried))
+}
+
+// take gives the acquire the next number, if there is room.
+func (w *window) take(p *pending, singles int) bool {
+	if !w.hasRoom(singles) {
 		return false
 	}
 	p.number = number{value: w.last() + 1, of: p}
@@ -148,19 +170,65 @@ func (w *window) acknowledge(singles int) []int64 {
 		w.unsent[count] <= lesser(w.known, w.unsent[0]-1)+w.limit() {
 		count++
 	}
-	carried := append(append(make([]int64, 0, 1+count), w.cumulative()), w.unsent[:count]...)
-	w.unsent, w.carried = w.unsent[count:], w.carried+int64(count)
-	return carried
+	return w.carry(w.unsent[:count], count)
 }
 
-// onCarried sends the single numbers again, unless their request is known to be in the log.
-func (w *window) onCarried(carried []int64, isApplied bool) {
-	if len(carried) < 2 {
-		return
+// acknowledgeLowest is acknowledge for the route "acknowledge". The cluster takes no refused number
+// behind a gap, so it has the lowest ones, even those on an acquire that may yet be refused.
+func (w *window) acknowledgeLowest() []int64 {
+	w.prune()
+	lowest := append([]int64{}, w.unsent[:lesser(singlesMax, len(w.unsent))]...)
+	for value := range w.carried {
+		if value > w.cumulative() {
+			lowest = append(lowest, value)
+		}
 	}
-	w.carried -= int64(len(carried) - 1)
-	if !isApplied {
-		w.unsent, w.isSorted = append(w.unsent, carried[1:]...), false
+	sort.Slice(lowest, func(a, b int) bool { return lowest[a] < lowest[b] })
+	lowest = lowest[:lesser(singlesMax, len(lowest))]
+	count := 0
+	for _, value := range lowest {
+		if !w.carried[value] {
+			count++
+		}
+	}
+	return w.carry(lowest, count)
+}
+
+// carry puts the numbers on a request. The first count of the unsent ones are among them.
+func (w *window) carry(singles []int64, count int) []int64 {
+	if w.carried == nil {
+		w.carried = map[int64]bool{}
+	}
+	for _, value := range singles {
+		w.carried[value] = true
+	}
+	w.unsent = w.unsent[count:]
+	return append(append(make([]int64, 0, 1+len(singles)), w.cumulative()), singles...)
+}
+
+// onCarried sends the single numbers again, unless the cluster has applied them all.
+func (w *window) onCarried(carried []int64, isApplied bool) {
+	if len(carried) == 0 {
+		return
+	} else if isApplied {
+		w.confirmed = greater(w.confirmed, carried[0])
+	}
+	for _, value := range carried[1:] {
+		if w.carried[value] && !isApplied {
+			w.unsent, w.isSorted = append(w.unsent, value), false
+		} else if !w.carried[value] && isApplied {
+			w.dropUnsent(value) // Another request with this number has failed.
+		}
+		delete(w.carried, value)
+	}
+}
+
+func (w *window) dropUnsent(value int64) {
+	w.prune()
+	at := sort.Search(len(w.unsent), func(at int) bool { return w.unsent[at] >= value })
+	if at < len(w.unsent) && w.unsent[at] == value {
+		copy(w.unsent[1:], w.unsent[:at])
+		w.unsent = w.unsent[1:]
 	}
 }
 

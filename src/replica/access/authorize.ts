@@ -29,6 +29,7 @@ const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
   CommandKind.SessionAttach,
   CommandKind.SessionRenew,
   CommandKind.SessionClose,
+  CommandKind.Acknowledge,
   CommandKind.Renew,
   CommandKind.Release,
   CommandKind.Downgrade,

@@ -89,7 +89,10 @@ function checkHead({ request, session }: CommandRow, command: Command): number {
   const { requestKind, hasSession } = command;
   const isSequence = requestKind === RequestKind.Sequence;
   if (isSequence && !hasSession) return FAULT_SESSION;
-  if (command.cumulativeAck >= 0 && !isSequence) return FAULT_ACKNOWLEDGED;
+  const isAcknowledge = command.kind === CommandKind.Acknowledge;
+  if (command.cumulativeAck < 0 ? isAcknowledge : !isSequence && !isAcknowledge) {
+    return FAULT_ACKNOWLEDGED;
+  }
   if (session === (hasSession ? 'forbidden' : 'needed')) return FAULT_SESSION;
   if (request === 'free' && requestKind !== RequestKind.Free) return FAULT_REQUEST;
   return request === 'needed' && requestKind === RequestKind.None ? FAULT_REQUEST : Fault.None;

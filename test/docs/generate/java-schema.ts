@@ -54,6 +54,7 @@ const COMMANDS: Partial<Record<keyof typeof Commands, readonly [sent: string, re
   SessionOpen: ['request ttl_ms metadata', 'session secret ttl_ms'],
   SessionRenew: ['session ttl_ms', 'cluster_time deadline ttl_ms'],
   SessionClose: ['session unfinished'],
+  Acknowledge: ['session acknowledged'],
   Acquire: [
     `request session acknowledged name ttl_ms wait_ms mode permits capacity owner metadata
      lock_delay_ms hold_ms_max accepts_hold_max hold_ms_min more_names checked_epoch within`,

@@ -8,6 +8,7 @@ import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { applyRestored } from '../snapshot/restored-state.js';
 import { ACCESS_HANDLERS } from './access.js';
+import { applyAcknowledge } from './acknowledge.js';
 import { applyAcquire } from './acquire.js';
 import { ADMIN_HANDLERS } from './admin.js';
 import { applyCancel } from './cancel.js';
@@ -36,6 +37,7 @@ const HANDLERS: Record<keyof LoggedCommands, Handler> = {
   Upgrade: applyUpgrade,
   Downgrade: applyDowngrade,
   Cancel: applyCancel,
+  Acknowledge: applyAcknowledge,
   KeepWaits: applyKeepWaits,
   Settings: applySettings,
   ChangeMembers: applyMembers,

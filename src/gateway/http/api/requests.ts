@@ -207,6 +207,7 @@ function readText(parameter: Parameter, text: string): PackValue | BadParameter 
 function checkSequence(route: Route, values: Values): BadParameter | null {
   const sequence = values.get('sequence');
   const acknowledged = values.get('acknowledged');
+  if (route.id === 'acknowledge') return checkAcknowledged(acknowledged);
   if (sequence === undefined) {
     return acknowledged ? new BadParameter('acknowledged', 'needs a sequence') : null;
   }
@@ -215,6 +216,10 @@ function checkSequence(route: Route, values: Values): BadParameter | null {
     return new BadParameter('session_id', 'is needed with sequence');
   }
   if (values.has('request_id')) return new BadParameter('request_id', 'cannot go with sequence');
+  return checkAcknowledged(acknowledged);
+}
+
+function checkAcknowledged(acknowledged: unknown): BadParameter | null {
   if (acknowledged === undefined || isAcknowledgement(acknowledged)) return null;
   const rule = `give one number, and then at most ${ACKNOWLEDGED_SINGLES_MAX} greater ones`;
   return new BadParameter('acknowledged', rule);

@@ -30,6 +30,7 @@ export const ROUTES_BY_SCOPE: Readonly<Record<RouteScope, readonly string[]>> = 
       'clients',
       'batch',
       'cancel-sequences',
+      'acknowledge',
     ],
   ],
   prefix: ['list', 'search', 'watch-prefix'],

@@ -25,23 +25,25 @@ const ANSWER_QUEUED = optionalParameter(
   'true: a wait gets status 202 at once, and its result on the stream of its session',
 );
 
+const ACKNOWLEDGED_MEANING =
+  'all results up to the first number are no longer needed, nor are those of ' +
+  `up to ${ACKNOWLEDGED_SINGLES_MAX} greater ones`;
+
 const SEQUENCE_PARAMETERS = [
   optionalParameter(
     'sequence',
     'count',
     'with session_id, in place of a request id: the session’s next number, from 1',
   ),
-  optionalParameter(
-    'acknowledged',
-    'counts',
-    'with sequence: all results up to the first number are no longer needed, nor are those of ' +
-      `up to ${ACKNOWLEDGED_SINGLES_MAX} greater ones`,
-  ),
+  optionalParameter('acknowledged', 'counts', `with sequence: ${ACKNOWLEDGED_MEANING}`),
 ].map((parameter) => ({ ...parameter, level: FEATURE_LEVEL_HTTP_SEQUENCES }));
 
 /** Parameters that a command's route has in addition to the command's fields. */
 const EXTRA_PARAMETERS: Readonly<Record<string, readonly Parameter[]>> = {
   acquire: [ANSWER_QUEUED, ...SEQUENCE_PARAMETERS],
+  acknowledge: [
+    { name: 'acknowledged', type: 'counts', isNeeded: true, meaning: ACKNOWLEDGED_MEANING },
+  ],
   get: [optionalParameter('revision', 'count', 'with Accept: text/event-stream, as in …/watch')],
   force_release: [
     optionalParameter(

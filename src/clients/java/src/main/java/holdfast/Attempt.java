@@ -16,7 +16,6 @@ final class Attempt {
 
   private final ClientState state;
   private final Shard shard;
-  private boolean isInWindow = true;
 
   /** The session has let the acquire enter. */
   Attempt(ClientState state, Shard shard, Session session) {
@@ -28,7 +27,8 @@ final class Attempt {
 
   void onQueued() {
     isQueued = true;
-    leaveWindow();
+    session.sequences.queued(sequence);
+    session.onWindowChanged();
   }
 
   /** {@code isDecided} says that the cluster has answered with the result that it has stored. */
@@ -39,16 +39,13 @@ final class Attempt {
       state.beginChore(session);
       cancel();
     } else {
-      session.sequences.settle(sequence);
+      settle();
     }
-    leaveWindow();
   }
 
-  private void leaveWindow() {
-    if (isInWindow) {
-      isInWindow = false;
-      session.onDecided();
-    }
+  private void settle() {
+    session.sequences.settle(sequence);
+    session.onWindowChanged();
   }
 
   private void cancel() {
@@ -68,7 +65,7 @@ final class Attempt {
       Release.send(
           state, shard, session, reply.bytes(CancelReply.LEASE), Release.Kind.UNUSED, (r, e) -> {});
     }
-    session.sequences.settle(sequence);
+    settle();
     state.endChore(session);
   }
 }

@@ -1,7 +1,8 @@
 package holdfast;
 
+import holdfast.Schema.AcknowledgeRequest;
 import holdfast.Schema.AcquireRequest;
-import java.util.List;
+import holdfast.Schema.ErrorReply;
 import java.util.function.Consumer;
 
 /** One operation across all its attempts. It ends once, unless its maker abandons it first. */
@@ -60,7 +61,10 @@ final class Call {
   boolean hasAttachedAgain;
   int refusals;
   HoldfastException lastRefusal;
-  private List<Long> carried = List.of();
+  private Sequences.Acknowledgement carried;
+
+  /** The cluster has refused the singles of an attempt, so later ones carry none. */
+  private boolean hasRefusedSingles;
 
   Call(Object[] operation, Kind kind, Listener listener) {
     this.operation = operation;
@@ -90,24 +94,40 @@ final class Call {
       firstSentAt = now;
     }
     if (sequences != null) {
-      carried = sequences.takeSingles();
-      operation[AcquireRequest.ACKNOWLEDGED] = sequences.acknowledgement(carried);
+      carried =
+          isAcknowledge()
+              ? sequences.acknowledgeLowest()
+              : sequences.acknowledge(hasRefusedSingles ? 0 : Sequences.SINGLES_MAX);
+      operation[AcquireRequest.ACKNOWLEDGED] = carried.field();
     }
     return operation;
   }
 
-  /** Unless a log entry has carried the acknowledgements, a later request must repeat them. */
-  void settleAcknowledgements(boolean wereApplied) {
-    if (!wereApplied && !carried.isEmpty()) {
-      sequences.giveBack(carried);
+  private boolean isAcknowledge() {
+    return command() == AcknowledgeRequest.COMMAND;
+  }
+
+  /** Unless the reply confirms all acknowledgements, the end of the attempt gives them back. */
+  void settleAcknowledgements(Row reply) {
+    if (carried == null) {
+      return;
     }
-    carried = List.of();
+    boolean isRefusal = reply.code() != Schema.OK && reply.code() != Schema.QUEUED;
+    boolean areRefused = isRefusal && reply.text(ErrorReply.FIELD).equals("acknowledged");
+    hasRefusedSingles |= areRefused;
+    if (reply.isApplied() && !areRefused && !(isRefusal && isAcknowledge())) {
+      sequences.confirm(carried);
+      carried = null;
+    }
   }
 
   void endAttempt(boolean wasAnswered) {
     if (connection != null) {
       hasLostAttempt |= !wasAnswered;
-      settleAcknowledgements(false);
+      if (carried != null) {
+        sequences.requeue(carried);
+        carried = null;
+      }
       connection.forget(this);
       connection = null;
     }

@@ -102,6 +102,13 @@ final class Schema {
     static final int UNFINISHED = 5;
   }
 
+  static final class AcknowledgeRequest {
+    static final int COMMAND = 51;
+    static final int LENGTH = 4;
+    static final int SESSION = 2;
+    static final int ACKNOWLEDGED = 3;
+  }
+
   static final class AcquireRequest {
     static final int COMMAND = 36;
     static final int LENGTH = 23;

@@ -20,10 +20,8 @@ final class Session {
   /** It closes itself when it was unused for this long, or for three of its TTLs. */
   private static final long IDLE = 30 * Clock.SECOND;
 
-  /** So many acquires may be undecided, which is within the cluster's default window. */
-  private static final int WINDOW = 960;
-
-  final Sequences sequences = new Sequences();
+  final Sequences sequences = new Sequences(Sequences.WINDOW);
+  final Acknowledger acknowledger;
   final Set<Hold> holds = new LinkedHashSet<>();
 
   /** Leases that have ended here, but that work may still rely on. They are renewed too. */
@@ -53,7 +51,6 @@ final class Session {
   private final Shard shard;
   private final Deque<Acquire> parked = new ArrayDeque<>();
   private byte[] secret;
-  private int undecided;
   private boolean isAttaching;
   private boolean isUnparking;
   private boolean isEnded;
@@ -75,6 +72,7 @@ final class Session {
     this.scheduler = scheduler;
     this.shard = shard;
     this.askedTtlMs = askedTtlMs;
+    acknowledger = new Acknowledger(scheduler, shard, this);
   }
 
   boolean isOpen() {
@@ -129,19 +127,19 @@ final class Session {
     if (isEnded) {
       scheduler.after(Clock.backoff(0), () -> acquire.onSession(null, null));
       return false;
-    } else if (id == null || undecided >= WINDOW || (!wasParked && !parked.isEmpty())) {
+    } else if (id == null || !sequences.hasCapacity() || (!wasParked && !parked.isEmpty())) {
       parked.add(acquire);
       return false;
     }
-    undecided++;
     usedAt = Clock.NEVER; // The next tick counts as its last use.
     acquires.add(acquire);
     return true;
   }
 
-  /** An acquire that has entered was queued, decided or given up. */
-  void onDecided() {
-    undecided--;
+  void onWindowChanged() {
+    if (sequences.isBacklogged()) {
+      acknowledger.send(0);
+    }
     unpark();
   }
 
@@ -151,7 +149,7 @@ final class Session {
     }
     isUnparking = true;
     try {
-      while (!parked.isEmpty() && (isEnded || undecided < WINDOW)) {
+      while (!parked.isEmpty() && (isEnded || sequences.hasCapacity())) {
         parked.poll().onSession(this, null);
       }
     } finally {
@@ -257,6 +255,8 @@ final class Session {
               if (error == null) {
                 scheduler.callbacks.report(Activity.Kind.RENEWED, "", began, null);
                 compare();
+                // The results of a burst must not fill a quota while the session is idle.
+                acknowledger.send(1);
               } else if (!isEnded) {
                 onRenewalFailed(error, began);
                 pausedUntil = Math.min(pausedUntil, Clock.now() + Clock.backoff(failures));

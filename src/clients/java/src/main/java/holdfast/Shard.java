@@ -18,6 +18,7 @@ final class Shard {
       Set.of("OVERLOADED", "NO_SPACE", "UNKNOWN_OUTCOME", "DEADLINE_PASSED", "SHARD_MOVING");
   private static final Set<String> PASSING_LIMITS =
       Set.of("rate", "request", "operations", "sequence");
+  private static final Set<String> OF_WINDOW = Set.of("sequence", "acknowledged");
 
   final Scheduler scheduler;
   final Nodes nodes;
@@ -226,7 +227,7 @@ final class Shard {
       onUnreadable(call, fault);
       return;
     }
-    call.settleAcknowledgements(reply.isApplied());
+    call.settleAcknowledgements(reply);
     if (reply.code() == Schema.QUEUED || reply.code() == Schema.WATCHING) {
       search.failures = 0;
       call.onPart.accept(reply);
@@ -259,6 +260,10 @@ final class Shard {
         error.is("LIMIT")
             ? PASSING_LIMITS.contains(error.field())
             : RETRY.contains(error.code()) && error instanceof UnavailableException;
+    if (call.sequences != null && OF_WINDOW.contains(error.field())) {
+      isPassing = true;
+      call.session.acknowledger.send(0);
+    }
     if (LEAVE.contains(error.code())) {
       Address hint =
           Address.parse(error.is("NOT_LEADER") ? error.reply().text(NotLeaderReply.ADDRESS) : "")

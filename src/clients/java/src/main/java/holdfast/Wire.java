@@ -1,5 +1,6 @@
 package holdfast;
 
+import holdfast.Schema.AcknowledgeRequest;
 import holdfast.Schema.AcquireRequest;
 import holdfast.Schema.CancelRequest;
 import holdfast.Schema.GetRequest;
@@ -119,6 +120,13 @@ final class Wire {
     return new Operation(SessionRenewRequest.COMMAND, SessionRenewRequest.LENGTH)
         .with(SessionRenewRequest.SESSION, session)
         .with(SessionRenewRequest.TTL_MS, given(ttlMs))
+        .values;
+  }
+
+  /** Each attempt adds what it acknowledges. */
+  static Object[] acknowledge(byte[] session) {
+    return new Operation(AcknowledgeRequest.COMMAND, AcknowledgeRequest.LENGTH)
+        .with(AcknowledgeRequest.SESSION, session)
         .values;
   }
 
