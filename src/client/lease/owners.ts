@@ -6,12 +6,13 @@
  * that the owner has in the cluster was acquired by its own context or an enclosing one.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { assert } from '../../collections/assert.js';
 
 /** The work of one withOwner, or of one withLock that has an owner. */
 export class OwnerScope {
   /** The entries of this scope that have not ended. */
   entries = 0;
-  readonly #parent: OwnerScope | undefined;
+  readonly parent: OwnerScope | undefined;
 
   constructor(
     readonly owner: string | null,
@@ -19,25 +20,76 @@ export class OwnerScope {
   ) {
     // Work that schedules the next withLock would otherwise keep every earlier scope in memory.
     let kept = parent;
-    while (kept?.entries === 0) kept = kept.#parent;
-    this.#parent = kept;
+    while (kept?.entries === 0) kept = kept.parent;
+    this.parent = kept;
+  }
+}
+
+/** Counts the entries of one owner, so that an acquire need not look at each. */
+class OwnerCounts {
+  entries = 0;
+  /** The entries whose lease is held; at most `entries`. */
+  held = 0;
+  /** The names of the held entries that are not those of a withLock. */
+  readonly #names = new Map<string, number>();
+  /** The keys of `#names` whose count is 0; at most half of them. */
+  #unusedNames = 0;
+  readonly #scopes = new Map<OwnerScope, number>();
+  /** If it is known, a scope that is within every key of `#scopes`, or is that key. */
+  #inner: OwnerScope | undefined;
+
+  /** A Map searches past each deleted copy of a key, so a name that recurs is not deleted. */
+  countName(name: string, sign: 1 | -1): void {
+    const names = this.#names;
+    const before = names.get(name);
+    const count = (before ?? 0) + sign;
+    names.set(name, count);
+    this.#unusedNames += Number(count === 0) - Number(before === 0);
+    if (2 * this.#unusedNames <= names.size) return;
+    for (const [each, uses] of names) if (uses === 0) names.delete(each);
+    this.#unusedNames = 0;
   }
 
-  isWithin(other: OwnerScope): boolean {
-    return this === other || (this.#parent?.isWithin(other) ?? false);
+  countScope(scope: OwnerScope, sign: 1 | -1): void {
+    const count = (this.#scopes.get(scope) ?? 0) + sign;
+    if (count === 0) this.#scopes.delete(scope);
+    else this.#scopes.set(scope, count);
+    if (count === 0 && scope === this.#inner) this.#inner = scope.parent;
+    if (count === 1 && sign > 0 && scope !== this.#inner) {
+      this.#inner = this.#scopes.size === 1 || this.#isInner(scope.parent) ? scope : undefined;
+    }
+  }
+
+  /** True if an acquire of `names` in `scope` can be taken to keep every entry while it waits. */
+  areKeptBy(scope: OwnerScope, names: readonly string[]): boolean {
+    if (this.held < this.entries) return false;
+    // Branches share the context of acquires outside withLock, and may well compete for one lock.
+    if (names.some((name) => this.#names.get(name))) return false;
+    let left = this.#scopes.size;
+    let around: OwnerScope | undefined = scope;
+    for (; left > 0 && !this.#isInner(around); around = around.parent) {
+      if (around === undefined) return false;
+      if (this.#scopes.has(around)) left -= 1;
+    }
+    // A scope without entries is no parent of later ones.
+    this.#inner = scope.entries > 0 ? scope : scope.parent;
+    return true;
+  }
+
+  #isInner(scope: OwnerScope | undefined): boolean {
+    return scope !== undefined && scope === this.#inner;
   }
 }
 
 /** An acquire that was sent with an owner, while the cluster may have its wait or lease. */
 export class OwnerEntry {
-  /** The lease's names, while it is held. */
-  held: readonly string[] | undefined;
+  #held: readonly string[] | undefined;
   /** The acquire or lease, and each unanswered cancel or release. */
   #users = 0;
 
   /** `isLockedWork`: the lease lasts as long as the work of `scope`. */
   constructor(
-    private readonly entriesByOwner: Map<string, Set<OwnerEntry>>,
+    private readonly countsByOwner: Map<string, OwnerCounts>,
     readonly owner: string,
     readonly scope: OwnerScope | undefined,
     readonly isLockedWork: boolean,
@@ -45,29 +97,40 @@ export class OwnerEntry {
     this.retain();
   }
 
+  /** The lease's names, while it is held. The lease is one of the users meanwhile. */
+  set held(names: readonly string[] | undefined) {
+    const counts = this.countsByOwner.get(this.owner);
+    assert(counts !== undefined && this.#users > 0, 'a held entry is counted');
+    this.#countHeld(counts, -1);
+    this.#held = names;
+    this.#countHeld(counts, 1);
+  }
+
   retain(): void {
     this.#users += 1;
-    if (this.#users > 1) return;
-    const { entriesByOwner, owner, scope } = this;
-    entriesByOwner.set(owner, (entriesByOwner.get(owner) ?? new Set()).add(this));
-    if (scope !== undefined) scope.entries += 1;
+    if (this.#users === 1) this.#count(1);
   }
 
   drop(): void {
     this.#users -= 1;
-    if (this.#users > 0) return;
-    const entries = this.entriesByOwner.get(this.owner);
-    entries?.delete(this);
-    if (entries?.size === 0) this.entriesByOwner.delete(this.owner);
-    if (this.scope !== undefined) this.scope.entries -= 1;
+    if (this.#users === 0) this.#count(-1);
   }
 
-  /** True if an acquire of `names` in `scope` can be taken to keep this entry while it waits. */
-  isKeptBy(scope: OwnerScope, names: readonly string[]): boolean {
-    if (this.held === undefined) return false;
-    if (this.scope !== undefined && !scope.isWithin(this.scope)) return false;
-    // Branches share the context of acquires outside withLock, and may well compete for one lock.
-    return this.isLockedWork || !this.held.some((name) => names.includes(name));
+  #count(sign: 1 | -1): void {
+    const { countsByOwner, owner, scope } = this;
+    const counts = countsByOwner.get(owner) ?? new OwnerCounts();
+    counts.entries += sign;
+    if (counts.entries === 0) countsByOwner.delete(owner);
+    else countsByOwner.set(owner, counts);
+    if (scope === undefined) return;
+    scope.entries += sign;
+    counts.countScope(scope, sign);
+  }
+
+  #countHeld(counts: OwnerCounts, sign: 1 | -1): void {
+    if (this.#held === undefined) return;
+    counts.held += sign;
+    if (!this.isLockedWork) for (const name of this.#held) counts.countName(name, sign);
   }
 }
 
@@ -87,7 +150,7 @@ interface Named {
 export class Owners {
   /** Created on first use, because before Node 24 each enabled storage slows every promise. */
   #storage: AsyncLocalStorage<OwnerScope> | undefined;
-  readonly #entries = new Map<string, Set<OwnerEntry>>();
+  readonly #counts = new Map<string, OwnerCounts>();
   #isClosed = false;
 
   /** The scope of work under `owner`. Undefined `owner` inherits, and null ends the inheritance. */
@@ -108,11 +171,8 @@ export class Owners {
     if (given !== undefined) return given;
     const current = this.#storage?.getStore();
     if (current?.owner == null) return null;
-    const names = plan.names ?? [plan.name];
-    for (const entry of this.#entries.get(current.owner) ?? []) {
-      if (!entry.isKeptBy(current, names)) return null;
-    }
-    return current.owner;
+    const counts = this.#counts.get(current.owner);
+    return counts?.areKeptBy(current, plan.names ?? [plan.name]) === false ? null : current.owner;
   }
 
   /**
@@ -127,7 +187,7 @@ export class Owners {
     const owner = this.ownerFor(plan, given);
     if (owner === null) return undefined;
     const current = this.#storage?.getStore();
-    return new OwnerEntry(this.#entries, owner, workScope ?? current, workScope !== undefined);
+    return new OwnerEntry(this.#counts, owner, workScope ?? current, workScope !== undefined);
   }
 
   close(): void {
