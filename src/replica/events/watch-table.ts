@@ -137,9 +137,9 @@ export class Watches {
   checkedTables: readonly Table[] = [];
   readonly sweep: Sweep = { next: 0, end: 0, readers: [] };
   private readonly exact = new Map<string, Topic>();
-  private readonly prefixes = new Map<number, Map<string, Topic>>();
-  /** Topics of several prefixes. */
-  private readonly composites = new Map<string, Topic>();
+  private readonly ofPrefixes = new Map<string, Topic>();
+  /** Lists each of those under each of its prefixes, by the prefix's length. */
+  private readonly byPrefix = new Map<number, Map<string, Set<Topic>>>();
   private readonly byConnection = new Map<Connection, Map<number, Watch>>();
   /** In the order of their numbers. */
   readonly all = new Set<Watch>();
@@ -214,17 +214,15 @@ export class Watches {
     this.behind.push(watch);
   }
 
-  /** Calls `visit` with each topic that matches the lock `name`. */
+  /** Calls `visit` with each topic that matches `name`: once, as its prefixes are disjoint. */
   forEachTopic(name: Uint8Array, visit: (topic: Topic) => void): void {
     const key = keyOf(name);
     const exact = this.exact.get(key);
     if (exact !== undefined) visit(exact);
-    for (const [length, topics] of this.prefixes) {
-      if (length > key.length) continue;
-      const topic = topics.get(key.slice(0, length));
-      if (topic !== undefined) visit(topic);
+    for (const [length, prefixes] of this.byPrefix) {
+      const topics = length > key.length ? undefined : prefixes.get(key.slice(0, length));
+      if (topics !== undefined) for (const topic of topics) visit(topic);
     }
-    for (const topic of this.composites.values()) if (topic.matches(name)) visit(topic);
   }
 
   forEachLive(visit: (watch: Watch) => void): void {
@@ -239,9 +237,8 @@ export class Watches {
   }
 
   private *topics(): Generator<Topic> {
-    for (const topics of [this.exact, ...this.prefixes.values(), this.composites]) {
-      yield* topics.values();
-    }
+    yield* this.exact.values();
+    yield* this.ofPrefixes.values();
   }
 
   private leave(watch: Watch): void {
@@ -252,27 +249,33 @@ export class Watches {
     for (const account of watch.connection.accounts) account.watches -= 1;
     this.all.delete(watch);
     if (topic.count > 0) return;
-    if (!topic.isPrefix || topic.names.length > 1) {
-      (topic.isPrefix ? this.composites : this.exact).delete(topic.key);
-      return;
-    }
-    const topics = this.prefixes.get(topic.name.length);
-    topics?.delete(topic.key);
-    if (topics?.size === 0) this.prefixes.delete(topic.name.length);
+    (topic.isPrefix ? this.ofPrefixes : this.exact).delete(topic.key);
+    if (topic.isPrefix) for (const prefix of topic.names) this.unlist(topic, keyOf(prefix));
+  }
+
+  private list(topic: Topic, prefix: string): void {
+    const prefixes = this.byPrefix.get(prefix.length) ?? new Map<string, Set<Topic>>();
+    this.byPrefix.set(prefix.length, prefixes);
+    prefixes.set(prefix, (prefixes.get(prefix) ?? new Set<Topic>()).add(topic));
+  }
+
+  private unlist(topic: Topic, prefix: string): void {
+    const prefixes = this.byPrefix.get(prefix.length);
+    const topics = prefixes?.get(prefix);
+    topics?.delete(topic);
+    if (topics?.size === 0) prefixes?.delete(prefix);
+    if (prefixes?.size === 0) this.byPrefix.delete(prefix.length);
   }
 
   private topicOf(names: readonly Uint8Array[], isPrefix: boolean): Topic {
     // No name has a control character.
-    const key = names.map(keyOf).join('\n');
-    let topics = names.length > 1 ? this.composites : this.exact;
-    if (isPrefix && names.length === 1) {
-      topics = this.prefixes.get(key.length) ?? new Map<string, Topic>();
-      this.prefixes.set(key.length, topics);
-    }
+    const key = names.map((name) => keyOf(name) + (isPrefix ? '\n' : '')).join('');
+    const topics = isPrefix ? this.ofPrefixes : this.exact;
     const known = topics.get(key);
     if (known !== undefined) return known;
     const topic = new Topic(names, isPrefix, key);
     topics.set(key, topic);
+    if (isPrefix) for (const prefix of names) this.list(topic, keyOf(prefix));
     return topic;
   }
 }
