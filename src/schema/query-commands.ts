@@ -130,7 +130,13 @@ export const QUERY_COMMANDS = {
     number: 3,
     verb: 'self',
     meaning: 'Answers at once, with the cluster time that the node has applied.',
-    fields: [],
+    fields: [
+      optional(
+        'http_caller',
+        'uint',
+        'only from a node’s gateway: the HTTP caller whose operations without a session follow',
+      ),
+    ],
     replyFields: [],
   },
   Members: {

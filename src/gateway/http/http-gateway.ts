@@ -15,7 +15,7 @@ import type { SyncingReplica } from '../shards/await-shards.js';
 import { acceptHop } from '../shards/hop.js';
 import { answerMap } from '../shards/map-route.js';
 import { ShardRouter, type ShardRouterOptions } from '../shards/shard-router.js';
-import type { ResultsReplica } from '../upstream/busy-sockets.js';
+import type { ResultsReplica } from '../upstream/paced-callers.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import {
   answerBad,

@@ -12,6 +12,7 @@ import type { HttpCall } from '../http/http-call.js';
 import { KEY_WITH_SEQUENCE } from '../http/idempotency-key.js';
 import { isJson, parseJson } from '../http/json-body.js';
 import { isStreamed } from '../http/stream-routes.js';
+import { hopAgentOf } from '../upstream/paced-callers.js';
 import type { Hop } from './hop.js';
 import { splitId } from './ids.js';
 
@@ -53,6 +54,7 @@ function headersOf({ head, drawnKey, isEventSource }: HttpCall, isSocket: boolea
     // A refusal must keep its status on the hop, which it does not for an EventSource.
     accept: isSocket || isEventSource ? `${EVENT_STREAM}, application/json` : head.accept,
     'last-event-id': head.lastEventId,
+    'user-agent': hopAgentOf(head),
     [HttpHeader.Key]: head.key || drawnKey,
     [HttpHeader.Secret]: head.secret,
     [HttpHeader.Trace]: head.trace,

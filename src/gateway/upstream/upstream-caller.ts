@@ -9,8 +9,6 @@ export interface UpstreamCaller {
   readonly credential: Credential;
   /** The bearer token itself, which the leader checks again; null for none. */
   readonly token: Uint8Array | null;
-  /** True for the requests of busy sockets, which share no connection with the others. */
-  readonly isBusy?: boolean;
 }
 
 export const ANONYMOUS_CALLER: UpstreamCaller = { credential: NO_CREDENTIAL, token: null };
@@ -41,11 +39,10 @@ export function withAddress(
 }
 
 /** Callers with the same key may share a connection. It is '' for an anonymous one. */
-export function keyOfCaller({ credential, isBusy }: UpstreamCaller): string {
+export function keyOfCaller({ credential }: UpstreamCaller): string {
   const { tokenHash, certificateName, certificateUris, address } = credential;
   const hasCertificate = certificateName !== null || certificateUris !== undefined;
   const key =
     tokenHash ?? (hasCertificate ? JSON.stringify([certificateName, certificateUris]) : '');
-  if (isBusy === true) return `${key}+busy`;
   return address === undefined ? key : `${key}@${address}`;
 }

@@ -63,6 +63,7 @@ export abstract class Upstream implements ReplyHandler<Waiting> {
   /** Attached sessions: id to secret, both in hexadecimal. */
   private readonly attached = new Map<string, string>();
   protected readonly waiting = new PendingRequests<Waiting>();
+  private callerNumber = 0;
 
   /** Includes requests that wait in a lock's queue. */
   get unanswered(): number {
@@ -105,6 +106,13 @@ export abstract class Upstream implements ReplyHandler<Waiting> {
     this.waiting.delete(correlation);
     const operation = [CommandKind.Abandon, correlation, place];
     this.send(operation, REQUEST_DEADLINE_DEFAULT_MS, 0, FORWARD_SLACK_MS, NOBODY);
+  }
+
+  /** The next operations without a session are those of this caller (paced-callers.ts). */
+  nameCaller(number: number): void {
+    if (number === this.callerNumber) return;
+    this.callerNumber = number;
+    this.send([CommandKind.Ping, number], REQUEST_DEADLINE_DEFAULT_MS, 0, FORWARD_SLACK_MS, NOBODY);
   }
 
   isAttached(session: string, secret: string): boolean {

@@ -37,6 +37,8 @@ export class Connection {
   clientName: Uint8Array = NO_NAME;
   /** A sequence number from 1, across all ports; assigned when the connection opens. */
   number = 0;
+  /** For a gateway's connection, the HTTP caller that it has last named, or 0. */
+  httpCaller = 0;
   /** Its `connection_key`; '' until a hello was answered with one. */
   key = '';
   /** True if its hello has named a connection that it replaces. */

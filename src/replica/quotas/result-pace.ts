@@ -27,6 +27,8 @@ const TRICKLE = 1 / 40;
 const RAISED = 1.25;
 const SLICES = 32;
 
+export type CallerKey = number | string;
+
 export interface ResultTable {
   /** This includes the results in flight. */
   readonly stored: number;
@@ -35,7 +37,7 @@ export interface ResultTable {
 }
 
 export class ResultPace {
-  private readonly callers = new BusyCallers<number>();
+  private readonly callers = new BusyCallers<CallerKey>();
   /** The results that busy callers may store now. It holds one second of the rate, or one. */
   private balance = Number.POSITIVE_INFINITY;
   private filledUs = 0;
@@ -47,7 +49,7 @@ export class ResultPace {
   private pacedBound = 0;
 
   /** Counts a new result of the caller, and returns false if it must be refused. */
-  tryAdmit(caller: number, table: ResultTable, nowUs: number): boolean {
+  tryAdmit(caller: CallerKey, table: ResultTable, nowUs: number): boolean {
     const { stored, bound, retentionUs } = table;
     const isPaced = nowUs < this.pacedUntilUs && bound < RAISED * this.pacedBound;
     if (!isPaced && stored < COUNTED_FROM * bound) return true;

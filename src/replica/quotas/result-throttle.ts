@@ -1,7 +1,8 @@
 /**
  * Applies the pace of stored results (result-pace.ts) to new acquires and sessions with a free-form
- * request id. A caller is a session, or without one a connection. A tenant that has a share is
- * paced within that share, and all others within the cluster's bound.
+ * request id. A caller is a session. Without one it is a connection, or the HTTP caller that a
+ * gateway has named. A tenant that has a share is paced within that share, and all others within
+ * the cluster's bound.
  */
 import { US_PER_MS } from '../../collections/units.js';
 import { ROW_BYTES } from '../../core/locks/tables/usage.js';
@@ -12,7 +13,7 @@ import type { Connection } from '../connections/connection.js';
 import { Tally } from '../connections/in-flight.js';
 import type { Excess, QuotaContext } from './context.js';
 import { countedBytes } from './memory-bound.js';
-import { ResultPace } from './result-pace.js';
+import { type CallerKey, ResultPace } from './result-pace.js';
 import { roomInShare } from './share.js';
 
 const RETRY_PACED_MS = 250;
@@ -86,8 +87,9 @@ function resultsOf({ machine, appliedIndex }: QuotaContext, account: Account): n
   return freeResults + account.inFlight.count(Tally.FreeResults);
 }
 
-function callerOf({ command, machine }: QuotaContext, connection: Connection): number {
-  if (!command.hasSession) return -connection.number;
+function callerOf({ command, machine }: QuotaContext, connection: Connection): CallerKey {
+  const { httpCaller, principal, number } = connection;
+  if (!command.hasSession) return httpCaller === 0 ? -number : `${principal}/${httpCaller}`;
   const { session0, session1, session2, session3 } = command;
   return machine.sessionNumberAt(machine.sessionSlot(session0, session1, session2, session3));
 }

@@ -16,6 +16,7 @@ import { encodePong } from '../../wire/client/query-reply.js';
 import { attemptOf, mayRunQuery, note, replyDenied, rightsOf } from '../access/authorize.js';
 import { completeCount } from '../access/review.js';
 import { unsafeMember } from '../access/safe-changes.js';
+import { isGateway } from '../connections/attachments.js';
 import { replyFault } from '../connections/bad-request.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../connections/replies.js';
@@ -91,7 +92,7 @@ type Handler = (state: ReadContext, read: PendingRead) => void;
 /** The type requires a handler for every query of the schema. reads.ts serves enqueued reads. */
 const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Hello: handleHello,
-  Ping: replyOk,
+  Ping: ping,
   Relay: admitRelay,
   Transfer: transfer,
   Abandon: abandon,
@@ -148,6 +149,12 @@ for (const [key, handler] of Object.entries(HANDLERS_BY_NAME)) {
 function replyOk(state: ReadContext, { connection, correlation }: PendingRead): void {
   encodePong(connection.beginItem(), correlation, state.machine.now);
   finishReply(state, connection);
+}
+
+function ping(state: ReadContext, read: PendingRead): void {
+  const { connection, query } = read;
+  if (query.httpCaller >= 0 && isGateway(connection)) connection.httpCaller = query.httpCaller;
+  replyOk(state, read);
 }
 
 /** True for queries that can be answered from any local state. */

@@ -1,12 +1,9 @@
-/** Sequences over HTTP, and the gateway's part in slowing a caller that stores many results. */
-import http from 'node:http';
-import { json } from 'node:stream/consumers';
+/** Sequences over HTTP. */
 import t, { type Test } from 'tap';
 import { SseClient } from '../../cluster/harness/http-client.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
-import { LoneLeader } from '../replica/access/lone-leader.js';
-import { loneGateways, serve } from './lone-gateways.js';
+import { loneGateways } from './lone-gateways.js';
 
 const JSON_TYPE = { 'content-type': 'application/json' };
 const WAITS = { wait_ms: 600_000, answer_queued: true };
@@ -131,37 +128,3 @@ for (const via of ['a', 'main'] as const) {
     t.equal((await acquire('a/1', { sequence: 2, acknowledged: [1] })).held, true);
   });
 }
-
-/** Returns a function that posts on one connection. */
-function connectionTo(t: Test, address: string, userAgent = 'busy') {
-  const agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
-  t.teardown(() => agent.destroy());
-  return (path: string, body: object) =>
-    new Promise<http.IncomingMessage>((resolve) => {
-      const options = { method: 'POST', agent, headers: { ...JSON_TYPE, 'user-agent': userAgent } };
-      http.request(`http://${address}${path}`, options, resolve).end(JSON.stringify(body));
-    });
-}
-
-t.test('without sessions, a busy connection is slowed and another is served', async (t) => {
-  const address = await serve(t, { node: new LoneLeader({ freeResultsMax: 400 }), clusterId: '' });
-  const [busy, quiet] = [connectionTo(t, address), connectionTo(t, address)];
-  const requests = Array.from({ length: 20 }, () => ({ acquire: { name: 'busy' } }));
-  const send = async () => (await json(await busy('/v1/batch', { requests }))) as { statuses: [] };
-  for (let count = 0; count < 25; count += 1) await send();
-  t.equal((await send()).statuses.at(-1), 429);
-  const items = ['1', '2', '3'].map((name) => ({ acquire: { name } }));
-  matchExactly(t, await json(await quiet('/v1/batch', { requests: items })), {
-    statuses: [200, 200, 200],
-  });
-});
-
-t.test('so is a busy caller that opens a connection for each request', async (t) => {
-  const address = await serve(t, { node: new LoneLeader({ freeResultsMax: 80 }), clusterId: '' });
-  const statusOf = async (path: string, agent?: string) =>
-    (await connectionTo(t, address, agent)(path, {})).statusCode;
-  let status = 0;
-  for (let count = 0; count < 80; count += 1) status = (await statusOf('/v1/locks/a/acquire'))!;
-  const others = [await statusOf('/v1/sessions'), await statusOf('/v1/locks/b/acquire', 'curl')];
-  t.strictSame([status, ...others], [429, 200, 200]);
-});

@@ -165,7 +165,7 @@ t.test('a malformed query is refused with its field', async (t) => {
     ['client_name', [CommandKind.Hello, 1, 5]],
     ['credential', [CommandKind.Hello, 1, 'x', true]],
     ['fields', [CommandKind.Hello, 1, 'x', 'y', null, null, null, null, null, null, null]],
-    ['fields', [CommandKind.Ping, null]],
+    ['fields', [CommandKind.Ping, null, null]],
     ['session', [CommandKind.SessionAttach]],
     ['session', [CommandKind.SessionAttach, 'abc', ID]],
     ['secret', [CommandKind.SessionAttach, ID]],
