@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from types import FrameType
 from typing import Any, Protocol
 
+from ._block_index import Index, added, swept
 from ._scope import current_task
 
 _ENTERING = ("__enter__", "__aenter__", "enter_context", "enter_async_context", "_enter")
@@ -19,6 +20,8 @@ _GENERATOR = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 
 class Entered(Protocol):
     """The lease of a block."""
+
+    names: tuple[str, ...]
 
     @property
     def state(self) -> str: ...
@@ -51,7 +54,7 @@ class Block:
         self.lease = self.frame = self.task = None
 
 
-_blocks: ContextVar[tuple[Block, ...]] = ContextVar("holdfast_blocks", default=())
+_blocks: ContextVar[Index[Block]] = ContextVar("holdfast_blocks", default=())
 
 
 def _only_enters(frame: FrameType) -> bool:
@@ -67,10 +70,13 @@ def begin(lease: Entered) -> Block:
     while frame and _only_enters(frame):
         frame = frame.f_back
     block = Block(lease, frame, current_task(), threading.get_ident())
-    _blocks.set((*(each for each in _blocks.get() if each.is_open()), block))
+    index = swept(_blocks.get())
+    for name in lease.names:
+        index = added(index, name, block)
+    _blocks.set(index)
     return block
 
 
-def begun() -> tuple[Block, ...]:
-    """Return the blocks of this context, the oldest first. Some may have ended."""
+def begun() -> Index[Block]:
+    """Return the blocks of this context. Some may have ended."""
     return _blocks.get()

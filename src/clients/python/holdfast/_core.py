@@ -189,7 +189,7 @@ class Core:
         request = session.request("POST", path, "held")
         is_unlimited = asked["wait_ms"] == WAIT_UNLIMITED_MS
         request.wait_until = sent_at + (CENTURY_S if is_unlimited else asked["wait_ms"] / 1000)
-        request.within = _nesting.closest_name(pending.claim.names[0])
+        request.within = partial(_nesting.closest_name, pending.claim.names[0])
         try:
             session.expect(pending)
             latest = grant = await session.waits.decide(scope, request, pending)

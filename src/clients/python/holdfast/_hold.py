@@ -31,6 +31,7 @@ class Keeper(Protocol):
     scope: Scope
     fault: str
     has_thread: bool
+    unannounced: set[Hold]
 
     def on_lost(self, hold: Hold) -> None: ...
 
@@ -120,8 +121,10 @@ class Hold:
     @exclusive
     def _lose(self, reason: str, details: Json) -> None:
         if self._state == "held":
+            self.session.unannounced.add(self)
             self._state, self._reason, self._details = "lost", reason, details
             self.announce_loss()
+            self.session.unannounced.discard(self)
 
     def announce_loss(self) -> None:
         """Do what is left to do about a loss, if there was one. The caller holds the lock."""

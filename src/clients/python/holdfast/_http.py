@@ -65,8 +65,8 @@ class Request:
     """This runs once, after the wait for the first lane."""
     start_by: float = math.inf
     """A request that has had no lane by this time fails with `WaitTimeout`."""
-    within: str = ""
-    """A lock under which the caller works. It gets an acquire through the pause of a move."""
+    within: Callable[[], str] | None = None
+    """This finds a lock under which the caller works, which gets an acquire through a pause."""
     began: float = 0
     """The request was first tried at this time."""
     wait_until: float = 0

@@ -9,22 +9,19 @@ import sys
 from os.path import commonprefix
 from types import FrameType
 
-from ._blocks import Block, begun
+from ._block_index import entries, named
+from ._blocks import begun
 from ._claims import Claims
 from ._errors import BadRequest, Json, SelfDeadlock
 from ._lease import BaseLease
 from ._scope import current_task
 
 
-def _open_blocks() -> list[tuple[Block, BaseLease]]:
-    pairs = [(block, block.lease) for block in begun() if block.is_open()]
-    return [(block, lease) for block, lease in pairs if isinstance(lease, BaseLease)]
-
-
 def _enclosing(claims: Claims, names: tuple[str, ...]) -> list[BaseLease]:
     found = []
-    for block, lease in _open_blocks():
-        if lease._hold.claim.claims is claims and set(names) & set(lease.names):
+    for block in dict.fromkeys(each for name in names for each in named(begun(), name)):
+        lease = block.lease
+        if block.is_open() and isinstance(lease, BaseLease) and lease._hold.claim.claims is claims:
             frame: FrameType | None = sys._getframe()
             while frame and frame is not block.frame:
                 frame = frame.f_back
@@ -35,7 +32,7 @@ def _enclosing(claims: Claims, names: tuple[str, ...]) -> list[BaseLease]:
 
 def closest_name(name: str) -> str:
     """Return the lock of an open block that a move of `name` most likely pauses too, or ""."""
-    held = [each for _, lease in _open_blocks() for each in lease.names]
+    held = [each for each, block in entries(begun()) if block.is_open()]
     return max(held, key=lambda each: len(commonprefix([name, each])), default="")
 
 

@@ -14,9 +14,10 @@ from ._cleanup import Cleanup
 from ._config import log
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, Replaced, Unavailable
 from ._hold import Hold
-from ._http import RESEND_WAIT_S, Reply, Request
+from ._http import Reply, Request
 from ._mutex import exclusive
 from ._pending import Pending
+from ._schedule import Schedule
 from ._scope import Scope, block
 from ._session_state import SessionState
 from ._threads import start_or_run, start_thread
@@ -54,7 +55,8 @@ class Session(SessionState):
         self._used_at = _clock.now()
         """The session last had a lease, an acquire or a new caller at this time."""
         self._wake_at = 0.0
-        """The session's thread next looks at all leases and acquires at this time."""
+        """The session's thread next ticks at this time."""
+        self._schedule = Schedule()
         self._failures = self._longest_ms = 0
         self._supervising = threading.Lock()
         self._start_thread()
@@ -84,6 +86,7 @@ class Session(SessionState):
 
     @exclusive
     def expect(self, pending: Pending) -> None:
+        self._schedule.add_acquire(pending)
         self.pending[pending.asked["request_id"]] = pending
 
     @exclusive
@@ -92,6 +95,7 @@ class Session(SessionState):
         is_over = self.scope.is_cancelled or caller.is_cancelled or hold.deadline <= _clock.now()
         if is_over or hold.id in self.cleanup.orphans:
             raise LeaseLost(f"the lease on {hold.grant['name']!r} ended before it could be used")
+        self._schedule.add_lease(hold)
         self.holds[hold.id] = hold
         self.pending.pop(hold.asked["request_id"], None)
         caller.check()  # A signal handler may have closed the client since the first line.
@@ -170,21 +174,13 @@ class Session(SessionState):
 
     def _tick(self, now: float) -> float:
         """Start a renewal if one is due, and return when to look again."""
-        held = [hold for hold in list(self.holds.values()) if hold.state() == "held"]
-        terms = [(hold.renewed_at, hold.grant["ttl_ms"] / 3000) for hold in (*held, *self.kept)]
-        terms.append((self._renewed_at, self.ttl_ms / 3000))
-        # A wait may be granted unseen. One that blocks relies on renewals to find a live node.
-        if waits := [p for p in list(self.pending.values()) if p.caller and p.asked["wait_ms"]]:
-            ttl_ms = min({each.asked.get("ttl_ms", self.ttl_ms) for each in waits})
-            terms.append((max(waits[0].since, self._renewed_at), min(RESEND_WAIT_S, ttl_ms / 3000)))
-        due: float = min(renewed_at + interval for renewed_at, interval in terms)
-        patience = min(ATTEMPT_S, min(interval for _, interval in terms) / 2)
-        is_unanswered = self._tried_at > self._renewed_at
-        if is_unanswered:
-            due = max(due, min(self._retry_at, self._tried_at + patience))
+        due, patience = self._next_renewal()
+        if now >= min(due, self._schedule.deadline):
+            self._schedule = self._visit_all()
+            due, patience = self._next_renewal()
         if now >= due:
             # The earlier renewal goes on, because a late answer still counts.
-            if is_unanswered:
+            if self._tried_at > self._renewed_at:
                 self.transport.skip_node(self.shard)
             self._tried_at = now
             self._retry_at = due = now + patience
@@ -192,9 +188,29 @@ class Session(SessionState):
                 start_thread(self._renew_and_compare)
             except RuntimeError:
                 # It blocks this thread, so it must end before the next renewal or loss.
-                until = min([due, *(hold.deadline for hold in held)])
+                until = min(due, self._schedule.deadline)
                 self.unstarted.append(partial(self._renew, max(0.001, until - now)))
-        return min(due, now + TICK_S, *(hold.deadline for hold in held))
+        return min(due, now + TICK_S, self._schedule.deadline)
+
+    def _next_renewal(self) -> tuple[float, float]:
+        """Return when it is due, and for how long its answer is awaited."""
+        due, interval = self._schedule.renewal(self._renewed_at, self.ttl_ms)
+        patience = min(ATTEMPT_S, interval / 2)
+        if self._tried_at > self._renewed_at:
+            due = max(due, min(self._retry_at, self._tried_at + patience))
+        return due, patience
+
+    def _visit_all(self) -> Schedule:
+        """Return the exact schedule. Asking for its state ends a lease at its deadline."""
+        schedule = Schedule()
+        for hold in list(self.holds.values()):
+            if hold.state() == "held":
+                schedule.add_lease(hold)
+        for hold in self.kept.copy():
+            schedule.add_lease(hold, is_held=False)
+        for pending in list(self.pending.values()):
+            schedule.add_acquire(pending)
+        return schedule
 
     def _renewal(self, body: Json) -> Request:
         request = self.request("POST", f"/v1/sessions/{self.id}/renew", "expires_at", body)

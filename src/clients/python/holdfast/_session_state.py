@@ -29,6 +29,8 @@ class SessionState:
         self.pending: dict[str, Pending] = {}
         self.kept: set[Hold] = set()
         """The leases that a close has ended under their work. Only that work's end frees them."""
+        self.unannounced: set[Hold] = set()
+        """The leases whose loss is being announced, or was until a signal handler raised."""
         self.is_told = False
         """True once a close has ended all its leases here. That close frees those without work."""
         self.wake = Gate()
