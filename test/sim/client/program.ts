@@ -24,11 +24,10 @@ const PROBES = [
 ];
 const DRAIN_MS = 300;
 const RETRY_MS = 200;
-/** Enough for a healthy cluster, and less than the client needs to find a connection silent. */
+/** Enough for a healthy cluster, and less than the client needs to leave a silent connection. */
 const POLL_DEADLINE_MS = 400;
 
-function poll({ client, calls }: Caller): Promise<unknown> {
-  const deadlineMs = POLL_DEADLINE_MS;
+function poll({ client, calls }: Caller, deadlineMs = POLL_DEADLINE_MS): Promise<unknown> {
   return calls.call({ what: 'get', deadlineMs }, () => client.get('unused/0', { deadlineMs }));
 }
 
@@ -82,6 +81,11 @@ export class Program {
       const isBehind = (): boolean => stream?.isOver === false && stream.revision < (token ?? 0);
       await this.repeat(async () => (isBehind() ? undefined : true));
     });
+  }
+
+  /** Starts to poll until one read succeeds. */
+  readOnce(deadlineMs: number): void {
+    this.spawn((caller) => this.repeat(() => poll(caller, deadlineMs)));
   }
 
   probeResults(): Probe[] {

@@ -32,6 +32,7 @@ import { checkGuardedUpdates } from './checkers/updates.js';
 import { CROWD_KILL_US, checkCrowd } from './crowd.js';
 import { ClientFaults, type Programs } from './faults.js';
 import type { LeaseCensus } from './history.js';
+import { runLoneReader } from './lone-reader.js';
 import { drawClientPlan, drawPrimitivesPlan, ORDERED_PREFIX, pick } from './plan.js';
 import { type Connect, Program } from './program.js';
 import { queueStatesOf } from './queue-states.js';
@@ -131,11 +132,13 @@ class ClientRun implements Programs {
     await scene.run(RECOVERY_MS_MAX, areIdle);
     scene.history.probes.push(...this.live.flatMap((program) => program.probeResults()));
     await this.takeCensus(RECOVERY_MS_MAX);
-    for (const program of this.live) program.close(2 * AMPLE_MS, true);
-    await scene.run(CLOSE_MS_MAX, () =>
-      this.all.every(({ isClosed, calls }) => isClosed && calls.openCalls === 0),
-    );
+    await this.close(this.live);
     await this.takeCensus(AMPLE_MS);
+    if (!plan.hasPoller) return;
+    const reader = new Program(scene, this.library.connect, true);
+    this.all.push(reader);
+    await runLoneReader(scene, reader);
+    await this.close([reader]);
   }
 
   judge(): SeedResult {
@@ -169,6 +172,13 @@ class ClientRun implements Programs {
       digest: `${world.events} events ${world.digest} ${crc} ${ledger.entries.at(-1)?.digest}`,
       trace: () => traceOf(notes, ledger.entries, new History()),
     };
+  }
+
+  private async close(programs: readonly Program[]): Promise<void> {
+    for (const program of programs) program.close(2 * AMPLE_MS, true);
+    await this.scene.run(CLOSE_MS_MAX, () =>
+      this.all.every(({ isClosed, calls }) => isClosed && calls.openCalls === 0),
+    );
   }
 
   private killCrowd(): void {
