@@ -82,6 +82,8 @@ ${sceneLines().join('\n')}
 Exits with 0 when the run is valid: no error, no wrong or missing reply, equal digests,
 every operation found in the log. 1: the run is invalid. ${EXIT_USAGE}: wrong options.
 ${EXIT_UNAVAILABLE}: not on this machine, or the leader was lost under load.
+The cause, the probe and the nodes' logs are then kept in dist-test/bench/lost-leaders,
+and --json has leader_lost.
 
 To measure all the figures of docs/BENCHMARKS.md, run: npm run bench:publish`;
 }

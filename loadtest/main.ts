@@ -16,9 +16,10 @@ import {
 import path from 'node:path';
 import { loadUws } from '../src/gateway/http/engines/uws-library.js';
 import { projectFile } from '../test/repo/paths.js';
-import { LeaderLost } from './cluster/target.js';
+import { LeaderLost, type LostRound } from './cluster/leader-loss.js';
 import { helpText } from './help.js';
 import { buildClient } from './library/library-load.js';
+import { readCommit } from './meters/machine.js';
 import { say } from './meters/window.js';
 import { runNetwork } from './network/network-rounds.js';
 import { type BenchOptions, parseBench } from './options.js';
@@ -27,6 +28,7 @@ import { readResults } from './publish/results.js';
 import { htmlReport } from './reports/html-report.js';
 import { isSound } from './reports/report.js';
 import { textReport } from './reports/text-report.js';
+import { buildCommit } from './rounds/other-build.js';
 import { type Output, type Result, runRounds } from './rounds/rounds.js';
 import { useScratchDirectory } from './scratch.js';
 import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
@@ -70,13 +72,31 @@ function outputOf(result: Result): Output {
   return { report, ...forms, isValid: isSound(report) };
 }
 
+function writeJson({ json: file }: BenchOptions, value: object): void {
+  const json = `${JSON.stringify(value, null, 2)}\n`;
+  if (file === '-') process.stdout.write(json);
+  else if (file !== null) writeFileSync(file, json);
+}
+
+/** Throws LeaderLost after it has written the loss in place of the report. */
+async function measure(options: BenchOptions): Promise<Output> {
+  const { network, build } = options;
+  try {
+    return network ? await runNetwork(options, network) : outputOf(await runRounds(options));
+  } catch (error) {
+    if (error instanceof LeaderLost) {
+      const commit = build === null ? readCommit() : buildCommit(build).commit;
+      writeJson(options, { commit, leader_lost: error.loss } satisfies LostRound);
+    }
+    throw error;
+  }
+}
+
 function output(options: BenchOptions, result: Output): void {
   const page = options.html ?? defaultPage(result);
-  const json = `${JSON.stringify(result.report, null, 2)}\n`;
   const stream = options.json === '-' ? process.stderr : process.stdout;
   stream.write(`${result.text}\nHTML report: ${page}\n`);
-  if (options.json === '-') process.stdout.write(json);
-  else if (options.json !== null) writeFileSync(options.json, json);
+  writeJson(options, result.report);
   if (options.hgrm !== null && result.hgrm) writeFileSync(options.hgrm, result.hgrm());
   writeFileSync(page, result.html);
 }
@@ -93,8 +113,7 @@ async function bench(options: BenchOptions): Promise<number> {
   if (typeof uws === 'string') throw new UsageError(`--http-engine: ${uws}`, EXIT_UNAVAILABLE);
   if (WITH_CLIENT.includes(options.profile)) await buildClient();
   useScratchDirectory();
-  const { network } = options;
-  const result = network ? await runNetwork(options, network) : outputOf(await runRounds(options));
+  const result = await measure(options);
   output(options, result);
   const { isValid } = result;
   if (options.keep !== null && isValid) keep(result, options.keep);
@@ -113,7 +132,7 @@ async function main(words: readonly string[]): Promise<number> {
 try {
   process.exitCode = await main(process.argv.slice(2));
 } catch (error) {
-  if (!(error instanceof UsageError || error instanceof LeaderLost)) throw error;
+  if (!(error instanceof UsageError)) throw error;
   process.stderr.write(`${error.message}\n`);
   process.exit(error.status); // An abandoned run still has timers and connections.
 }

@@ -47,7 +47,7 @@ export function newNodeOptions(
   memberIds: readonly number[],
 ): Omit<ReplicaOptions, 'log' | 'clock' | 'entropy' | 'turn'> {
   const diskOf = (id: number): Uint8Array => new Uint8Array(16).fill(id);
-  const member = { peer: 'p', client: 'c', zone: null, isLearner: false };
+  const member = { peer: 'p', client: 'c:1', zone: null, isLearner: false };
   return {
     shard: 0,
     nodeId,

@@ -13,7 +13,7 @@ import type { Namespaces } from '../../test/chaos/namespaces.js';
 import { Cluster } from '../../test/cluster/harness/cluster.js';
 import type { Leader } from '../loads/fleet.js';
 import { WarmUps } from '../rounds/warm-ups.js';
-import { EXIT_UNAVAILABLE } from '../usage-error.js';
+import { LeaderWatch } from './leader-watch.js';
 import { NO_SECURITY, Secured, type Security } from './secured.js';
 import { slowDiskEnvironment } from './slow-disk.js';
 
@@ -25,11 +25,8 @@ const SETTLE_MS_MAX = 120_000;
 
 export interface LeaderPlace extends Leader {
   readonly nodeId: number;
-}
-
-/** The node under load lost leadership. Loads do not fail over, so the run is invalid. */
-export class LeaderLost extends Error {
-  readonly status = EXIT_UNAVAILABLE;
+  /** From when it was found. */
+  readonly status: NodeStatus;
 }
 
 function endpointOf(text: string): Endpoint {
@@ -59,11 +56,8 @@ export interface NodeChoices {
 }
 
 export class Target {
+  readonly watch: LeaderWatch = new LeaderWatch(this);
   private isNew = true;
-  private onLost: (error: LeaderLost) => void = () => undefined;
-  private readonly lost = new Promise<never>((_, reject) => {
-    this.onLost = reject;
-  });
 
   private constructor(
     /** Null for a cluster that somebody else runs. */
@@ -71,9 +65,7 @@ export class Target {
     readonly endpoints: readonly Endpoint[],
     private readonly warmUps: WarmUps,
     readonly secured = new Secured(NO_SECURITY),
-  ) {
-    this.lost.catch(() => undefined); // Reported through whileLed.
-  }
+  ) {}
 
   /** Starts nodes of our own. */
   static async start(choices: NodeChoices, warmUps: WarmUps): Promise<Target> {
@@ -93,7 +85,8 @@ export class Target {
       ...secured.clusterOptions,
       nodes,
       settings,
-      logLevel: 'warn',
+      // This level has a line for each change of a role and each snapshot, and none for a request.
+      logLevel: 'info',
       nodeArguments,
       hasSourceMaps: false,
       nodeEnvironment: () => ({ ...slowDisk, ...choices.environment }),
@@ -156,11 +149,6 @@ export class Target {
     return Promise.all(asked);
   }
 
-  /** The result of `work`; rejects with LeaderLost as soon as the leader is lost. */
-  whileLed<T>(work: Promise<T>): Promise<T> {
-    return Promise.race([work, this.lost]);
-  }
-
   /** Waits for a leader that serves, and says where it is. */
   async leader(): Promise<LeaderPlace> {
     const untilMs = performance.now() + SETTLE_MS_MAX;
@@ -196,11 +184,8 @@ export class Target {
     for (const endpoint of this.endpoints) {
       const status = await this.statusOf(endpoint).catch(() => null);
       if (status?.nodeId !== nodeId) continue;
-      const onLost = (why: string): void => {
-        const words = `node ${nodeId} led and was lost under load: ${why}`;
-        this.onLost(new LeaderLost(`${words}. No result; run it again`));
-      };
-      return { nodeId, ...endpoint, credentials: this.secured.credentials, onLost };
+      const onLost = (why: string): void => this.watch.onLost(status, why);
+      return { nodeId, status, ...endpoint, credentials: this.secured.credentials, onLost };
     }
     throw new Error(`node ${nodeId} led and is not reached`);
   }

@@ -8,6 +8,7 @@ import { CommandKind } from '../../src/schema/commands.js';
 import { codeName, ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { integerBytes, unsignedAt } from '../../src/wire/msgpack/reader.js';
 import type { PackValue } from '../../src/wire/msgpack/writer.js';
+import { CLOSED_CONNECTION } from '../cluster/leader-loss.js';
 import type { LoadCredentials } from '../cluster/secured.js';
 import type { Meter } from '../meters/meter.js';
 import { encodeAcquire, encodeLeaseRelease, encodeRenew } from '../wire/fast-requests.js';
@@ -484,7 +485,7 @@ export class Lane {
   private onClose(): void {
     if (this.isClosing) return;
     this.meter.onWrong('the node closed a connection');
-    this.fleet.options.leader.onLost('it closed a connection');
+    this.fleet.options.leader.onLost(CLOSED_CONNECTION);
   }
 }
 

@@ -41,7 +41,9 @@ function mibPerSecond(): number {
   return ((SPEED_BLOCK.length / MIB) * MS_PER_S) / (performance.now() - beganMs);
 }
 
-/** Probes until the returned function is called. */
+let timer: NodeJS.Timeout | undefined;
+
+/** Probes from now on. The returned function reads what has happened since. */
 function begin(): () => ProbeReading {
   const stallsMs: number[] = [];
   const speeds = [mibPerSecond()];
@@ -56,9 +58,9 @@ function begin(): () => ProbeReading {
     lastMs = performance.now() - waitedMs;
     if (++ticks % TICKS_PER_SPEED === 0) speeds.push(mibPerSecond());
   };
-  const timer = setInterval(tick, TICK_MS);
+  clearInterval(timer);
+  timer = setInterval(tick, TICK_MS);
   return () => {
-    clearInterval(timer);
     tick();
     const last = coreTicks();
     return {
@@ -72,10 +74,10 @@ function begin(): () => ProbeReading {
   };
 }
 
-process.once('message', () => {
-  const end = begin();
-  process.once('message', () => process.send?.(end()));
-  process.send?.('begun');
+let read = begin();
+process.on('message', (question) => {
+  if (question === 'begin') read = begin();
+  process.send?.(question === 'begin' ? 'begun' : read());
 });
 process.once('disconnect', () => process.exit());
 process.send?.('ready');

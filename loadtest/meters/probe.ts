@@ -20,6 +20,8 @@ export class Probe {
   /** Null until `during` has ended. */
   reading: ProbeReading | null = null;
   private readonly exited: Promise<unknown[]>;
+  /** Answers carry no ids, so each question waits for the answer to the one before. */
+  private lastAnswer: Promise<unknown> = Promise.resolve();
 
   private constructor(readonly child: ChildProcess) {
     this.exited = once(child, 'exit').then(() => []);
@@ -33,21 +35,36 @@ export class Probe {
     return probe;
   }
 
-  /** Reads what the machine does during `work`, and then ends the probe's process. */
+  /** Reads what the machine does during `work`, even if that fails. Then the probe ends. */
   async during(work: () => Promise<void>): Promise<void> {
     try {
       await this.ask('begin');
-      await work();
-      this.reading = (await this.ask('end')) as ProbeReading;
+      await work().finally(async () => {
+        this.reading = await this.read();
+      });
     } finally {
       this.child.kill();
     }
   }
 
-  private ask(question: 'begin' | 'end'): Promise<unknown> {
-    // A write fails only if the process has ended, and answer() reports that.
-    this.child.send(question, () => undefined);
-    return this.answer();
+  /** What the machine has done so far in `during`, or before that since the probe's start. */
+  async read(): Promise<ProbeReading> {
+    try {
+      return (await this.ask('read')) as ProbeReading;
+    } catch (error) {
+      // The end of `during` has ended the process, perhaps after this question.
+      if (this.reading === null) throw error;
+      return this.reading;
+    }
+  }
+
+  private ask(question: 'begin' | 'read'): Promise<unknown> {
+    this.lastAnswer = this.lastAnswer.then(() => {
+      // A write fails only if the process has ended, and answer() reports that.
+      this.child.send(question, () => undefined);
+      return this.answer();
+    });
+    return this.lastAnswer;
   }
 
   private async answer(): Promise<unknown> {

@@ -73,7 +73,7 @@ export async function runInterview(
   await network.set(cut(SERVERS.filter((each) => each !== nodeId).slice(0, 2), HOSTS));
   const shape = { ...options, connections: INTERVIEW.connections };
   const load = await mixedLoad(target, shape, MIXED_RATE, durationS);
-  const window = await target.whileLed(runLoad(target, load, durationS, 'interview'));
+  const window = await target.watch.whileLed(() => runLoad(target, load, durationS, 'interview'));
   await network.heal();
   return { ...figuresOf(load.meter, window.seconds), lost: load.lost };
 }

@@ -17,6 +17,7 @@ export async function runFailover(target: Target, options: BenchOptions): Promis
   const load = new Failover(target.endpoints, options.inflight ?? 1);
   load.start();
   await warmUp(target, WARM_UP_MS, options.profile);
+  target.watch.expectsElections = true;
   const gaps = new Latency();
   const each: number[] = [];
   const handle = {

@@ -25,6 +25,7 @@ export async function runNodeCpu(target: Target, options: BenchOptions): Promise
   const { durationS, profile } = options;
   const load = await closedLoop(target, { ...options, durationS: durationS + EXTENSION_S_MAX });
   const probe = await Probe.start();
+  target.watch.probe = probe;
   await load.open();
   load.start();
   await warmUp(target, warmUpMsFor(durationS), profile);

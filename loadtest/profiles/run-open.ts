@@ -29,6 +29,8 @@ async function runHeadline(target: Target, options: BenchOptions): Promise<Windo
 }
 
 export async function runOpen(target: Target, options: BenchOptions): Promise<Measured> {
+  const probe = await Probe.start();
+  target.watch.probe = probe;
   const headline = options.isHalfRate ? await runHeadline(target, options) : null;
   const headlineRate = headline === null ? 0 : Math.round(headline.ops / headline.seconds);
   const rate = options.rate ?? Math.ceil(headlineRate / 2);
@@ -45,7 +47,6 @@ export async function runOpen(target: Target, options: BenchOptions): Promise<Me
   });
   const { durationS, profile } = options;
   const isCold = options.warmUpS === 0;
-  const probe = await Probe.start();
   await load.open();
   if (!isCold) {
     const warmUpMs = headline === null ? warmUpMsFor(durationS) : WARM_UP_MS;

@@ -7,7 +7,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { ErrorCode } from '../../src/schema/errors.js';
 import type { Cluster } from '../../test/cluster/harness/cluster.js';
-import { LeaderLost, type Target } from '../cluster/target.js';
+import { describeLoss, type LeaderLoss, LeaderLost } from '../cluster/leader-loss.js';
+import type { Target } from '../cluster/target.js';
 import { ClosedLoop } from '../loads/closed-loop.js';
 import { NAMES_DEFAULT, sessionTtlMs } from '../loads/load.js';
 import { Meter, OVERLOAD_CODES } from '../meters/meter.js';
@@ -32,7 +33,7 @@ interface Stretch {
   readonly meter: Meter;
   /** Null if the leader was lost while the connections were opened. */
   readonly window: Window | null;
-  readonly isLost: boolean;
+  readonly loss: LeaderLoss | null;
 }
 
 /** Loads the current leader for `seconds`, or until it is lost. Then all connections close. */
@@ -45,10 +46,7 @@ async function loadLeader(
   const { connections, transport } = options;
   const place = await target.leader();
   const lost = new AbortController();
-  const onLost = (why: string): void => {
-    if (!lost.signal.aborted) say(`node ${place.nodeId} was lost: ${why}`);
-    lost.abort();
-  };
+  const onLost = (why: string): void => lost.abort(why);
   const http = (target.cluster as Cluster).httpUrl(place.nodeId);
   const webSocket = transport === 'websocket' && { port: Number(new URL(http).port), transport };
   const load = new ClosedLoop({
@@ -72,9 +70,12 @@ async function loadLeader(
     });
   }
   load.leave();
+  if (!lost.signal.aborted) return { meter: load.meter, window, loss: null };
+  const loss = await target.watch.save(place.status, lost.signal.reason as string);
+  say(describeLoss(loss));
   // The election is reported by itself, and its notices are no wrong replies.
-  if (lost.signal.aborted) Object.assign(load.meter, { wrong: 0, missing: 0 });
-  return { meter: load.meter, window, isLost: lost.signal.aborted };
+  Object.assign(load.meter, { wrong: 0, missing: 0 });
+  return { meter: load.meter, window, loss };
 }
 
 async function highestTerm(target: Target): Promise<number> {
@@ -97,24 +98,30 @@ async function runOverload(
   await once(quiet, 'message');
   const termBefore = await highestTerm(target);
   const windows: Window[] = [];
-  let losses = 0;
+  const losses: LeaderLoss[] = [];
   const sum = (field: 'ops' | 'seconds'): number => windows.reduce((all, w) => all + w[field], 0);
   // The time to reconnect after an election is not counted.
-  while (losses < LOSSES_MAX && (windows.length === 0 || options.durationS - sum('seconds') >= 1)) {
+  while (
+    losses.length < LOSSES_MAX &&
+    (windows.length === 0 || options.durationS - sum('seconds') >= 1)
+  ) {
     const seconds = options.durationS - sum('seconds');
-    const { meter, window, isLost } = await loadLeader(
+    const { meter, window, loss } = await loadLeader(
       target,
       options,
       seconds,
       `load-${meters.length}`,
     );
     meters.push(meter);
-    if (isLost) losses += 1;
+    if (loss !== null) losses.push(loss);
     if (window !== null) windows.push(window);
     await sleep(AFTER_LEAVING_MS);
   }
-  if (windows.length === 0) throw new LeaderLost('no leader outlasted the arrival of the load');
-  const elections = Math.max(losses, (await highestTerm(target)) - termBefore);
+  // Without a window, no leader has outlasted the arrival of the load.
+  if (windows.length === 0) throw new LeaderLost(losses.at(-1) as LeaderLoss);
+  // The watch is left to notice an election that no load has seen, such as one at their departure.
+  target.watch.expectsElections = losses.length > 0;
+  const elections = Math.max(losses.length, (await highestTerm(target)) - termBefore);
   quiet.postMessage('stop');
   const [{ held, lost }] = (await once(quiet, 'message')) as [QuietCounts];
   await quiet.terminate();

@@ -55,6 +55,7 @@ export async function runSnapshot(target: Target, options: BenchOptions): Promis
   const snapshottingMib = peakMib(cluster);
   const before = await target.settled();
   const follower = cluster.nodeIds.find((nodeId) => nodeId !== before[0]?.leaderId) ?? 0;
+  target.watch.expectsElections = true;
   const restartMs = await restart(cluster, [follower]);
   const restartAllMs = await restart(cluster, cluster.nodeIds);
   const restartedMib = peakMib(cluster);

@@ -55,11 +55,17 @@ function probeSentences(attempts: readonly Attempt[]): string {
   if (speeds.length === 0) return 'No probe ran beside these rounds, and none was repeated.';
   const repeated = attempts.filter(({ repeats }) => repeats).length;
   const speed = spreadOf(speeds);
+  const unprobed = attempts.length - speeds.length;
+  const lack = unprobed === 0 ? '' : ` The probe’s reading was not kept for ${unprobed} more.`;
   return `A [probe](internals/performance.md#the-sustained-rate) ran beside each round. If it saw
 the machine stall for ${STALL_MS_MAX} ms, or lose ${STOLEN_PERCENT_MAX} % of its time to the host,
 the round was repeated, whatever its result and at most ${REPEATS_MAX} times. That happened to
-${repeated} of ${attempts.length} rounds. One core computed CRC-32 at
+${repeated} of ${speeds.length} rounds.${lack} One core computed CRC-32 at
 ${formatRange(speed) || format(speed.median)} MiB a second.`;
+}
+
+function lossText({ leader_lost: loss }: Attempt): string {
+  return loss === undefined ? 'leader lost' : `leader lost (${loss.cause})`;
 }
 
 export function designRateSection({ sustained, sustained_on, runs }: Results): string[] {
@@ -71,7 +77,9 @@ export function designRateSection({ sustained, sustained_on, runs }: Results): s
   const rows = rates.map((rate) => {
     const rounds = sustained.filter((each) => each.rate === rate);
     const list = (field: 'p99_ms' | 'refusals' | 'snapshots'): string =>
-      rounds.map((each) => (each[field] === null ? 'leader lost' : format(each[field]))).join('; ');
+      rounds
+        .map((each) => (each[field] === null ? lossText(each) : format(each[field])))
+        .join('; ');
     const result = rounds.every((each) => each.is_sustained) ? 'yes' : 'no';
     return [format(rate), list('p99_ms'), list('refusals'), list('snapshots'), result];
   });

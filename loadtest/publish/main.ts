@@ -18,12 +18,11 @@ import { ETCD_CLIENTS, HOLDFAST_CLIENTS } from '../network/plan.js';
 import { requireNetworkPrograms } from '../network/workers.js';
 import { Redlock, VALKEY_ADVICE } from '../peers/redlock.js';
 import { buildCommit } from '../rounds/other-build.js';
-import type { Summary } from '../rounds/rounds.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
 import { isKept, measureAll, measureSustained } from './measure.js';
 import { writePages } from './published-files.js';
 import { readResults, type Search, writeResults } from './results.js';
-import { RATE_STEP, sustainedRate } from './sustained.js';
+import { RATE_STEP, type RoundEnd, sustainedRate } from './sustained.js';
 
 const NODE_MAJOR = '24';
 const CLEAN_COMMIT = /^[0-9a-f]+$/;
@@ -53,19 +52,18 @@ function checkMachine(commit: string): void {
   requireNetworkPrograms([...HOLDFAST_CLIENTS, ...ETCD_CLIENTS]);
 }
 
-function runBench(directory: string, flags: string, round: number): Summary | null {
+function runBench(directory: string, flags: string, round: number): RoundEnd {
   const name = createHash('sha256').update(`${flags} ${round}`).digest('hex').slice(0, 12);
   const [kept, latest] = [
     path.join(directory, `${name}.json`),
     path.join(directory, 'latest.json'),
   ];
-  const read = (file: string): Summary | null => JSON.parse(readFileSync(file, 'utf8'));
+  const read = (file: string): RoundEnd => JSON.parse(readFileSync(file, 'utf8'));
   say(`npm run bench -- ${flags}${existsSync(kept) ? ' (measured already)' : ''}`);
   if (existsSync(kept)) return read(kept);
   rmSync(latest, { force: true });
   const words = [compiledFile('loadtest/main.ts'), ...flags.split(' '), '--json', latest];
   const { status, signal } = spawnSync(process.execPath, words, { stdio: ['inherit', 2, 2] });
-  if (status === EXIT_UNAVAILABLE) writeFileSync(latest, 'null');
   if (!existsSync(latest)) throw new UsageError(`The run ended with ${signal ?? status}.`, 1);
   const report = read(latest);
   if (isKept(flags, report, path.basename(directory))) renameSync(latest, kept);

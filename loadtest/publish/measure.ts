@@ -1,4 +1,5 @@
 /** Runs the plan, and reduces its reports to the published results. */
+import { describeLoss, isLostRound } from '../cluster/leader-loss.js';
 import type { Baseline } from '../meters/baseline.js';
 import { readMachine } from '../meters/machine.js';
 import { isSound } from '../reports/report.js';
@@ -10,6 +11,7 @@ import {
   type Attempt,
   isValidRound,
   RATE_STEP,
+  type RoundEnd,
   type RunRound,
   searchSustained,
 } from './sustained.js';
@@ -43,16 +45,17 @@ function resultOf(report: Summary): RunResult {
 
 /**
  * Whether a continued measurement reuses this run. A round of the search that fell behind or lost
- * its leader (null) is a result, so it gets no second chance. An invalid run is repeated.
+ * its leader is a result, so it gets no second chance. An invalid run is repeated.
  */
-export function isKept(flags: string, report: Summary | null, commit: string): boolean {
+export function isKept(flags: string, report: RoundEnd, commit: string): boolean {
   const isPlanned = Object.values<string>(RUNS).includes(flags);
-  if (report === null) return !isPlanned;
-  return report.commit === commit && (isPlanned ? isValidRun(report) : isValidRound(report));
+  if (report.commit !== commit) return false;
+  if (isLostRound(report)) return !isPlanned;
+  return isPlanned ? isValidRun(report) : isValidRound(report);
 }
 
-function demandCommit(report: Summary | null, commit: string): void {
-  if (report === null || report.commit === commit) return;
+function demandCommit(report: RoundEnd, commit: string): void {
+  if (report.commit === commit) return;
   const problem = `The code changed from ${commit} to ${report.commit} during the measurement.`;
   throw new UsageError(problem, EXIT_INVALID);
 }
@@ -80,15 +83,16 @@ export async function measureAll(runBench: RunRound, version: string): Promise<R
   const run: RunRound = async (flags, round) => {
     const report = await runBench(flags, round);
     if (reports[0] !== undefined) demandCommit(report, reports[0].commit);
-    if (report !== null) reports.push(report);
+    if (!isLostRound(report)) reports.push(report);
     return report;
   };
   const runs: Record<string, RunResult> = {};
   for (const [name, flags] of Object.entries(RUNS)) {
     const report = await run(flags, 0);
-    if (report === null || !isValidRun(report)) {
+    if (isLostRound(report) || !isValidRun(report)) {
+      const why = isLostRound(report) ? `${describeLoss(report.leader_lost)}\n` : '';
       const advice = 'Nothing was published. Run the command again to continue from here.';
-      throw new UsageError(`This run was invalid: ${flags}. ${advice}`, EXIT_INVALID);
+      throw new UsageError(`${why}This run was invalid: ${flags}. ${advice}`, EXIT_INVALID);
     }
     runs[name] = resultOf(report);
   }

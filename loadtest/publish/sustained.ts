@@ -2,6 +2,7 @@
  * Searches for the highest rate that five nodes sustain. The load is an open loop, so a stall
  * counts against every operation that was due during it.
  */
+import { isLostRound, type LeaderLoss, type LostRound } from '../cluster/leader-loss.js';
 import type { ProbeReading } from '../meters/probe.js';
 import type { Summary } from '../rounds/rounds.js';
 import { UsageError } from '../usage-error.js';
@@ -27,16 +28,18 @@ export interface Attempt {
   readonly is_sustained: boolean;
   /** The earlier runs of this round, which the machine disturbed. */
   readonly repeats?: number;
-  /** The rest is absent if the leader was lost. */
   readonly probe?: ProbeReading | undefined;
+  readonly leader_lost?: Omit<LeaderLoss, 'probe'>;
+  /** The rest is absent if the leader was lost. */
   readonly warm_up_dropped?: number | null;
   readonly ops_per_commit?: number;
   readonly leader_main_cpu_us_per_op?: number | null;
   readonly leader_cpu_us_per_op?: number | null;
 }
 
-/** Runs one round on new nodes. Resolves with null if the leader was lost. */
-export type RunRound = (flags: string, round: number) => Promise<Summary | null>;
+export type RoundEnd = Summary | LostRound;
+/** Runs one round on new nodes. */
+export type RunRound = (flags: string, round: number) => Promise<RoundEnd>;
 
 export function sustainedFlags(rate: number | string): string {
   return `--profile open-loop --rate ${rate} --duration ${SUSTAINED_S} --warm-up 15`;
@@ -52,9 +55,11 @@ export function isValidRound(report: Summary): boolean {
 }
 
 /** Throws UsageError if the round is invalid. */
-function attemptOf(rate: number, report: Summary | null): Attempt {
-  if (report === null) {
-    return { rate, p99_ms: null, refusals: null, snapshots: null, is_sustained: false };
+function attemptOf(rate: number, report: RoundEnd): Attempt {
+  if (isLostRound(report)) {
+    const { probe, ...loss } = report.leader_lost;
+    const unmeasured = { p99_ms: null, refusals: null, snapshots: null };
+    return { rate, ...unmeasured, is_sustained: false, probe, leader_lost: loss };
   }
   const { errors, refusals, latency_ms: latency, cluster } = report;
   const failed = failedChecks(report);
@@ -76,7 +81,7 @@ function attemptOf(rate: number, report: Summary | null): Attempt {
   };
 }
 
-/** It reads only the probe, so it also repeats a round that has kept the rate. */
+/** It reads only the probe, whether the round has kept the rate, missed it or lost its leader. */
 function isDisturbed({ probe }: Attempt): boolean {
   if (probe === undefined) return false;
   return probe.longest_stall_ms >= STALL_MS_MAX || probe.stolen_percent >= STOLEN_PERCENT_MAX;

@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { projectRoot } from '../../test/repo/paths.js';
+import { isLostRound, LeaderLost, type LostRound } from '../cluster/leader-loss.js';
 import { say } from '../meters/window.js';
 import type { Report } from '../reports/report.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
@@ -93,7 +94,12 @@ export function runOwnBenchmark(build: OtherBuild, flags: readonly string[]): Re
     const message = `--against: the benchmark of ${commit} ended without a report (${end})`;
     throw new UsageError(`${message}; its output is above`, EXIT_UNAVAILABLE);
   }
-  const report = JSON.parse(readFileSync(file, 'utf8')) as Report;
+  const report = JSON.parse(readFileSync(file, 'utf8')) as Report | LostRound;
   rmSync(file);
+  if (isLostRound(report)) {
+    const { leader_lost: loss } = report;
+    const kept = path.relative(projectRoot, path.join(directory, loss.directory));
+    throw new LeaderLost({ ...loss, directory: kept });
+  }
   return { ...report, commit };
 }

@@ -46,7 +46,7 @@ async function onCluster(
       ? await Target.start({ ...usual, ...choices }, round.warmUps)
       : Target.at(endpoints, round.warmUps);
   try {
-    const run = await target.whileLed(runner(target, options, round));
+    const run = await target.watch.whileLed(() => runner(target, options, round));
     return { run, verdict: await judge(target, run.meters, run.isRepeating), nodes: target.nodes };
   } finally {
     await target.close();

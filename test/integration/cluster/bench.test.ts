@@ -191,7 +191,7 @@ t.test('a running cluster of somebody else', async (t) => {
     await waitFor('the load to run', () => /headline +1 s/.test(said));
     t.equal((await runInProcess(['transfer', String(other), ...endpoints])).status, 0);
     t.equal((await ended)[0], 69, said);
-    t.match(said, new RegExp(`^node ${leader} led and was lost under load: it `, 'm'));
+    t.match(said, new RegExp(`^node ${leader} led and was lost under load: it .* Cause: `, 'm'));
     t.equal(results, '');
   });
 });

@@ -13,8 +13,10 @@ t.teardown(() => rmSync(root, { recursive: true, force: true }));
 /** Writes its arguments as its report, unless it is asked for a profile that it lacks. */
 const BENCH = `const words = process.argv.slice(2);
 if (words.includes('unknown')) process.exit(64);
+const loss = { node_id: 1, sign: 'a sign', cause: 'election', directory: 'logs' };
+const report = words.includes('lost') ? { leader_lost: loss } : { words };
 const { writeFileSync } = require('node:fs');
-if (words.includes('--json')) writeFileSync(words.at(-1), JSON.stringify({ words }));`;
+if (words.includes('--json')) writeFileSync(words.at(-1), JSON.stringify(report));`;
 
 function git(...words: string[]): void {
   const settings = ['user.name=a', 'user.email=a@example.com', 'commit.gpgsign=false'];
@@ -49,6 +51,7 @@ t.test('a commit is built once, and runs its own benchmark', async (t) => {
     words: ['--profile', 'hot', '--json', /report-\d+\.json$/],
   });
   t.throws(() => runOwnBenchmark(build, ['unknown']), /without a report \(exit code 64\)/);
+  t.throws(() => runOwnBenchmark(build, ['lost']), /Cause: election. See .*builds.\w+.logs/);
 });
 
 t.test('text that is no commit is refused, and reaches no shell', async (t) => {

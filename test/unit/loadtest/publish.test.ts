@@ -1,5 +1,6 @@
 /** `npm run bench:publish` with made-up rounds, which the real code summarises. */
 import t from 'tap';
+import type { LostRound } from '../../../loadtest/cluster/leader-loss.js';
 import { processorOf } from '../../../loadtest/meters/machine.js';
 import type { NetworkPlan } from '../../../loadtest/network/plan.js';
 import { networkMeasures } from '../../../loadtest/network/results.js';
@@ -23,6 +24,13 @@ const { latency_ms: LATENCY, commit: COMMIT } = resultOf('--profile headline', [
 
 function p99(ms: number): Fields {
   return { latency_ms: { ...LATENCY, p99: ms } };
+}
+
+function lostRound(longestStallMs = 0, commit = COMMIT): LostRound {
+  const stalls = { stalled_ms: longestStallMs, longest_stall_ms: longestStallMs };
+  const probe = { ...stalls, stolen_percent: 0, crc32_mib_per_second: 900 };
+  const seen = { node_id: 1, sign: 'it answered NOT_LEADER', at: '', directory: 'its/logs' };
+  return { commit, leader_lost: { cause: 'transfer', ...seen, probe } };
 }
 
 const GAPS_MS = { typescript: 500, java: 600, go: 700, python: 650, etcd: 1_500, 'etcd-fast': 800 };
@@ -128,8 +136,8 @@ t.test('nothing is published from an invalid run, a skipped peer or two commits'
   await t.rejects(measure('open-loop', { errors: 1 }), /had 1 errors/);
   await t.rejects(measure('open-loop', { commit: 'other' }), /The code changed from .* to other/);
   await t.rejects(
-    measureAll(async () => null, '1'),
-    /invalid: --profile peers/,
+    measureAll(async () => lostRound(), '1'),
+    /Cause: transfer.*its\/logs.*invalid: --profile peers/s,
   );
   const withoutEtcd = await measure('http', { etcd: null });
   t.throws(() => publishedFiles(withoutEtcd), /did not measure etcd_/);
@@ -140,7 +148,7 @@ t.test('a rate is sustained only if every round keeps up and refuses nothing', a
   const search = async (limit: number, failure: Fields | null): Promise<number> => {
     const attempts = await searchSustained(async (flags, round) => {
       const fails = Number(/--rate (\d+)/.exec(flags)?.[1]) > limit && round === 2;
-      if (fails && failure === null) return null;
+      if (fails && failure === null) return lostRound();
       return reportOf(flags, { ...p99(10), ...(fails ? failure : {}) });
     });
     return sustainedRate(attempts);
@@ -175,6 +183,18 @@ t.test('only the probe decides which rounds are repeated, and the page counts th
   t.strictSame(await search([stall, 700], [stall, 700], [stall, 700]), [0, [0, 3, 6], 1]);
 });
 
+t.test('a round that lost its leader is judged by its probe, and keeps its cause', async (t) => {
+  const losses = [lostRound(100), lostRound(99)];
+  const sustained = await searchSustained(
+    async (flags) => losses.shift() ?? reportOf(flags, p99(300)),
+  );
+  const { repeats, probe, leader_lost: loss } = sustained[0]!;
+  t.strictSame([repeats, probe?.longest_stall_ms, loss?.directory], [1, 99, 'its/logs']);
+  const page = publishedFiles({ ...readResults(), sustained }).get('docs/BENCHMARKS.md');
+  t.match(page, '| 100,000 | leader lost (transfer) |');
+  t.match(page, /happened to\s1\sof\s1\srounds/, 'a round without a reading is not counted');
+});
+
 t.test('the whole search tries the design rate first, and needs few rates', async (t) => {
   const attempts = await searchSustained(async (flags) =>
     reportOf(flags, p99(Number(/--rate (\d+)/.exec(flags)?.[1]) > 270_000 ? 200 : 10)),
@@ -187,10 +207,15 @@ t.test('a continued measurement repeats invalid runs, but no failed round', asyn
   const behind = { verified: [{ name: 'schedule', isKept: false, detail: '' }] };
   const kept = (flags: string) =>
     [{}, behind, null, { errors: 1 }, { commit: 'other' }].map((changes) =>
-      isKept(flags, changes && reportOf(flags, { commit: 'abc', ...changes }), 'abc'),
+      isKept(
+        flags,
+        changes ? reportOf(flags, { commit: 'abc', ...changes }) : lostRound(0, 'abc'),
+        'abc',
+      ),
     );
   t.strictSame(kept(sustainedFlags(100_000)), [true, true, true, false, false]);
   t.strictSame(kept(RUNS.hot), [true, false, false, false, false]);
+  t.notOk(isKept(sustainedFlags(100_000), lostRound(0, 'other'), 'abc'));
 });
 
 t.test('a search alone starts where it is told, and is published with its origin', async (t) => {

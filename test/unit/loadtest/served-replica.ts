@@ -33,7 +33,13 @@ function serve(node: LoneNode, socket: net.Socket): void {
   });
 }
 
-export async function servedReplica(): Promise<Leader & { close(): void }> {
+export interface ServedReplica extends Leader {
+  /** Closes the open connections, and goes on leading. */
+  hangUp(): void;
+  close(): void;
+}
+
+export async function servedReplica(): Promise<ServedReplica> {
   const product = await loadProduct(projectRoot);
   const node = new LoneNode(product, 'leader', product.FEATURE_LEVEL_MAX);
   while (!node.replica.isServing) node.lead([]);
@@ -41,7 +47,12 @@ export async function servedReplica(): Promise<Leader & { close(): void }> {
   const server = net
     .createServer({ noDelay: true }, (socket) => serve(node, socket))
     .listen(0, host);
+  const sockets: net.Socket[] = [];
+  server.on('connection', (socket) => sockets.push(socket));
+  const hangUp = (): void => {
+    for (const socket of sockets.splice(0)) socket.destroy();
+  };
   await once(server, 'listening');
   const { port } = server.address() as net.AddressInfo;
-  return { host, port, onLost: () => undefined, close: () => void server.close() };
+  return { host, port, onLost: () => undefined, hangUp, close: () => void server.close() };
 }
