@@ -2,9 +2,11 @@
  * A pool of one thread for snapshot and history jobs, at low priority unless a snapshot is urgent.
  * An idle thread is ended, because its heap is as large as the state.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { Piscina } from 'piscina';
+import { messageOf } from '../collections/error-message.js';
 import type { FetchTask } from '../net/peers/snapshot-client.js';
 import type { FetchResult } from '../net/peers/snapshot-fetch.js';
 import { receivedFrom, type Written } from '../storage/failed-write.js';
@@ -29,6 +31,17 @@ const NICE = 10;
  */
 const YOUNG_GENERATION_FLAG = '--max-semi-space-size=2';
 const CLOSE_POLL_MS = 5;
+/** A job on the data directory asks this often for a thread that could not start. */
+const START_RETRY_MS = 1_000;
+
+/** The thread could not start, for lack of files, threads or memory. The job has not begun. */
+class NoThread extends Error {
+  override readonly name = 'NoThread';
+
+  constructor(cause: unknown) {
+    super(`a worker thread could not start: ${messageOf(cause)}`, { cause });
+  }
+}
 
 /** Jobs on a snapshot that return nothing. */
 export type DirectoryJob =
@@ -52,6 +65,11 @@ export class WorkerPool {
   /** Resolves when the last destroyed thread has exited. */
   private ended: Promise<void> | undefined;
   private loading: Promise<unknown> | undefined;
+  /** Why the thread of a pool failed before it took a job. */
+  private readonly faults = new WeakMap<Piscina, unknown>();
+
+  /** @param onWaiting called once for each job on the data directory that has to wait for a thread */
+  constructor(private readonly onWaiting: (reason: string) => void = () => undefined) {}
 
   /** Starts the thread ahead of a snapshot. If that fails, the snapshot's job will report why. */
   startAhead(): void {
@@ -78,17 +96,17 @@ export class WorkerPool {
 
   /** Keeps the log before an index, which is about to be dropped, for history. */
   async keepSegments(name: SnapshotName): Promise<void> {
-    await this.carryOut('keepSegments', name);
+    await this.persist('keepSegments', name);
   }
 
   /** Moves the snapshots before an index to the history, trims it, and returns what is left. */
   keepSnapshots(bound: HistoryBound): Promise<HistoryShape> {
-    return this.carryOut('keepSnapshots', bound) as Promise<HistoryShape>;
+    return this.persist('keepSnapshots', bound) as Promise<HistoryShape>;
   }
 
   /** Resolves when the job is done, durably; rejects with the system's error. */
   async run(job: DirectoryJob, name: SnapshotName): Promise<void> {
-    await this.carryOut(job, name);
+    await this.persist(job, name);
   }
 
   /** Ends the thread, even during a job, because an incomplete draft is never used. */
@@ -99,16 +117,41 @@ export class WorkerPool {
     await this.ended;
   }
 
+  /** Waits for a thread, because the failure of such a job ends the node or discards its history. */
+  private async persist(name: string, task: unknown): Promise<unknown> {
+    for (let isFirst = true; ; isFirst = false) {
+      try {
+        return await this.carryOut(name, task);
+      } catch (error) {
+        if (!(error instanceof NoThread)) throw error;
+        if (isFirst) this.onWaiting(error.message);
+        await delay(START_RETRY_MS);
+      }
+    }
+  }
+
   private async carryOut(name: string, task: unknown): Promise<unknown> {
     if (this.isClosed) throw new Error('the pool of workers is closed');
     clearTimeout(this.idleTimer);
     // A thread cannot regain its priority without a privilege, so it is replaced.
     if (this.jobs === 0 && this.threadNice !== this.wantedNice) this.endThread();
-    if (this.pool === null) {
-      setFlagsFromString(YOUNG_GENERATION_FLAG);
-      this.threadNice = this.wantedNice;
+    this.pool ??= this.createPool();
+    const { pool } = this;
+    this.jobs += 1;
+    try {
+      return await this.submit(pool, name, task);
+    } catch (error) {
+      throw this.faults.has(pool) ? new NoThread(this.faults.get(pool)) : error;
+    } finally {
+      this.jobs -= 1;
+      if (this.jobs === 0) this.idleTimer = setTimeout(() => this.endThread(), this.idleMs).unref();
     }
-    this.pool ??= new Piscina({
+  }
+
+  private createPool(): Piscina {
+    setFlagsFromString(YOUNG_GENERATION_FLAG);
+    this.threadNice = this.wantedNice;
+    const pool = new Piscina({
       filename: new URL('./jobs.js', import.meta.url).href,
       minThreads: 0,
       maxThreads: 1,
@@ -117,13 +160,25 @@ export class WorkerPool {
       niceIncrement: this.threadNice,
       workerData: { terminationCells: this.guard.cells },
     });
-    this.jobs += 1;
+    // This reports only a thread without a job. The queued jobs would wait for it for ever.
+    return pool.on('error', (error) => this.abandon(pool, error));
+  }
+
+  /** The pool throws at once if the system refuses a new thread. */
+  private submit(pool: Piscina, name: string, task: unknown): Promise<unknown> {
     try {
-      return await this.pool.run(task, { name });
-    } finally {
-      this.jobs -= 1;
-      if (this.jobs === 0) this.idleTimer = setTimeout(() => this.endThread(), this.idleMs).unref();
+      return pool.run(task, { name });
+    } catch (error) {
+      // It has no thread to end. Destroying it would reject a promise that nobody has received.
+      this.pool = null;
+      throw new NoThread(error);
     }
+  }
+
+  private abandon(pool: Piscina, fault: unknown): void {
+    if (pool !== this.pool) return;
+    this.faults.set(pool, fault);
+    this.endThread();
   }
 
   private endThread(): void {

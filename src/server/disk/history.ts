@@ -19,8 +19,11 @@ import {
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import type { HistoryReaderOptions } from '../../workers/history-reader.js';
 import type { HistoryQuestion, HistoryReport } from '../../workers/history-thread.js';
+import { HISTORY_REST_MS } from '../../workers/limits.js';
 import type { WorkerPool } from '../../workers/pool.js';
 import { HISTORY_IDLE_MS } from '../limits.js';
+
+const START_SHORTAGES: readonly unknown[] = ['ERR_WORKER_INIT_FAILED', 'EMFILE', 'ENFILE'];
 
 export interface NodeHistoryOptions {
   readonly dataDirectory: string;
@@ -47,7 +50,8 @@ export class NodeHistory implements HistoryPort {
   isGivenUp = false;
   private worker: Worker | null = null;
   private idle: NodeJS.Timeout | null = null;
-  private readonly asked = new Set<number>();
+  /** The first revision of each unanswered read, by its id. */
+  private readonly asked = new Map<number, number>();
   private sealedIndex = 0;
   private sealedRevision = 0;
   private sealing: Promise<void> = Promise.resolve();
@@ -68,7 +72,7 @@ export class NodeHistory implements HistoryPort {
 
   read(request: HistoryRequest): void {
     const { readId } = request;
-    this.asked.add(readId);
+    this.asked.set(readId, request.from);
     this.ask(request).catch((error: unknown) => {
       if (!this.isClosed) throw error;
     });
@@ -164,7 +168,11 @@ export class NodeHistory implements HistoryPort {
     if (this.isClosed || !this.asked.has(readId)) return;
     const { sealedIndex } = this;
     const question: HistoryQuestion = { readId, ask: { from, prefix, within, limit, sealedIndex } };
-    this.thread().postMessage(question);
+    try {
+      this.thread().postMessage(question);
+    } catch (error) {
+      this.onThreadError(error);
+    }
   }
 
   /** Applied entries were handed to the log earlier, so after a seal they are all readable. */
@@ -188,10 +196,27 @@ export class NodeHistory implements HistoryPort {
       if (worker === this.worker) this.onReport(report);
     });
     worker.on('error', (error) => {
-      if (worker === this.worker) this.giveUp(error.message);
+      if (worker === this.worker) this.onThreadError(error);
     });
     this.worker = worker;
     return worker;
+  }
+
+  /** A thread that cannot start says nothing about the history, so its reads are asked again. */
+  private onThreadError(error: unknown): void {
+    const shortage = messageOf(error);
+    if (!START_SHORTAGES.includes((error as NodeJS.ErrnoException).code)) {
+      this.giveUp(shortage);
+      return;
+    }
+    this.worker = null;
+    for (const [readId, next] of this.asked) {
+      const answer = (): void => {
+        if (this.asked.has(readId))
+          this.onReport({ readId, answer: { rows: [], next, shortage }, fault: '' });
+      };
+      setTimeout(answer, HISTORY_REST_MS).unref();
+    }
   }
 
   private onReport({ readId, answer, fault }: HistoryReport): void {
@@ -257,7 +282,7 @@ export class NodeHistory implements HistoryPort {
     const { worker } = this;
     this.worker = null;
     worker?.postMessage(null); // asks it to exit: terminate() can abort the process
-    const unanswered = [...this.asked];
+    const unanswered = [...this.asked.keys()];
     this.asked.clear();
     if (this.isClosed) return;
     for (const readId of unanswered) this.events.onHistory(readId, null);

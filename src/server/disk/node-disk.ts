@@ -57,7 +57,7 @@ export class NodeDisk {
       clusterId,
       settings,
       log,
-      pool: new WorkerPool(),
+      pool: new WorkerPool((reason) => logger.warn({ reason }, 'a snapshot waits for a thread')),
       logger,
     };
     const snapshotSender = new SnapshotSender(dataDirectory, start?.index ?? 0, nowMs, keys);

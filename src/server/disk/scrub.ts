@@ -5,6 +5,7 @@
  */
 
 import { Worker } from 'node:worker_threads';
+import { messageOf } from '../../collections/error-message.js';
 import type { Logger } from '../../observe/logger.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { condemnedBy } from '../../storage/history/history-directory.js';
@@ -161,7 +162,13 @@ export class NodeScrub implements ScrubService {
     const { isUrgent } = this;
     const workerData: ScrubTask = { dataDirectory, bytesPerSecond, restMs, keys, isUrgent };
     const file = new URL('../../workers/scrub-thread.js', import.meta.url);
-    const worker = new Worker(file, { workerData });
+    let worker: Worker;
+    try {
+      worker = new Worker(file, { workerData });
+    } catch (error) {
+      this.endPass(null, messageOf(error));
+      return;
+    }
     this.worker = worker;
     worker.on('message', (report: ScrubReport) => {
       if (worker === this.worker) this.onReport(report);
