@@ -13,8 +13,10 @@ export const HTTP_SIMPLE_WAIT_MS = 100;
 export const HTTP_BEHIND_WAIT_BYTES_MAX = 1 << 20;
 /** Pipelined requests that wait on one connection. Further ones: OVERLOADED. */
 export const HTTP_PIPELINED_MAX = 1_024;
-/** Connections of the node:http engine. Full: an unused one is closed, or else the new one. */
+/** Connections of the node:http engine, if the limit on open files allows. Full: OVERLOADED. */
 export const HTTP_CONNECTIONS_MAX = 40_000;
+/** How often a node with uWebSockets.js checks how many of its open files are in use. */
+export const UWS_CHECK_MS = 20;
 /** An idle connection stays open this long: a load balancer (60 to 600 s) must close it first. */
 export const HTTP_KEEP_ALIVE_MS = 620_000;
 /** HTTP requests that one node has not answered, waits included. Full: OVERLOADED. */
@@ -32,6 +34,8 @@ export const HTTP_CONFIRMING_MAX = 1_024;
 export const HTTP_ATTACHED_MAX = 10_000;
 /** Streams of events that one node serves over HTTP. Full: OVERLOADED. */
 export const HTTP_STREAMS_MAX = 10_000;
+/** The streams of sessions may exceed that bound by this part, so that watches stop no wait. */
+export const SESSION_STREAMS_SHARE = 1 / 4;
 /** A session's stream shows this often that its node is in touch with the leader. */
 export const SESSION_PROGRESS_MS = 2_000;
 /** Results that a session's stream sends to a reader that has fallen behind. More: it ends. */
@@ -94,7 +98,11 @@ assertLimit(
   'the HTTP gateway never reaches the request limit of its connection',
 );
 assertLimit(
-  HTTP_CALLS_MAX + HTTP_CALLS_RESERVE + HTTP_STREAMS_MAX + CONNECTIONS_MAX < HTTP_CONNECTIONS_MAX,
+  HTTP_CALLS_MAX +
+    HTTP_CALLS_RESERVE +
+    HTTP_STREAMS_MAX * (1 + SESSION_STREAMS_SHARE) +
+    CONNECTIONS_MAX <
+    HTTP_CONNECTIONS_MAX,
   'requests, streams and WebSockets are refused with an answer before connections are dropped',
 );
 assertLimit(HTTP_BODY_BYTES_MAX > OPERATION_BYTES_MAX, 'an operation fits a body');

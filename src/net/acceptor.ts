@@ -12,7 +12,7 @@ import type { ByteSocket } from './byte-socket.js';
 import { closeSoon } from './close-queue.js';
 import { isLoopback } from './dial.js';
 import { LateFarewells } from './late-farewells.js';
-import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
+import { CLOSE_LINGER_MS, CLOSING_SOCKETS_MAX, TLS_HANDSHAKE_MS_MAX } from './limits.js';
 import type { DropReason, OpenPort, PortName, PortPolicy } from './port-policy.js';
 import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
 import type { IoThreads } from './threads/io-threads.js';
@@ -33,6 +33,7 @@ export type ToldDropReason = Extract<DropReason, 'full' | 'address_limit' | 'pla
 export interface AcceptorOptions {
   readonly port: PortName;
   readonly policy: PortPolicy;
+  /** The bound of the peer port, and of a port whose policy has no `places`. */
   readonly connectionsMax: number;
   /** Default TLS_HANDSHAKE_MS_MAX. */
   readonly handshakeMs?: number;
@@ -76,7 +77,7 @@ export class Acceptor implements OpenPort {
   private readonly unproven = new Set<Accepted>();
   private readonly sources = new Map<string, Source>();
   private readonly handshakes: TlsHandshakes;
-  private readonly farewells = new LateFarewells();
+  private readonly farewells: LateFarewells;
   /** No client certificate of an open connection expires before this wall-clock time. */
   private nextExpiryMs = NEVER;
 
@@ -88,7 +89,31 @@ export class Acceptor implements OpenPort {
       onCrowded: (oldest) => this.drop(oldest, 'evicted'),
       onFailed: (refusal, address, code) => policy.onRefused(port, refusal, address, code),
     });
+    this.farewells = new LateFarewells(policy.places?.spare);
+    if (port !== 'peer') policy.places?.join(port, this);
     policy.addPort(this);
+  }
+
+  get provenCount(): number {
+    return this.accepted.size - this.unproven.size;
+  }
+
+  /** How many connections may be proven now, apart from the reserves. */
+  get provenMax(): number {
+    const { port, policy, connectionsMax } = this.options;
+    return (port === 'peer' ? undefined : policy.places?.provenMax(port)) ?? connectionsMax;
+  }
+
+  private get openMax(): number {
+    const { port, policy, connectionsMax } = this.options;
+    return (port === 'peer' ? undefined : policy.places?.openMax(port)) ?? connectionsMax;
+  }
+
+  /** True if the connection is proven or may become so, with `reserve` places beyond the bound. */
+  hasPlaceFor(socket: ByteSocket, reserve = 0): boolean {
+    if (this.provenCount < this.provenMax + reserve) return true;
+    const entry = this.accepted.get(socket);
+    return entry !== undefined && !this.unproven.has(entry);
   }
 
   get plainTextCount(): number {
@@ -237,13 +262,18 @@ export class Acceptor implements OpenPort {
 
   /** Null after it has refused the connection. */
   private admit(socket: Socket, isAddressBounded: boolean): Source | null {
-    const { policy, connectionsMax } = this.options;
+    const { policy, threads } = this.options;
+    const { openMax } = this;
     const address = addressOf(socket);
     const known = this.sources.get(address);
     if (isAddressBounded && (known?.count ?? 0) >= policy.connectionsPerAddress) {
       return this.turnAway(socket, 'address_limit');
     }
-    if (this.accepted.size >= connectionsMax) {
+    // A socket on an I/O thread keeps its descriptor until that thread has closed it.
+    if (this.accepted.size + (threads?.closingCount ?? 0) >= openMax + CLOSING_SOCKETS_MAX) {
+      return this.turnAway(socket, 'full');
+    }
+    if (this.accepted.size >= openMax) {
       const hasMany = known !== undefined && known.unproven.size >= UNPROVEN_OWN_MIN;
       const victim = first(hasMany ? known.unproven : this.unproven);
       if (victim === undefined) return this.turnAway(socket, 'full');

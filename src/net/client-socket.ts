@@ -6,7 +6,7 @@
 import { performance } from 'node:perf_hooks';
 import { Connection } from '../replica/connections/connection.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../replica/limits.js';
-import type { RelayEvents, RelayLink, Transport } from '../replica/ports.js';
+import type { CallerKind, RelayEvents, RelayLink, Transport } from '../replica/ports.js';
 import { ErrorCode } from '../schema/errors.js';
 import type { ErrorReason } from '../schema/reasons.js';
 import { FRAME_HEADER_BYTES, frameBytesAt } from '../wire/client/frame.js';
@@ -50,6 +50,7 @@ export class ClientSocket implements Transport {
   unreadSinceMs = 0;
   /** Called when the connection is closed for what the client sent. */
   onViolation: () => void = () => undefined;
+  takePlace: (kind: CallerKind) => number | null = () => null;
   dialRelay = NO_RELAYS;
   /** Set once a relay reads and writes the socket. */
   private relayed: SocketRelay | null = null;

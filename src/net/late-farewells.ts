@@ -11,10 +11,15 @@ export class LateFarewells {
   /** Oldest first. */
   private readonly waiting = new Set<Socket>();
 
+  constructor(private readonly waitingMax = REFUSED_WAITING_MAX) {}
+
   /** Sends `farewell` of the HTTP request head, or of what has arrived in time, and closes. */
   add(socket: Socket, farewell: (head: string) => Uint8Array | string): void {
     const [oldest] = this.waiting;
-    if (oldest !== undefined && this.waiting.size >= REFUSED_WAITING_MAX) {
+    if (
+      oldest !== undefined &&
+      this.waiting.size >= Math.min(this.waitingMax, REFUSED_WAITING_MAX)
+    ) {
       this.waiting.delete(oldest);
       oldest.destroy();
     }

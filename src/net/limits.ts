@@ -7,6 +7,11 @@ export const HTTP_HEADER_BYTES_MAX = 64 * 1_024;
 /** Refused HTTP connections whose request is awaited, and for how long. Full: the oldest closes. */
 export const REFUSED_WAITING_MAX = 256;
 export const REFUSED_WAIT_MS = 1_000;
+/** Places beyond the bound of the client port: for forwarded HTTP requests, and for the CLI. */
+export const MEMBER_PLACES = 16;
+export const OPERATOR_PLACES = 16;
+/** Sockets that I/O threads have yet to close, beyond a port's bound. More: it refuses callers. */
+export const CLOSING_SOCKETS_MAX = 32;
 /** A frame must be complete this long after its first byte, or the connection is closed. */
 export const FRAME_TIMEOUT_MS = 30_000;
 /** A client that leaves its replies unread this long, past the bound on them, is disconnected. */

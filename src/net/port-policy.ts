@@ -1,5 +1,7 @@
 /** What a node's listeners ask of the node: its certificate, and who may connect. */
+
 import type { Origin } from '../replica/base/origin.js';
+import type { CallerPlaces } from './caller-places.js';
 import type { NodeCertificate } from './tls/node-certificate.js';
 
 export type PortName = 'client' | 'http' | 'peer';
@@ -40,6 +42,8 @@ export interface PortPolicy {
   readonly wasAuthEnabled?: boolean;
   /** The bound for one source address on the client port and on the HTTP port. */
   readonly connectionsPerAddress: number;
+  /** The bounds of those two ports. Without it, each has its own fixed bound. */
+  readonly places?: CallerPlaces | undefined;
   isMember(nodeId: number): boolean;
   /** Always true while authentication is off. Null while the node cannot tell yet. */
   mayBackUp(origin: Origin, token: Uint8Array | null): boolean | null;

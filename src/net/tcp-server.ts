@@ -1,11 +1,14 @@
 /**
- * The listener of the client port. It rejects connections beyond CONNECTIONS_MAX with OVERLOADED,
- * and one sweep timer enforces all timeouts: for the handshake, an incomplete frame, unread replies
- * and a close.
+ * The listener of the client port. A connection gets one of the port's places at its hello. One
+ * sweep timer enforces all timeouts: for the handshake, an incomplete frame, unread replies and a
+ * close.
  */
+
 import net from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { CONNECTIONS_MAX } from '../replica/limits.js';
+import type { CallerKind } from '../replica/ports.js';
+import { isBeyondShare } from '../replica/quotas/share.js';
 import { ErrorCode } from '../schema/errors.js';
 import { ErrorReason } from '../schema/reasons.js';
 import { beginFrame, endFrame } from '../wire/client/frame.js';
@@ -21,6 +24,8 @@ import {
   EARLY_FRAMES_MAX,
   FRAME_TIMEOUT_MS,
   KEEPALIVE_MS,
+  MEMBER_PLACES,
+  OPERATOR_PLACES,
   UNREAD_MS_MAX,
 } from './limits.js';
 import { OPEN_POLICY, type PortPolicy } from './port-policy.js';
@@ -30,13 +35,20 @@ import type { IoThreads } from './threads/io-threads.js';
 const BACKLOG = 1_024;
 const SWEEPS_A_TIMEOUT = 8;
 const NOTICES: Readonly<Record<ToldDropReason, readonly [number, string | null, ErrorReason?]>> = {
-  full: [ErrorCode.Overloaded, null],
+  full: [ErrorCode.Overloaded, 'this node has too many connections'],
   address_limit: [ErrorCode.Overloaded, 'this address has too many connections to the node'],
   plain_text: [
     ErrorCode.Unauthenticated,
     'this node accepts only TLS: connect with the option tls, or with --tls-ca',
     ErrorReason.TlsRequired,
   ],
+};
+
+const RESERVES: Readonly<Record<CallerKind, number>> = {
+  stream: 0,
+  client: 0,
+  member: MEMBER_PLACES,
+  operator: MEMBER_PLACES + OPERATOR_PLACES,
 };
 
 export interface TcpServerOptions {
@@ -64,6 +76,8 @@ export class TcpServer {
   private readonly earlyFrames = new Set<ByteSocket>();
   /** Those that the acceptor still counts as without a handshake. */
   private readonly unproven = new Map<ByteSocket, ClientSocket>();
+  /** Those that were opened for a single watch or audit stream. */
+  private readonly streams = new Set<ByteSocket>();
   private readonly frameTimeoutMs: number;
   private sweepTimer: NodeJS.Timeout | null = null;
   private lastId = 0;
@@ -149,11 +163,27 @@ export class TcpServer {
     socket.on('data', watchHandshake).once('close', () => {
       this.sockets.delete(socket);
       this.unproven.delete(socket);
+      this.streams.delete(socket);
       this.earlyFrames.delete(socket);
     });
     client.onViolation = () => this.acceptor.count(socket, 'malformed');
+    client.takePlace = (kind) => this.takePlace(socket, kind);
     handlers.onOpen(connection);
     watchHandshake();
+  }
+
+  private takePlace(socket: ByteSocket, kind: CallerKind): number | null {
+    const { acceptor, streams } = this;
+    if (!this.unproven.has(socket)) return null;
+    const { provenCount, provenMax } = acceptor;
+    const isFull = !acceptor.hasPlaceFor(socket, RESERVES[kind]);
+    if (isFull || (kind === 'stream' && isBeyondShare(streams.size, provenCount, provenMax))) {
+      acceptor.count(socket, 'full');
+      return isFull ? provenMax : streams.size;
+    }
+    if (kind === 'stream') streams.add(socket);
+    this.prove(socket);
+    return null;
   }
 
   private prove(socket: ByteSocket): void {

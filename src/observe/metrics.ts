@@ -9,6 +9,7 @@ import type { Metric, Registry as RegistryClass } from 'prom-client';
 import { MS_PER_S, US_PER_S } from '../collections/units.js';
 import { counter, type Family, gauge, labelled } from './families.js';
 import { type DelayMetrics, LoopDelays } from './loop-delays.js';
+import { OpenFileCount } from './open-file-count.js';
 import { REQUEST_DURATIONS, RequestDurations } from './request-durations.js';
 
 /** The package's index would also load its default metrics and OpenTelemetry, about 80 files. */
@@ -27,6 +28,7 @@ interface ProcessReadings extends GatewayMetrics, DelayMetrics, NodeJS.MemoryUsa
   readonly batches: number;
   readonly batchItems: number;
   readonly sequences: number;
+  readonly openFiles: number | null;
 }
 
 /** The C library's latest figures for this process, by state. Empty if it gives none. */
@@ -62,6 +64,9 @@ const PROCESS_METRICS: readonly Family<ProcessReadings>[] = [
   ),
   counter('process_cpu_seconds_total', 'CPU time of the process.', () =>
     labelled('mode', Object.entries(process.cpuUsage()), US_PER_S),
+  ),
+  gauge('process_open_fds', 'Open files of the process, sockets included.', ({ openFiles }) =>
+    openFiles === null ? [] : openFiles,
   ),
   delay('p50', 'Median delay of the event loop in the last minute.', 'medianMs'),
   delay('p99', '99th percentile of the event loop delay in the last minute.', 'p99Ms'),
@@ -101,6 +106,7 @@ export function readFamilies<Source>(
 export class Metrics {
   readonly loopDelays = new LoopDelays();
   private readonly requests = new RequestDurations();
+  private readonly openFiles = new OpenFileCount();
   private batches = 0;
   private batchItems = 0;
   private sequences = 0;
@@ -123,10 +129,11 @@ export class Metrics {
 
   /** Everything as text, with its media type. */
   async read(gateway: GatewayMetrics): Promise<{ readonly type: string; readonly text: string }> {
+    const openFiles = await this.openFiles.read();
     const { calls, streams, sockets } = gateway;
     const { batches, batchItems, sequences } = this;
     const http = { calls, streams, sockets, batches, batchItems, sequences };
-    const now = { ...http, ...this.loopDelays.read(), ...process.memoryUsage() };
+    const now = { ...http, openFiles, ...this.loopDelays.read(), ...process.memoryUsage() };
     const metrics = [
       ...this.readNode(),
       ...readFamilies([REQUEST_DURATIONS], this.requests),

@@ -38,7 +38,7 @@ export const BUSY_SLACK_TICKS = 2;
 /** It stops when it has had no tick for this long, so that a stuck leader is replaced. */
 export const BUSY_BEATS_MS_MAX = 3_000;
 
-/** Client connections of a node. Full: one without a hello is closed, or else OVERLOADED. */
+/** Connections of the client port, if the limit on open files allows. Full: LIMIT `connections`. */
 export const CONNECTIONS_MAX = 10_000;
 /** Those of them that a follower relays to the leader. Full: OVERLOADED. */
 export const RELAYS_MAX = 2_048;

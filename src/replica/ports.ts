@@ -237,9 +237,17 @@ export interface Transport {
   close(): void;
   pauseReading(): void;
   resumeReading(): void;
+  /**
+   * Gives the connection one of its port's places, unless it has one. Returns null, or the limit
+   * that it would exceed. Absent if the transport is bounded in another way.
+   */
+  takePlace?(kind: CallerKind): number | null;
   /** Dials the leader for this connection. Absent if the transport cannot be relayed. */
   relay?(leaderId: number, events: RelayEvents): RelayLink;
 }
+
+/** Streams get only a share of a port's places. Members and operators have a reserve. */
+export type CallerKind = 'stream' | 'client' | 'member' | 'operator';
 
 /** Neither is called inside a call of the replica, or after `RelayLink.end`. */
 export interface RelayEvents {

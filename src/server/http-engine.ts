@@ -6,22 +6,31 @@
  */
 
 import { isIP } from 'node:net';
-import { chooseEngine } from '../gateway/http/engines/choose-engine.js';
+import { chooseEngine, NODE_ENGINE } from '../gateway/http/engines/choose-engine.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { withPolicy } from '../gateway/http/engines/refusals.js';
+import { guardUws } from '../gateway/http/engines/uws-guard.js';
 import type { PortPolicy } from '../net/port-policy.js';
 import type { IoThreads } from '../net/threads/io-threads.js';
 import type { Logger } from '../observe/logger.js';
+import { UWS_OPEN_FILES_LEAST } from './limits.js';
 import type { ServeOptions } from './serve-options.js';
 
 const KEY_WARNING =
   '. An acquire, and the opening or take-over of a session, is therefore refused if it has an ' +
   'Idempotency-Key header. Use --http-engine node unless all callers send request_id instead';
 
+const UWS_REPLACED =
+  'half of the open files are in use, and uWebSockets.js cannot bound its connections: ' +
+  "they were closed, and Node's engine serves the HTTP port until the next start";
+
 /** What these options need and uWebSockets.js cannot do; '' if there is nothing. */
-function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions): string {
+function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions, filesLimit: number): string {
   if (tlsFiles !== undefined) {
     return 'uWebSockets.js cannot read client certificates or serve TLS beside plain text';
+  }
+  if (filesLimit < UWS_OPEN_FILES_LEAST) {
+    return `uWebSockets.js cannot count connections, and only ${filesLimit} files may be open`;
   }
   return connectionsPerAddress === undefined ? '' : 'uWebSockets.js cannot count connections';
 }
@@ -32,9 +41,10 @@ export async function openHttpEngine(
   policy: PortPolicy,
   logger: Logger,
   threads: IoThreads | null,
+  filesLimit: number,
 ): Promise<HttpEngine | null> {
   if (options.http === null) return null;
-  const lack = options.httpEngine === 'node' ? '' : lackOfUws(options);
+  const lack = options.httpEngine === 'node' ? '' : lackOfUws(options, filesLimit);
   if (lack !== '' && options.httpEngine === 'uws') {
     logger.warn({}, `--http-engine uws is ignored, and Node's engine serves: ${lack}`);
   }
@@ -46,7 +56,13 @@ export async function openHttpEngine(
   if (engine.name === 'uws' && uwsProblem !== '') {
     logger.warn({}, `${uwsProblem}${engine.cutsHeaderValues ? KEY_WARNING : ''}`);
   }
-  return withPolicy(engine, policy, options.httpPrefix, threads);
+  const events = {
+    onReplaced: () => logger.warn({}, UWS_REPLACED),
+    onFailed: ({ message }: Error) => logger.error({ reason: message }, 'the HTTP port is closed'),
+  };
+  const bounded =
+    engine.name === 'uws' ? guardUws(engine, NODE_ENGINE, filesLimit, events) : engine;
+  return withPolicy(bounded, policy, options.httpPrefix, threads);
 }
 
 /** The values of --http-name, and the hosts under which this node is a member. */

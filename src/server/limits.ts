@@ -39,3 +39,15 @@ export const FREE_INODES_LOW = 256;
 /** How long a leader waits for a node of another shard, and keeps an unused connection to it. */
 export const SHARD_LINK_ANSWER_MS = 2_000;
 export const SHARD_LINK_IDLE_MS = 5_000;
+
+/** A node does not start with a lower limit on open files, and warns below the second value. */
+export const OPEN_FILES_LEAST = 768;
+export const OPEN_FILES_AMPLE = 65_536;
+/** A node keeps a 16th of its open files for its disk, threads and peers, within these bounds. */
+export const OWN_FILES_LEAST = 192;
+export const OWN_FILES_MAX = 2_048;
+/** A full port still accepts this many connections, by the same share, for probes and refusals. */
+export const SPARE_CONNECTIONS_LEAST = 32;
+export const SPARE_CONNECTIONS_MAX = 1_024;
+/** With a lower limit on open files, uWebSockets.js is not used: it cannot count connections. */
+export const UWS_OPEN_FILES_LEAST = 8_192;

@@ -20,6 +20,7 @@ import { tuneAllocator } from './allocator.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
 import { IoThreadsUnavailable } from './io-threads.js';
 import { checkListeners } from './listener-check.js';
+import { TooFewFiles } from './open-files.js';
 import { SecurityRefused } from './security/security-record.js';
 import { optionWarnings, type ServeOptions } from './serve-options.js';
 import { type NodeEvents, type RunningNode, startNode } from './start-node.js';
@@ -58,6 +59,7 @@ const REFUSALS = [
   IoThreadsUnavailable,
   BadCertificate,
   SecurityRefused,
+  TooFewFiles,
 ];
 /** Errors of listen() that an operator can fix. */
 const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES', 'ENOTFOUND']);

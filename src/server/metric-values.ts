@@ -44,6 +44,8 @@ export interface NodeReadings {
   readonly isReady: boolean;
   /** The value of --memory-max, or its default. */
   readonly memoryBytesMax: number;
+  /** The limit on open files. */
+  readonly filesMax: number;
   readonly notesDropped: number;
   readonly relays: { readonly openCount: number; readonly openedTotal: number };
   /** The connections of each I/O thread. */
@@ -240,6 +242,11 @@ const NODE_METRICS: readonly Family<NodeReadings & { pendingAgeMs: number; statu
     'holdfast_memory_max_bytes',
     'The memory that this node may use.',
     (node) => node.memoryBytesMax,
+  ),
+  gauge(
+    'process_max_fds',
+    'The limit on open files, as read at the start.',
+    (node) => node.filesMax,
   ),
   gauge('holdfast_build_info', 'Always 1; the labels hold the versions.', ({ version }) => [
     { labels: { version, node_version: process.version }, value: 1 },

@@ -1,6 +1,8 @@
 /** A node's side of the membership: the members' addresses and zones, and its links to them. */
+
 import { hexOf } from '../collections/bytes.js';
 import type { Forwarding } from '../gateway/upstream/leader-upstream.js';
+import type { DialBound } from '../net/dial-bound.js';
 import { dialForward } from '../net/peers/forward-client.js';
 import { PeerLinks, type PeerLinksOptions } from '../net/peers/peer-links.js';
 import type { DialRelay } from '../net/relay/socket-relay.js';
@@ -29,6 +31,7 @@ export class NodePeers {
     { clusterId, members, membersIndex }: BootstrapRecord,
     logger: Logger,
     parts: LinkParts,
+    relays: DialBound,
   ) {
     const addresses = new MemberAddresses(options.nodeId, options.members, logger);
     addresses.setMembers(members, membersIndex);
@@ -54,7 +57,8 @@ export class NodePeers {
     };
     this.dialRelay = async (leaderId, caller, signal) => {
       const peer = this.links.reaches(leaderId) ? addresses.peerOf(leaderId) : null;
-      return peer && dialForward(peer, this.links.hello, credentials(), signal, caller);
+      if (peer === null || relays.isFull) return null;
+      return relays.dial(() => dialForward(peer, this.links.hello, credentials(), signal, caller));
     };
   }
 

@@ -33,6 +33,7 @@ import { MEMORY_SCRUB_SLOTS_PER_TICK } from './limits.js';
 import { memoryAvailable, stateBytesMaxFor } from './memory.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { NodePeers } from './node-peers.js';
+import type { FileBudget } from './open-files.js';
 import { PeerContacts } from './peer-contacts.js';
 import { ExpiredLeader } from './security/expired-leader.js';
 import { ReplicaSecurity } from './security/replica-security.js';
@@ -58,6 +59,7 @@ export interface NodeDependencies extends DiskDependencies {
   /** Null for a node without an HTTP port. */
   readonly engine: HttpEngine | null;
   readonly threads: IoThreads | null;
+  readonly files: FileBudget;
   /** Called when this node learns that it was removed from the cluster. */
   readonly onRemoved: () => void;
 }
@@ -96,6 +98,7 @@ export class Node {
   });
   private readonly nodeId: number;
   private readonly memoryBytesMax: number;
+  private readonly files: FileBudget;
   private readonly version = readVersion();
   private readonly server: PeerServer;
   private readonly spans: SpanExport | null;
@@ -107,6 +110,7 @@ export class Node {
     const { opened, record, server, start, spans, security, logger } = dependencies;
     this.nodeId = options.nodeId;
     this.server = server;
+    this.files = dependencies.files;
     this.spans = spans;
     this.security = security;
     this.logger = logger;
@@ -137,6 +141,8 @@ export class Node {
       seed: drawSeed(),
       timers: options.timers,
       stateBytesMax: stateBytesMaxFor(this.memoryBytesMax),
+      connectionsMax: this.files.places.greatest('client'),
+      relaysMax: this.files.dials.relays.max,
       onGarbage: collectSoon,
       onApplied: youngCollector(),
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
@@ -173,18 +179,24 @@ export class Node {
     { opened, record, server, logger, onRemoved }: NodeDependencies,
     featureLevel: number,
   ): NodePeers {
-    return new NodePeers(options, record, logger, {
-      diskId: opened.identity.diskId,
-      featureLevel,
-      server,
-      credentials: () => this.security.credentials(),
-      storage: () => this.security.storage,
-      hearsLeader: () => whyNotServing(this.replica.health()) === '',
-      onMessage: (message) => this.onMessage(message),
-      onPeerState: (nodeId, isUp) => isUp || this.clients.closeRelaysOf(nodeId),
-      onNewerMembers: (reported) => this.replica.learnMembers(reported),
-      onRemoved,
-    });
+    return new NodePeers(
+      options,
+      record,
+      logger,
+      {
+        diskId: opened.identity.diskId,
+        featureLevel,
+        server,
+        credentials: () => this.security.credentials(),
+        storage: () => this.security.storage,
+        hearsLeader: () => whyNotServing(this.replica.health()) === '',
+        onMessage: (message) => this.onMessage(message),
+        onPeerState: (nodeId, isUp) => isUp || this.clients.closeRelaysOf(nodeId),
+        onNewerMembers: (reported) => this.replica.learnMembers(reported),
+        onRemoved,
+      },
+      this.files.dials.relays,
+    );
   }
 
   get readiness(): Readiness {
@@ -254,6 +266,7 @@ export class Node {
       version,
       isReady: whyNotReady(this.replica.health()) === '',
       memoryBytesMax: this.memoryBytesMax,
+      filesMax: this.files.limit,
       notesDropped: this.callers.notesDropped,
       relays: this.replica.relays,
       threadConnections: this.threads?.connectionCounts ?? [],
@@ -276,6 +289,9 @@ export class Node {
       ...options.http,
       nodeId: options.nodeId,
       ...this.peers.forwarding,
+      dials: this.files.dials,
+      connectionsMax: () => this.files.places.provenMax('http'),
+      onFull: (address) => this.security.onRefused('http', 'full', address),
       version: this.version,
       engine,
       names: allowedHttpNames(options),

@@ -2,6 +2,7 @@
  * Starts a node: opens the HTTP port for probes, the log and the peer port, bootstraps over that
  * port, restores the newest snapshot, and only then serves clients.
  */
+
 import { hexOf } from '../collections/bytes.js';
 import type { Logger } from '../observe/logger.js';
 import type { NameRedaction } from '../observe/name-redaction.js';
@@ -26,6 +27,7 @@ import { drawSeeds } from './entropy.js';
 import { openHttpEngine } from './http-engine.js';
 import { openIoThreads } from './io-threads.js';
 import { Node } from './node.js';
+import { openFileBudget } from './open-files.js';
 import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { ServiceNotifier, systemdNotify } from './service-notifier.js';
@@ -48,8 +50,8 @@ export interface NodeEvents {
 
 /**
  * Starts a node and resolves when it serves clients. Rejects with LogError, BootstrapRefused,
- * BadCertificate, SecurityRefused, EngineUnavailable, IoThreadsUnavailable, a listen error or
- * the reason of `stop`, after closing what it had opened.
+ * BadCertificate, SecurityRefused, EngineUnavailable, IoThreadsUnavailable, TooFewFiles, a listen
+ * error or the reason of `stop`, after closing what it had opened.
  */
 export async function startNode(
   options: ServeOptions,
@@ -60,14 +62,15 @@ export async function startNode(
 ): Promise<RunningNode> {
   const cleanup = new CleanupStack();
   try {
-    const security = await TransportSecurity.open(options, logger);
+    const files = openFileBudget(logger);
+    const security = await TransportSecurity.open(options, logger, files.places);
     cleanup.add(() => security.close());
     const misplaced = misplacedDataIn(options.dataDirectory);
     if (misplaced !== '') throw new BootstrapRefused(misplaced);
     checkStandaloneDirectory(options);
     const threads = await openIoThreads(options.ioThreads, security, logger, onThreadFailure);
     cleanup.add(() => threads?.close());
-    const chosen = await openHttpEngine(options, security, logger, threads);
+    const chosen = await openHttpEngine(options, security, logger, threads, files.limit);
     const probes = chosen && options.http && new StartupPort(chosen, options.http, options);
     cleanup.add(() => probes?.close());
     // If the port is taken because this node runs already, the log's lock says so more clearly.
@@ -107,7 +110,7 @@ export async function startNode(
     const made = { opened, record, server, start, spans, engine, security, logger, onRemoved };
     await threads?.started();
     threads?.supervise();
-    const node = new Node(options, { ...made, threads });
+    const node = new Node(options, { ...made, threads, files });
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());
     checkStandaloneMembers(options, node.memberIds);

@@ -68,7 +68,7 @@ export class WorkerPool {
   /** Why the thread of a pool failed before it took a job. */
   private readonly faults = new WeakMap<Piscina, unknown>();
 
-  /** @param onWaiting called once for each job on the data directory that has to wait for a thread */
+  /** @param onWaiting called once for each job on the data directory that waits for a thread */
   constructor(private readonly onWaiting: (reason: string) => void = () => undefined) {}
 
   /** Starts the thread ahead of a snapshot. If that fails, the snapshot's job will report why. */
@@ -117,7 +117,7 @@ export class WorkerPool {
     await this.ended;
   }
 
-  /** Waits for a thread, because the failure of such a job ends the node or discards its history. */
+  /** Waits for a thread, because a failure of such a job ends the node or loses its history. */
   private async persist(name: string, task: unknown): Promise<unknown> {
     for (let isFirst = true; ; isFirst = false) {
       try {

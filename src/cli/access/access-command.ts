@@ -33,8 +33,8 @@ export async function reading<T>(
   needs: 'leader' | 'node' = 'node',
 ): Promise<T> {
   const options = readClusterOptions(input);
-  const { withClient } = await import('../../ops/cluster/client-holder.js');
-  return withClient(options, needs, (client) => work(client, { deadlineMs: options.timeoutMs }));
+  const { withOperator } = await import('../../ops/cluster/client-holder.js');
+  return withOperator(options, needs, (client) => work(client, { deadlineMs: options.timeoutMs }));
 }
 
 /** Runs `work` with a client of the leader. */

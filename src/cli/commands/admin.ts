@@ -62,8 +62,8 @@ export async function atLeader<T>(
 ): Promise<T> {
   const options = readClusterOptions(input);
   const adminOptions = readAdminOptions(input, options.timeoutMs);
-  const { withClient } = await import('../../ops/cluster/client-holder.js');
-  return withClient(options, 'leader', (client) => work(client, adminOptions));
+  const { withOperator } = await import('../../ops/cluster/client-holder.js');
+  return withOperator(options, 'leader', (client) => work(client, adminOptions));
 }
 
 interface LeaseSelector {

@@ -149,8 +149,8 @@ async function get(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const name = input.args[0] ?? '';
   const reading = { deadlineMs: options.timeoutMs, stale: input.flag('stale') };
-  const { withClient } = await loadClient();
-  const lock = await withClient(options, 'node', (client) => client.get(name, reading));
+  const { withOperator } = await loadClient();
+  const lock = await withOperator(options, 'node', (client) => client.get(name, reading));
   input.output.result(lockViewJson(lock), lockLines(lock));
   return ExitCode.Ok;
 }
@@ -171,8 +171,8 @@ async function list(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const prefix = input.args[0] ?? '';
   const reading = { deadlineMs: options.timeoutMs, stale: input.flag('stale') };
-  const { withClient } = await loadClient();
-  const count = await withClient(options, 'node', (client) =>
+  const { withOperator } = await loadClient();
+  const count = await withOperator(options, 'node', (client) =>
     printList(input.output, client.list(prefix, reading), {
       name: 'locks',
       headings: ['name', 'state', 'token', 'waiters', 'holder'],

@@ -7,7 +7,7 @@ import { CommandKind } from '../../schema/commands.js';
 import { auditPageOf } from '../../views/audit-json.js';
 import type { Json } from '../../views/event-json.js';
 import type { Handshake } from '../../wire/client/handshake.js';
-import { isLeader } from '../../wire/client/handshake.js';
+import { AUDITOR_NAME, isLeader } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Dial, formatEndpoint } from '../../wire/client/transport.js';
 import { SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
@@ -50,7 +50,6 @@ export interface AuditPlan {
   readonly deadlineMs?: number | undefined;
 }
 
-const CLIENT_NAME = 'holdfast-audit';
 /** A page that is not waited for comes sooner than this: a node reads history in short slices. */
 const SILENCE_MS = 8_000;
 /** For so long a node that is away may still have what the others have dropped. */
@@ -68,7 +67,7 @@ export class AuditPages implements ConnectionListener {
   constructor(context: ClientContext, plan: AuditPlan) {
     this.#context = context;
     this.#plan = plan;
-    this.#node = new NodeRotation(context, { ...plan, clientName: CLIENT_NAME }, this);
+    this.#node = new NodeRotation(context, { ...plan, clientName: AUDITOR_NAME }, this);
   }
 
   /**

@@ -8,6 +8,7 @@
 
 import { CommandKind } from '../../schema/commands.js';
 import { EVENT_ROW } from '../../schema/rows/event-rows.js';
+import { WATCHER_NAME } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Dial } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -77,7 +78,6 @@ export function checkWatch(call: string, given: WatchOptions): WatchOptions {
   return { ...options, snapshot, recovers, signal: checkSignal(options.signal) };
 }
 
-const CLIENT_NAME = 'holdfast-watch';
 const REQUEST_MS = 10_000;
 
 export class WatchStream implements ConnectionListener {
@@ -108,7 +108,7 @@ export class WatchStream implements ConnectionListener {
   ) {
     this.#context = context;
     this.#nodes = nodes;
-    this.#node = new NodeRotation(context, { ...nodes, clientName: CLIENT_NAME }, this);
+    this.#node = new NodeRotation(context, { ...nodes, clientName: WATCHER_NAME }, this);
     this.#target = target;
     this.#next = options.fromRevision;
     this.#wantsSnapshot = options.snapshot === true;

@@ -159,6 +159,12 @@ export function answerOverloaded(call: HttpCall, node: NodeInfo): number {
   return answerError(call, node, ErrorCode.Overloaded, '', { retry_after_ms: MS_PER_S });
 }
 
+/** Sends OVERLOADED with the name of a limit whose places are all taken. */
+export function answerFull(call: HttpCall, node: NodeInfo, field: 'connections' | 'watches'): void {
+  const message = `node ${node.nodeId} has reached its limit of ${field} over HTTP`;
+  answerError(call, node, ErrorCode.Overloaded, message, { field, retry_after_ms: MS_PER_S });
+}
+
 /** Refuses a request that names a session without its secret. */
 export function answerNoSecret(call: HttpCall, node: NodeInfo): void {
   const header = 'Holdfast-Session-Secret';

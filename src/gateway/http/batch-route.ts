@@ -73,6 +73,7 @@ function headOf(batch: RequestHead, secret: string, deadline: string, last?: Req
   if (last?.secret === ownSecret && last.deadline === ownDeadline) return last;
   const head = new RequestHead(batch.method, batch.path, batch.query, batch.peer);
   head.identity = batch.identity;
+  head.lacksPlace = batch.lacksPlace;
   head.contentType = batch.contentType;
   head.trace = batch.trace;
   head.userAgent = batch.userAgent;

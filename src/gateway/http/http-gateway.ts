@@ -11,19 +11,14 @@ import type { Logger } from '../../observe/logger.js';
 import { CONNECTIONS_MAX } from '../../replica/limits.js';
 import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { HTTP_STREAMS_MAX } from '../limits.js';
 import type { SyncingReplica } from '../shards/await-shards.js';
 import { acceptHop } from '../shards/hop.js';
 import { answerMap } from '../shards/map-route.js';
 import { ShardRouter, type ShardRouterOptions } from '../shards/shard-router.js';
 import type { ResultsReplica } from '../upstream/paced-callers.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
-import {
-  answerBad,
-  answerError,
-  answerNoRoute,
-  answerOverloaded,
-  type NodeInfo,
-} from './answer.js';
+import { answerBad, answerError, answerFull, answerNoRoute, type NodeInfo } from './answer.js';
 import {
   BadParameter,
   NO_VALUES,
@@ -95,6 +90,10 @@ export interface HttpGatewayOptions extends NodeRoutesOptions, ShardRouterOption
   /** The dashboard's files by path. */
   readonly assets: ReadonlyMap<string, Asset>;
   readonly logger: Pick<Logger, 'error'>;
+  /** The port's present bound, which follows from the open files. Streams get half of it. */
+  readonly connectionsMax?: () => number;
+  /** Called for each request that is refused because the port is full. */
+  onFull?(address: string): void;
   /** Called for each request, on every engine. See `PortPolicy.onSocketWork`. */
   onSocketWork?(): void;
 }
@@ -127,7 +126,9 @@ export class HttpGateway {
     this.authentication = new Authentication(options.replica, nodeInfo, (call) =>
       this.onCall(call),
     );
-    this.streams = new StreamRoutes(options.replica, nodeInfo, this.authentication, options.shards);
+    const { replica, shards, connectionsMax = () => Number.POSITIVE_INFINITY } = options;
+    const streamsMax = (): number => Math.min(HTTP_STREAMS_MAX, connectionsMax() / 2);
+    this.streams = new StreamRoutes(replica, nodeInfo, this.authentication, shards, streamsMax);
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
     const { serve } = this;
     this.router = new ShardRouter(options, nodeInfo, this.authentication, serve);
@@ -137,7 +138,8 @@ export class HttpGateway {
       router: this.router,
       meter: options.meter,
       nodeInfo,
-      isAdmitted: (call, caller, route) => this.isAdmitted(call, caller, route),
+      isAdmitted: (call, caller, route) =>
+        !this.refuseWithoutPlace(call, caller, route) && this.isAdmitted(call, caller, route),
       fail: (call, error) => failCall(call, error, nodeInfo(), options.logger),
       onSocketWork: () => options.onSocketWork?.(),
     };
@@ -225,6 +227,7 @@ export class HttpGateway {
     else if (route === null) answerNoRoute(call, this.nodeInfo(), path, allowed);
     else if (isBroken) answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
     else if (route.id === 'batch') this.batches.start(call, caller, route);
+    else if (this.refuseWithoutPlace(call, caller, route)) return;
     else if (this.router.takes(call, route, subject))
       this.router.start({ call, caller, route, subject });
     else if (call.routing !== null && this.router.refusesHop(call, caller, route)) return;
@@ -233,6 +236,21 @@ export class HttpGateway {
     else if (route.method === 'POST') this.onPost(call, caller, route, subject);
     else if (route.method === 'DELETE' && isJson(call)) this.onDelete(call, caller, route, subject);
     else this.dispatch(call, caller, route, subject, NO_VALUES);
+  }
+
+  /** A full port still serves holders and operators. Returns true if it has refused the call. */
+  private refuseWithoutPlace(call: HttpCall, { identity }: HttpCaller, route: Route): boolean {
+    if (!call.head.lacksPlace) return false;
+    const { command, kind, verb } = route;
+    const isUrgent = command && (command.priority === 'high' || isOperating(command, identity));
+    if (isUrgent || kind === 'own' || verb === 'status' || verb === 'inventory') return false;
+    this.refuseAsFull(call);
+    return true;
+  }
+
+  private refuseAsFull(call: HttpCall): void {
+    this.options.onFull?.(call.head.peer.address);
+    answerFull(call, this.nodeInfo(), 'connections');
   }
 
   /** The checks that no replica makes. Returns false if the call was refused or will be retried. */
@@ -331,7 +349,9 @@ export class HttpGateway {
     if (caller === null) return null;
     if (!isInHello) call.head.identity = caller.identity;
     const { route, subject, allowed, isBroken } = matchRoute('GET', path);
-    if (call.head.websocketVersion !== WEBSOCKET_VERSION) {
+    if (call.head.lacksPlace) {
+      this.refuseAsFull(call);
+    } else if (call.head.websocketVersion !== WEBSOCKET_VERSION) {
       const field = 'sec-websocket-version';
       answerBad(call, this.nodeInfo(), field, `give ${WEBSOCKET_VERSION}`, [
         [field, WEBSOCKET_VERSION],
@@ -361,7 +381,7 @@ export class HttpGateway {
     // Streams have a bound and shares of their own.
     const streams = this.streams.socketCount + this.router.socketCount;
     if (this.server.socketCount - streams >= CONNECTIONS_MAX) {
-      answerOverloaded(call, this.nodeInfo());
+      this.refuseAsFull(call);
       return null;
     }
     this.lastSocketId += 1;

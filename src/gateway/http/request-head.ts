@@ -22,6 +22,8 @@ const ABSOLUTE_FORM = /^https?:\/\/([^/]*)(.*)$/i;
 export class RequestHead {
   /** The caller, once the gateway has authenticated it. */
   identity: Identity | null = null;
+  /** True if the port is full, so that the connection may be closed to make room. */
+  lacksPlace = false;
   /** Still percent-encoded. */
   readonly path: string;
   host = '';

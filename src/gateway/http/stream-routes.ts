@@ -9,16 +9,10 @@ import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
-import { HTTP_STREAMS_MAX } from '../limits.js';
+import { SESSION_STREAMS_SHARE } from '../limits.js';
 import { ownersUnder } from '../shards/owners.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
-import {
-  answerBad,
-  answerNoSecret,
-  answerOverloaded,
-  type NodeInfo,
-  nodeHeaders,
-} from './answer.js';
+import { answerBad, answerFull, answerNoSecret, type NodeInfo, nodeHeaders } from './answer.js';
 import { BadParameter, readQuery, type Values } from './api/requests.js';
 import { bytesOfHex } from './api/responses.js';
 import type { Route } from './api/route.js';
@@ -85,6 +79,7 @@ export class StreamRoutes {
     private readonly nodeInfo: () => NodeInfo,
     private readonly authentication: Authentication,
     private readonly map: () => ShardState,
+    private readonly streamsMax: () => number,
   ) {}
 
   get count(): number {
@@ -174,8 +169,10 @@ export class StreamRoutes {
     const { size } = this.streams;
     const { identity } = caller;
     const own = identity.kind === 'open' ? 0 : (this.countByTenant.get(tenantKeyOf(identity)) ?? 0);
-    if (size >= HTTP_STREAMS_MAX || isBeyondShare(own, size, HTTP_STREAMS_MAX)) {
-      answerOverloaded(call, this.nodeInfo());
+    const isOfSession = route.session === 'path';
+    const capacity = this.streamsMax() * (isOfSession ? 1 + SESSION_STREAMS_SHARE : 1);
+    if (size >= capacity || isBeyondShare(own, size, capacity)) {
+      answerFull(call, this.nodeInfo(), isOfSession ? 'connections' : 'watches');
       return null;
     }
     const values = readQuery(new URLSearchParams(call.head.query), route.query);
@@ -183,7 +180,7 @@ export class StreamRoutes {
       answerBad(call, this.nodeInfo(), values.field, values.message);
       return null;
     }
-    if (route.session === 'path') return this.sessionOf(call, subject);
+    if (isOfSession) return this.sessionOf(call, subject);
     return this.watchOf(call, caller, route, subject, values);
   }
 

@@ -9,6 +9,7 @@ import { text as readText } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert } from '../../collections/assert.js';
 import { isLoopback } from '../../net/dial.js';
+import type { DialBound } from '../../net/dial-bound.js';
 import { openNodeSocket, type PeerCredentials } from '../../net/peers/node-socket.js';
 import type { ShardRecord } from '../../schema/shards/layout.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
@@ -33,11 +34,13 @@ export class HopFailure {
   ) {}
 }
 
-function agentWith(credentials: () => PeerCredentials): http.Agent {
+function agentWith(credentials: () => PeerCredentials, bound?: DialBound): http.Agent {
   const createConnection = (to: Endpoint, then: (error: Error | null, socket?: Socket) => void) => {
     const dialling = new AbortController();
     const timer = setTimeout(() => dialling.abort(new Error('no connection')), HOP_CONNECT_MS);
-    void openNodeSocket({ host: to.host, port: to.port }, credentials(), dialling.signal)
+    const open = (): Promise<Socket> =>
+      openNodeSocket({ host: to.host, port: to.port }, credentials(), dialling.signal);
+    void (bound?.dial(open) ?? open())
       .finally(() => clearTimeout(timer))
       .then((socket) => then(null, socket), then);
   };
@@ -126,9 +129,11 @@ function hurry({ nodes }: Choice): void {
 }
 
 export class RemoteHops {
-  private readonly agent = agentWith(() => this.withoutIdentity());
-  private readonly tlsAgent = agentWith(() => ({ ...this.withoutIdentity(), isTlsRequired: true }));
-  private readonly readiness = new Readiness(probeWith(this.agent));
+  private readonly agent: http.Agent;
+  private readonly tlsAgent: http.Agent;
+  /** Probes are outside the bound, or a node would seem silent whenever that is reached. */
+  private readonly probeAgent = agentWith(() => this.withoutIdentity());
+  private readonly readiness = new Readiness(probeWith(this.probeAgent));
   /** Maps a shard to the position of the address to try first. */
   private readonly preferred = new Map<number, number>();
   /**
@@ -139,10 +144,15 @@ export class RemoteHops {
   constructor(
     private readonly nodeId: number,
     private readonly credentials: () => PeerCredentials,
-  ) {}
+    bound?: DialBound,
+  ) {
+    this.agent = agentWith(() => this.withoutIdentity(), bound);
+    this.tlsAgent = agentWith(() => ({ ...this.withoutIdentity(), isTlsRequired: true }), bound);
+  }
 
   close(): void {
     this.readiness.close();
+    this.probeAgent.destroy();
     this.agent.destroy();
     this.tlsAgent.destroy();
   }

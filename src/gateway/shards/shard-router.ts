@@ -91,7 +91,11 @@ export class ShardRouter {
     private readonly authentication: Authentication,
     serve: ExchangeParts['serve'],
   ) {
-    const remote = new RemoteHops(options.nodeId, () => options.credentials?.() ?? NO_CREDENTIALS);
+    const remote = new RemoteHops(
+      options.nodeId,
+      () => options.credentials?.() ?? NO_CREDENTIALS,
+      options.dials?.hops,
+    );
     this.parts = { map: options.shards, remote, serve };
   }
 

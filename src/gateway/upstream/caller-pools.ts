@@ -101,7 +101,9 @@ export class CallerPools {
     known?.pool.close();
     this.entries.delete(key);
     const capacity = HTTP_CALLERS_MAX + (hasReserve ? HTTP_CALLERS_RESERVE : 0);
-    if (!this.hasRoom(tenant, capacity)) this.closeIdle(0);
+    const forwards = this.forwarding.dials?.forwards;
+    const isShortOfDials = forwards !== undefined && 2 * forwards.count >= forwards.max;
+    if (isShortOfDials || !this.hasRoom(tenant, capacity)) this.closeIdle(0);
     if (!this.hasRoom(tenant, capacity)) return null;
     const pool = new UpstreamPool(this.replica, this.nodeId, caller, this.forwarding);
     const entry = { pool, tenant: '', usedAtMs: 0 };

@@ -2,8 +2,10 @@
  * Forwards requests to the leader over one pipelined connection, with one write per event loop
  * turn. It never resends: callers learn whether a lost request may have taken effect.
  */
+
 import type { Socket } from 'node:net';
 import { SocketTransport } from '../../net/dial.js';
+import type { DialBound } from '../../net/dial-bound.js';
 import {
   NO_CREDENTIALS,
   openNodeSocket,
@@ -29,6 +31,8 @@ export interface Forwarding {
   dialPeer(nodeId: number, signal: AbortSignal): Promise<Socket | null>;
   /** What this node presents at a member's client address. Default: plain text. */
   credentials?(): PeerCredentials;
+  /** Bounds the connections that are opened for callers. Default: no bound. */
+  readonly dials?: Readonly<Record<'forwards' | 'hops', DialBound>>;
   /** The shard that this node takes itself for. Default: it does not matter. */
   ownShard?(): number;
 }
@@ -44,7 +48,7 @@ function dialMember(nodeId: number, forwarding: Forwarding): Dial {
       const credentials = forwarding.credentials?.() ?? NO_CREDENTIALS;
       return peerSocket ?? openNodeSocket({ ...clientAddress, nodeId }, credentials, signal);
     };
-    open().then(
+    (forwarding.dials?.forwards.dial(open) ?? open()).then(
       (socket) => {
         transport = new SocketTransport(socket, events);
         if (signal.aborted) transport.close();

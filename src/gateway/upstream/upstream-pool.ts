@@ -42,8 +42,8 @@ export class UpstreamPool {
   }
 
   /**
-   * The upstream to the leader, or null if its send buffer is full. Without a leader this is the
-   * local replica, which answers with the appropriate error.
+   * The upstream to the leader, or null if its send buffer is full or no connection may be opened.
+   * Without a leader this is the local replica, which answers with the appropriate error.
    */
   toLeader(): Upstream | null {
     const { leaderId } = this.replica;
@@ -52,6 +52,7 @@ export class UpstreamPool {
       this.retire(this.leader);
     }
     if (this.leader === null) {
+      if (this.forwarding.dials?.forwards.isFull === true) return null;
       const address = splitAddress(this.replica.leaderAddress);
       this.leader = new LeaderUpstream(leaderId, address, this.forwarding, this.caller);
       this.ticker ??= setInterval(() => this.tick(), TICK_MS).unref();

@@ -25,6 +25,8 @@ export interface ThreadEvents {
 }
 
 export class IoThread implements SocketThread {
+  /** The sockets whose Destroy order the thread has not confirmed. */
+  closingCount = 0;
   readonly backlogs = new Int32Array(new SharedArrayBuffer(4 * IO_SLOTS));
   readonly reports = new RecordRing();
   /** Resolves when the thread serves, or has failed. */
@@ -92,6 +94,7 @@ export class IoThread implements SocketThread {
    * let a flood of events delay a renewal's reply. A thread takes orders even while it waits.
    */
   send(order: number, slot: number, bytes: Uint8Array, length: number): void {
+    if (order === Order.Destroy) this.closingCount += 1;
     // Waits are counted instead of time, so that a pause of the whole process is no stall.
     for (let waits = 0; !this.isOver && !this.orders.put(order, slot, bytes, length); waits += 1) {
       if (waits === IO_STALL_MS_MAX) this.fail(STALLED);
@@ -141,6 +144,7 @@ export class IoThread implements SocketThread {
     if (report === Report.Closed) {
       this.sockets[slot] = null;
       this.freeSlots.push(slot);
+      if (socket.destroyed) this.closingCount -= 1;
       socket.onClosed();
     }
     if (socket.destroyed) return;

@@ -43,6 +43,11 @@ export class IoThreads {
     return this.threads.map((thread) => thread.connectionCount);
   }
 
+  /** The sockets that were destroyed, and whose descriptors are still open. */
+  get closingCount(): number {
+    return this.threads.reduce((sum, thread) => sum + thread.closingCount, 0);
+  }
+
   async started(): Promise<void> {
     await Promise.all(this.threads.map((thread) => thread.started));
   }

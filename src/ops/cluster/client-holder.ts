@@ -13,6 +13,7 @@ import { connect } from '../../client/index.js';
 import { OutageLog } from '../../client/outage-log.js';
 import { monotonicMs } from '../../client/time/clock.js';
 import { assert } from '../../collections/assert.js';
+import { CLI_NAME } from '../../wire/client/handshake.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { HOPELESS_MS, isHopeless, withAdvice } from '../terminal/error-hints.js';
 import { unlessAborted } from '../terminal/shutdown.js';
@@ -26,11 +27,13 @@ export interface StandbyNotes {
   note(text: string): void;
 }
 
+type HolderOptions = ClusterOptions & { readonly clientName?: string };
+
 export class ClientHolder {
   private client: Client | null = null;
 
   constructor(
-    private readonly options: ClusterOptions,
+    private readonly options: HolderOptions,
     private readonly needs: Need = 'leader',
     private readonly standby?: StandbyNotes,
   ) {}
@@ -98,13 +101,15 @@ export class ClientHolder {
 
   private tryFor(deadlineMs: number): Promise<Client> {
     const endpoints = this.options.endpoints.map(formatEndpoint);
-    return connect({ ...this.options.credentials, endpoints, deadlineMs, needs: this.needs });
+    const { credentials, clientName } = this.options;
+    const name = clientName === undefined ? {} : { clientName };
+    return connect({ ...credentials, ...name, endpoints, deadlineMs, needs: this.needs });
   }
 }
 
 /** Runs `work` with a client, closes the client, and resolves with the result. */
 export async function withClient<T>(
-  options: ClusterOptions,
+  options: HolderOptions,
   needs: Need,
   work: (client: Client) => Promise<T>,
   signal?: AbortSignal,
@@ -116,4 +121,13 @@ export async function withClient<T>(
   } finally {
     await holder.close();
   }
+}
+
+/** withClient for a short command that holds no lock. A full node has a reserve for it. */
+export function withOperator<T>(
+  options: ClusterOptions,
+  needs: Need,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  return withClient({ ...options, clientName: CLI_NAME }, needs, work);
 }

@@ -22,7 +22,7 @@ import type { Finding } from '../../client/failover/search-findings.js';
 import { SilenceWatch } from '../../client/failover/silence-watch.js';
 import { SystemClock } from '../../client/time/clock.js';
 import { TimeLeft } from '../../client/time/time-left.js';
-import { type Handshake, isLeader } from '../../wire/client/handshake.js';
+import { CLI_NAME, type Handshake, isLeader } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { formatEndpoint, splitAddress } from '../../wire/client/transport.js';
@@ -107,7 +107,7 @@ export class NodeCall {
     { cluster, credentials, patience }: OpenOptions,
   ): Promise<SearchResult> {
     const addresses = new ClusterAddresses(CLOCK, { endpoints: candidates }, cluster);
-    const target = { dial: dialWith(credentials), addresses, clientName: 'holdfast-cli' };
+    const target = { dial: dialWith(credentials), addresses, clientName: CLI_NAME };
     const plan = { ...target, wanted, candidates, handshakeMs: leftMs };
     const context = new ClientContext(CLOCK);
     return new Promise((resolve) => {
@@ -184,6 +184,10 @@ export async function openMember(
 
 /** How a command reports that a search has failed at `address`. */
 export function errorAt(address: string, finding?: Finding, cluster?: ClusterPin): HoldfastError {
+  if (finding?.kind === 'notice' && finding.error.number === ErrorCode.Overloaded) {
+    const message = `${address}: ${finding.error.message}`;
+    return new HoldfastError(ErrorCode.Overloaded, { message });
+  }
   if (finding === undefined || finding.kind === 'notice')
     return unreachable(address, WRONG_PROTOCOL);
   if (finding.kind === 'silent') return unreachable(address, finding.reason);

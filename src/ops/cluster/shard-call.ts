@@ -21,8 +21,8 @@ export async function withRouter<T>(
   work: (router: Router) => Promise<T>,
 ): Promise<T> {
   const { Client } = await import('../../client/client.js');
-  const { withClient } = await import('./client-holder.js');
-  return withClient(options, 'node', (client) => work(Client.routerOf(client)));
+  const { withOperator } = await import('./client-holder.js');
+  return withOperator(options, 'node', (client) => work(Client.routerOf(client)));
 }
 
 function optionsAt(options: ClusterOptions, { leader: { addresses } }: Shard): ClusterOptions {

@@ -112,6 +112,9 @@ function hintFor({ code, details, retryAfterMs }: HoldfastError): string {
   }
   if (code === 'LIMIT' && QUOTA_FIELDS.test(details.field ?? '')) {
     const when = retryAfterMs > 0 ? `in ${formatDuration(retryAfterMs)}` : 'later';
+    if (details.field === 'connections') {
+      return `Try again ${when}; see holdfast admin ls connections and holdfast quota list`;
+    }
     const list = details.field === 'waiters' ? 'policy list' : 'quota list';
     return `Try again ${when}; holdfast ${list} and holdfast settings get show the limits`;
   }

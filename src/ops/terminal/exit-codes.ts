@@ -39,7 +39,8 @@ export const EXIT_MEANINGS: Readonly<Record<ExitCode, string>> = {
   [ExitCode.Forbidden]:
     'The credentials are missing or not valid, or the principal lacks the verb.',
   [ExitCode.Configuration]:
-    'The node cannot start: its data directory or members are wrong, or its port is taken.',
+    'The node cannot start: its data directory or members are wrong, its port is taken, ' +
+    'or it may open too few files.',
   [ExitCode.NotExecutable]: '`lock`: the command was found and could not be started.',
   [ExitCode.NotFound]: '`lock`: the command was not found.',
 };

@@ -57,6 +57,9 @@ export interface ReplicaOptions {
   readonly usesRuns?: boolean;
   /** As leader, this node adds no lock state beyond this size. No bound by default. */
   readonly stateBytesMax?: number | undefined;
+  /** What the limit on open files leaves of CONNECTIONS_MAX and RELAYS_MAX; by default all. */
+  readonly connectionsMax?: number;
+  readonly relaysMax?: number;
   /** When sparse tables shrink; DEFAULT_SHRINKING by default. */
   readonly shrinking?: ShrinkPolicy | undefined;
   /** Called when much memory waits only for the garbage collector. */

@@ -142,9 +142,10 @@ export function fullOfConnections(
 ): Account | undefined {
   if (connection.id === 0 || connection.origin.isMember) return undefined;
   const others = state.accounts.sockets - 1;
+  const { connectionsMax = CONNECTIONS_MAX } = state.options;
   return connection.accounts.find(({ quota, hasShare, sockets }) => {
     if (quota.connections !== undefined) return sockets > quota.connections;
-    return hasShare && isBeyondShare(sockets - 1, others, CONNECTIONS_MAX);
+    return hasShare && isBeyondShare(sockets - 1, others, connectionsMax);
   });
 }
 

@@ -21,6 +21,7 @@ import type { Connection, PendingRead } from '../connections/connection.js';
 import { type Credential, type Identity, NOBODY } from '../connections/identity.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { refuseConnection } from '../quotas/node-quotas.js';
+import { refuseWithoutPlace } from '../quotas/port-places.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
 import { keyOf, noteReplaced, takeReplaced } from './replaced-connection.js';
@@ -128,7 +129,7 @@ function logIn(state: ReadContext, read: PendingRead, credential: Credential): v
   completeCount(state, connection, 'connections');
   noteReplaced(state, read);
   for (const dead of takeReplaced(state)) dismiss(state, dead);
-  if (refuseConnection(state, connection, correlation)) {
+  if (refuseConnection(state, connection, correlation) || refuseWithoutPlace(state, read)) {
     dismiss(state, connection);
     return;
   }

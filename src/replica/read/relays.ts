@@ -26,14 +26,17 @@ function obstacleOf({ watches }: ReadContext, connection: Connection): string | 
 }
 
 /** The leader counts a caller only after its hello, so a silent one must be bounded here. */
-function fullAccountOf({ relays }: ReadContext, connection: Connection): string | undefined {
+function fullAccountOf(
+  { relays, options }: ReadContext,
+  connection: Connection,
+): string | undefined {
   return connection.accounts.find((account) => {
     const { key, quota, hasShare } = account;
     const own = relays.countOf(key) - reserveOf(connection, account);
     // The relay that a caller replaces may still be here. Only the leader can end that one.
     const factor = connection.isSuccessor ? 2 : 1;
     if (quota.connections !== undefined && own >= factor * quota.connections) return true;
-    return hasShare && isBeyondShare(own, relays.all.size, RELAYS_MAX);
+    return hasShare && isBeyondShare(own, relays.all.size, options.relaysMax ?? RELAYS_MAX);
   })?.key;
 }
 
@@ -49,8 +52,8 @@ export function admitRelay(state: ReadContext, request: PendingRead): void {
     replyRefusal(state, connection, correlation, ErrorCode.BadRequest, obstacle);
   } else if (raft.leaderId === 0 || state.isShuttingDown) {
     redirect(state, request);
-  } else if (relays.all.size === RELAYS_MAX) {
-    const message = `this node relays ${RELAYS_MAX} connections already`;
+  } else if (relays.all.size === (options.relaysMax ?? RELAYS_MAX)) {
+    const message = `this node relays ${relays.all.size} connections already`;
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, message, RETRY_LIMIT_MS);
   } else if (key !== undefined) {
     replyLimit(state, connection, correlation, { field: 'connections', key });

@@ -4,6 +4,7 @@
  */
 
 import { isIP } from 'node:net';
+import type { CallerPlaces } from '../../net/caller-places.js';
 import { closeDistrustedNodes, type PeerCredentials } from '../../net/peers/node-socket.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import {
@@ -61,17 +62,22 @@ export class TransportSecurity implements PortPolicy {
     private readonly reloader: CertificateReloader | null,
     private record: SecurityRecord,
     private readonly logger: Logger,
+    readonly places: CallerPlaces | undefined,
   ) {
     this.connectionsPerAddress = options.connectionsPerAddress ?? Number.POSITIVE_INFINITY;
   }
 
   /** Changes nothing on disk. Rejects with BadCertificate or SecurityRefused. */
-  static async open(options: ServeOptions, logger: Logger): Promise<TransportSecurity> {
+  static async open(
+    options: ServeOptions,
+    logger: Logger,
+    places?: CallerPlaces,
+  ): Promise<TransportSecurity> {
     const { tlsFiles, nodeId, dataDirectory } = options;
     const record = readSecurityRecord(dataDirectory);
     demandSafeSetup(options, record);
     const reloader = tlsFiles ? await CertificateReloader.open(tlsFiles, nodeId, logger) : null;
-    const security = new TransportSecurity(options, reloader, record, logger);
+    const security = new TransportSecurity(options, reloader, record, logger, places);
     security.logWarnings();
     return security;
   }

@@ -8,6 +8,11 @@ import type { Reply } from './reply-decoder.js';
 
 /** The client name of the connections over which a node forwards HTTP requests to the leader. */
 export const FORWARDER_NAME = 'http-forward';
+/** The client names of connections that carry a single stream. They get a share of a node's. */
+export const WATCHER_NAME = 'holdfast-watch';
+export const AUDITOR_NAME = 'holdfast-audit';
+/** The client name of the CLI's short commands, for which a full node has a reserve. */
+export const CLI_NAME = 'holdfast-cli';
 
 /** The `version_max` of a client that understands WRONG_SHARD. Frames stay at version 1. */
 export const VERSION_WITH_SHARDS = 2;

@@ -7,7 +7,11 @@ import { text as textOf } from 'node:stream/consumers';
 import tls from 'node:tls';
 import t, { type Test } from 'tap';
 import { Acceptor, type AcceptorOptions } from '../../../src/net/acceptor.js';
-import { EARLY_FRAMES_MAX, TLS_HANDSHAKES_MAX } from '../../../src/net/limits.js';
+import {
+  CLOSING_SOCKETS_MAX,
+  EARLY_FRAMES_MAX,
+  TLS_HANDSHAKES_MAX,
+} from '../../../src/net/limits.js';
 import { askIdentity } from '../../../src/net/peers/bootstrap-client.js';
 import { judgeBackup } from '../../../src/net/peers/membership.js';
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
@@ -135,6 +139,24 @@ testBothWays('a full port closes an unproven connection of the busiest address',
     [false, false, true],
   );
   t.strictSame(refusals, Array(28).fill('evicted'));
+});
+
+t.test('sockets that an I/O thread has yet to close count as open', NEEDS_THREADS, async (t) => {
+  const threads = await startThreads(t);
+  const { acceptor, refusals } = await listen(t, {}, { connectionsMax: 2, threads });
+  const arrived: net.Socket[] = [];
+  const server = net.createServer({ pauseOnConnect: true }, (socket) => arrived.push(socket));
+  await once(server.listen(0, host), 'listening');
+  t.teardown(() => void server.close());
+  const count = 2 * CLOSING_SOCKETS_MAX;
+  for (let at = 0; at < count; at += 1) await dial(t, (server.address() as net.AddressInfo).port);
+  await waitFor('the connections', () => arrived.length === count);
+  // Within one tick, no report of the thread is read.
+  for (const socket of arrived) acceptor.accept(socket);
+  t.equal(threads.connectionCounts[0], 2 + CLOSING_SOCKETS_MAX);
+  t.equal(refusals.at(-1), 'full');
+  await waitFor('the thread to close them', () => threads.closingCount === 0);
+  t.equal(threads.connectionCounts[0], 2);
 });
 
 testBothWays('one address gets only its share of connections', async (t) => {

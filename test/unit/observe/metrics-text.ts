@@ -86,6 +86,7 @@ async function nodeText(): Promise<string> {
     workloads: { refused: new Map([['expired', 1]]), warnings: [] },
     notesDropped: 0,
     relays: { openCount: 2, openedTotal: 5 },
+    filesMax: 65_536,
     threadConnections: [3, 2],
     transport: {
       isTlsRequired: true,

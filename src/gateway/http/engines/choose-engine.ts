@@ -21,7 +21,7 @@ export interface EngineChoice {
   readonly uwsProblem: string;
 }
 
-const NODE_ENGINE: HttpEngine = {
+export const NODE_ENGINE: HttpEngine = {
   name: 'node',
   cutsHeaderValues: false,
   createServer: (handlers, policy, threads) => new NodeServer(handlers, policy, threads),

@@ -12,17 +12,16 @@ export class ConnectionShares {
   private readonly counted = new Set<ByteSocket>();
   private readonly byTenant = new Map<string, number>();
 
-  constructor(
-    private readonly acceptor: Pick<Acceptor, 'prove'>,
-    private readonly capacity: number,
-  ) {}
+  constructor(private readonly acceptor: Pick<Acceptor, 'prove' | 'hasPlaceFor' | 'provenMax'>) {}
 
   /** True if the connection keeps its place. It counts for the first tenant that proves it. */
   prove(socket: ByteSocket, identity: Identity | null): boolean {
+    if (!this.acceptor.hasPlaceFor(socket)) return false;
     if (identity !== null && identity.kind !== 'open' && !this.counted.has(socket)) {
       const tenant = tenantKeyOf(identity);
       const own = this.byTenant.get(tenant) ?? 0;
-      if (socket.destroyed || isBeyondShare(own, this.counted.size, this.capacity)) return false;
+      if (socket.destroyed || isBeyondShare(own, this.counted.size, this.acceptor.provenMax))
+        return false;
       this.byTenant.set(tenant, own + 1);
       this.counted.add(socket);
       socket.once('close', () => this.release(socket, tenant));

@@ -132,6 +132,7 @@ function callOf(request: IncomingMessage, response: ServerResponse, host: Simple
   const path = queryAt < 0 ? url : url.slice(0, queryAt);
   const query = queryAt < 0 ? '' : url.slice(queryAt + 1);
   const head = new RequestHead(method, path, query, originOf(request.socket));
+  head.lacksPlace = !host.acceptor.hasPlaceFor(acceptedSocketOf(request.socket));
   for (let at = 0; at < rawHeaders.length; at += 2) {
     head.addHeader((rawHeaders[at] as string).toLowerCase(), rawHeaders[at + 1] as string);
   }
@@ -185,7 +186,7 @@ export class NodeServer implements HttpServer {
       readsHead: true,
     });
     this.host = {
-      shares: new ConnectionShares(this.acceptor, connectionsMax),
+      shares: new ConnectionShares(this.acceptor),
       acceptor: this.acceptor,
       connections: this.simple,
       onCall: (call) => handlers.onCall(call),

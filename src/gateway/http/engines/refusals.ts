@@ -40,7 +40,8 @@ interface Answer {
 function answerOf(refusal: HttpRefusal, wantsEvents = false): Answer {
   const [code, message, reason] = ERRORS[refusal];
   const { status } = errorRow(code);
-  const error = errorBody(code, message, reason ? { reason } : {});
+  const detail = code === ErrorCode.Overloaded ? { field: 'connections' } : {};
+  const error = errorBody(code, message, reason ? { reason } : detail);
   if (wantsEvents && isTemporary(status)) return { status: 200, ...retryStream(error) };
   const headers = withStatusHeader(status, [['content-type', 'application/json']]);
   return { status, headers, body: JSON.stringify(error) };

@@ -30,7 +30,7 @@ const EMPTY_LINES_BYTES = 8;
 const NO_BYTES: Buffer = Buffer.alloc(0);
 
 export interface SimpleHost {
-  readonly acceptor: Pick<Acceptor, 'count' | 'drop' | 'onWork'>;
+  readonly acceptor: Pick<Acceptor, 'count' | 'drop' | 'hasPlaceFor' | 'onWork'>;
   readonly shares: ConnectionShares;
   /** A connection is in it until it closes or is passed on. */
   readonly connections: Set<SimpleConnection>;
@@ -196,6 +196,7 @@ export class SimpleConnection implements ResponsePort {
       this.body = request.head.contentLength === 0 ? NO_BYTES : unread.subarray(request.bodyStart);
       this.unread = NO_BYTES;
       this.enter('busy');
+      if (!this.isProven) request.head.lacksPlace = !this.host.acceptor.hasPlaceFor(this.socket);
       this.call = new HttpCall(request.head, this);
       this.host.onCall(this.call);
     }
