@@ -3,7 +3,7 @@
  * result is final for the caller. A queued acquire is not settled, because the cluster rejects a
  * request that acknowledges a pending wait.
  *
- * Invariants, which the windows of Go and Java share (test/clients/window-cases.txt):
+ * Invariants, which the windows of Go and Java share (window-cases.txt in Go's testdata):
  * - Memory follows the window and the waits, however many sequences a wait outlasts.
  * - Acknowledgements do not depend on acquires, which may all be refused. Whenever more singles are
  *   unsent than one acquire can carry, the session sends the command `acknowledge`. So once nothing

@@ -284,6 +284,7 @@ func TestABacklogOfAcknowledgementsDrainsThroughRefusals(t *testing.T) {
 	take(t, client, "first")
 	s, _ := client.sessionOf(background, sessionKey{shard: mainShard})
 	s.mu.Lock()
+	s.isAcknowledging = true // As with a cluster of 0.6.0, only acquires can acknowledge.
 	waits := make([]pending, 1+2*windowMax)
 	for at := range waits {
 		s.window.take(&waits[at], 0)

@@ -65,8 +65,10 @@ export interface JavaRun {
 export async function testJava(t: Test, checks: readonly string[], runs: [JavaRun, ...JavaRun[]]) {
   t.setTimeout(0);
   await using test = new Teardown();
-  const module = test.directory();
+  const module = path.join(test.directory(), 'java');
   copyClient('java', module, []);
+  const cases = projectFile('src/clients/go/testdata');
+  cpSync(cases, path.join(module, '../go/testdata'), { recursive: true });
   cpSync(projectFile('src/clients/java/.mvn'), path.join(module, '.mvn'), { recursive: true });
   // The formatter also reads the benchmark's workers, whose libraries only the benchmark fetches.
   cpSync(projectFile('loadtest/java'), path.join(module, 'src/bench'), { recursive: true });

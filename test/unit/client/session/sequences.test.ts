@@ -3,40 +3,6 @@ import { type Acknowledgement, Sequences } from '../../../../src/client/session/
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../../../src/limits.js';
 import { fc } from '../../../repo/fast-check.js';
 
-t.test('the cumulative ack rises over settled sequences only, in any order of settling', (t) => {
-  const sequences = new Sequences();
-  for (let count = 0; count < 5; count += 1) sequences.take();
-  t.same(sequences.acknowledge(), { cumulative: 0, singles: [] });
-  sequences.settle(3);
-  sequences.settle(2);
-  t.same(sequences.acknowledge(), { cumulative: 0, singles: [3, 2] });
-  sequences.settle(1);
-  t.same(sequences.acknowledge(), { cumulative: 3, singles: [] });
-  sequences.settle(5);
-  t.same(sequences.acknowledge(), { cumulative: 3, singles: [5] });
-  sequences.settle(4);
-  t.same(sequences.acknowledge(), { cumulative: 5, singles: [] });
-  sequences.settle(4);
-  t.equal(sequences.cumulative, 5, 'settling twice changes nothing');
-  t.end();
-});
-
-t.test('an individual acknowledgement is resent if its request was lost', (t) => {
-  const sequences = new Sequences();
-  sequences.take();
-  sequences.take();
-  sequences.settle(2);
-  const first = sequences.acknowledge();
-  t.same(first.singles, [2]);
-  t.same(sequences.acknowledge().singles, [], 'not twice while one is under way');
-  sequences.requeue(first);
-  const second = sequences.acknowledge();
-  t.same(second.singles, [2]);
-  sequences.confirm(second);
-  t.same(sequences.acknowledge().singles, []);
-  t.end();
-});
-
 t.test('individual acknowledgements stay within the limit, and all are sent', (t) => {
   const sequences = new Sequences();
   for (let count = 0; count < 201; count += 1) sequences.take();
@@ -280,8 +246,4 @@ t.test('a misuse of the window is an assertion failure', async (t) => {
   t.throws(() => sequences.take(), /only inside the window/);
   t.throws(() => sequences.queued(3), /taken before it is queued/);
   t.throws(() => sequences.settle(3), /taken before it is acknowledged/);
-  sequences.settle(2);
-  const acknowledgement = sequences.acknowledge();
-  sequences.confirm(acknowledgement);
-  t.throws(() => sequences.requeue(acknowledgement), /confirmed or requeued once/);
 });

@@ -47,7 +47,8 @@ t.test('one renewal loop keeps a session and a thousand leases', async (t) => {
   const renewals = sent.filter(({ command }) => command === CommandKind.SessionRenew);
   t.ok(renewals.length <= 21, `${renewals.length} renewals kept a thousand leases for five TTLs`);
   t.equal(looks.length, renewals.length * LEASES_CHECKED_MAX, 'each followed by a few reads');
-  t.equal(renewals.length + looks.length, sent.length);
+  t.equal(cluster.seen(CommandKind.Acknowledge).length, 1, 'the first frees the results');
+  t.equal(renewals.length + looks.length + 1, sent.length);
   t.equal(leases.filter(({ state }) => state === 'held').length, 1_000);
   await advanced(clock, client.close());
 });

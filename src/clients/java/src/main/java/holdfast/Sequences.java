@@ -15,7 +15,7 @@ import java.util.TreeSet;
  */
 final class Sequences {
   /** The default of the cluster's setting {@code sessionWindow}. */
-  static final int WINDOW = 1_024;
+  private static final int WINDOW = 1_024;
 
   static final int SINGLES_MAX = 64;
 
@@ -33,7 +33,7 @@ final class Sequences {
   }
 
   /** Whether each sequence above {@code known} is open: neither queued nor settled. */
-  private final boolean[] isOpen;
+  private final boolean[] isOpen = new boolean[WINDOW];
 
   private final NavigableSet<Long> waits = new TreeSet<>();
 
@@ -53,10 +53,6 @@ final class Sequences {
 
   private int open;
 
-  Sequences(int window) {
-    isOpen = new boolean[window];
-  }
-
   /**
    * The singles that the next acquire will carry do not count. A cluster of 0.6.0 has no {@code
    * acknowledge}, so there is always room when nothing is under way.
@@ -64,7 +60,7 @@ final class Sequences {
   boolean hasCapacity() {
     int underWay = open + singles.size() - unsent.size();
     int left = Math.max(0, unsent.size() - SINGLES_MAX);
-    return (underWay == 0 || underWay + left < isOpen.length) && last < known + isOpen.length;
+    return (underWay == 0 || underWay + left < WINDOW) && last < known + WINDOW;
   }
 
   /** True while the session must send {@code acknowledge}. */
@@ -161,6 +157,6 @@ final class Sequences {
   }
 
   private int placeOf(long sequence) {
-    return (int) (sequence % isOpen.length);
+    return (int) (sequence % WINDOW);
   }
 }

@@ -20,7 +20,7 @@ final class Session {
   /** It closes itself when it was unused for this long, or for three of its TTLs. */
   private static final long IDLE = 30 * Clock.SECOND;
 
-  final Sequences sequences = new Sequences(Sequences.WINDOW);
+  final Sequences sequences = new Sequences();
   final Acknowledger acknowledger;
   final Set<Hold> holds = new LinkedHashSet<>();
 
