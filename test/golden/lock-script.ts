@@ -145,7 +145,11 @@ export class LockScript implements Interpreter {
   }
 
   private parse(text: string): unknown {
-    if (text.startsWith('[')) return text.slice(1, -1).split(',');
+    if (text.startsWith('['))
+      return text
+        .slice(1, -1)
+        .split(',')
+        .map((item) => this.parse(item));
     if (text.startsWith('#')) return this.ids[Number(text.slice(1)) - 1];
     if (/^secret\d+$/.test(text)) return this.secrets[Number(text.slice(6)) - 1];
     const [, part, inner = ''] = /^(hash|id|slot|digest)\((.*)\)$/.exec(text) ?? [];

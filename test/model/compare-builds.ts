@@ -2,9 +2,11 @@
  * What an entry does is the same in this build and in an older one (I11): both apply the same
  * random logs, and each goes on from a snapshot that the other has written.
  */
+
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Test } from 'tap';
+import { CommandKind } from '../../src/schema/commands.js';
 import { sized } from '../repo/size.js';
 import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
@@ -34,7 +36,8 @@ async function compareBuilds(t: Test, commit: string, level: number): Promise<vo
     for (const entry of log.entries) comparison.applyEntry(entry, new Coverage());
     const now = new ProductionMachine(log.settings);
     const before = new OldMachine(log.settings);
-    for (const { stamp, commands } of comparison.entries) {
+    for (const { stamp, commands: all } of comparison.entries) {
+      const commands = all.filter(({ kind }) => kind !== CommandKind.Acknowledge);
       const [step, oldStep] = [now, before].map((build) => build.apply(stamp, commands, level));
       // The older builds call an event's options its terms.
       const isSame =

@@ -23,6 +23,7 @@ import { convert, release, renew } from './naive-leases.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { type RequestRecord, type SessionRecord, waitDeadline } from './naive-records.js';
 import {
+  acknowledgeAlone,
   findFree,
   findSession,
   isBeyondWindow,
@@ -65,6 +66,8 @@ function answer(machine: NaiveMachine, command: ModelCommand, request: RequestRe
       return release(machine, command);
     case CommandKind.Cancel:
       return cancel(machine, command);
+    case CommandKind.Acknowledge:
+      return acknowledgeAlone(machine, command);
     case CommandKind.KeepWaits:
       return keepWaits(machine, command);
     case CommandKind.Settings:

@@ -186,6 +186,24 @@ function acknowledge(
   return true;
 }
 
+/** The command `acknowledge`, which leaves out each single that would need a record. */
+export function acknowledgeAlone(machine: NaiveMachine, command: ModelCommand) {
+  const session = findSession(machine, command);
+  if (session?.state !== 'live') return { code: OutcomeCode.SessionExpired };
+  if (command.request.kind !== 'sequence') throw new Error('wanted acknowledgements');
+  const { mark = 0, singles = [] } = command.request;
+  const isWait = singles.some((single) => session.table.get(single)?.state === 'pending');
+  if (isWait || !acknowledge(machine, session, mark, [])) {
+    return { code: OutcomeCode.BadRequest, blob: 'acknowledged' };
+  }
+  let isWhole = true;
+  for (const single of singles) {
+    if (single > session.floor + 1 && !session.table.has(single)) isWhole = false;
+    else storeSequence(session, single, ACKNOWLEDGED);
+  }
+  return isWhole ? {} : { code: OutcomeCode.Limit, blob: 'sequence' };
+}
+
 /** The answer for an id that is known. */
 function known(machine: NaiveMachine, record: RequestRecord, command: ModelCommand): ModelOutcome {
   const entryTime = machine.now;
@@ -221,6 +239,7 @@ const NOT_STORED_FIELDS = new Set([
 const UNNAMED_KINDS = new Set<number>([
   CommandKind.Renew,
   CommandKind.SessionRenew,
+  CommandKind.Acknowledge,
   CommandKind.KeepWaits,
   CommandKind.Note,
   CommandKind.TokensUsed,

@@ -5,6 +5,10 @@
 
 /** Command, code, the field or cause that the code has, and whether it was a replay. */
 const ANSWERS: readonly string[] = [
+  'Acknowledge BadRequest acknowledged',
+  'Acknowledge Limit sequence',
+  'Acknowledge Ok',
+  'Acknowledge SessionExpired',
   'Acquire BadRequest acknowledged',
   'Acquire BadRequest capacity',
   'Acquire BadRequest capacity replay',

@@ -4,7 +4,7 @@
  */
 
 import { PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';
-import { CommandKind, commandRow } from '../../src/schema/commands.js';
+import { CommandKind, Commands, commandRow } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { NOT_AFTER } from '../../src/schema/not-after.js';
 import { Mode } from '../../src/schema/primitives.js';
@@ -345,6 +345,12 @@ function cancelOfCommand({ principal, session, request }: ModelCommand): ModelCo
   return { ...named, session, target: { kind: 'sequence', sequence: target.sequence } };
 }
 
+/** A renewal would ignore these acknowledgements. */
+function isAcknowledge({ featureLevel }: NaiveMachine, request: ModelRequest): boolean {
+  const hasAny = request.kind === 'sequence' && (request.mark ?? request.singles) !== undefined;
+  return hasAny && featureLevel >= Commands.Acknowledge.level;
+}
+
 /** The command that `draft` stands for now. */
 export function resolveDraft(
   machine: NaiveMachine,
@@ -377,6 +383,9 @@ export function resolveDraft(
     case 'open':
       return { kind: CommandKind.SessionOpen, principal, request: open, ttlMs: longer, metadata };
     case 'renewSession':
+      if (isAcknowledge(machine, named.request)) {
+        return { kind: CommandKind.Acknowledge, principal, session, ...named };
+      }
       return { kind: CommandKind.SessionRenew, principal, session, ttlMs: longer, ...named };
     case 'closeSession':
       return { kind: CommandKind.SessionClose, principal, session, ...named };

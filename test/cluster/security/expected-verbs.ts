@@ -7,7 +7,7 @@
 const BY_VERB = {
   self: `hello ping members session_attach lookup unwatch abandon who_am_i session_close release
     cancel resign openapi downgrade session_leases shard_map shards session_watch cancel_many
-    shard_sync_status relay batch cancel_sequences`,
+    shard_sync_status relay batch cancel_sequences acknowledge`,
   lock: 'session_open session_renew session_take_over acquire renew upgrade campaign proclaim',
   read: 'get check explain election explain_request explain_lease',
   list: 'list search',

@@ -120,6 +120,7 @@ export class Leaks {
       [operationOf(Commands.Release, { lease }), StaleLease],
       [operationOf(Commands.SessionAttach, { session, secret }), SessionExpired],
       [operationOf(Commands.SessionRenew, {}, { session }), SessionExpired],
+      [operationOf(Commands.Acknowledge, {}, { session, acknowledged: 1 }), SessionExpired],
       [operationOf(Commands.SessionClose, {}, { session }), SessionExpired],
       [operationOf(Commands.Lookup, { session, request: 1 }), SessionExpired],
       [operationOf(Commands.Cancel, { target: 'wait' }), Ok],

@@ -57,7 +57,8 @@ function operationFor(command: CommandRow, caller: MatrixCaller, field: string, 
   if (field !== '') fields[field] = field === 'lease' ? caller.leases[place] : `${place}x`;
   if (command === Commands.Hello) fields['credential'] = caller.token;
   const session = command.session === 'needed' ? caller.session : null;
-  return operationOf(command, fields as never, { request: USED_ID, session });
+  const acknowledged = command === Commands.Acknowledge ? 0 : null;
+  return operationOf(command, fields as never, { request: USED_ID, session, acknowledged });
 }
 
 function verdictOf({ code, fields }: Reply, command: CommandRow): Verdict | string {
@@ -272,6 +273,7 @@ function requestFor(route: Route, caller: MatrixCaller, field: string, place: Pl
     node_id: NO_NODE,
     request_ids: ['x'],
     sequences: [1],
+    acknowledged: [0],
     requests: [{ release: { lease_id: hex(UNKNOWN_ID) } }],
   };
   const subject = pathParameter(route.path);

@@ -264,6 +264,8 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
   SessionLeases: (tenant) => tenant.send(Commands.SessionLeases, tenant.large),
   SessionOpen: fixed(Commands.SessionOpen, { ...LONG, ttlMs: 1_000 }),
   SessionRenew: (tenant) => tenant.send(Commands.SessionRenew, {}, tenant.large),
+  Acknowledge: (tenant) =>
+    tenant.send(Commands.Acknowledge, {}, { ...tenant.large, acknowledged: 0 }),
   SessionClose: async (tenant) => {
     const head = await tenant.open();
     await together(BURST, () => tenant.take({}, head));

@@ -30,6 +30,7 @@ const text = new TextDecoder();
 const UNKNOWN = 2 ** 40;
 const KIND = { open: 32, close: 34, acquire: 36, renew: 37, release: 38, cancel: 39 } as const;
 const KEEP_WAITS = 40;
+const ACKNOWLEDGE = 51;
 const CHANGE_MEMBERS = 61;
 const ADMIN = { forceRelease: 42, disable: 43, enable: 44, expireSession: 45, report: 46 } as const;
 const PRIMITIVE = { takeOver: 35, upgrade: 48, downgrade: 49, policySet: 50 } as const;
@@ -174,6 +175,9 @@ export class Reader {
         return { ...head, target: targetOf(first) };
       case KIND.open:
         return { ...head, ttlMs: numberOf(first), metadata: textOf(second) };
+      case ACKNOWLEDGE:
+        // The model keeps acknowledgements beside a sequence, which this command ignores.
+        return { ...head, request: requestOf(1, acknowledged) };
       case KEEP_WAITS:
         return { ...head, numbers: first as number[] };
       case KIND.close:
