@@ -25,6 +25,8 @@ export type Feature =
   | 'callbacks'
   | 'token_function'
   | 'threads'
+  | 'full_heap'
+  | 'thread_limit'
   | 'batches';
 
 /** The members of all results and stream items. Each operation sets only its own. */

@@ -15,6 +15,7 @@ import { PROCESSES } from './scenarios/processes.js';
 import { REQUESTS } from './scenarios/requests.js';
 import { ROUTES } from './scenarios/routes.js';
 import { SECURED } from './scenarios/secured.js';
+import { SHORTAGES } from './scenarios/shortages.js';
 import { STREAMS } from './scenarios/streams.js';
 import { TICKETS } from './scenarios/tickets.js';
 import { USER_CODE } from './scenarios/user-code.js';
@@ -40,6 +41,7 @@ export const SCENARIOS = [
   OUTAGES,
   SECURED,
   USER_CODE,
+  SHORTAGES,
 ].flat();
 
 /** A scenario that takes longer hangs. */

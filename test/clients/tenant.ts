@@ -1,17 +1,23 @@
-/** Credential files for a principal that has only the verb `lock`, and only on one prefix. */
+/** Credential files for a principal that has its verbs only on one prefix. */
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Client } from '../../src/client/index.js';
+import type { Verb } from '../../src/schema/verbs.js';
 import { TestCa, writePem } from '../cluster/harness/tls.js';
 import { type Sharded, WHY } from '../cluster/shards/sharded.js';
 import { PATIENT } from './scene.js';
 
 /** `withToken` and `withCertificate` are fields of the adapter's `connect`. */
-export async function createTenant({ main }: Sharded, { auth }: Client, prefix: string) {
+export async function createTenant(
+  { main }: Sharded,
+  { auth }: Client,
+  prefix: string,
+  verbs: readonly Verb[] = ['lock'],
+) {
   const principal = `app-${randomUUID()}`;
   const why = { ...WHY, ...PATIENT };
-  await auth.grant(principal, { verbs: ['lock'], prefix }, why);
+  await auth.grant(principal, { verbs, prefix }, why);
   await auth.setPrincipal(principal, { roles: [principal], tenant: principal }, why);
   const directory = path.join(main.directory, principal);
   const pem = writePem(directory, await TestCa.read(main.certsDirectory).client(principal));

@@ -61,7 +61,7 @@ export function copyClient(language: Language, to: string, patches: readonly Pat
 }
 
 /** Copies a directory of the repository, or of `commit`. */
-async function copyDirectory(from: string, to: string, commit?: string): Promise<void> {
+export async function copyDirectory(from: string, to: string, commit?: string): Promise<void> {
   if (commit === undefined) return cpSync(projectFile(from), to, { recursive: true, filter });
   const archive = `${to}.tar`;
   mkdirSync(to, { recursive: true });

@@ -7,6 +7,7 @@ import { javaHome, mavenJar, NEWEST_JAVA, OLDEST_JAVA } from '../../repo/java.js
 import type { Patch } from './build.js';
 
 export const JAVA_MAIN = 'src/main/java/holdfast';
+export const JAVA_ADAPTER = 'src/test/java/holdfast/conformance';
 export const JAVA_SKIPS: Patch = [
   `${JAVA_MAIN}/Clock.java`,
   'return awake + known.lead;',
@@ -17,7 +18,7 @@ const QUICK_START = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePer
 
 /** `client` is a copy of the module. Without its two adapters, it needs only the JDK. */
 export async function javaCommand(client: string, isNewest: boolean, hasPostgres: boolean) {
-  const sources = [JAVA_MAIN, 'src/test/java/holdfast/conformance'].flatMap((directory) =>
+  const sources = [JAVA_MAIN, JAVA_ADAPTER].flatMap((directory) =>
     readdirSync(path.join(client, directory))
       .filter((file) => !file.startsWith('HoldfastLock'))
       .map((file) => path.join(client, directory, file)),

@@ -134,6 +134,13 @@ class Adapter:
     def hang_token(self, _):
         self.is_token_hung = True
 
+    def refuse_threads(self, request):
+        threading.stack_size(1 << 60)  # No system has room for such a stack.
+        send(request, item={})
+        while not os.path.exists(request["until_file"]):
+            time.sleep(0.02)
+        threading.stack_size(0)
+
     def warnings(self, request):
         handler = logging.Handler(logging.WARNING)
         handler.emit = lambda record: send(request, item={"message": handler.format(record)})

@@ -36,6 +36,7 @@ class Adapter(plain.Adapter):
     def hello(self, request):
         hello = super().hello(request)
         hello["features"] += ["fork"] if GREEN else ["fork", "fork_from_c", "tasks", "threads"]
+        hello["features"] += [] if GREEN else ["thread_limit"]
         return hello
 
     def start(self, request):

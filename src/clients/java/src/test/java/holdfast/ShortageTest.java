@@ -5,6 +5,7 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import holdfast.conformance.Shortages;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
@@ -23,22 +24,10 @@ class ShortageTest extends Site {
 
   /** Fills the heap for several ticks, and ends with 0 if the renewal thread then still works. */
   static final class FullHeap {
-    private static volatile Object[] ballast;
-
     public static void main(String[] endpoints) throws Exception {
       HoldfastClient own = Site.builder(endpoints[0]).connect();
       own.acquire(endpoints[1], LONG);
-      int size = 1 << 18;
-      for (long end = System.nanoTime() + Clock.SECOND; size > 1 || System.nanoTime() < end; ) {
-        try {
-          Object[] more = new Object[size];
-          more[0] = ballast;
-          ballast = more;
-        } catch (OutOfMemoryError full) {
-          size = Math.max(1, size / 2);
-        }
-      }
-      ballast = null;
+      Shortages.fillHeap();
       var ticked = new CompletableFuture<Boolean>();
       Scheduler scheduler = own.state.scheduler;
       scheduler.run(() -> scheduler.after(0, () -> ticked.complete(true)));

@@ -99,7 +99,9 @@ public final class Adapter {
                 "warnings",
                 "callbacks",
                 "token_function",
-                "threads");
+                "threads",
+                "full_heap",
+                "thread_limit");
         return Map.of("protocol", "binary", "features", features);
       }
       case "clock" -> {
@@ -140,6 +142,10 @@ public final class Adapter {
         lease().onLost(loss -> tellAndHang());
         tellAndHang();
       }
+      case "fill_heap" -> Shortages.fillHeap();
+      case "refuse_threads" ->
+          Shortages.refuseThreads(
+              client, Path.of(text("until_file")), () -> send("item", Map.of()));
       case "hang_token" -> Hooks.isTokenHung = true;
       case "warnings" -> Hooks.followWarnings(line -> send("item", Map.of("message", line)));
       case "lead" -> view().lead(text("name"), text("value"), options(), this::work);

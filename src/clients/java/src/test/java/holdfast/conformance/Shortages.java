@@ -1,0 +1,55 @@
+package holdfast.conformance;
+
+import holdfast.HoldfastClient;
+import java.lang.reflect.Field;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/** Makes the JVM run short of memory or threads. */
+public final class Shortages {
+  private static final long FULL_NANOS = 1_000_000_000;
+  private static volatile Object[] ballast;
+
+  private Shortages() {}
+
+  /** Keeps the heap full for several ticks of a client. */
+  public static void fillHeap() {
+    int size = 1 << 18;
+    for (long end = 0; size > 1 || System.nanoTime() - end < 0; ) {
+      try {
+        Object[] more = new Object[size];
+        more[0] = ballast;
+        ballast = more;
+      } catch (OutOfMemoryError full) {
+        end = size > 1 ? System.nanoTime() + FULL_NANOS : end;
+        size = Math.max(1, size / 8);
+      }
+    }
+    ballast = null;
+  }
+
+  /** No system has room for such a stack, so each start of a thread really fails. */
+  static void refuseThreads(HoldfastClient client, Path until, Runnable onBegun) throws Exception {
+    Object threads = client;
+    for (String name : new String[] {"state", "scheduler", "threads"}) {
+      threads = fieldOf(threads.getClass(), name).get(threads);
+    }
+    Field stackBytes = fieldOf(threads.getClass(), "stackBytes");
+    stackBytes.setLong(threads, 1L << 60);
+    onBegun.run();
+    while (!Files.exists(until)) {
+      Thread.sleep(20);
+    }
+    stackBytes.setLong(threads, 0);
+  }
+
+  private static Field fieldOf(Class<?> type, String name) {
+    try {
+      Field field = type.getDeclaredField(name);
+      field.setAccessible(true);
+      return field;
+    } catch (NoSuchFieldException inherited) {
+      return fieldOf(type.getSuperclass(), name);
+    }
+  }
+}
