@@ -28,7 +28,7 @@ export const ABORT_WAIT_MS = 1_500;
 /** How long acquireInOrder first keeps a lock out of order, after a deadlock. It doubles. */
 export const OUT_OF_ORDER_MS = 250;
 
-/** Requests unanswered on one connection, without queued waits. Full: the next ones wait in the client. */
+/** Requests unanswered on one connection, without queued waits. Full: others wait in the client. */
 export const IN_FLIGHT_MAX = 8_192;
 /** A turn's requests are written in parts of this size, so that the cluster works meanwhile. */
 export const WRITE_REQUESTS_MAX = 512;

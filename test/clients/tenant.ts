@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import type { Verb } from '../../src/client/access/auth-views.js';
 import type { Client } from '../../src/client/index.js';
-import type { Verb } from '../../src/schema/verbs.js';
 import { TestCa, writePem } from '../cluster/harness/tls.js';
 import { type Sharded, WHY } from '../cluster/shards/sharded.js';
 import { PATIENT } from './scene.js';

@@ -4,15 +4,25 @@ import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { ACKNOWLEDGE_PAUSE_MS } from '../bounds.js';
-import type { CallListener } from '../connection/call.js';
-import type { SessionCore } from './session-core.js';
+import type { Binding, CallListener } from '../connection/call.js';
+import type { Hold } from '../lease/hold.js';
+import type { ShardServices } from '../shard-services.js';
+import type { Sequences } from './sequences.js';
+
+interface Session extends Binding {
+  readonly sequences: Sequences;
+  readonly hold: Hold;
+  readonly shard: ShardServices;
+  readonly idBytes: Uint8Array;
+  onWindowChanged(): void;
+}
 
 export class Acknowledger implements CallListener {
-  readonly #session: SessionCore;
+  readonly #session: Session;
   /** True while its one request is under way, and during the pause after a failure. */
   #isBusy = false;
 
-  constructor(session: SessionCore) {
+  constructor(session: Session) {
     this.#session = session;
   }
 

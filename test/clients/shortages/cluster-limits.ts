@@ -62,7 +62,7 @@ const openSessions: Meet = async (run) => {
   await refused(() => ({ detachable: true }))(run);
 };
 
-/** The value of a limit and the way to meet it, where the least one or the plain load will not do. */
+/** The value of a limit and the way to meet it, where 1 or the plain load will not do. */
 const SPECIAL: Record<string, Partial<Shortage> & { readonly value?: number }> = {
   rate: { meet: retried },
   waits: { value: 0, meet: refusedWaits },

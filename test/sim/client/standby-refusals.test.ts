@@ -4,7 +4,7 @@
  */
 import type { Test } from 'tap';
 import type { QuotaLimits, QuotaTarget } from '../../../src/client/access/quotas.js';
-import { SESSION_SEQUENCES_MAX } from '../../../src/client/bounds.js';
+import { IN_FLIGHT_MAX, SESSION_SEQUENCES_MAX } from '../../../src/client/bounds.js';
 import type { HoldfastError } from '../../../src/client/errors.js';
 import { type Lab, rule } from './network-lab.js';
 import { OPERATOR } from './read-workload.js';
@@ -86,7 +86,7 @@ async function standBy(lab: Lab) {
     const { token } = await lab.settled(standby);
     t.ok(token > term.token, 'its standby is granted');
   };
-  return { rival, exceed, mustRecover };
+  return { rival, client, exceed, mustRecover };
 }
 
 const LIFTED: [limit: keyof typeof SHORTAGES, callers: number][] = [
@@ -109,5 +109,22 @@ rule('under a quota on results, it recovers when its burst has ended', async (t,
   const refusals = await exceed(SHORTAGES.results, BURST);
   t.ok(refusals >= REFUSALS, `the quota has refused ${refusals} acquires, of ${REFUSALS}`);
   await lab.scene.run(DEADLINE_MS);
+  await mustRecover(t);
+});
+
+rule('it recovers where the cluster has a smaller window than the client', async (t, lab) => {
+  const { rival, exceed, mustRecover } = await standBy(lab);
+  await lab.settled(rival.settings.set({ sessionWindow: 16 }, OPERATOR));
+  const refusals = await exceed(SHORTAGES.waits, 1);
+  t.ok(refusals >= REFUSALS, `the quota has refused ${refusals} acquires, of ${REFUSALS}`);
+  await mustRecover(t);
+});
+
+rule('queued waits do not count as requests in flight', async (t, lab) => {
+  const { rival, client, mustRecover } = await standBy(lab);
+  const waits = IN_FLIGHT_MAX + 100;
+  for (let count = 0; count < waits; count += 1) void client.acquire('hot', { waitMs: 600_000 });
+  await lab.scene.run(2_000);
+  t.equal((await lab.settled(rival.get('hot'))).waiters, waits + 1);
   await mustRecover(t);
 });

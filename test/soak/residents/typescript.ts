@@ -74,7 +74,7 @@ async function watch(): Promise<void> {
 async function ring(): Promise<void> {
   await using own = await connect(options);
   const session = await own.openSession({ ttlMs: 5_000 });
-  await own.acquire('bell', { session, waitMs: 10_000 });
+  await using _lease = await own.acquire('bell', { session, waitMs: 10_000 });
   await delay(2_000);
   await session.close();
   await delay(4_000);
