@@ -6,7 +6,6 @@ Every timestamp in this module is a reading of `_clock.now()`, in seconds.
 import logging
 import threading
 from contextlib import suppress
-from functools import partial
 
 from . import _clock
 from ._activity import Activity
@@ -20,7 +19,7 @@ from ._pending import Pending
 from ._schedule import Schedule
 from ._scope import Scope, block
 from ._session_state import SessionState
-from ._threads import start_or_run, start_thread
+from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._waits import Waits
 
@@ -149,23 +148,17 @@ class Session(SessionState):
                         self.cleanup.find_abandoned()
                     self.cleanup.resume()
                     self.waits.resume()
-            self._run_unstarted()
             if is_idle:
                 self.cleanup.close()
+            else:
+                self.transport.reserves.keep(self)
             self.wake.wait(self._wake_at - _clock.now())
         if not self.scope.process.is_inherited():
             with self.lock:
                 if self.ending:
                     self._end(*self.ending)  # The caller's thread may have been interrupted.
                 self.cleanup.resume()
-            self._run_unstarted()
-
-    def _run_unstarted(self) -> None:
-        while self.unstarted and not self.scope.process.is_inherited():
-            try:
-                start_or_run(self.unstarted.popleft())
-            except BaseException:  # Not even `sys.exit` in a callback may end the renewals.
-                log.exception("a callback failed")
+            self.transport.reserves.leave(self)
 
     @exclusive
     def _tick_soon(self) -> None:
@@ -187,9 +180,7 @@ class Session(SessionState):
             try:
                 start_thread(self._renew_and_compare)
             except RuntimeError:
-                # It blocks this thread, so it must end before the next renewal or loss.
-                until = min(due, self._schedule.deadline)
-                self.unstarted.append(partial(self._renew, max(0.001, until - now)))
+                self.transport.reserves.renewals.run(self._renew_in_turn)
         return min(due, now + TICK_S, self._schedule.deadline)
 
     def _next_renewal(self) -> tuple[float, float]:
@@ -220,6 +211,10 @@ class Session(SessionState):
     def _renew_and_compare(self) -> None:
         if self._renew():
             self.cleanup.compare()
+
+    def _renew_in_turn(self) -> None:
+        """The next renewal needs this thread, so this one ends when that is due."""
+        self._renew(self._next_renewal()[1])
 
     def _renew(self, timeout: float = 10) -> bool:
         began = _clock.now()

@@ -1,8 +1,6 @@
 """What the renewals, waits and cleanup of a session share: its leases, acquires and requests."""
 
 import threading
-from collections import deque
-from collections.abc import Callable
 
 from . import _clock
 from ._errors import BadRequest, ClientClosed, Json, LeaseLost
@@ -38,8 +36,6 @@ class SessionState:
         """Why the session has ended, unless it was idle."""
         self.has_thread = False
         """Without its thread a session is not renewed, so its leases last for one TTL."""
-        self.unstarted: deque[Callable[[], object]] = deque()
-        """The renewals and notices that got no thread. The session's thread runs them itself."""
         self.is_own = False
         """True if it serves one detachable lease."""
         self.is_let_go = False

@@ -27,6 +27,15 @@ def without_threads():
 
 
 class Faults(NodeTest):
+    def gate(self):
+        self.addCleanup((gate := threading.Event()).set)
+        return gate
+
+    def acquire_with_reserves(self):
+        lease = self.client.acquire("a")
+        wait_for(lease._hold.session.transport.reserves.notices._running.locked)
+        return lease
+
     def test_an_exception_from_a_signal_leaves_no_lock_behind(self):
         for step in ("__init__", "__enter__", "__exit__"):
             with mock.patch.object(holdfast.Lease, step, lambda *_: 1 / 0):
@@ -71,16 +80,45 @@ class Faults(NodeTest):
         wait_for(lambda: self.node.saw("DELETE /v1/leases/a"))
 
     def test_a_lease_is_renewed_while_no_thread_can_be_started(self):
-        lease = self.client.acquire("a")
+        lease, other, gate = self.acquire_with_reserves(), self.client.acquire("b"), self.gate()
+        told = []
+        other.on_lost(lambda error: (told.append(error), gate.wait()))
         with without_threads():
+            other._hold.session.disown(other._hold.id, {"cause": "forced"})
+            wait_for(lambda: told)
             for _ in range(2):
                 renewed_at = lease._hold.renewed_at
                 self.skipped += 1300
                 wait_for(lambda before=renewed_at: lease._hold.renewed_at > before)
         self.assertEqual(lease.state, "held")
 
+    def test_a_loss_is_announced_after_the_shortage_beside_a_callback_that_blocks(self):
+        lease, gate, told = self.acquire_with_reserves(), self.gate(), []
+        for _ in range(2):
+            lease.on_lost(lambda error: (told.append(error), gate.wait()))
+        with without_threads():
+            self.skipped += 3600
+            wait_for(lambda: told)
+        wait_for(lambda: len(told) == 2)
+
+    def test_a_loss_is_announced_while_a_renewal_without_a_thread_waits_for_its_token(self):
+        asked, gate, told = [], self.gate(), []
+        gate.set()
+        self.client = self.enterContext(
+            holdfast.Client(self.node.url, token=lambda: (asked.append(0), gate.wait(), "t")[2])
+        )
+        self.addCleanup(gate.set)
+        self.acquire_with_reserves().on_lost(told.append)
+        with without_threads():
+            asked.clear()
+            gate.clear()
+            self.skipped += 1300
+            wait_for(lambda: asked)
+            self.skipped += 3600
+            wait_for(lambda: told)
+
     def test_a_loss_is_announced_while_no_thread_can_be_started(self):
-        lease, told = self.client.acquire("a"), []
+        lease, told = self.acquire_with_reserves(), []
         lease.on_lost(lambda _: 1 / 0)
         lease.on_lost(told.append)
         with self.assertLogs("holdfast", "ERROR"), without_threads():
