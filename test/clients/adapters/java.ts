@@ -31,6 +31,9 @@ export async function javaCommand(client: string, isNewest: boolean, hasPostgres
   const forJvm = QUICK_START.map((flag) => `-J${flag}`);
   await promisify(execFile)(path.join(bin, 'javac'), [...forJvm, ...flags, ...sources]);
   const jars = hasPostgres ? [await mavenJar('org.postgresql:postgresql:42.7.15', client)] : [];
-  const classPath = [classes, ...jars].join(path.delimiter);
+  // From a directory, the JVM could load no class while the process can open no file.
+  const packing = ['--create', '--no-compress', `--file=${classes}.jar`, '-C', classes, '.'];
+  await promisify(execFile)(path.join(bin, 'jar'), [...forJvm, ...packing]);
+  const classPath = [`${classes}.jar`, ...jars].join(path.delimiter);
   return [path.join(bin, 'java'), ...QUICK_START, '-cp', classPath, 'holdfast.conformance.Adapter'];
 }

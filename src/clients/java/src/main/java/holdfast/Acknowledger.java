@@ -9,8 +9,8 @@ final class Acknowledger {
   private final Shard shard;
   private final Session session;
 
-  /** True while its one request is under way, and during the pause. */
-  private boolean isBusy;
+  private Call call;
+  private long pausedUntil;
 
   Acknowledger(Scheduler scheduler, Shard shard, Session session) {
     this.scheduler = scheduler;
@@ -20,27 +20,23 @@ final class Acknowledger {
 
   /** Sends {@code acknowledge} if the cluster keeps more results than this that nobody needs. */
   void send(int keptMax) {
+    boolean isBusy = shard.has(call) || Clock.now() < pausedUntil;
     if (isBusy || !session.isOpen() || session.sequences.unacknowledged() <= keptMax) {
       return;
     }
-    Call call = new Call(Wire.acknowledge(session.id), Call.Kind.WRITE, this::onReply);
+    call = new Call(Wire.acknowledge(session.id), Call.Kind.WRITE, this::onReply);
     call.session = session;
     call.sequences = session.sequences;
     call.deadline = Clock.now() + scheduler.timeout;
-    isBusy = true;
     shard.send(call);
   }
 
   private void onReply(Row reply, HoldfastException error) {
     if (error == null) {
-      onDone();
+      session.onWindowChanged();
     } else if (!shard.isEnded()) {
-      scheduler.after(PAUSE, this::onDone);
+      pausedUntil = Clock.now() + PAUSE;
+      scheduler.after(PAUSE, session::onWindowChanged);
     }
-  }
-
-  private void onDone() {
-    isBusy = false;
-    session.onWindowChanged();
   }
 }

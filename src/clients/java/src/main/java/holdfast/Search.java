@@ -23,6 +23,9 @@ final class Search {
    */
   private static final long REDIAL = 500 * Clock.MS;
 
+  /** An attempt that is this old may have failed to report its end, because the heap was full. */
+  private static final long DIAL_LOST = 10 * Clock.SECOND;
+
   private final Scheduler scheduler;
   private final Dialer dialer;
   private final Shard shard;
@@ -41,6 +44,8 @@ final class Search {
 
   /** Only the newest timer counts. */
   private long step;
+
+  private long stepAt;
 
   /** The searches and rounds since the last successful reply. */
   int failures;
@@ -74,6 +79,13 @@ final class Search {
     }
   }
 
+  /** Goes on if a full heap has ended a step before it could set the next timer. */
+  void revive(long now) {
+    if (isRunning && now - stepAt > Clock.SECOND) {
+      nextAfter(0);
+    }
+  }
+
   /** The node may still count this link, because its close may not arrive. */
   void replace(Link closed) {
     dials.replaces = closed.key();
@@ -102,6 +114,7 @@ final class Search {
 
   private void nextAfter(long delay) {
     long own = ++step;
+    stepAt = Clock.now() + delay;
     scheduler.after(
         delay,
         () -> {
@@ -131,7 +144,8 @@ final class Search {
 
   private boolean mayDial(Address address) {
     Long since = dialing.get(address);
-    return since == null || (nodes.isAlias(address) && Clock.now() - since >= REDIAL << slowdown());
+    long patience = nodes.isAlias(address) ? REDIAL : DIAL_LOST;
+    return since == null || Clock.now() - since >= patience << slowdown();
   }
 
   /** How often the timeouts are doubled, in case the link is only slow. */

@@ -6,8 +6,8 @@ import java.util.NavigableSet;
 import java.util.TreeSet;
 
 /**
- * The request ids of one session, their window, and their acknowledgements. It follows the cases
- * in {@code window-cases.txt}, which the clients share.
+ * The request ids of one session, their window, and their acknowledgements. It follows the cases in
+ * {@code window-cases.txt}, which the clients share.
  *
  * <p>Invariant: a sequence is acknowledged only after its result is known, or its cancel was
  * answered. For example, 1 waits for a lock while 2 and 3 are granted. The cumulative ack stays 0,

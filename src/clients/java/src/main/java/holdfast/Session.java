@@ -51,12 +51,12 @@ final class Session {
   private final Shard shard;
   private final Deque<Acquire> parked = new ArrayDeque<>();
   private byte[] secret;
-  private boolean isAttaching;
   private boolean isUnparking;
   private boolean isEnded;
-  private boolean isComparing;
   private long afterToken;
   private Call renewal;
+  private Call attachment;
+  private Call comparison;
   private int failures;
 
   /** The newest renewal that succeeded, or else the opening, was sent at this time. */
@@ -158,16 +158,14 @@ final class Session {
   }
 
   void attach() {
-    if (isAttaching) {
+    if (shard.has(attachment)) {
       return;
     }
-    isAttaching = true;
-    Call call =
+    attachment =
         new Call(
             Wire.attach(id, secret),
             Call.Kind.READ,
             (sent, reply, error) -> {
-              isAttaching = false;
               if (error != null || reply.flag(SessionAttachReply.ENDED)) {
                 end(error != null ? error.getMessage() : "its session has ended");
               } else {
@@ -175,7 +173,7 @@ final class Session {
                 shard.dispatchAll();
               }
             });
-    shard.send(call);
+    shard.send(attachment);
   }
 
   void add(Hold hold) {
@@ -186,7 +184,7 @@ final class Session {
 
   /** A new leader may have come after a long outage, so a renewal must not wait for its turn. */
   void renewSoon() {
-    if (isRenewed() && renewal == null) {
+    if (isRenewed() && !shard.has(renewal)) {
       renew();
     }
   }
@@ -240,9 +238,10 @@ final class Session {
   private void renew() {
     long began = Clock.now();
     pausedUntil = began + Math.min(interval, ttlMs * Clock.MS / 3);
-    if (renewal != null) {
+    if (shard.has(renewal)) {
       onRenewalFailed(shard.failure(null), began);
       if (renewal.connection == null) {
+        shard.dispatch(renewal);
         return; // It is sent as soon as there is a leader.
       }
     }
@@ -319,32 +318,31 @@ final class Session {
 
   /** Reads a page of the leases, because a renewal does not report a forced release. */
   private void compare() {
-    if (isComparing || holds.isEmpty()) {
+    if (shard.has(comparison) || holds.isEmpty()) {
       return;
     }
-    isComparing = true;
     Map<Long, Hold> unseen = new HashMap<>();
     holds.stream()
         .filter(hold -> hold.grant.token() > afterToken)
         .forEach(h -> unseen.put(h.grant.token(), h));
-    shard.ask(
-        Wire.sessionLeases(id, secret, afterToken),
-        Call.Kind.READ,
-        (page, error) -> {
-          isComparing = false;
-          if (error != null) {
-            return;
-          }
-          afterToken = page.number(SessionLeasesReply.NEXT_TOKEN);
-          for (Row lease : page.row(SessionLeasesReply.LEASES).rows()) {
-            unseen.remove(lease.row(LeaseRow.HOLDER).number(HolderRow.FENCING_TOKEN));
-          }
-          for (Hold hold : unseen.values()) {
-            if (afterToken == 0 || hold.grant.token() <= afterToken) {
-              hold.renew(0, null, (reply, failure) -> {});
-            }
-          }
-        });
+    comparison =
+        shard.ask(
+            Wire.sessionLeases(id, secret, afterToken),
+            Call.Kind.READ,
+            (page, error) -> {
+              if (error != null) {
+                return;
+              }
+              afterToken = page.number(SessionLeasesReply.NEXT_TOKEN);
+              for (Row lease : page.row(SessionLeasesReply.LEASES).rows()) {
+                unseen.remove(lease.row(LeaseRow.HOLDER).number(HolderRow.FENCING_TOKEN));
+              }
+              for (Hold hold : unseen.values()) {
+                if (afterToken == 0 || hold.grant.token() <= afterToken) {
+                  hold.renew(0, null, (reply, failure) -> {});
+                }
+              }
+            });
   }
 
   /** The cluster no longer has the session, or this client cannot use it. */

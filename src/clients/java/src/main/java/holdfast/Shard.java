@@ -10,6 +10,9 @@ import java.util.Set;
 /**
  * Takes calls to the leader of one shard, or of a cluster without shards. It sends a call again,
  * with the same request id, until a node decides it or its deadline passes.
+ *
+ * <p>A full heap can end any step halfway. So a maker that allows one call at a time asks {@link
+ * #has}, instead of keeping a flag that a listener must clear.
  */
 final class Shard {
   private static final Set<String> LEAVE =
@@ -64,18 +67,24 @@ final class Shard {
     dispatch(call);
   }
 
+  /** Whether the call, which may be null, is under way. */
+  boolean has(Call call) {
+    return calls.contains(call);
+  }
+
   /** Sends an operation that may take the client's timeout. */
-  void ask(Object[] operation, Call.Kind kind, Call.Listener listener) {
-    ask(new Call(operation, kind, listener));
+  Call ask(Object[] operation, Call.Kind kind, Call.Listener listener) {
+    return ask(new Call(operation, kind, listener));
   }
 
   void ask(Object[] renewal, Call.Reviewer reviewer) {
     ask(new Call(renewal, Call.Kind.WRITE, reviewer));
   }
 
-  private void ask(Call call) {
+  private Call ask(Call call) {
     call.deadline = Clock.now() + scheduler.timeout;
     send(call);
+    return call;
   }
 
   /** Makes a linearizable read, which a leader without a majority cannot answer. */
@@ -125,7 +134,10 @@ final class Shard {
     return ended != null;
   }
 
-  private void dispatch(Call call) {
+  void dispatch(Call call) {
+    if (call.connection != null && call.connection != leader) {
+      call.endAttempt(false); // A full heap has cut the close of its connection short.
+    }
     if (call.connection != null || call.isPaused || !calls.contains(call)) {
       return;
     } else if (leader == null) {
@@ -276,7 +288,6 @@ final class Shard {
       end(call, null, error);
     } else if (isPassing && !call.isPinned) {
       call.lastRefusal = error;
-      call.isPaused = true;
       long delay =
           error.reply().number(ErrorReply.RETRY_AFTER_MS) * Clock.MS
               + Clock.backoff(call.refusals++);
@@ -286,6 +297,7 @@ final class Shard {
             call.isPaused = false;
             dispatch(call);
           });
+      call.isPaused = true;
     } else if (error.is("FORBIDDEN") && call.session != null && !call.hasAttachedAgain) {
       // A node forgets its attachments when it installs a snapshot.
       call.hasAttachedAgain = true;
@@ -355,6 +367,7 @@ final class Shard {
     if (leader != null) {
       leader.checkSilence(patience());
     }
+    search.revive(now);
     boolean isHopeless = leader == null && search.isHopeless(now);
     calls.stream()
         .filter(call -> now >= call.deadline || (isHopeless && call.deadline < Clock.NEVER))

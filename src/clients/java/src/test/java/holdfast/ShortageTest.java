@@ -70,6 +70,31 @@ class ShortageTest extends Site {
     }
   }
 
+  /** The error comes where the reply extends the session's leases. */
+  @Test
+  void renewalsGoOnAfterAReplyHasFoundTheHeapFull() throws Exception {
+    Lease lease = client.acquire(name, LONG);
+    Scheduler scheduler = client.state.scheduler;
+    Session session = scheduler.get(() -> client.state.router.home().sessions.all().get(0));
+    Hold hold = scheduler.get(() -> session.holds.iterator().next());
+    Connection first = scheduler.get(() -> client.state.router.home().leader);
+    scheduler.run(
+        () -> {
+          session.kept.add(null);
+          session.renewSoon();
+        });
+    until("the failure", () -> scheduler.get(() -> client.state.router.home().leader != first));
+    long before =
+        scheduler.get(
+            () -> {
+              session.kept.remove(null);
+              session.renewSoon();
+              return hold.renewedAt;
+            });
+    until("a renewal", () -> scheduler.get(() -> hold.renewedAt > before));
+    lease.verify();
+  }
+
   @Test
   void aHolderHearsOfItsLossDuringTheShortage() throws Exception {
     var held = new CompletableFuture<Lease>();
