@@ -112,15 +112,15 @@ export class Sequences {
     this.#unsent.add(sequence);
   }
 
-  /** The acknowledgement for an acquire. Pass it to confirm() or requeue(). */
+  /** An acquire's acknowledgement, lowest singles first. Pass it to confirm() or requeue(). */
   acknowledge(singlesMax: number = ACKNOWLEDGED_SINGLES_MAX): Acknowledgement {
     if (this.#unsent.size === 0) return new Acknowledgement(this.#cumulative, NO_SINGLES);
-    const singles: number[] = [];
-    for (const single of this.#unsent) {
-      if (singles.length === singlesMax) break;
-      singles.push(single);
-      this.#unsent.delete(single);
-    }
+    return this.#carryLowest(this.#unsent, singlesMax);
+  }
+
+  #carryLowest(candidates: ReadonlySet<number>, countMax: number): Acknowledgement {
+    const singles = [...candidates].sort((a, b) => a - b).slice(0, countMax);
+    for (const single of singles) this.#unsent.delete(single);
     return new Acknowledgement(this.#cumulative, singles);
   }
 
@@ -129,9 +129,7 @@ export class Sequences {
    * a gap, so it has the lowest singles, even those on an acquire that may yet be refused.
    */
   acknowledgeLowest(): Acknowledgement {
-    const singles = [...this.#singles].sort((a, b) => a - b).slice(0, ACKNOWLEDGED_SINGLES_MAX);
-    for (const single of singles) this.#unsent.delete(single);
-    return new Acknowledgement(this.#cumulative, singles);
+    return this.#carryLowest(this.#singles, ACKNOWLEDGED_SINGLES_MAX);
   }
 
   /** The cluster has applied all of it. */
