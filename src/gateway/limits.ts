@@ -23,6 +23,9 @@ export const HTTP_KEEP_ALIVE_MS = 620_000;
 export const HTTP_CALLS_MAX = 8_192;
 /** Extra capacity above that bound for renewals and releases. */
 export const HTTP_CALLS_RESERVE = 2_048;
+/** The parts of the connections to other shards for watches, and with waits. Full: OVERLOADED. */
+export const HOPS_WATCHES_SHARE = 0.5;
+export const HOPS_LASTING_SHARE = 0.75;
 /** Credentials for which a gateway keeps upstreams. Full: idle ones are closed, else OVERLOADED. */
 export const HTTP_CALLERS_MAX = 1_024;
 /** Further ones for requests of high priority, such as renewals. */

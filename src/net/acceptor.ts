@@ -94,6 +94,10 @@ export class Acceptor implements OpenPort {
     policy.addPort(this);
   }
 
+  get openCount(): number {
+    return this.accepted.size;
+  }
+
   get provenCount(): number {
     return this.accepted.size - this.unproven.size;
   }
@@ -179,6 +183,11 @@ export class Acceptor implements OpenPort {
     if (entry !== undefined && this.unproven.delete(entry)) entry.source.unproven.delete(entry);
   }
 
+  evict(): void {
+    const victim = first(this.unproven);
+    if (victim !== undefined) this.drop(victim.socket, 'evicted');
+  }
+
   /** Closes a connection at once, and counts it as refused. */
   drop(socket: ByteSocket, refusal: DropReason): void {
     this.count(socket, refusal);
@@ -262,7 +271,7 @@ export class Acceptor implements OpenPort {
 
   /** Null after it has refused the connection. */
   private admit(socket: Socket, isAddressBounded: boolean): Source | null {
-    const { policy, threads } = this.options;
+    const { port, policy, threads } = this.options;
     const { openMax } = this;
     const address = addressOf(socket);
     const known = this.sources.get(address);
@@ -270,9 +279,12 @@ export class Acceptor implements OpenPort {
       return this.turnAway(socket, 'address_limit');
     }
     // A socket on an I/O thread keeps its descriptor until that thread has closed it.
-    if (this.accepted.size + (threads?.closingCount ?? 0) >= openMax + CLOSING_SOCKETS_MAX) {
+    const shared = (port === 'peer' ? undefined : policy.places?.freeCount) ?? Infinity;
+    const free = Math.min(Math.max(0, openMax - this.accepted.size), shared);
+    if ((threads?.closingCount ?? 0) >= free + CLOSING_SOCKETS_MAX) {
       return this.turnAway(socket, 'full');
     }
+    if (port !== 'peer') policy.places?.makeRoom(port);
     if (this.accepted.size >= openMax) {
       const hasMany = known !== undefined && known.unproven.size >= UNPROVEN_OWN_MIN;
       const victim = first(hasMany ? known.unproven : this.unproven);

@@ -2,7 +2,8 @@
  * Divides the open files that a node has for callers between its client port and its HTTP port.
  *
  * A proven connection has a place. Each port is sure of a sixth of the places, and may take those
- * that the other does not use. Unproven connections never take places from the other port.
+ * that the other does not use. Unproven connections only borrow free places, and are closed when
+ * the other port needs those.
  *
  * Invariant: the connections of both ports ≤ places + OPERATOR_PLACES + MEMBER_PLACES + 2 × spare.
  */
@@ -12,8 +13,17 @@ export type CallerPort = 'client' | 'http';
 const SURE_SHARE = 1 / 6;
 const OTHER_PORT = { client: 'http', http: 'client' } as const;
 
+export interface PortOfCallers {
+  readonly provenCount: number;
+  readonly openCount: number;
+  /** Closes its oldest unproven connection. */
+  evict(): void;
+}
+
+const IDLE: PortOfCallers = { provenCount: 0, openCount: 0, evict: () => undefined };
+
 export class CallerPlaces {
-  private readonly ports = { client: { provenCount: 0 }, http: { provenCount: 0 } };
+  private readonly ports = { client: IDLE, http: IDLE };
 
   /**
    * @param places the proven connections of both ports
@@ -26,7 +36,7 @@ export class CallerPlaces {
     private readonly portMax: Readonly<Record<CallerPort, number>>,
   ) {}
 
-  join(name: CallerPort, port: { readonly provenCount: number }): void {
+  join(name: CallerPort, port: PortOfCallers): void {
     this.ports[name] = port;
   }
 
@@ -43,7 +53,21 @@ export class CallerPlaces {
 
   /** The connections that a port may have now, proven or not. It always exceeds the proven ones. */
   openMax(name: CallerPort): number {
-    return this.claimed(name) + this.spare;
+    const borrowing = this.ports[name].openCount + this.freeCount - this.spare;
+    return Math.max(this.claimed(name), Math.min(this.portMax[name], borrowing)) + this.spare;
+  }
+
+  /** The connections for which both ports together still have files. */
+  get freeCount(): number {
+    const { client, http } = this.ports;
+    const places = Math.max(this.places, this.claimed('client') + this.claimed('http'));
+    return places + 2 * this.spare - client.openCount - http.openCount;
+  }
+
+  /** Takes a borrowed place back from the other port, if a new connection needs it. */
+  makeRoom(name: CallerPort): void {
+    const isEntitled = this.ports[name].openCount < this.openMax(name);
+    if (isEntitled && this.freeCount <= 0) this.ports[OTHER_PORT[name]].evict();
   }
 
   private sure(name: CallerPort): number {

@@ -51,6 +51,7 @@ export class ClientSocket implements Transport {
   /** Called when the connection is closed for what the client sent. */
   onViolation: () => void = () => undefined;
   takePlace: (kind: CallerKind) => number | null = () => null;
+  inheritPlace: (old: Transport) => boolean = () => false;
   dialRelay = NO_RELAYS;
   /** Set once a relay reads and writes the socket. */
   private relayed: SocketRelay | null = null;

@@ -7,7 +7,7 @@
 import net from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { CONNECTIONS_MAX } from '../replica/limits.js';
-import type { CallerKind } from '../replica/ports.js';
+import type { CallerKind, Transport } from '../replica/ports.js';
 import { isBeyondShare } from '../replica/quotas/share.js';
 import { ErrorCode } from '../schema/errors.js';
 import { ErrorReason } from '../schema/reasons.js';
@@ -168,6 +168,7 @@ export class TcpServer {
     });
     client.onViolation = () => this.acceptor.count(socket, 'malformed');
     client.takePlace = (kind) => this.takePlace(socket, kind);
+    client.inheritPlace = (old) => this.inheritPlace(socket, old);
     handlers.onOpen(connection);
     watchHandshake();
   }
@@ -184,6 +185,17 @@ export class TcpServer {
     if (kind === 'stream') streams.add(socket);
     this.prove(socket);
     return null;
+  }
+
+  private inheritPlace(socket: ByteSocket, transport: Transport): boolean {
+    for (const [old, client] of this.sockets) {
+      if (client !== transport || old.destroyed || this.unproven.has(old)) continue;
+      if (this.streams.delete(old)) this.streams.add(socket);
+      this.acceptor.drop(old, 'evicted');
+      this.prove(socket);
+      return true;
+    }
+    return false;
   }
 
   private prove(socket: ByteSocket): void {

@@ -242,6 +242,8 @@ export interface Transport {
    * that it would exceed. Absent if the transport is bounded in another way.
    */
   takePlace?(kind: CallerKind): number | null;
+  /** Closes `old` at once and takes its place. False if that has none on this port. */
+  inheritPlace?(old: Transport): boolean;
   /** Dials the leader for this connection. Absent if the transport cannot be relayed. */
   relay?(leaderId: number, events: RelayEvents): RelayLink;
 }

@@ -14,13 +14,14 @@ import type { HoldfastError } from '../../src/client/errors.js';
 import { NodeCall } from '../../src/ops/cluster/node-call.js';
 import { ErrorCode } from '../../src/schema/errors.js';
 import { OPEN_FILES_LEAST } from '../../src/server/limits.js';
-import { helloOperation } from '../../src/wire/client/handshake.js';
+import { decodeHandshake, helloOperation } from '../../src/wire/client/handshake.js';
 import { splitAddress } from '../../src/wire/client/transport.js';
 import { runCli } from './harness/cli.js';
 import { Cluster, type ClusterOptions } from './harness/cluster.js';
 import { withOpenFiles } from './harness/open-files.js';
 import { waitFor } from './harness/wait-for.js';
 import { Wire } from './security/wire.js';
+import { Sharded } from './shards/sharded.js';
 
 const FILES = OPEN_FILES_LEAST;
 /** The callers leave at least this many files to the node. */
@@ -61,12 +62,13 @@ class Scene {
     return client;
   }
 
-  /** Unlike a client, this does not try again after a refusal. */
-  async hello(nodeId: number): Promise<void> {
+  /** Unlike a client, this does not try again after a refusal. Resolves with its key. */
+  async hello(nodeId: number, replaces?: string): Promise<string> {
     const wire = Wire.tcp(this.cluster.endpoint(nodeId), this.cluster.credentials.tls?.ca);
     this.closers.push(wire.close);
-    const reply = await wire.call(helloOperation('leaked'));
+    const reply = await wire.call(helloOperation('leaked', undefined, replaces));
     if (reply.code !== ErrorCode.Ok) throw errorOf(reply, false);
+    return decodeHandshake(reply)!.connectionKey!;
   }
 
   /** Sends a request on a new connection, which stays open. A stream resolves at its head. */
@@ -217,6 +219,38 @@ t.test('a full leader still takes what its followers forward', { skip }, async (
   const headers = { 'content-type': 'application/json' };
   const body = JSON.stringify({ ttl_ms: TTL_MS });
   t.equal((await fetch(url, { method: 'POST', headers, body })).status, 200);
+});
+
+t.test(
+  'at a full port, a caller inherits the place of its silent connection',
+  { skip },
+  async (t) => {
+    const scene = await Scene.start(t, {});
+    const key = await scene.hello(1);
+    await fill(() => scene.hello(1));
+    const next = await waitFor('the old one to count as silent', () =>
+      scene.hello(1, key).catch(() => null),
+    );
+    t.not(next, key);
+    await t.rejects(scene.hello(1, key), { code: 'LIMIT' }, 'a place is passed on once');
+  },
+);
+
+t.test('watches of another shard leave connections for renewals', { skip }, async (t) => {
+  const shards = await Sharded.start(
+    { test: t, nodes: 1, nodePrefix: () => withOpenFiles(FILES) },
+    2,
+  );
+  const scene = new Scene(shards.main);
+  t.teardown(() => scene.leave());
+  const name = 'far';
+  await shards.json('shard', 'move', name, '--to', 's1');
+  const { text } = await scene.ask(`/v1/locks/${name}/acquire`, { ttl_ms: TTL_MS });
+  t.equal(
+    (await fill(() => scene.ask(`/v1/locks/${name}/watch`).then(orThrow))).code,
+    'OVERLOADED',
+  );
+  t.equal((await scene.ask(`/v1/leases/${JSON.parse(text).lease_id}/renew`, {})).status, 200);
 });
 
 t.test('a node does not start with too few files', { skip }, async (t) => {

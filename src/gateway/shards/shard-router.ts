@@ -34,7 +34,12 @@ import type { OperationRoutesOptions } from '../http/operation-routes.js';
 import { deadlineOf } from '../http/request-head.js';
 import { SocketSink } from '../http/sinks.js';
 import { beginSse } from '../http/stream-routes.js';
-import { HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../limits.js';
+import {
+  HOPS_LASTING_SHARE,
+  HOPS_WATCHES_SHARE,
+  HTTP_CALLS_MAX,
+  HTTP_CALLS_RESERVE,
+} from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import { canGather, GatheredExchange } from './gathered-exchange.js';
 import type { HopReply } from './hop.js';
@@ -81,6 +86,8 @@ export class ShardRouter {
    * The number of open requests and streams that went to another shard. Each takes a connection.
    */
   private proxied = 0;
+  /** The connections of their streams and waits, which must leave some for renewals. */
+  private lasting = 0;
   private readonly proxiedByTenant = new Map<string, number>();
   private readonly itemLanes = new ItemLanes();
   private hasCaughtUp = false;
@@ -178,7 +185,7 @@ export class ShardRouter {
     }
     const map = this.parts.map();
     if (request.isMerged && map.isSharded && map.isAttached) {
-      const release = this.reserve(arrival);
+      const release = this.reserve(arrival, request);
       if (release !== null) this.watchMerged(arrival, request).finally(release).catch(call.onError);
       return;
     }
@@ -194,7 +201,7 @@ export class ShardRouter {
     }
     // A hop on this node meets the gateway's own limits.
     const isHere = !isRefused && destination.shard === map.self;
-    const release = isHere ? () => undefined : this.reserve(arrival);
+    const release = isHere ? () => undefined : this.reserve(arrival, request);
     if (release === null) return;
     if (!isRefused && !isHere && call.port.isItem) {
       this.passItem(arrival, request, destination).finally(release).catch(call.onError);
@@ -218,7 +225,10 @@ export class ShardRouter {
   }
 
   /** Counts the call as proxied. Returns a function that undoes this, or null after a refusal. */
-  private reserve({ call, caller: { identity }, route }: Arrival): (() => void) | null {
+  private reserve(
+    { call, caller: { identity }, route }: Arrival,
+    { hop, isMerged }: RoutedRequest,
+  ): (() => void) | null {
     const { command, kind } = route;
     const isHigh = command
       ? command.priority === 'high' || isOperating(command, identity)
@@ -227,13 +237,19 @@ export class ShardRouter {
     const tenant = tenantKeyOf(identity);
     const capacity = HTTP_CALLS_MAX + (isHigh ? HTTP_CALLS_RESERVE : 0);
     const own = identity.kind === 'open' ? 0 : (this.proxiedByTenant.get(tenant) ?? 0);
-    if (this.proxied >= capacity || isBeyondShare(own, this.proxied, capacity)) {
+    const width = isMerged ? liveShards(this.parts.map()).length : 1;
+    const lasting = hop.isStream || hop.waitMs > 0 ? width : 0;
+    const share = route.verb === 'watch' ? HOPS_WATCHES_SHARE : HOPS_LASTING_SHARE;
+    const lastingMax = share * (this.options.dials?.hops.max ?? Number.POSITIVE_INFINITY);
+    const isFull = this.proxied >= capacity || (lasting > 0 && this.lasting + lasting > lastingMax);
+    if (isFull || isBeyondShare(own, this.proxied, capacity)) {
       answerOverloaded(call, this.nodeInfo());
       return null;
     }
     const count = (more: number): void => {
       const now = (this.proxiedByTenant.get(tenant) ?? 0) + more;
       this.proxied += more;
+      this.lasting += more * lasting;
       assert(now >= 0 && this.proxied >= now, 'each proxied request is counted and released once');
       if (now === 0) this.proxiedByTenant.delete(tenant);
       else this.proxiedByTenant.set(tenant, now);

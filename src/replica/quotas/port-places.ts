@@ -21,12 +21,16 @@ function kindOf({ origin, identity }: Connection, clientName: string): CallerKin
   return clientName === CLI_NAME && mayInspect ? 'operator' : 'client';
 }
 
-/** Replies and returns true if the port has no place for the connection of this hello. */
-export function refuseWithoutPlace(state: QuotaContext, hello: PendingRead): boolean {
+/** Replies and returns true if this hello's connection gets no place, and inherits none. */
+export function refuseWithoutPlace(
+  state: QuotaContext,
+  hello: PendingRead,
+  inherit: () => boolean,
+): boolean {
   const { connection, correlation, query } = hello;
   const kind = kindOf(connection, decodeText(query.clientName));
   const limit = connection.transport.takePlace?.(kind) ?? null;
-  if (limit === null) return false;
+  if (limit === null || inherit()) return false;
   const what =
     kind === 'stream'
       ? 'connections for watches; watch a prefix instead of each name'

@@ -24,7 +24,7 @@ import { refuseConnection } from '../quotas/node-quotas.js';
 import { refuseWithoutPlace } from '../quotas/port-places.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
-import { keyOf, noteReplaced, takeReplaced } from './replaced-connection.js';
+import { inheritPlace, keyOf, noteReplaced, takeReplaced } from './replaced-connection.js';
 import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
@@ -129,7 +129,11 @@ function logIn(state: ReadContext, read: PendingRead, credential: Credential): v
   completeCount(state, connection, 'connections');
   noteReplaced(state, read);
   for (const dead of takeReplaced(state)) dismiss(state, dead);
-  if (refuseConnection(state, connection, correlation) || refuseWithoutPlace(state, read)) {
+  const inherit = (): boolean => inheritPlace(state, read);
+  if (
+    refuseConnection(state, connection, correlation) ||
+    refuseWithoutPlace(state, read, inherit)
+  ) {
     dismiss(state, connection);
     return;
   }

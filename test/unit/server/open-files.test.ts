@@ -24,7 +24,8 @@ t.test('whichever port fills first, the node keeps its own files', async (t) => 
       for (const name of order) {
         const reserve = name === 'client' ? MEMBER_PLACES + OPERATOR_PLACES : 0;
         t.ok(places.provenMax(name) > 0);
-        places.join(name, { provenCount: places.provenMax(name) + reserve });
+        const count = places.provenMax(name) + reserve;
+        places.join(name, { provenCount: count, openCount: count + places.spare, evict: t.fail });
       }
       const ports = places.openMax('client') + places.openMax('http') + PEER_CONNECTIONS_MAX;
       const leaving = 2 * CLOSING_SOCKETS_MAX + Math.min(places.spare, REFUSED_WAITING_MAX);
@@ -32,6 +33,29 @@ t.test('whichever port fills first, the node keeps its own files', async (t) => 
       t.ok(ports + leaving + dialled + OWN_FILES_LEAST <= limit, `${limit}, ${order}`);
     }
   }
+});
+
+t.test('new connections borrow free places, until the other port needs them', async (t) => {
+  const { places } = divideFiles(1_024);
+  const portOf = () => ({
+    provenCount: 0,
+    openCount: 0,
+    evict() {
+      this.openCount -= 1;
+    },
+  });
+  const [client, http] = [portOf(), portOf()];
+  places.join('client', client);
+  places.join('http', http);
+  const [files, clientPlaces] = [places.freeCount, places.provenMax('client')];
+  while (http.openCount < places.openMax('http')) http.openCount += 1;
+  t.ok(http.openCount >= places.provenMax('http'), 'a burst of silent callers fits');
+  while (client.provenCount < places.provenMax('client')) {
+    places.makeRoom('client');
+    client.openCount = client.provenCount += 1;
+    if (client.openCount + http.openCount > files) return void t.fail('too many files');
+  }
+  t.equal(client.provenCount, clientPlaces, 'they cost the other port no place');
 });
 
 t.test('a limit that causes no warning lowers no bound of a port', async (t) => {
