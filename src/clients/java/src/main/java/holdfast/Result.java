@@ -2,6 +2,7 @@ package holdfast;
 
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * The result that a caller's thread waits for, without the mutex.
@@ -28,15 +29,23 @@ final class Result<T> {
 
   /** Throws a failure with the caller's stack. */
   T get() throws InterruptedException {
-    done.await();
+    for (boolean isDone = false; !isDone; ) {
+      isDone = isDoneWithin(Long.MAX_VALUE);
+    }
     if (error != null) {
       throw error.copy();
     }
     return value;
   }
 
+  /** May return false early. A full heap must not end the wait, because its request goes on. */
   boolean isDoneWithin(long nanos) throws InterruptedException {
-    return done.await(nanos, TimeUnit.NANOSECONDS);
+    try {
+      return done.await(nanos, TimeUnit.NANOSECONDS);
+    } catch (OutOfMemoryError full) {
+      LockSupport.parkNanos(100 * Clock.MS);
+      return false;
+    }
   }
 
   T join() {

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import holdfast.conformance.Shortages;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
 
@@ -22,12 +23,19 @@ class ShortageTest extends Site {
     return future.get(PATIENCE.toSeconds() / 2, SECONDS);
   }
 
-  /** Fills the heap for several ticks, and ends with 0 if the renewal thread then still works. */
+  /** Fills the heap for several ticks, and ends with 0 if renewals and a standby then go on. */
   static final class FullHeap {
     public static void main(String[] endpoints) throws Exception {
       HoldfastClient own = Site.builder(endpoints[0]).connect();
-      own.acquire(endpoints[1], LONG);
+      Lease ahead = own.acquire(endpoints[1], LONG);
+      var led = new FutureTask<>(() -> own.lead(endpoints[1], "v", LONG, Leadership::token));
+      Thread standby = new Thread(led);
+      standby.setDaemon(true);
+      standby.start();
+      until("the standby", () -> own.get(endpoints[1]).waiters() == 1);
       Shortages.fillHeap();
+      ahead.release();
+      led.get(PATIENCE.toSeconds(), SECONDS);
       var ticked = new CompletableFuture<Boolean>();
       Scheduler scheduler = own.state.scheduler;
       scheduler.run(() -> scheduler.after(0, () -> ticked.complete(true)));
@@ -36,7 +44,7 @@ class ShortageTest extends Site {
   }
 
   @Test
-  void theRenewalThreadOutlivesAFullHeap() throws Exception {
+  void theRenewalThreadAndAStandbyOutliveAFullHeap() throws Exception {
     String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
     String path = System.getProperty("java.class.path");
     String main = FullHeap.class.getName();
