@@ -45,11 +45,18 @@ export function appendLines(file: string, lines: readonly string[]): number {
   }
 }
 
+/** A power cut can leave zeros in place of the bytes that were written last. */
+export function isTornLine(bytes: Buffer, opening: string): boolean {
+  const [start = ''] = bytes.toString('latin1', 0, opening.length).split('\0');
+  return opening.startsWith(start);
+}
+
 /**
  * Truncates a line that a crash left incomplete. Returns the complete lines in the last TAIL_BYTES,
- * which is longer than any line.
+ * which is longer than any line. Each line begins with `opening`. Throws CliError USAGE, without
+ * changing the file, if it ends with anything else.
  */
-export function cutTornLine(file: string): readonly string[] {
+export function cutTornLine(file: string, opening: string): readonly string[] {
   if (!fs.existsSync(file)) return [];
   const { size } = fs.statSync(file);
   const handle = fs.openSync(file, 'r+');
@@ -58,6 +65,9 @@ export function cutTornLine(file: string): readonly string[] {
     fs.readSync(handle, tail, 0, tail.length, size - tail.length);
     const end = tail.lastIndexOf(NEWLINE) + 1;
     if (end < tail.length) {
+      if ((end === 0 && size > tail.length) || !isTornLine(tail.subarray(end), opening)) {
+        throw new CliError('USAGE', `${file} ends with text that holdfast audit did not write`);
+      }
       fs.ftruncateSync(handle, size - tail.length + end);
       fs.fsyncSync(handle);
     }

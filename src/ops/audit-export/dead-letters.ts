@@ -11,8 +11,10 @@ import { piecesOf } from '../../storage/small-file.js';
 import type { Json } from '../../views/event-json.js';
 import { printableJson } from '../../views/shell-quote.js';
 import { CliError } from '../terminal/exit-codes.js';
-import { appendLines, cutTornLine, TAIL_BYTES } from './checkpoint.js';
+import { appendLines, cutTornLine, isTornLine, TAIL_BYTES } from './checkpoint.js';
 import type { Delivered, Sink } from './sinks.js';
+
+const OPENING = '{"reason":"';
 
 /** An event and the sink's last reason for refusing it. */
 interface Letter {
@@ -21,9 +23,9 @@ interface Letter {
 }
 
 /** Appends a dead letter durably. */
-export function addLetter(file: string, letter: Letter): void {
-  cutTornLine(file);
-  while (appendLines(file, [printableJson(letter)]) !== inodeOf(file)) {
+export function addLetter(file: string, { reason, event }: Letter): void {
+  cutTornLine(file, OPENING);
+  while (appendLines(file, [printableJson({ reason, event })]) !== inodeOf(file)) {
     // A retry renamed the file and may have read it before this line was added. Append again.
   }
 }
@@ -46,6 +48,7 @@ function* readLetters(file: string): Generator<Letter> {
     }
     if (rest.length > TAIL_BYTES) throw notALetter(file, number);
   }
+  if (!isTornLine(rest, OPENING)) throw notALetter(file, number);
 }
 
 /** Throws CliError USAGE if the file has anything else. */

@@ -22,6 +22,8 @@ const HTTP_MS_MAX = 10_000;
 /** Statuses that mean "try again later" and not a refusal. */
 const LATER = new Set([408, 425, 429, 502, 503, 504]);
 
+const OPENING = '{"id":"';
+
 /**
  * Writes one event per line. After a crash it resumes at the end of the file, without duplicates or
  * torn lines. With `isRetry` it also accepts events older than their cluster's last one.
@@ -34,7 +36,7 @@ export class FileSink implements Sink {
     private readonly file: string,
     private readonly isRetry = false,
   ) {
-    this.remember(cutTornLine(file).map((line) => JSON.parse(line) as Json));
+    this.remember(cutTornLine(file, OPENING).map((line) => JSON.parse(line) as Json));
   }
 
   async deliver(events: readonly Json[]): Promise<Delivered> {
@@ -45,7 +47,7 @@ export class FileSink implements Sink {
       appendLines(this.file, lines);
     } catch (error) {
       if (!isFull(error)) throw error;
-      cutTornLine(this.file);
+      cutTornLine(this.file, OPENING);
       return { unreachable: `no space is left for ${this.file}` };
     }
     this.remember(fresh);
@@ -56,7 +58,7 @@ export class FileSink implements Sink {
     const cluster = clusterOf(event);
     if (!this.last.has(cluster)) {
       // The events of other shards may follow this one's last.
-      const lines = lastLinesWith(this.file, `{"id":"${cluster}`);
+      const lines = lastLinesWith(this.file, OPENING + cluster);
       this.last.set(cluster, 0);
       this.remember(lines.map((line) => JSON.parse(line) as Json));
     }

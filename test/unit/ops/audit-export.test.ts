@@ -171,7 +171,7 @@ t.test('a stopped retry leaves its dead letters unchanged', async (t) => {
 t.test('a file with other content is refused and left unchanged', async (t) => {
   const file = path.join(t.testdir({}), 'dead');
   const sink = new ScriptedSink(() => 'taken');
-  for (const text of ['hello\n', 'null\n', '{"reason":"x"}\n']) {
+  for (const text of ['hello\n', 'null\n', '{"reason":"x"}\n', 'notes', '{"name":"x"}']) {
     fs.writeFileSync(file, text);
     const retried = retryLetters(file, sink, new AbortController().signal);
     await t.rejects(retried, { code: 'USAGE', message: /line 1 is not a dead letter/ });
@@ -242,9 +242,19 @@ t.test('a file has each event once, whatever crashed when', async (t) => {
   t.same(revisionsIn(file), [1, 2, 3, 4, 5, 6, 7, 8]);
   await sink.deliver(events(7, 9));
   t.same(revisionsIn(file), [1, 2, 3, 4, 5, 6, 7, 8, 9]);
-  fs.writeFileSync(file, '{"torn');
+  fs.writeFileSync(file, '{"i\0\0');
   await new FileSink(file).deliver(events(1, 1));
   t.same(revisionsIn(file), [1]);
+});
+
+t.test('the last line of a file that was named by mistake is not cut', async (t) => {
+  const file = path.join(t.testdir({}), 'other');
+  for (const text of ['notes', 'first\nsecond', '{"name":"x"}', 'x'.repeat(100_000)]) {
+    fs.writeFileSync(file, text);
+    t.throws(() => new FileSink(file), { code: 'USAGE' });
+    t.throws(() => addLetter(file, { reason: 'x', event: event(1) }), { code: 'USAGE' });
+    t.equal(fs.readFileSync(file, 'utf8'), text);
+  }
 });
 
 t.test('a full disk is waited for, and leaves no torn line behind', async (t) => {
