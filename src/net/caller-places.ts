@@ -5,8 +5,11 @@
  * that the other does not use. Unproven connections only borrow free places, and are closed when
  * the other port needs those.
  *
- * Invariant: the connections of both ports ≤ places + OPERATOR_PLACES + MEMBER_PLACES + 2 × spare.
+ * Invariant: the connections of both ports ≤ places + RESERVED_PLACES + 2 × spare.
  */
+import { MEMBER_PLACES, OPERATOR_PLACES, SUCCESSOR_PLACES } from './limits.js';
+
+export const RESERVED_PLACES = SUCCESSOR_PLACES + MEMBER_PLACES + OPERATOR_PLACES;
 
 export type CallerPort = 'client' | 'http';
 

@@ -7,7 +7,8 @@ export const HTTP_HEADER_BYTES_MAX = 64 * 1_024;
 /** Refused HTTP connections whose request is awaited, and for how long. Full: the oldest closes. */
 export const REFUSED_WAITING_MAX = 256;
 export const REFUSED_WAIT_MS = 1_000;
-/** Places beyond the bound of the client port: for forwarded HTTP requests, and for the CLI. */
+/** Places beyond the client port's bound: for reconnections, forwarded requests, and the CLI. */
+export const SUCCESSOR_PLACES = 16;
 export const MEMBER_PLACES = 16;
 export const OPERATOR_PLACES = 16;
 /** Sockets that I/O threads have yet to close, beyond a port's bound. More: it refuses callers. */

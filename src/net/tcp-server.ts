@@ -16,6 +16,7 @@ import { encodeRefusal, fieldAndReason } from '../wire/client/reply.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { Acceptor, type ToldDropReason } from './acceptor.js';
 import type { ByteSocket } from './byte-socket.js';
+import { RESERVED_PLACES } from './caller-places.js';
 import { ClientSocket, type ConnectionHandlers } from './client-socket.js';
 import { InputBudget } from './input-budget.js';
 import {
@@ -25,7 +26,7 @@ import {
   FRAME_TIMEOUT_MS,
   KEEPALIVE_MS,
   MEMBER_PLACES,
-  OPERATOR_PLACES,
+  SUCCESSOR_PLACES,
   UNREAD_MS_MAX,
 } from './limits.js';
 import { OPEN_POLICY, type PortPolicy } from './port-policy.js';
@@ -47,8 +48,9 @@ const NOTICES: Readonly<Record<ToldDropReason, readonly [number, string | null, 
 const RESERVES: Readonly<Record<CallerKind, number>> = {
   stream: 0,
   client: 0,
-  member: MEMBER_PLACES,
-  operator: MEMBER_PLACES + OPERATOR_PLACES,
+  successor: SUCCESSOR_PLACES,
+  member: SUCCESSOR_PLACES + MEMBER_PLACES,
+  operator: RESERVED_PLACES,
 };
 
 export interface TcpServerOptions {

@@ -248,8 +248,8 @@ export interface Transport {
   relay?(leaderId: number, events: RelayEvents): RelayLink;
 }
 
-/** Streams get only a share of a port's places. Members and operators have a reserve. */
-export type CallerKind = 'stream' | 'client' | 'member' | 'operator';
+/** Streams get only a share of a port's places. The last three kinds have reserves. */
+export type CallerKind = 'stream' | 'client' | 'successor' | 'member' | 'operator';
 
 /** Neither is called inside a call of the replica, or after `RelayLink.end`. */
 export interface RelayEvents {

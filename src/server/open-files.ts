@@ -6,15 +6,9 @@
  * the limit.
  */
 import { HTTP_CALLERS_MAX, HTTP_CALLERS_RESERVE, HTTP_CONNECTIONS_MAX } from '../gateway/limits.js';
-import { CallerPlaces } from '../net/caller-places.js';
+import { CallerPlaces, RESERVED_PLACES } from '../net/caller-places.js';
 import { DialBound } from '../net/dial-bound.js';
-import {
-  CLOSING_SOCKETS_MAX,
-  MEMBER_PLACES,
-  OPERATOR_PLACES,
-  PEER_CONNECTIONS_MAX,
-  REFUSED_WAITING_MAX,
-} from '../net/limits.js';
+import { CLOSING_SOCKETS_MAX, PEER_CONNECTIONS_MAX, REFUSED_WAITING_MAX } from '../net/limits.js';
 import type { Logger } from '../observe/logger.js';
 import { CONNECTIONS_MAX, RELAYS_MAX } from '../replica/limits.js';
 import {
@@ -67,7 +61,7 @@ export function divideFiles(limit: number): FileBudget {
   const own = partOf(limit, OWN_SHARE, OWN_FILES_LEAST, OWN_FILES_MAX);
   const rest = limit - own - PEER_CONNECTIONS_MAX;
   const spare = partOf(rest, SPARE_SHARE, SPARE_CONNECTIONS_LEAST, SPARE_CONNECTIONS_MAX);
-  const beyondPlaces = 2 * (spare + CLOSING_SOCKETS_MAX) + OPERATOR_PLACES + MEMBER_PLACES;
+  const beyondPlaces = 2 * (spare + CLOSING_SOCKETS_MAX) + RESERVED_PLACES;
   const usable = rest - beyondPlaces - Math.min(spare, REFUSED_WAITING_MAX);
   const places = Math.min(PLACES_MAX, usable - partOf(usable, DIALS_SHARE, 0, DIALS_FIRST_MAX));
   const relays = partOf(usable - places, 1 / 2, 0, RELAYS_MAX);

@@ -228,6 +228,8 @@ t.test(
     const scene = await Scene.start(t, {});
     const key = await scene.hello(1);
     await fill(() => scene.hello(1));
+    t.ok(await scene.hello(1, '2.1.1'), 'there is a reserve for those whose connection has closed');
+    await fill(() => scene.hello(1, '2.1.1'));
     const next = await waitFor('the old one to count as silent', () =>
       scene.hello(1, key).catch(() => null),
     );

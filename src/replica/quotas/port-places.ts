@@ -13,12 +13,13 @@ import type { QuotaContext } from './context.js';
 import { RETRY_LIMIT_MS } from './node-quotas.js';
 import { isOperator } from './operator-reserve.js';
 
-function kindOf({ origin, identity }: Connection, clientName: string): CallerKind {
+function kindOf({ origin, identity, isSuccessor }: Connection, clientName: string): CallerKind {
   if (origin.isMember) return 'member';
   if (clientName === WATCHER_NAME || clientName === AUDITOR_NAME) return 'stream';
   const { rights } = identity;
   const mayInspect = isOperator(identity) || rights.has('status') || rights.has('inventory');
-  return clientName === CLI_NAME && mayInspect ? 'operator' : 'client';
+  if (clientName === CLI_NAME && mayInspect) return 'operator';
+  return isSuccessor ? 'successor' : 'client';
 }
 
 /** Replies and returns true if this hello's connection gets no place, and inherits none. */

@@ -2,11 +2,10 @@
 import { Socket } from 'node:net';
 import t from 'tap';
 import { HTTP_CONNECTIONS_MAX } from '../../../src/gateway/limits.js';
+import { RESERVED_PLACES } from '../../../src/net/caller-places.js';
 import { DialBound } from '../../../src/net/dial-bound.js';
 import {
   CLOSING_SOCKETS_MAX,
-  MEMBER_PLACES,
-  OPERATOR_PLACES,
   PEER_CONNECTIONS_MAX,
   REFUSED_WAITING_MAX,
 } from '../../../src/net/limits.js';
@@ -22,7 +21,7 @@ t.test('whichever port fills first, the node keeps its own files', async (t) => 
     ] as const) {
       const { places, dials } = divideFiles(limit);
       for (const name of order) {
-        const reserve = name === 'client' ? MEMBER_PLACES + OPERATOR_PLACES : 0;
+        const reserve = name === 'client' ? RESERVED_PLACES : 0;
         t.ok(places.provenMax(name) > 0);
         const count = places.provenMax(name) + reserve;
         places.join(name, { provenCount: count, openCount: count + places.spare, evict: t.fail });
