@@ -1,11 +1,11 @@
 """Threads that a client starts in advance, for the time when no other can be started.
 
-Invariant: a session's own thread never does this work. It could block there, and that thread must
-notice each deadline.
+Invariant: a session's own thread does this work only if the spare thread could not be started. The
+work could block there, and that thread must notice each deadline.
 """
 
 import threading
-from contextlib import suppress
+from collections import OrderedDict
 
 from ._config import log
 from ._mutex import Gate
@@ -18,7 +18,7 @@ class Reserve:
 
     def __init__(self, process: Process, users: set[object]) -> None:
         self.wake = Gate()
-        self.waiting: dict[Callback, None] = {}
+        self.waiting: OrderedDict[Callback, None] = OrderedDict()
         self._process, self._users = process, users
         self._running = threading.Lock()
 
@@ -29,11 +29,14 @@ class Reserve:
 
     def prepare(self) -> None:
         """Start the thread, and one for each piece of work that waits behind a blocked one."""
-        with suppress(RuntimeError):
+        try:
             if not self._running.locked():
                 start_thread(self._serve)
             for _ in range(len(self.waiting)):
                 start_thread(self._run_next)
+        except RuntimeError:
+            if not self._running.locked():
+                self._run_next()
 
     def _serve(self) -> None:
         if not self._running.acquire(blocking=False):
@@ -46,7 +49,7 @@ class Reserve:
 
     def _run_next(self) -> None:
         try:
-            work, _ = self.waiting.popitem()
+            work, _ = self.waiting.popitem(last=False)
         except KeyError:
             return
         try:
@@ -66,8 +69,8 @@ class Reserves:
     def keep(self, user: object) -> None:
         """Call this at each tick."""
         self._users.add(user)
-        self.renewals.prepare()
         self.notices.prepare()
+        self.renewals.prepare()
 
     def leave(self, user: object) -> None:
         """Return once every notice has begun."""

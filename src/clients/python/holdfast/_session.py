@@ -17,7 +17,7 @@ from ._http import Reply, Request
 from ._mutex import exclusive
 from ._pending import Pending
 from ._schedule import Schedule
-from ._scope import Scope, block
+from ._scope import BackgroundScope, Scope, block
 from ._session_state import SessionState
 from ._threads import start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
@@ -134,6 +134,12 @@ class Session(SessionState):
     def _supervise(self) -> None:
         if not self._supervising.acquire(blocking=False):
             return  # An interrupted start was repeated.
+        try:
+            self._tick_until_ended()
+        finally:
+            self.transport.reserves.leave(self)
+
+    def _tick_until_ended(self) -> None:
         while not self.scope.is_cancelled:
             with self.lock:
                 now = _clock.now()
@@ -158,7 +164,6 @@ class Session(SessionState):
                 if self.ending:
                     self._end(*self.ending)  # The caller's thread may have been interrupted.
                 self.cleanup.resume()
-            self.transport.reserves.leave(self)
 
     @exclusive
     def _tick_soon(self) -> None:
@@ -214,7 +219,9 @@ class Session(SessionState):
 
     def _renew_in_turn(self) -> None:
         """The next renewal needs this thread, so this one ends when that is due."""
-        self._renew(self._next_renewal()[1])
+        patience = self._next_renewal()[1]
+        if self._renew(patience):
+            self.cleanup.compare(BackgroundScope(self.scope, _clock.now() + patience))
 
     def _renew(self, timeout: float = 10) -> bool:
         began = _clock.now()

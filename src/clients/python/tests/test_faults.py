@@ -34,6 +34,7 @@ class Faults(NodeTest):
     def acquire_with_reserves(self):
         lease = self.client.acquire("a")
         wait_for(lease._hold.session.transport.reserves.notices._running.locked)
+        wait_for(lease._hold.session.transport.reserves.renewals._running.locked)
         return lease
 
     def test_an_exception_from_a_signal_leaves_no_lock_behind(self):
@@ -91,6 +92,33 @@ class Faults(NodeTest):
                 self.skipped += 1300
                 wait_for(lambda before=renewed_at: lease._hold.renewed_at > before)
         self.assertEqual(lease.state, "held")
+
+    def test_a_forced_release_is_noticed_while_no_thread_can_be_started(self):
+        lease = self.acquire_with_reserves()
+        self.node.scripts = {"/leases/a/renew": lambda: refusal("STALE_LEASE", cause="forced")}
+        with without_threads():
+            self.skipped += 1300
+            wait_for(lease.lost.is_set)
+
+    def test_a_session_without_spare_threads_announces_a_loss_itself(self):
+        self.enterContext(mock.patch("holdfast._reserve.start_thread", side_effect=RuntimeError))
+        lease, told = self.client.acquire("a"), []
+        lease.on_lost(told.append)
+        with without_threads():
+            self.skipped += 3600
+            wait_for(lambda: told)
+
+    def test_sessions_take_turns_in_the_spare_thread(self):
+        reserve = self.acquire_with_reserves()._hold.session.transport.reserves.renewals
+        gate, ran = self.gate(), []
+        with without_threads():
+            reserve.run(lambda: (ran.append("busy"), gate.wait()))
+            wait_for(lambda: ran)
+            reserve.run(lambda: ran.append("first"))
+            reserve.run(lambda: ran.append("second"))
+            gate.set()
+            wait_for(lambda: len(ran) == 3)
+        self.assertEqual(ran, ["busy", "first", "second"])
 
     def test_a_loss_is_announced_after_the_shortage_beside_a_callback_that_blocks(self):
         lease, gate, told = self.acquire_with_reserves(), self.gate(), []
