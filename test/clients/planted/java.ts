@@ -14,7 +14,7 @@ const NEW_KEY = 'if (sequences != null && wasSent) operation[1] = sequences.take
 export const JAVA: Plants = {
   'a new key for each acquire': [
     patch('Attempt', 'session.sequences.take()', '1'),
-    patch('Attempt', '} else {\n      session.sequences.settle(sequence);', '} else {'),
+    patch('Attempt', '} else {\n      settle();', '} else {'),
   ],
   'the same key on a retry': [patch('Call', 'connection = over;', `connection = over; ${NEW_KEY}`)],
   'the cancel after an unknown outcome': [NO_CANCEL],

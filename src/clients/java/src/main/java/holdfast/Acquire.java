@@ -5,6 +5,7 @@ import holdfast.Schema.AcquireReply;
 import holdfast.Schema.CancelReply;
 import holdfast.Schema.RenewReply;
 import java.util.List;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * One acquire, from its call to a confirmed lease or an error.
@@ -368,6 +369,18 @@ final class Acquire {
     boolean isMoving =
         shard.leader != null && call == null && lastError instanceof UnavailableException;
     return isMoving ? lastError : shard.failure(call);
+  }
+
+  /** Is called without the mutex. It waits for heap, or the lock would be granted to nobody. */
+  void abortFromCaller() {
+    while (true) {
+      try {
+        scheduler.run(this::abort);
+        return;
+      } catch (VirtualMachineError noHeap) {
+        LockSupport.parkNanos(100 * Clock.MS);
+      }
+    }
   }
 
   /** The caller has left. It may be just too late to stop the grant. */

@@ -120,7 +120,7 @@ public final class Election implements AutoCloseable {
       }
       return result.get();
     } catch (InterruptedException interrupted) {
-      state.scheduler.run(own::abort);
+      own.abortFromCaller();
       throw interrupted;
     }
   }

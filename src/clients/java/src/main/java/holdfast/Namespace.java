@@ -357,7 +357,7 @@ public sealed class Namespace permits HoldfastClient {
     try {
       return result.get();
     } catch (InterruptedException interrupted) {
-      state.scheduler.run(acquire::abort);
+      acquire.abortFromCaller();
       throw interrupted;
     }
   }

@@ -1,18 +1,17 @@
 package holdfast;
 
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * The result that a caller's thread waits for, without the mutex.
+ * The result that one caller's thread waits for, without the mutex.
  *
  * <p>It is no {@code CompletableFuture}, whose {@code get} lets a thread of the common pool run
  * other tasks meanwhile. Such a task would count as the owner of that thread's locks.
  */
 final class Result<T> {
   private final Scheduler scheduler;
-  private final CountDownLatch done = new CountDownLatch(1);
+  private volatile boolean isDone;
+  private volatile Thread waiter;
   private T value;
   private HoldfastException error;
 
@@ -24,13 +23,13 @@ final class Result<T> {
   void settle(T given, HoldfastException failure) {
     value = given;
     error = failure;
-    scheduler.afterUnlock(done::countDown);
+    scheduler.afterUnlock(this::wake);
   }
 
   /** Throws a failure with the caller's stack. */
   T get() throws InterruptedException {
-    for (boolean isDone = false; !isDone; ) {
-      isDone = isDoneWithin(Long.MAX_VALUE);
+    for (boolean hasEnded = false; !hasEnded; ) {
+      hasEnded = isDoneWithin(Long.MAX_VALUE);
     }
     if (error != null) {
       throw error.copy();
@@ -38,14 +37,31 @@ final class Result<T> {
     return value;
   }
 
-  /** May return false early. A full heap must not end the wait, because its request goes on. */
+  /** May return false early. It needs no heap, because its request would go on without a caller. */
   boolean isDoneWithin(long nanos) throws InterruptedException {
-    try {
-      return done.await(nanos, TimeUnit.NANOSECONDS);
-    } catch (OutOfMemoryError full) {
-      LockSupport.parkNanos(100 * Clock.MS);
-      return false;
+    waiter = Thread.currentThread();
+    if (!isDone) {
+      LockSupport.parkNanos(this, nanos);
     }
+    if (Thread.interrupted()) {
+      throw interruption();
+    }
+    return isDone;
+  }
+
+  private static InterruptedException interruption() {
+    while (true) {
+      try {
+        return new InterruptedException();
+      } catch (OutOfMemoryError full) {
+        LockSupport.parkNanos(100 * Clock.MS);
+      }
+    }
+  }
+
+  private void wake() {
+    isDone = true;
+    LockSupport.unpark(waiter);
   }
 
   T join() {

@@ -159,6 +159,7 @@ final class Session {
 
   void attach() {
     if (shard.has(attachment)) {
+      shard.dispatch(attachment);
       return;
     }
     attachment =

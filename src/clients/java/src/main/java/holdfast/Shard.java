@@ -145,7 +145,12 @@ final class Shard {
     } else if (call.session != null && call.session.attachedTo != leader) {
       call.session.attach();
     } else {
-      leader.write(call);
+      try {
+        leader.write(call);
+      } catch (RuntimeException | Error halfWritten) {
+        leader.link.close(); // Its reader then looks for the leader again.
+        throw halfWritten;
+      }
     }
   }
 

@@ -11,6 +11,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A JVM whose heap is full for a while, or that can start no thread, as under {@code pids.max}. */
 class ShortageTest extends Site {
@@ -33,7 +35,7 @@ class ShortageTest extends Site {
       standby.setDaemon(true);
       standby.start();
       until("the standby", () -> own.get(endpoints[1]).waiters() == 1);
-      Shortages.fillHeap();
+      Shortages.fillHeap(null);
       ahead.release();
       led.get(PATIENCE.toSeconds(), SECONDS);
       var ticked = new CompletableFuture<Boolean>();
@@ -43,11 +45,37 @@ class ShortageTest extends Site {
     }
   }
 
-  @Test
-  void theRenewalThreadAndAStandbyOutliveAFullHeap() throws Exception {
+  /** Ends with 0 if a caller that is interrupted at a full heap leaves its call and the queue. */
+  static final class InterruptAtFullHeap {
+    public static void main(String[] endpoints) throws Exception {
+      HoldfastClient own = Site.builder(endpoints[0]).connect();
+      own.acquire(endpoints[1], LONG);
+      var call =
+          new FutureTask<>(
+              () -> {
+                try {
+                  return own.acquire(endpoints[1], LONG);
+                } catch (InterruptedException expected) {
+                  return null;
+                }
+              });
+      Thread waiter = new Thread(call);
+      waiter.setDaemon(true);
+      waiter.start();
+      until("the wait", () -> own.get(endpoints[1]).waiters() == 1);
+      new Thread(call).interrupt(); // The first interrupt needs heap to link its code.
+      Shortages.fillHeap(waiter);
+      call.get(PATIENCE.toSeconds(), SECONDS);
+      until("the cancel", () -> own.get(endpoints[1]).waiters() == 0);
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(classes = {FullHeap.class, InterruptAtFullHeap.class})
+  void theClientOutlivesAFullHeap(Class<?> program) throws Exception {
     String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
     String path = System.getProperty("java.class.path");
-    String main = FullHeap.class.getName();
+    String main = program.getName();
     Process process =
         new ProcessBuilder(java, "-Xmx16m", "-XX:+UseSerialGC", "-cp", path, main, NODE, name)
             .redirectErrorStream(true)

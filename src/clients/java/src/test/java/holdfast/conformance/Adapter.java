@@ -142,7 +142,7 @@ public final class Adapter {
         lease().onLost(loss -> tellAndHang());
         tellAndHang();
       }
-      case "fill_heap" -> Shortages.fillHeap();
+      case "fill_heap" -> Shortages.fillHeap(null);
       case "refuse_threads" ->
           Shortages.refuseThreads(
               client, Path.of(text("until_file")), () -> send("item", Map.of()));

@@ -12,8 +12,10 @@ public final class Shortages {
 
   private Shortages() {}
 
-  /** Keeps the heap full for several ticks of a client. */
-  public static void fillHeap() {
+  /**
+   * Keeps the heap full for several ticks of a client, and interrupts a thread unless it is null.
+   */
+  public static void fillHeap(Thread toInterrupt) {
     int size = 1 << 18;
     for (long end = 0; size > 1 || System.nanoTime() - end < 0; ) {
       try {
@@ -22,6 +24,9 @@ public final class Shortages {
         ballast = more;
       } catch (OutOfMemoryError full) {
         end = size > 1 ? System.nanoTime() + FULL_NANOS : end;
+        if (size > 1 && size / 8 <= 1 && toInterrupt != null) {
+          toInterrupt.interrupt();
+        }
         size = Math.max(1, size / 8);
       }
     }
