@@ -9,12 +9,22 @@ function growing(sizes: readonly number[], runMs = sizes.length * 1_000): string
   return growthOf(samples, runMs).flatMap(({ measure, isFlat }) => (isFlat ? [] : measure));
 }
 
-t.test('the peak of the last third may be 5 % above that of the middle third', async (t) => {
-  t.same(growing([10, 50, 100, 90, 105, 80]), []);
-  t.same(growing([10, 50, 100, 90, 80, 106]), ['residentMib']);
-  t.same(growing([10, 500, 100, 90, 80, 106]), ['residentMib'], 'the first third excuses nothing');
+/** A run of 600 samples. */
+const run = (sizeAt: (second: number) => number) =>
+  Array.from({ length: 600 }, (_, at) => sizeAt(at));
+
+t.test('the last quarter may be 3.75 % above the third', async (t) => {
+  t.same(growing([10, 50, 100, 103]), []);
+  t.same(growing([10, 50, 100, 104]), ['residentMib']);
+  t.same(growing([500, 500, 100, 104]), ['residentMib'], 'the first half excuses nothing');
 });
 
-t.test('a third without samples is not flat', async (t) => {
-  t.same(growing([100, 100], 3_000), ['residentMib', 'descriptors']);
+t.test('peaks that keep rising are growth, but a single high one is not', async (t) => {
+  t.same(growing(run((at) => (at % 10 === 0 ? 150 + at / 20 : 100))), ['residentMib']);
+  t.same(growing(run((at) => (at === 590 ? 150 : 100))), []);
+  t.same(growing(run((at) => (at === 310 ? 500 : 100 + at / 20))), ['residentMib']);
+});
+
+t.test('a quarter without samples is not flat', async (t) => {
+  t.same(growing([100, 100, 100], 4_000), ['residentMib', 'descriptors']);
 });

@@ -16,7 +16,7 @@ import type { SoakCluster } from './soak-cluster.js';
 const WHY = { actor: 'soak', reason: 'churn' };
 const CALLER = 'caller';
 const ROUND_MS_MAX = 30_000;
-/** Even in a short run, each node leads twice in each third. */
+/** Even in a short run, each node leads in each quarter. */
 const ROUNDS_LEAST = 30;
 /** Callers notice a new token only after a while, so a token is revoked two rounds later. */
 const TOKENS_VALID = 3;
@@ -90,7 +90,7 @@ export class Operator {
 
   /**
    * A read of the history and a snapshot each copy the state. If they coincided only by chance, the
-   * peak of a third would depend more on that chance than on any growth.
+   * peak of a period would depend more on that chance than on any growth.
    */
   private async causePeak(leaderId: number): Promise<void> {
     const { cluster, ca } = this.soak;
