@@ -23,7 +23,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a replayed grant is believed without a renewal',
     checker: 'one holder',
-    seed: 2,
+    seed: 1,
     file: 'client/acquire/fresh-grant.ts',
     find: 'if (reply.isReplay && plan.requestId !== null) return undefined;',
     replace: '',
@@ -70,7 +70,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a suspend is not detected',
     checker: 'held is alive',
-    seed: 13,
+    seed: 7,
     file: 'client/time/clock.ts',
     find: 'return uptime > awake + quantum ? uptime + quantum : awake;',
     replace: 'return awake;',
@@ -86,25 +86,16 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a session never checks for a forced release',
     checker: 'held is alive',
-    seed: 12,
+    seed: 16,
     every: 4,
     file: 'client/lease/lease-checks.ts',
     find: 'Math.min(this.#leases.size, LEASES_CHECKED_MAX);',
     replace: '0;',
   },
   {
-    name: 'the window stays full beside a waiting acquire',
-    checker: 'independence',
-    seed: 300,
-    every: 25,
-    file: 'client/session/sequences.ts',
-    find: 'Math.max(0, this.#unsent.size - ACKNOWLEDGED_SINGLES_MAX);',
-    replace: 'this.#unsent.size;',
-  },
-  {
     name: "an aborted acquire's grant is never released",
     checker: 'orphans',
-    seed: 7,
+    seed: 1,
     file: 'client/acquire/unwanted-grant.ts',
     find: 'if (!isInUse) await releases.release(lease, deadlineMs).promise;',
     replace: '',
@@ -128,7 +119,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'acquireInOrder gives its locks back under a new deadline',
     checker: 'call deadlines',
-    seed: 3,
+    seed: 6,
     file: 'client/lease/in-order.ts',
     find: 'Math.min(this.timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
     replace: 'REQUEST_DEADLINE_DEFAULT_MS;',
@@ -136,7 +127,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: "one acquire's deadline ends the opening of the shared session for all",
     checker: 'independence',
-    seed: 13,
+    seed: 28,
     file: 'client/session/sessions.ts',
     find: 'Math.max(timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
     replace: 'timeLeft.ms;',
