@@ -72,7 +72,8 @@ func TestTheWindowFollowsTheSharedCases(t *testing.T) {
 		c := windowCase{requests: map[string][]int64{}}
 		for _, line := range lines[1:] {
 			words := strings.Fields(line)
-			if found, wanted := c.run(words[0], words[1:]); fmt.Sprint(found) != fmt.Sprint(wanted) {
+			found, wanted := c.run(words[0], words[1:])
+			if fmt.Sprint(found) != fmt.Sprint(wanted) {
 				t.Errorf("%s: %s: found %v", lines[0], line, found)
 			}
 		}

@@ -15,6 +15,10 @@ export async function drivePrimitiveRoutes(client: HttpClient, base: string): Pr
   await post(`leases/${lease_id}/downgrade`);
   await post(`leases/${lease_id}/upgrade`);
   await client.get(`${base}/v1/sessions/${session_id}/leases`, { headers: proof });
+  await post('locks/numbered/acquire', { ...body, sequence: 1 }, proof).then((grant) =>
+    client.delete(`${base}/v1/leases/${grant.lease_id}`),
+  );
+  await post(`sessions/${session_id}/acknowledge`, { acknowledged: [1] }, proof);
   const { leases } = await post(`sessions/${session_id}/take-over`, { secret });
   assert.deepEqual(leases[0].names, ['converted']);
   await post('policies', { prefix: 'ruled/', waiters_max: 5, actor: 'ops', reason: 'a test' });
