@@ -17,6 +17,8 @@ export const SHORT_SESSION_IDLE_MS = 10_000;
 export const CLOSE_DEADLINE_DEFAULT_MS = 2_000;
 /** A close waits this long for work that it has told to stop, but not past its own deadline. */
 export const WORK_STOP_MS = 2_000;
+/** The client warns when a reentrant acquire has waited this long for its turn. */
+export const TURN_WARNING_MS = 10_000;
 /** A close that waits for work or holders looks this often whether they have ended. */
 export const CLOSE_LOOK_MS = 10;
 /** The longest `drainTimeoutMs`. */

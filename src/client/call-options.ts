@@ -46,19 +46,27 @@ export interface ReleaseOptions extends CallOptions {
   readonly unfinished?: boolean;
 }
 
+/** The deadline of a release or close, and its one flag. Throws BAD_REQUEST. */
+export function checkEnd<Flag extends string>(
+  call: string,
+  flag: Flag,
+  given: number | (CallOptions & Partial<Record<Flag, boolean>>) | undefined,
+  absentMs: number,
+): readonly [deadlineMs: number, isSet: boolean] {
+  if (given === undefined || typeof given === 'number') {
+    return [checkEndDeadline(call, given, absentMs), false];
+  }
+  const { [flag]: value, ...rest } = checkOptions(call, given, [...CALL_OPTIONS, flag]);
+  return [checkEndDeadline(call, rest as CallOptions, absentMs), checkFlag(flag, value)];
+}
+
 /** The deadline of a release as checkEndDeadline gives it, and its flag. Throws BAD_REQUEST. */
 export function checkRelease(
   given: number | ReleaseOptions | undefined,
   absentMs: number,
 ): { readonly deadlineMs: number; readonly unfinished: boolean } {
-  if (given === undefined || typeof given === 'number') {
-    return { deadlineMs: checkEndDeadline('release', given, absentMs), unfinished: false };
-  }
-  const { unfinished, ...rest } = checkOptions('release', given, [...CALL_OPTIONS, 'unfinished']);
-  return {
-    deadlineMs: checkEndDeadline('release', rest, absentMs),
-    unfinished: checkFlag('unfinished', unfinished),
-  };
+  const [deadlineMs, unfinished] = checkEnd('release', 'unfinished', given, absentMs);
+  return { deadlineMs, unfinished };
 }
 
 /** A number of ms from 1 to `greatest`. Throws BAD_REQUEST `field`. */

@@ -13,7 +13,7 @@ import { Locking, type TakenOver } from './acquire/locking.js';
 import { Admin } from './admin.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from './bounds.js';
 import { brand } from './brand.js';
-import { type CallOptions, checkEndDeadline } from './call-options.js';
+import { type CallOptions, checkEnd } from './call-options.js';
 import { Closing } from './closing.js';
 import type { Counters } from './counters.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
@@ -28,10 +28,15 @@ import { soleShardCheck } from './shards/sole-shard.js';
 import { Watches } from './shards/watches.js';
 import { type AuditOptions, type AuditPage, checkAudit } from './streams/audit.js';
 
-/** How to release what a client holds when it is closed. */
+/** How to close a client. */
 export interface CloseOptions {
   /** Milliseconds to wait for the cluster and told work, 1 … 60,000; default 2,000. */
   readonly deadlineMs?: number;
+  /**
+   * True says that all work has stopped, and releases the leases that the program still has. If
+   * work does go on, it has no lock. A withLock that has not returned keeps its lock even so.
+   */
+  readonly releaseAll?: boolean;
 }
 
 /**
@@ -203,15 +208,17 @@ export class Client extends Namespace implements AsyncDisposable {
 
   /**
    * Refuses new acquires, and lets holders finish for `drainTimeoutMs`. It then ends every call
-   * with SHUTTING_DOWN, aborts the signals of leases, gives the locks back and disconnects.
+   * with SHUTTING_DOWN, aborts the signals of leases and disconnects.
    *
-   * It waits up to 2 s for the work of withLock. Work that takes longer keeps its lock until it
-   * returns or the lease expires. What the cluster did not confirm in time ends by its TTL and is
-   * counted in releaseFailures. Idempotent. Rejects only BAD_REQUEST, and is then still open.
+   * It waits up to 2 s for the release of each lease that the program still has. A lease that takes
+   * longer keeps its lock until it is released or expires.
+   *
+   * What the cluster did not confirm in time ends by its TTL and is counted in releaseFailures.
+   * Idempotent. Rejects only BAD_REQUEST, and is then still open.
    */
   close(options: CloseOptions | number = {}): Promise<void> {
     return checked(() =>
-      this.#closing.close(checkEndDeadline('close', options, CLOSE_DEADLINE_DEFAULT_MS)),
+      this.#closing.close(...checkEnd('close', 'releaseAll', options, CLOSE_DEADLINE_DEFAULT_MS)),
     );
   }
 

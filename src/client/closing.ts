@@ -8,13 +8,17 @@
 import { Commands } from '../schema/commands.js';
 import type { Locking } from './acquire/locking.js';
 import { clientClosed } from './errors.js';
-import { awaitWork, until } from './lease/kept-leases.js';
+import { awaitWork, giveUp, until } from './lease/kept-leases.js';
 import { type OwnedLease, renewOperation } from './lease/owned-lease.js';
+import { ignore } from './mark-handled.js';
 import type { ShardMapCache } from './shards/map-cache.js';
 import type { Watches } from './shards/watches.js';
 
 export class Closing {
   #close: Promise<void> | undefined;
+  #releasesAll = false;
+  /** The leases that were held when the holders were told, if the close did not give them up. */
+  #told: readonly OwnedLease[] = [];
 
   constructor(
     private readonly mapCache: ShardMapCache,
@@ -22,9 +26,16 @@ export class Closing {
     private readonly watches: Watches,
   ) {}
 
-  /** A second call waits for the first. */
-  close(deadlineMs: number): Promise<void> {
-    if (this.#close !== undefined) return this.#close;
+  /** A second call waits for the first, and can still release what that has kept. */
+  close(deadlineMs: number, releasesAll: boolean): Promise<void> {
+    this.#releasesAll ||= releasesAll;
+    if (this.#close !== undefined) {
+      if (!releasesAll) return this.#close;
+      const released = giveUp(this.#told, deadlineMs).catch(() => {
+        this.mapCache.context.counters.releaseFailures += 1;
+      });
+      return Promise.all([this.#close, released]).then(ignore);
+    }
     // Abort listeners run inside #end and must already find the client closed.
     this.#close = Promise.resolve();
     this.mapCache.isClosing = true;
@@ -48,6 +59,12 @@ export class Closing {
   async #end(deadlineMs: number): Promise<void> {
     const { mapCache } = this;
     const { context, opened } = mapCache;
+    const held = [
+      ...this.locking.leasesAlone,
+      ...opened.flatMap(({ sessions }) => sessions.leases),
+    ];
+    if (this.#releasesAll) void giveUp(held, deadlineMs);
+    else this.#told = held;
     mapCache.stop();
     this.watches.close();
     for (const { audits, parking, leader } of opened) {
@@ -75,7 +92,7 @@ export class Closing {
     const error = clientClosed('applied');
     const endings: Promise<unknown>[] = [];
     const leases = [...this.locking.leasesAlone];
-    const atWork = leases.filter(({ works }) => works > 0);
+    const atWork = leases.filter(({ isInUse }) => isInUse);
     // The repeat of a request id gives a second object for the same lease.
     const kept = new Set(atWork.map(({ key }) => key));
     for (const lease of leases) {

@@ -103,7 +103,8 @@ export class Namespace {
    * lost before the work ended, rejects LEASE_EXPIRED (or why it was lost) with the work's result
    * in `details.value`, also if only the release finds that out. When the release is not answered,
    * the result stands, and the release is repeated in the background and counted. Rejects before
-   * the work as acquire does.
+   * the work as acquire does. Rejects BAD_REQUEST `work` if the result is a generator, a stream or
+   * an observable, which would run after the release.
    *
    * @example
    * const rows = await client.withLock('tables/users', (lease) => migrate(lease.token));

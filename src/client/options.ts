@@ -79,6 +79,7 @@ export interface AcquireOptions {
   /**
    * True: inside withLock of the same name, in the same async context, enter again and count.
    * Rejects MODE_MISMATCH unless the held lease covers the mode, holds and lock delay.
+   * Concurrent calls inside that withLock take turns, within their `waitMs`.
    * Absent or false: another acquire of the same name waits for the first, also in one process.
    */
   readonly reentrant?: boolean;

@@ -55,7 +55,7 @@ import { SessionParts } from '../shards/session-parts.js';
 import { Leadership } from '../streams/election.js';
 import type { AskedSession } from './acquire-plan.js';
 import { Attempts } from './attempts.js';
-import { checkReentry } from './reentry-checks.js';
+import { type Entry, enter, inTurn } from './reentry.js';
 import { checkNotAfter } from './routed-acquire.js';
 import { Standby } from './standby.js';
 
@@ -107,11 +107,17 @@ export class Locking {
       const options = this.#checkAcquire(call, given, ACQUIRE_OPTIONS);
       const plan = planOf(call, this.#prefix, target, options, isSet);
       const reject = (error: unknown): void => result.reject(error);
-      const resolve = (owned: OwnedLease): void =>
-        result.resolve(this.#handOut(firstHandle(owned), plan));
-      const entered = this.#entered(plan);
-      if (entered !== undefined) result.resolve(this.#lease(entered, plan));
-      else this.#start(plan, options, undefined, new Callbacks(resolve, reject));
+      const resolve = (owned: OwnedLease): void => {
+        if (owned.hold.hasEnded) reject(this.#endOf(owned));
+        else result.resolve(this.#handOut(firstHandle(owned), plan));
+      };
+      const entry = this.#entry(plan);
+      if (entry === undefined) {
+        this.#start(plan, options, undefined, new Callbacks(resolve, reject));
+      } else {
+        this.#reentrancy.follow(entry.handle, result.promise);
+        inTurn(entry, plan, (handle) => result.resolve(this.#plain(handle, plan)), reject);
+      }
     } catch (error) {
       result.reject(error);
     }
@@ -172,25 +178,19 @@ export class Locking {
       const plan = planOf(call, this.#prefix, target, options, isSet);
       const scope = this.#owners.scopeFor(options.owner);
       const run = (handle: Handle): void => {
-        const { hold } = handle.ownedLease;
-        // A close may have come between the grant and this call, and has then freed the lock.
-        if (hold.hasEnded) {
-          result.reject(this.#mapCache.isClosed ? clientClosed('unknown') : hold.error);
+        if (handle.ownedLease.hold.hasEnded) {
+          result.reject(this.#endOf(handle.ownedLease));
           return;
         }
-        handle.beginWork();
+        handle.beginUse('works');
         const lease = this.#lease(handle, plan);
         const worked = scope ? () => this.#owners.run(scope, () => work(lease)) : () => work(lease);
         runLocked(handle.ownedLease, lease, () => this.#reentrancy.run(handle, worked), result);
       };
-      const entered = this.#entered(plan);
-      if (entered !== undefined) run(entered);
-      else {
-        this.#ownedLease(plan, options, scope).then(
-          (owned) => run(firstHandle(owned)),
-          (error: unknown) => result.reject(error),
-        );
-      }
+      const reject = (error: unknown): void => result.reject(error);
+      const entry = this.#entry(plan);
+      if (entry !== undefined) inTurn(entry, plan, run, reject);
+      else this.#ownedLease(plan, options, scope).then((owned) => run(firstHandle(owned)), reject);
     } catch (error) {
       result.reject(error);
     }
@@ -203,6 +203,8 @@ export class Locking {
       context: this.#mapCache.context,
       acquire: async (plan, each) => {
         const ownedLease = await this.#ownedLease(plan, each);
+        if (ownedLease.hold.hasEnded && this.#mapCache.isClosed) throw this.#endOf(ownedLease);
+        ownedLease.isUnused = true;
         return [this.#handOut(firstHandle(ownedLease), plan), ownedLease];
       },
       ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
@@ -233,7 +235,8 @@ export class Locking {
     const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
     const { session, leases } = await this.#takeOvers.run(this.#router, named, timeLeft);
     for (const owned of leases) owned.reportAcquired(timeLeft.startMs);
-    return { session, leases: leases.map((owned) => this.#lease(firstHandle(owned), owned)) };
+    if (this.#mapCache.isClosed) throw clientClosed('applied');
+    return { session, leases: leases.map((owned) => this.#plain(firstHandle(owned), owned)) };
   }
 
   async resume(ticket: string, given: CallOptions): Promise<Lease> {
@@ -241,6 +244,7 @@ export class Locking {
     const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
     const owned = await resumeLease(this.#router, ticket, timeLeft);
     owned.reportAcquired(timeLeft.startMs);
+    if (owned.hold.hasEnded) throw this.#endOf(owned);
     return this.#handOut(firstHandle(owned), owned);
   }
 
@@ -292,9 +296,20 @@ export class Locking {
     new Standby(this.#router, this.#attempts, session, ownedPlan, dropping).start();
   }
 
-  /** The result of a plain acquire, which only the program can release. */
+  /** A close may come between a grant and its delivery, and has then freed the lock. */
+  #endOf({ hold }: OwnedLease): HoldfastError | undefined {
+    return this.#mapCache.isClosed ? clientClosed('unknown') : hold.error;
+  }
+
+  /** A lease that only the program can release. */
+  #plain(handle: Handle, plan: Asked & CallOptions): Lease {
+    handle.beginUse('plainUses');
+    return this.#lease(handle, plan);
+  }
+
+  /** As #plain, with a warning if the program drops the lease. */
   #handOut(handle: Handle, plan: Asked & CallOptions): Lease {
-    const lease = this.#lease(handle, plan);
+    const lease = this.#plain(handle, plan);
     handle.ownedLease.handedOut = new HandedOut(lease, handle);
     return lease;
   }
@@ -306,14 +321,13 @@ export class Locking {
       : new Lease(handle, counters, plan.deadlineMs, plan, this.#prefix);
   }
 
-  /** A further handle to the lease that a reentrant acquire enters, if its context has one. */
-  #entered(plan: AcquirePlan): Handle | undefined {
+  /** Undefined unless the acquire is reentrant, and its context has the lease. */
+  #entry(plan: AcquirePlan): Entry | undefined {
     const enclosing = plan.isReentrant ? this.#reentrancy.enclosing(plan) : undefined;
     if (enclosing === undefined) return undefined;
     this.#mapCache.checkOpen();
     checkNotAfter(this.#router, plan);
-    checkReentry(enclosing.ownedLease.shard.context, enclosing.ownedLease, plan);
-    return new Handle(enclosing.ownedLease, plan.keptOptions.mode === 'exclusive', enclosing);
+    return enter(enclosing, plan);
   }
 }
 

@@ -20,7 +20,7 @@ const registry = new FinalizationRegistry<Handle>(({ isReleased, ownedLease }) =
   if (isReleased || ownedLease.hold.hasEnded) return;
   const what = `the program has dropped its lease of ${printableJson(ownedLease.name)}`;
   const advice = 'to give up an acquire, use waitMs or signal';
-  const message = `${what}, which stays held until the client is closed; ${advice}`;
+  const message = `${what}, which stays held while the client is open; ${advice}`;
   ownedLease.shard.context.warn?.(message, 'HOLDFAST_KEPT_LOCK');
 });
 

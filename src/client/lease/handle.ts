@@ -4,10 +4,12 @@
  * here.
  *
  * A handle that was entered inside another one counts as awaited by it. Any other two handles may
- * run concurrently.
+ * run concurrently, as far as their turns allow.
  */
 import { ErrorCode, HoldfastError } from '../errors.js';
+import type { KeptOptions } from './kept-options.js';
 import type { OwnedLease } from './owned-lease.js';
+import { Turn } from './turns.js';
 
 const NONE: readonly Handle[] = [];
 
@@ -15,8 +17,10 @@ export class Handle {
   isReleased = false;
   /** Its upgrades that have not settled. */
   upgrades = 0;
-  /** True while it belongs to a withLock whose work has not returned. */
-  #isAtWork = false;
+  /** The count of its lease in which it stands while the program has it. */
+  #use: 'works' | 'plainUses' | undefined;
+  /** That of a first handle is created when it is entered. */
+  #turn: Turn | undefined;
   /** True while it relies on exclusivity. */
   #isWriter = false;
   /** True while it relies on an exclusivity that it has got by an upgrade. */
@@ -36,15 +40,15 @@ export class Handle {
     this.#isWriter = isWriter;
     if (parent === undefined) return;
     this.#enclosing = [parent, ...parent.#enclosing.filter(({ isReleased }) => !isReleased)];
-    // Under a lease that was acquired to read, asking for exclusivity is as good as an upgrade.
-    const upgrades = isWriter && ownedLease.keptOptions.mode === 'shared';
+    // Inside a reader, asking for exclusivity is as good as an upgrade.
+    const upgrades = isWriter && (ownedLease.keptOptions.mode === 'shared' || !parent.#isWriter);
     if (upgrades && this.#isOutdated) {
       const message = `${this.#refusal}, so the lease does not cover exclusive here`;
       throw new HoldfastError(ErrorCode.ModeMismatch, { message, details: { capacity: 0 } });
     }
     parent.#open ??= new Set([parent]);
     this.#open = parent.#open.add(this);
-    if (upgrades) this.startWriting();
+    if (upgrades) this.#overtake();
     else if (!isWriter) this.#isOvertaken = this.#beside().some((other) => other.#hasUpgraded);
   }
 
@@ -69,7 +73,10 @@ export class Handle {
   }
 
   startWriting(): void {
-    if (this.#isWriter && this.ownedLease.keptOptions.mode === 'exclusive') return;
+    if (!this.#isWriter || this.ownedLease.keptOptions.mode !== 'exclusive') this.#overtake();
+  }
+
+  #overtake(): void {
     this.#isWriter = this.#hasUpgraded = true;
     for (const other of this.#beside()) other.#isOvertaken ||= !other.#isWriter;
   }
@@ -78,15 +85,24 @@ export class Handle {
     this.#isWriter = this.#hasUpgraded = false;
   }
 
-  beginWork(): void {
-    this.#isAtWork = true;
-    this.ownedLease.works += 1;
+  /** The program has got it: as the lease of a withLock, or as the result of another call. */
+  beginUse(use: 'works' | 'plainUses'): void {
+    this.#use = use;
+    this.ownedLease[use] += 1;
+  }
+
+  /** Queues among the calls inside `parent`. */
+  takeTurn(asked: KeptOptions, parent: Handle): Turn {
+    parent.#turn ??= new Turn(this.ownedLease.keptOptions);
+    this.#turn = new Turn(asked, parent.#turn);
+    return this.#turn;
   }
 
   /** Returns true if this was the last handle of its lease. */
   release(): boolean {
-    if (this.#isAtWork) this.ownedLease.works -= 1;
-    this.#isAtWork = false;
+    if (this.#use !== undefined) this.ownedLease[this.#use] -= 1;
+    this.#use = undefined;
+    this.#turn?.end();
     this.isReleased = true;
     this.stopWriting();
     this.#open?.delete(this);

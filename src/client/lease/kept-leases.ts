@@ -1,6 +1,6 @@
 /**
- * What a close does about leases whose withLock has not returned. They have ended in this process,
- * so their work is told, but the cluster still has them.
+ * What a close does about leases that the program has not released. They have ended in this
+ * process, so their work is told, but the cluster still has them.
  *
  * Invariant: nothing frees a kept lease but its own release or its expiry. For example, a request
  * has read a balance and ignores its signal. If the close freed its lock, a rival would deposit at
@@ -8,12 +8,14 @@
  */
 import { printableJson } from '../../views/shell-quote.js';
 import { CLOSE_LOOK_MS, WORK_STOP_MS } from '../bounds.js';
+import { isOver } from '../calls/cleanup-queue.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
 import type { OwnedLease } from './owned-lease.js';
 import { RenewalLoop } from './renewal-loop.js';
 
 const NAMES_SHOWN = 5;
+const PLAIN_ADVICE = 'release it before the close, or give releaseAll if all work has stopped';
 
 /** Resolves when `isDone` is true, after `limitMs`, or when the client is closed. */
 export async function until(
@@ -56,11 +58,26 @@ export async function awaitWork(
   const haveReturned = (): boolean => leases.every(({ isKept }) => !isKept);
   await until(context, haveReturned, Math.min(WORK_STOP_MS, deadlineMs));
   for (const loop of loops) loop.stop();
-  const names = leases.filter(({ isKept }) => isKept).map(({ name }) => printableJson(name));
+  const kept = leases.filter(({ isKept }) => isKept);
+  const names = kept.map(({ name }) => printableJson(name));
   if (names.length === 0) return true;
   const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : '';
   const shown = `${names.slice(0, NAMES_SHOWN).join(', ')}${more}`;
-  const fate = 'each lock stays taken until its work returns or its TTL ends';
-  context.warn?.(`the work under ${shown} has outlasted a close; ${fate}`, 'HOLDFAST_KEPT_LOCK');
+  const fate = 'each lock stays taken until its release or the end of its TTL';
+  const advice = kept.some(({ works }) => works === 0) ? `; ${PLAIN_ADVICE}` : '';
+  const message = `the lease of ${shown} has outlasted a close; ${fate}${advice}`;
+  context.warn?.(message, 'HOLDFAST_KEPT_LOCK');
   return false;
+}
+
+/**
+ * Records that no work runs under the plain handles of `leases`. Resolves when those that a close
+ * has already kept for such a handle are released.
+ */
+export async function giveUp(leases: readonly OwnedLease[], deadlineMs: number): Promise<void> {
+  for (const lease of leases) lease.isGivenUp = true;
+  const releases = leases.map((lease) => lease.releaseIfDue(deadlineMs)?.promise);
+  for (const result of await Promise.allSettled(releases)) {
+    if (result.status === 'rejected' && !isOver(result.reason)) throw result.reason;
+  }
 }

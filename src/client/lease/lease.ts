@@ -372,9 +372,7 @@ export class Lease implements AsyncDisposable {
 
   #releaseOnce(deadlineMs: number): Release {
     const { hold } = this.#ownedLease;
-    const last = this.#handle.release()
-      ? this.#ownedLease.release(deadlineMs)
-      : this.#ownedLease.onWorkReturned(deadlineMs);
+    const last = this.#ownedLease.releaseHandle(this.#handle, deadlineMs);
     this.#finalState = hold.state === 'lost' ? 'lost' : 'released';
     return (
       last ??

@@ -4,6 +4,7 @@
  */
 import { ErrorCode, HoldfastError, type LeaseEnd, suppress } from '../errors.js';
 import type { Resolver } from '../results.js';
+import { lazyRefusal } from './lazy-work.js';
 import { Lease } from './lease.js';
 import type { OwnedLease } from './owned-lease.js';
 
@@ -22,12 +23,14 @@ export function runLocked<Result>(
     });
   };
   const onDone = (value: Result): void => {
+    const refusal = lazyRefusal(lease.name, value);
     // A lease that close() ended has an error too; one that the work released has none.
     const known = ownedLease.hold.isLive ? undefined : ownedLease.hold.error;
     Lease.disposeThen(lease, (failure, wasDoneElsewhere) => {
       const lost = known ?? (wasDoneElsewhere ? releasedByAnother() : lossOf(failure, ownedLease));
-      if (lost === undefined) result.resolve(value);
-      else result.reject(lostDuring(lease.name, lost, value));
+      if (lost !== undefined) result.reject(lostDuring(lease.name, lost, value));
+      else if (refusal !== undefined) result.reject(refusal);
+      else result.resolve(value);
     });
   };
   try {

@@ -104,6 +104,10 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   isUnused = false;
   /** Its unreleased handles that belong to a withLock. */
   works = 0;
+  /** Its other unreleased handles that the program has got. */
+  plainUses = 0;
+  /** True if the program has said that no work runs under those. */
+  isGivenUp = false;
   /** True while the cluster keeps it for the program, although it has ended in this process. */
   isKept = false;
   /** The result of a plain acquire, until the first renewal. */
@@ -321,16 +325,26 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     return this.#release;
   }
 
-  /** Ends the lease locally because its session or client ended. Running work makes it kept. */
+  /** Undefined if another handle still needs the lease. */
+  releaseHandle(handle: { release(): boolean }, deadlineMs: number): Release | undefined {
+    return handle.release() ? this.release(deadlineMs) : this.releaseIfDue(deadlineMs);
+  }
+
+  /** True while work of the program may rely on it. */
+  get isInUse(): boolean {
+    return this.works > 0 || (this.plainUses > 0 && !this.isGivenUp && !this.isUnused);
+  }
+
+  /** Ends the lease locally because its session or client ended. It is kept if it is in use. */
   abandon(error: HoldfastError): void {
-    this.isKept = this.works > 0 && this.hold.isLive;
+    this.isKept = this.isInUse && this.hold.isLive;
     this.hold.release(error);
     this.#end();
   }
 
-  /** The last work under a kept lease has returned, but a plain handle may still share it. */
-  onWorkReturned(deadlineMs: number): Release | undefined {
-    const isDue = this.isKept && this.works === 0 && this.hold.state === 'released';
+  /** Releases a lease that a close has kept, if it is no longer in use. */
+  releaseIfDue(deadlineMs: number): Release | undefined {
+    const isDue = this.isKept && !this.isInUse && this.hold.state === 'released';
     return isDue ? this.release(deadlineMs) : undefined;
   }
 

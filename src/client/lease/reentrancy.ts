@@ -6,6 +6,7 @@
  * clients share one, which is disabled when the last of them is closed.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { ignore } from '../mark-handled.js';
 import type { AcquirePlan } from '../options.js';
 import type { Handle } from './handle.js';
 
@@ -13,6 +14,18 @@ interface Held {
   /** Identifies its client. */
   readonly owner: object;
   readonly handle: Handle;
+  /** False for the handle of a reentrant acquire, which only orders the calls that follow it. */
+  readonly isBlock: boolean;
+  /** False until the program has got the handle. */
+  isGiven: boolean;
+}
+
+/** Where a reentrant acquire stands. */
+export interface Enclosing {
+  /** The handle of the innermost running withLock. */
+  readonly block: Handle;
+  /** That one, or the handle of a reentrant acquire in it that the caller has made before. */
+  readonly parent: Handle;
 }
 
 /** The innermost comes first. */
@@ -23,8 +36,15 @@ const NOTHING: readonly Held[] = [];
  * A lease that was lost or closed still counts, so that entering it reports that. Otherwise a call
  * inside the old work would get a new token, and could write what that work has read.
  */
-function isOpen({ handle }: Held): boolean {
-  return !handle.isReleased;
+function isOpen({ handle, isGiven }: Held): boolean {
+  return isGiven && !handle.isReleased;
+}
+
+/** Work that schedules the next withLock would otherwise keep every earlier lease in memory. */
+function contextWith(innermost: Held): Held[] {
+  const inner = [innermost];
+  for (const held of storage.getStore() ?? NOTHING) if (isOpen(held)) inner.push(held);
+  return inner;
 }
 
 /** Open clients that have used the storage. */
@@ -33,12 +53,15 @@ let users = 0;
 export class Reentrancy {
   #state: 'unused' | 'used' | 'closed' = 'unused';
 
-  /** The handle of the innermost running withLock that has one of the plan's names, if any. */
-  enclosing({ name, names = [name] }: AcquirePlan): Handle | undefined {
+  /** Undefined unless a running withLock has one of the plan's names. */
+  enclosing({ name, names = [name] }: AcquirePlan): Enclosing | undefined {
     const hasName = ({ ownedLease }: Handle): boolean => names.some((each) => ownedLease.has(each));
     const found = storage.getStore() ?? NOTHING;
-    return found.find((held) => held.owner === this && hasName(held.handle) && isOpen(held))
-      ?.handle;
+    const own = found.filter((held) => held.owner === this && hasName(held.handle) && isOpen(held));
+    const block = own.find(({ isBlock }) => isBlock)?.handle;
+    if (block === undefined) return undefined;
+    const parent = own.find(({ handle }) => handle.ownedLease === block.ownedLease) as Held;
+    return { block, parent: parent.handle };
   }
 
   /** Returns `plan` with the names of all running withLocks that enclose it. */
@@ -54,10 +77,19 @@ export class Reentrancy {
     if (this.#state === 'closed') return work();
     if (this.#state === 'unused') users += 1;
     this.#state = 'used';
-    // Work that schedules the next withLock would otherwise keep every earlier lease in memory.
-    const inner: Held[] = [{ owner: this, handle }];
-    for (const held of storage.getStore() ?? NOTHING) if (isOpen(held)) inner.push(held);
-    return storage.run(inner, work);
+    return storage.run(contextWith({ owner: this, handle, isBlock: true, isGiven: true }), work);
+  }
+
+  /**
+   * Makes the code that follows a reentrant acquire count as inside `handle`, once `given` has
+   * resolved. Calls that begin before then cannot be nested in it, and so wait for their turn.
+   */
+  follow(handle: Handle, given: Promise<unknown>): void {
+    const held = { owner: this, handle, isBlock: false, isGiven: false };
+    storage.enterWith(contextWith(held));
+    given.then(() => {
+      held.isGiven = true;
+    }, ignore);
   }
 
   close(): void {

@@ -7,6 +7,7 @@ import { brand } from '../brand.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
 import { HoldfastError } from '../errors.js';
 import { showInLogs } from '../inspect.js';
+import { giveUp } from '../lease/kept-leases.js';
 import { checked, ignore, markHandled } from '../mark-handled.js';
 import type { SessionParts } from '../shards/session-parts.js';
 import type { SessionCore } from './session-core.js';
@@ -149,8 +150,11 @@ export class Session implements AsyncDisposable {
   close(deadline?: number | CallOptions): Promise<void> {
     return checked(() => {
       const deadlineMs = checkEndDeadline('close', deadline, CLOSE_DEADLINE_DEFAULT_MS);
-      const closes = this.#parts.all.map((part) => part.close(deadlineMs));
-      this.#close ??= markHandled(Promise.all(closes).then(ignore));
+      const { all } = this.#parts;
+      const leases = all.flatMap((part) => part.leases);
+      const closes = [giveUp(leases, deadlineMs), ...all.map((part) => part.close(deadlineMs))];
+      const closed = markHandled(Promise.all(closes).then(ignore));
+      this.#close ??= closed;
       return this.#close;
     });
   }

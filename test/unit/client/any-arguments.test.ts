@@ -172,7 +172,7 @@ async function callWith(kind: string, method: string, calls: unknown[][]): Promi
     if (isRefused && cluster.requests.length > sent) throw new Error(`sent: ${error.message}`);
     if (isRefused) refused += 1;
   }
-  await advanced(clock, client.close());
+  await advanced(clock, client.close({ releaseAll: true }));
   const malformed = cluster.requests.find(({ fault }) => fault !== '');
   if (malformed !== undefined) throw new Error(`a node refuses the field ${malformed.fault}`);
   const passedOn = kind === 'Lease' && method === 'detach' ? 1 : 0;

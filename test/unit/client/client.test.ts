@@ -15,7 +15,7 @@ t.test('close rejects pending calls with a typed error and releases everything',
   const waiting = rejected(client.acquire('a', { waitMs: 600_000 }), 'SHUTTING_DOWN');
   await settle();
   const reading = rejected(client.get('a'), 'SHUTTING_DOWN');
-  const closing = client.close();
+  const closing = client.close({ releaseAll: true });
   t.equal((await reading).outcome, 'none');
   t.equal((await waiting).outcome, 'unknown');
   await advanced(clock, closing);
@@ -33,7 +33,7 @@ t.test('close rejects pending calls with a typed error and releases everything',
 t.test('after close every call is refused at once', async (t) => {
   const { clock, client } = await connected();
   const lease = await advanced(clock, client.acquire('a'));
-  await advanced(clock, client.close());
+  await advanced(clock, client.close({ releaseAll: true }));
   for (const call of [
     client.acquire('a'),
     client.acquire('a', { session: null }),
@@ -59,7 +59,7 @@ t.test('close ends by its deadline when nobody answers, and never rejects', asyn
   await advanced(clock, client.acquire('b', { session: null }));
   for (const address of cluster.endpoints) cluster.network.blackHole(address);
   const startMs = clock.nowMs();
-  await advanced(clock, client.close({ deadlineMs: 700 }));
+  await advanced(clock, client.close({ releaseAll: true, deadlineMs: 700 }));
   t.ok(clock.nowMs() - startMs <= 710);
   t.equal(client.counters.releaseFailures, 2);
   t.equal(clock.timers, 0);
@@ -71,7 +71,7 @@ t.test('an acquire that is granted while the client closes is not left behind', 
   cluster.commitMs = 20;
   const acquiring = rejected(client.acquire('a'), 'SHUTTING_DOWN');
   await clock.advance(10);
-  await advanced(clock, client.close());
+  await advanced(clock, client.close({ releaseAll: true }));
   await acquiring;
   await clock.advance(100);
   t.equal(cluster.live.length, 0);
@@ -81,7 +81,7 @@ t.test('a client can be disposed of', async (t) => {
   const { clock, cluster, client } = await connected();
   await advanced(clock, client.acquire('a'));
   await advanced(clock, client[Symbol.asyncDispose]());
-  t.equal(cluster.live.length, 0);
+  t.strictSame([cluster.live.length, openWires(cluster)], [1, []]);
 });
 
 t.test('get shows holder and queue, list goes page by page in byte order', async (t) => {

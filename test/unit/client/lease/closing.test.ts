@@ -57,7 +57,7 @@ for (const [kind, terms] of Object.entries(KINDS)) {
     const waiting = client.acquire('x', { ...terms, waitMs: 60_000 });
     await clock.advance(100);
     const beganMs = clock.nowMs();
-    await run(client.close());
+    await run(client.close({ releaseAll: true }));
     t.ok(clock.nowMs() - beganMs <= 2_050, 'the close is bounded');
     await fails(waiting, 'SHUTTING_DOWN');
     t.equal((await run(rival.get('x'))).waiters, 0);
@@ -94,6 +94,113 @@ for (const [kind, terms] of Object.entries(KINDS)) {
     t.strictSame([await isTaken('x'), warnings], [false, []]);
   });
 }
+
+type Take = (client: Client) => Promise<{ signal: AbortSignal } & AsyncDisposable>;
+const PLAIN: Record<string, Take> = {
+  acquire: (client) => client.acquire('x'),
+  'acquire without a session': (client) => client.acquire('x', { session: null }),
+  'a detachable acquire': (client) => client.acquire('x', { detachable: true }),
+  acquireAll: (client) => client.acquireAll(['x', 'y']),
+  acquireInOrder: (client) => client.acquireInOrder(['a/1', 'x']),
+  elect: (client) => client.elect('x', 'value'),
+  resume: async (client) =>
+    client.resume(await (await client.acquire('x', { detachable: true })).detach()),
+  takeOverSession: async (client) => {
+    const session = await client.openSession();
+    await client.acquire('x', { session });
+    return (await client.takeOverSession(session.detach())).leases[0]!;
+  },
+  'a reentrant acquire': (client) =>
+    client.withLock('x', () => client.acquire('x', { reentrant: true })),
+};
+
+for (const [kind, take] of Object.entries(PLAIN)) {
+  t.test(`a close keeps the lease of ${kind} until its release`, async (t) => {
+    const { client, run, warnings, isTaken } = await site();
+    const held = await run(take(client));
+    await run(client.close());
+    t.strictSame([await isTaken('x'), held.signal.aborted], [true, true]);
+    t.match(warnings.join(), /"x".*releaseAll/);
+    await run(Promise.resolve(held[Symbol.asyncDispose]()));
+    t.equal(await isTaken('x'), false);
+  });
+
+  t.test(`releaseAll frees the lease of ${kind}, also in a later close`, async (t) => {
+    for (const earlier of ['none', 'under way', 'done']) {
+      const { client, clock, run, isTaken } = await site();
+      await run(take(client));
+      if (earlier !== 'none') void client.close();
+      await clock.advance(earlier === 'done' ? 3_000 : 100);
+      const beganMs = clock.nowMs();
+      await run(client.close({ releaseAll: true }));
+      t.ok(clock.nowMs() - beganMs < 500, earlier);
+      t.equal(await isTaken('x'), false, earlier);
+    }
+  });
+}
+
+t.test('a lease that nobody releases after a close expires', async (t) => {
+  const { client, clock, run, isTaken } = await site();
+  await run(client.acquire('x', { ttlMs: 1_000 }));
+  await run(client.close());
+  t.equal(await isTaken('x'), true);
+  await clock.advance(1_100);
+  t.equal(await isTaken('x'), false);
+});
+
+t.test('the end of a block frees no lease that a plain handle shares', async (t) => {
+  const { client, run, fails, isTaken } = await site();
+  let inner: Lease | undefined;
+  const result = client.withLock('x', async () => {
+    inner = await client.acquire('x', { reentrant: true });
+    await client.close();
+  });
+  await fails(result, 'LEASE_EXPIRED');
+  t.equal(await isTaken('x'), true);
+  await run(inner!.release());
+  t.equal(await isTaken('x'), false);
+});
+
+for (const isAfter of [false, true]) {
+  t.test(`session.close() is a release ${isAfter ? 'after' : 'before'} the close`, async (t) => {
+    const { client, run, isTaken, start } = await site();
+    const session = await run(client.openSession());
+    await run(client.acquire('x', { session }));
+    await start('y', { session });
+    if (isAfter) await run(client.close());
+    await run(session.close());
+    t.strictSame([await isTaken('x'), await isTaken('y')], [false, true]);
+  });
+}
+
+t.test('a close frees the locks of an unfinished acquireInOrder', async (t) => {
+  const { client, rival, clock, run, fails, isTaken } = await site();
+  await run(rival.acquire('y'));
+  const both = client.acquireInOrder(['x', 'y']);
+  await clock.advance(100);
+  await run(client.close());
+  await fails(both, 'SHUTTING_DOWN');
+  t.equal(await isTaken('x'), false);
+});
+
+t.test('no call returns a lease that a close has freed', async (t) => {
+  for (const [kind, take] of Object.entries(PLAIN)) {
+    let left = kind === 'resume' || kind === 'takeOverSession' ? 2 : 1;
+    const { client, run, isTaken } = await site({
+      onActivity: ({ kind }) => void (kind === 'acquired' && --left === 0 && client.close()),
+    });
+    t.equal(await run(take(client).catch(({ code }) => code)), 'SHUTTING_DOWN', kind);
+    await run(client.close());
+    t.equal(await isTaken('x'), false, kind);
+  }
+});
+
+t.test('a bad releaseAll is refused, and leaves the client open', async (t) => {
+  const { client, run, fails } = await site();
+  const { message } = await fails(client.close({ releaseAll: 'yes' as never }), 'BAD_REQUEST');
+  t.match(message, /releaseAll is "yes"/);
+  t.ok(await run(client.acquire('x')));
+});
 
 t.test('a drain refuses acquires, and lets holders finish without being told', async (t) => {
   const { client, rival, clock, run, fails, isTaken, start } = await site({

@@ -38,7 +38,7 @@ t.test('finished work has no delay, even if it throws', async (t) => {
     /^no$/,
   );
   await advanced(clock, client.acquire('plain'));
-  await advanced(clock, client.close());
+  await advanced(clock, client.close({ releaseAll: true }));
   t.strictSame(ends(cluster), ['release', 'release', 'close']);
 });
 
@@ -67,7 +67,7 @@ t.test('close() ends held leases as unfinished', async (t) => {
   const { clock, cluster, client } = await connected();
   await advanced(clock, client.acquire('a', DELAYED));
   await advanced(clock, client.acquire('b', { ...DELAYED, session: null }));
-  await advanced(clock, client.close());
+  await advanced(clock, client.close({ releaseAll: true }));
   t.strictSame(ends(cluster), ['unfinished release', 'unfinished close']);
 });
 
@@ -78,7 +78,7 @@ t.test('an unfinished close comes after the releases that are owed no delay', as
   void client.acquireInOrder(['first', 'held'], DELAYED);
   await clock.advance(10);
   void finished.release();
-  await advanced(clock, client.close());
+  await advanced(clock, client.close({ releaseAll: true }));
   // The plain close is that of the short session, in which the set waits for `held`.
   t.strictSame(ends(cluster), ['close', 'release', 'release', 'unfinished close']);
 });

@@ -1,6 +1,7 @@
 /**
  * Runs seeded programs of users with a fault at each step in turn, after which a rival deposits 100
- * if it gets the lock. Every deposit that the store has accepted must be in its balance.
+ * if it gets the lock. Every deposit that the store has accepted must be in its balance, and the
+ * lock must be free once a correct program has ended.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -14,22 +15,26 @@ import { loneShards, WHO } from '../shards/lone-shards.js';
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
-const OUTER = ['withLock', 'withLocks', 'finally', 'using', 'dropped'] as const;
+const BLOCKS = ['withLock', 'withLocks'];
+const PLAIN = ['finally', 'using', 'dropped', 'elect', 'in order', 'resume'];
+const LAZY = ['generator', 'returned generator'];
+const OUTER = [...BLOCKS, ...PLAIN, ...LAZY];
 const INNER = ['withLock', 'before try', 'inside try', 'unless held', 'in a chain'] as const;
 type Fault = 'loss' | 'close' | 'close of the session' | 'collection';
 type Body = (token: number) => Promise<void>;
 
-/** It deposits 1: it reads the balance once, and tries to save until that has worked. */
+/** Each branch deposits 1: it reads the balance once, and tries to save until that has worked. */
 function programOf(seed: number) {
   const chance = new FakeClock();
   chance.seedChance(seed + 1);
   const pick = <T>(from: readonly T[]): T => from[Math.floor(chance.random() * from.length)]!;
   const outer = OUTER[seed % 2 === 0 ? 0 : ((seed - 1) / 2) % OUTER.length]!;
-  const isBlock = outer.startsWith('withLock');
+  const isBlock = BLOCKS.includes(outer);
   const blocks = (least: number) =>
     Array.from({ length: isBlock ? least + pick([0, 1]) : 0 }, () => pick(INNER));
   const aroundSaves = Array.from({ length: pick([1, 2, 3]) }, () => blocks(1));
-  return { outer, isBlock, aroundRead: blocks(0), aroundSaves };
+  const branches = Array.from({ length: isBlock ? pick([0, 0, 2, 3]) : 0 }, () => pick(INNER));
+  return { outer, isBlock, aroundRead: blocks(0), aroundSaves, branches };
 }
 
 class StaleToken extends Error {}
@@ -44,11 +49,23 @@ async function outerBlock(client: Client, form: string, terms: AcquireOptions, b
   if (form === 'withLock') return client.withLock('x', terms, ({ token }) => body(token));
   if (form === 'withLocks') return client.withLocks(['x', 'y'], terms, ({ token }) => body(token));
   if (form === 'dropped') return client.acquire('x', terms).then(({ token }) => body(token));
-  if (form === 'using') {
-    await using lease = await client.acquire('x', terms);
-    return await body(lease.token);
+  if (form === 'using' || form === 'elect' || form === 'in order') {
+    await using held = await (form === 'elect'
+      ? client.elect('x', 'value', terms)
+      : form === 'using'
+        ? client.acquire('x', terms)
+        : client.acquireInOrder(['x', 'y'], terms));
+    return await body(('get' in held ? held.get('x') : held).token);
   }
-  const lease = await client.acquire('x', terms);
+  if (LAZY.includes(form)) {
+    const rows = async function* ({ token }: { token: number }) {
+      yield await body(token);
+    };
+    const work = form === 'generator' ? rows : async (lease: { token: number }) => rows(lease);
+    return void (await (await client.withLock('x', terms, work)).next());
+  }
+  let lease = await client.acquire('x', form === 'resume' ? { detachable: true } : terms);
+  if (form === 'resume') lease = await client.resume(await lease.detach());
   return body(lease.token).finally(() => lease.release());
 }
 
@@ -72,8 +89,8 @@ async function runWith(program: ReturnType<typeof programOf>, fault: Fault, step
   const { clock, connect, run } = loneShards();
   const [client, rival] = [await connect(), await connect()];
   const session = fault === 'close of the session' ? await run(client.openSession()) : undefined;
-  // Only a guard protects a lease that is lost, or a plain one that the program has closed.
-  const hasGuard = fault === 'loss' || (fault !== 'collection' && !program.isBlock);
+  // Only a guard protects a lease that is lost, or a plain one whose session the program closes.
+  const hasGuard = fault === 'loss' || (session !== undefined && PLAIN.includes(program.outer));
   const store = { mark: 0, balance: 0, accepted: 0 };
   const read = (token: number): number => {
     if (hasGuard && token < store.mark) throw new StaleToken();
@@ -107,6 +124,7 @@ async function runWith(program: ReturnType<typeof programOf>, fault: Fault, step
     await nested(program.aroundRead, token, async (own) => {
       balance = read(own);
     });
+    await sleep(5);
     const save: Body = async (own) => {
       write(own, balance, 1);
       isSaved = true;
@@ -115,15 +133,22 @@ async function runWith(program: ReturnType<typeof programOf>, fault: Fault, step
       if (!isSaved) await attempt(nested(forms, token, save));
   };
   const terms = { ttlMs: 2_000, ...(session && { session }) };
-  await run(attempt(outerBlock(client, program.outer, terms, deposit)));
+  const inBranches: Body = async () => {
+    await Promise.all(program.branches.map((form) => attempt(innerBlock(client, form, deposit))));
+  };
+  const work = program.branches.length > 0 ? inBranches : deposit;
+  await run(attempt(outerBlock(client, program.outer, terms, work)));
+  const isCorrect = !/dropped|unless held/.test(JSON.stringify(program));
+  const next = fault === 'close' ? rival : client;
+  const isStuck = isCorrect && (await run(next.tryAcquire('x'))) === null;
   await run(Promise.all([client.close(), rival.close()]));
-  return { ...store, hasStruck: stepsLeft < 0 };
+  return { ...store, isStuck, hasStruck: stepsLeft < 0 };
 }
 
 const SEEDS: [Fault, number[]][] = [
   ...(['loss', 'close', 'close of the session'] as const).map((fault): [Fault, number[]] => [
     fault,
-    Array.from({ length: 16 }, (_, seed) => seed),
+    Array.from({ length: 20 }, (_, seed) => seed),
   ]),
   ['collection', [9]],
 ];
@@ -131,13 +156,16 @@ const SEEDS: [Fault, number[]][] = [
 for (const [fault, seeds] of SEEDS) {
   t.test(`a ${fault} at any step loses no deposit`, async (t) => {
     for (const program of seeds.map(programOf)) {
-      const lost: number[] = [];
+      const [lost, stuck]: [number[], number[]] = [[], []];
+      // Lazy work may be refused.
+      const deposits = LAZY.includes(program.outer) ? [0, 1] : [program.branches.length || 1];
       for (let step = 0, hasStruck = true; hasStruck; step += 1) {
         const result = await runWith(program, fault, step);
         hasStruck = result.hasStruck;
-        if (result.balance !== (hasStruck ? result.accepted : 1)) lost.push(step);
+        if (!(hasStruck ? [result.accepted] : deposits).includes(result.balance)) lost.push(step);
+        if (result.isStuck) stuck.push(step);
       }
-      t.strictSame(lost, [], JSON.stringify(program));
+      t.strictSame({ lost, stuck }, { lost: [], stuck: [] }, JSON.stringify(program));
     }
   });
 }

@@ -73,7 +73,7 @@ t.test(
     await run(standby.close());
     const electing = (await connect()).elect('b/leader', 'restarted', patient);
     await clock.advance(500);
-    await run(client.close());
+    await run(client.close({ releaseAll: true }));
     t.equal((await run(moving)).remaining, 0);
     t.equal((await run(electing)).lease.shard, 'b');
   },

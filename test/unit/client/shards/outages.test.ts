@@ -58,7 +58,7 @@ t.test('a restored shard among the endpoints stops no client of the others', asy
       const client = await connect({ endpoints });
       t.equal((await run(client.acquire('x'))).shard, 'main', endpoints.join());
       t.equal(client.clusterId, main.clusterId);
-      await run(client.close());
+      await run(client.close({ releaseAll: true }));
     }
   }
   const client = await connect({ endpoints: restored.address });
