@@ -80,6 +80,15 @@ const CONVERSION = {
 } as const;
 
 const FEATURE_LEVEL_ACKNOWLEDGE = 13;
+export const FEATURE_LEVEL_METADATA_ORDER = 13;
+
+/** A renewal has no request id, so only this number shows that a copy of it is late. */
+const METADATA_ORDER = optional(
+  'metadata_order',
+  'uint',
+  'counts the changes of this lease’s metadata from 1; one below the highest so far is left out',
+  { level: FEATURE_LEVEL_METADATA_ORDER, min: 1, max: 2 ** 32 - 1 },
+);
 
 export const LOCK_COMMANDS = {
   SessionOpen: {
@@ -221,7 +230,12 @@ export const LOCK_COMMANDS = {
     meaning: 'Renews one lease. It needs no request id.',
     priority: 'high',
     isRepeatable: true,
-    fields: [LEASE, { ...LEASE_TTL, meaning: 'a new time to live; default: unchanged' }, METADATA],
+    fields: [
+      LEASE,
+      { ...LEASE_TTL, meaning: 'a new time to live; default: unchanged' },
+      METADATA,
+      METADATA_ORDER,
+    ],
     replyFields: [...EXPIRY, tokenField('the fencing token of the lease')],
     http: {
       method: 'POST',
@@ -285,7 +299,7 @@ export const LOCK_COMMANDS = {
     verb: 'self',
     meaning:
       'Makes an exclusive lease shared, with the same token. No writer gets in between. ' +
-      'Always send the token: without it, a late copy of the request can undo a later upgrade.',
+      'Without the token, a late copy could undo a later upgrade, so HTTP requires it.',
     priority: 'high',
     http: {
       method: 'POST',

@@ -21,6 +21,7 @@ export type Feature =
   | 'standby'
   | 'lead'
   | 'blocks'
+  | 'proclaims'
   | 'warnings'
   | 'callbacks'
   | 'token_function'

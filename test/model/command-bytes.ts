@@ -119,6 +119,7 @@ function fillNumbers(target: Command, command: ModelCommand, ranges: Ranges): vo
   target.askYield = command.askYield ?? false;
   target.unfinished = command.unfinished ?? false;
   target.unused = command.unused ?? false;
+  target.metadataOrder = command.metadataOrder ?? -1;
   target.token = command.token ?? -1;
   target.mark = command.mark ?? -1;
   target.refusals = command.refusals ?? -1;

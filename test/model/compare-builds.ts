@@ -37,7 +37,10 @@ async function compareBuilds(t: Test, commit: string, level: number): Promise<vo
     const now = new ProductionMachine(log.settings);
     const before = new OldMachine(log.settings);
     for (const { stamp, commands: all } of comparison.entries) {
-      const commands = all.filter(({ kind }) => kind !== CommandKind.Acknowledge);
+      // A node logs nothing that is above the level.
+      const commands = all
+        .filter(({ kind }) => kind !== CommandKind.Acknowledge)
+        .map((command) => ({ ...command, metadataOrder: undefined }));
       const [step, oldStep] = [now, before].map((build) => build.apply(stamp, commands, level));
       // The older builds call an event's options its terms.
       const isSame =

@@ -89,6 +89,7 @@ export interface ModelCommand {
   readonly expectedRevision?: number | undefined;
   readonly owner?: string | undefined;
   readonly metadata?: string | undefined;
+  readonly metadataOrder?: number | undefined;
   readonly notAfter?: number | undefined;
   readonly lockDelayMs?: number | undefined;
   readonly holdMsMax?: number | undefined;

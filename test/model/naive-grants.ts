@@ -126,7 +126,7 @@ function remember(machine: NaiveMachine, lease: LeaseRecord, how: number, revisi
 
 /** A take-over: the lease gets another id, token and session. */
 export function moveLease(machine: NaiveMachine, lease: LeaseRecord, session: SessionRecord): void {
-  const moved = { ...lease, id: machine.revision + 1, session };
+  const moved = { ...lease, id: machine.revision + 1, session, metadataOrder: 0 };
   machine.leases = [...without(machine.leases, lease), moved];
   machine.issued.push(['lease', moved.id]);
   regrant(machine, moved);

@@ -48,7 +48,10 @@ export function renew(machine: NaiveMachine, command: ModelCommand): Fields {
     if (lease.floor > now + ttlMs) machine.note('a shorter TTL kept the deadline');
     lease.ttlMs = ttlMs;
   }
-  if (metadata !== undefined) lease.metadata = metadata;
+  const { metadataOrder = lease.metadataOrder ?? 0 } = command;
+  if (metadata !== undefined && metadataOrder < (lease.metadataOrder ?? 0)) {
+    machine.note('late metadata is left out');
+  } else if (metadata !== undefined) Object.assign(lease, { metadata, metadataOrder });
   lease.ownRenewal = now;
   return { deadline: leaseDeadline(lease), ttlMs: lease.ttlMs, token: lease.token };
 }

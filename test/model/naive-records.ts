@@ -47,6 +47,7 @@ export interface LeaseRecord extends Claim {
   ownRenewal: number;
   /** Absent is not empty. */
   metadata: string | undefined;
+  readonly metadataOrder?: number;
 }
 
 /** An ended lease that still keeps its locks. */

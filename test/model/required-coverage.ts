@@ -280,6 +280,7 @@ const ACCESS_REFUSALS: Readonly<Record<string, readonly string[]>> = {
 
 /** What the logs with access commands must reach. */
 export const REQUIRED_FOR_ACCESS: readonly string[] = [
+  'a change is kept for a day',
   ...Object.entries(ACCESS_REFUSALS).flatMap(([command, fields]) => [
     ...['Ok', 'Ok replay', 'RequestMismatch', 'Limit request'].map((end) => `${command} ${end}`),
     ...fields.map((field) => `${command} BadRequest ${field}`),
@@ -334,6 +335,7 @@ export const REQUIRED_FOR_PRIMITIVES: readonly string[] = [
   ...each('taken over a', 'lease', 'dead lease', 'wait'),
   ...each('unfinished', 'release', 'close'),
   'an unused lease had a minimum hold',
+  'late metadata is left out',
   'Upgrade Conflict',
   'Downgrade Conflict',
   ...each('upgraded', 'alone', 'before waiters'),

@@ -389,8 +389,12 @@ export function resolveDraft(
       return { kind: CommandKind.SessionRenew, principal, session, ttlMs: longer, ...named };
     case 'closeSession':
       return { kind: CommandKind.SessionClose, principal, session, ...named };
-    case 'renew':
-      return { kind: CommandKind.Renew, principal, lease, ttlMs, metadata, ...named };
+    case 'renew': {
+      const metadataOrder = (machine.featureLevel >= 13 && draft.historyBack % 4) || undefined;
+      const value = metadataOrder === undefined ? metadata : `value ${metadataOrder}`;
+      const change = { ttlMs, metadata: value, metadataOrder };
+      return { kind: CommandKind.Renew, principal, lease, ...change, ...named };
+    }
     case 'release':
       return { kind: CommandKind.Release, principal, lease, ...named };
     case 'cancel':

@@ -10,14 +10,12 @@ import { assert } from '../../collections/assert.js';
 import { hexOf } from '../../collections/bytes.js';
 import type { Link } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
-import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SUSPECT_MS_MIN } from '../bounds.js';
 import { isOver } from '../calls/cleanup-queue.js';
 import { type Grant, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
-import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
+import { ErrorCode, HoldfastError } from '../errors.js';
 import type { LockMode } from '../row-views.js';
 import type { ShardServices } from '../shard-services.js';
 import type { Instant } from '../time/clock.js';
@@ -28,6 +26,7 @@ import { Hold, type HoldOwner } from './hold.js';
 import type { KeptOptions } from './kept-options.js';
 import type { OwnerEntry } from './owners.js';
 import { type LeaseRef, type LeaseUser, Release } from './releases.js';
+import { isRefusedForm, type Metadata, renewOperation } from './renew-operation.js';
 import { type Renewable, RenewalLoop } from './renewal-loop.js';
 import { YieldSignal } from './yield-signal.js';
 
@@ -125,6 +124,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   #conversions: Conversions | undefined;
   #yieldSignal: YieldSignal | undefined;
   #isStopped = false;
+  #metadataOrder = 0;
   #loop: RenewalLoop | undefined;
   /** TTLs of the renewals in flight: the cluster may have applied any of them. */
   #unconfirmedTtlsMs: readonly number[] = NONE;
@@ -264,13 +264,18 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   }
 
   /** As renew, but first extends the session, since no lease outlives its session. */
-  async renewAsked(ttlMs: number, metadata: Uint8Array | null, deadlineMs: number): Promise<void> {
-    const raised = this.#leaseSession?.ensureTtl(ttlMs, deadlineMs);
-    if (raised === undefined) return this.renew(ttlMs, metadata, deadlineMs);
+  async renewAsked(ttlMs: number, value: Uint8Array | null, deadlineMs: number): Promise<void> {
+    // Another call with the same request id may have counted this lease's changes.
+    const order = value === null || this.isReplayable ? null : ++this.#metadataOrder;
     const timeLeft = new TimeLeft(this.#shard.context.clock, deadlineMs);
-    await raised;
+    const raised = this.#leaseSession?.ensureTtl(ttlMs, deadlineMs);
+    if (raised !== undefined) await raised;
     if (!this.hold.isLive) throw this.hold.error ?? new HoldfastError(ErrorCode.StaleLease);
-    return this.renew(ttlMs, metadata, timeLeft.ms);
+    await this.renew(ttlMs, { value, order }, timeLeft.ms).catch((error: unknown) => {
+      if (order === null || !isRefusedForm(error)) throw error;
+      // A cluster below level 13 knows no order.
+      return this.renew(ttlMs, { value, order: null }, timeLeft.ms);
+    });
   }
 
   /** A renewal that the program did not ask for. Its answer is of use for a whole TTL. */
@@ -281,7 +286,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   /** Renews this lease by its own command. Rejects STALE_LEASE when it has ended. */
   async renew(
     ttlMs: number,
-    metadata: Uint8Array | null,
+    metadata: Metadata | null,
     deadlineMs: number,
     isOwnWork = false,
   ): Promise<void> {
@@ -413,7 +418,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   #onRenewalFailed(error: unknown, isOwnWork: boolean): void {
     this.#shard.context.counters.renewalFailures += 1;
     if (isOver(error)) this.hold.lose(error);
-    else if (!isOwnWork && !isBadRequest(error)) this.hold.jeopardize();
+    else if (!isOwnWork && !isRefusedForm(error)) this.hold.jeopardize();
   }
 
   /** Only the program's own release leaves the hold without an error, and its signal silent. */
@@ -448,15 +453,6 @@ function ttlStartMs({ grant, sample }: OwnedLeaseInit): number {
 /** The longest time from a grant to its first deadline. */
 export function periodOf({ ttlMs, holdMsMax }: Grant): number {
   return holdMsMax === 0 ? ttlMs : Math.min(ttlMs, holdMsMax);
-}
-
-/** [command, request, session, acknowledged, trace, lease, ttl, metadata]. */
-export function renewOperation(
-  leaseId: Uint8Array,
-  ttlMs: number | null,
-  metadata: Uint8Array | null,
-): PackValue[] {
-  return operationOf(Commands.Renew, { lease: leaseId, ttlMs, metadata });
 }
 
 /** The renewals of a lease without a session. */

@@ -55,11 +55,13 @@ export interface ForwardedRequest {
 function leaseNowOf({ code, fields, clusterTimeMs }: Reply): Json {
   // A lock moves only when nobody holds it (I13).
   if (code !== ErrorCode.Ok) return { held: code === ErrorCode.WrongShard ? false : null };
-  const [state, , token] = listAt(fields, 3);
+  const [state, , token, deadline] = listAt(fields, 3);
   if (state !== 'held') return { held: false };
   return {
     held: true,
     fencing_token: token,
+    // The read comes after the entry of the repeat, so this counts from the repeat's send.
+    expires_in_ms: Math.max(0, Number(deadline) - clusterTimeMs),
     mode: listedLockJson(fields[0], clusterTimeMs)['mode'],
   };
 }
@@ -226,10 +228,12 @@ export class Exchange implements Caller {
 
   /** A replayed grant's lease may have ended or changed its mode, so read it linearizably. */
   private checkHeld(grant: Json, lease: Uint8Array): void {
-    const { asked, deadlineMs } = this.forwarded;
+    const { asked, deadlineMs, session } = this.forwarded;
     const finish = (now: Json): void => {
       if (this.call.isOver) this.done(0);
-      else this.succeed({ ...grant, ...now });
+      // A client with a session renews each replayed grant, and learns of its end in that way.
+      else if (now['held'] === true || session !== null) this.succeed({ ...grant, ...now });
+      else this.refuseReplay(now['held'] === false);
     };
     const caller: Caller = {
       onReply: (reply) => finish(leaseNowOf(reply)),
@@ -238,6 +242,16 @@ export class Exchange implements Caller {
     this.ticket = 0;
     const operation = operationOf(Commands.Explain, { name: asked.subject, lease });
     this.upstream.send(operation, deadlineMs, 0, FORWARD_SLACK_MS, guarded(this.call, caller));
+  }
+
+  /** Callers take status 200 for a grant, so only a lease that is known to be held gets it. */
+  private refuseReplay(hasEnded: boolean): void {
+    const [code, what] = hasEnded
+      ? [ErrorCode.StaleLease, 'has ended; acquire again with a new request id']
+      : [ErrorCode.UnknownOutcome, 'could not be checked; retry with the same request id'];
+    const message = `this request was granted before, but its lease ${what}`;
+    const named = { request_id: this.forwarded.asked.key };
+    this.done(answerError(this.call, this.nodeInfo(), code, message, named));
   }
 
   /**

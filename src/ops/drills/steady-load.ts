@@ -129,7 +129,7 @@ export class SteadyLoad {
   async close(): Promise<void> {
     this.stop.abort();
     await Promise.all(this.loops);
-    await this.client.close();
+    await this.client.close({ releaseAll: true });
   }
 
   private async work(): Promise<void> {

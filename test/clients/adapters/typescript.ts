@@ -24,6 +24,7 @@ interface Request {
   readonly token_file?: string;
   readonly hung_hook?: boolean;
   readonly forever?: boolean;
+  readonly release_all?: boolean;
   readonly names: string[];
   readonly name: string;
   readonly value: string;
@@ -43,6 +44,7 @@ const FEATURES = [
   'tickets',
   'standby',
   'blocks',
+  'proclaims',
   'warnings',
   'callbacks',
   'token_function',
@@ -170,7 +172,9 @@ const OPERATIONS: Record<string, (request: Request, lease: Lease, view: Namespac
     const { rows } = await guard.transaction(fenceOf(lease), (each) => each.query(sql));
     return { value: rows[0].value };
   },
-  close: () => client.close({ deadlineMs }),
+  close: ({ release_all }) =>
+    client.close({ deadlineMs, ...(release_all && { releaseAll: true }) }),
+  proclaim: ({ value }, lease) => lease.renew({ metadata: value, deadlineMs }),
 };
 
 async function serve(request: Request): Promise<void> {

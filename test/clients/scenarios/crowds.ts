@@ -85,7 +85,7 @@ async function crowd(scene: Scene, abortable: boolean): Promise<void> {
   }
   assert.ok(await scene.claim(held), 'the lease was lost');
   checkBounds();
-  await client.call('close').catch(orNull);
+  await client.call('close', { release_all: true }).catch(orNull);
 }
 
 export const CROWDS: readonly Scenario[] = [

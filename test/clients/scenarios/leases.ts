@@ -75,14 +75,32 @@ export const LEASES: readonly Scenario[] = [
     },
   },
   {
+    id: 'close-keeps',
+    rule: 'closing the client ends its waits, and frees a held lease only at its release',
+    async run(scene) {
+      const client = await scene.connect();
+      const grant = await scene.acquire(client);
+      const request = scene.request(client, { wait_ms: LONG_MS });
+      await scene.queued();
+      await client.call('close').catch(orNull);
+      assert.equal(await request.result.catch(orNull), null, 'a closed client got a lease');
+      assert.equal(await scene.claim(grant), 0);
+      await scene.queued(0);
+      const { holder } = await scene.lock();
+      assert.equal(holder?.token, grant.token, 'the close has freed a lease that may be in use');
+      await scene.release(grant).catch(orNull);
+      await scene.free();
+    },
+  },
+  {
     id: 'close',
-    rule: 'closing the client ends its waits, and releases held leases as unfinished',
+    rule: 'a close that is told that all work has stopped releases held leases as unfinished',
     async run(scene) {
       const client = await scene.connect();
       const grant = await scene.acquire(client, { lock_delay_ms: LONG_MS });
       const request = scene.request(client, { wait_ms: LONG_MS });
       await scene.queued();
-      await client.call('close').catch(orNull);
+      await client.call('close', { release_all: true }).catch(orNull);
       assert.equal(await request.result.catch(orNull), null, 'a closed client got a lease');
       assert.equal(await scene.claim(grant), 0);
       await scene.free();
@@ -101,7 +119,7 @@ export const LEASES: readonly Scenario[] = [
       const plain = await scene.acquire(client, {}, `${scene.name}-plain`);
       const request = scene.request(client, { wait_ms: LONG_MS });
       await scene.queued();
-      await client.call('close').catch(orNull);
+      await client.call('close', { release_all: true }).catch(orNull);
       await waitFor('the work to be told', () => block.items.length > 1, PATIENCE_MS);
       assert.equal(await request.result.catch(orNull), null, 'a closed client got a lease');
       await scene.queued(0);

@@ -38,7 +38,7 @@ async function followMoves(scene: Scene, login: object): Promise<void> {
     last = await scene.acquire(client);
   }
   assert.ok(await scene.claim(staying));
-  await client.call('close').catch(orNull);
+  await client.call('close', { release_all: true }).catch(orNull);
   for (const { name } of [last, staying]) await scene.free(name);
 }
 

@@ -1,7 +1,22 @@
 /** Watches and elections. */
 import assert from 'node:assert/strict';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { LONG_MS, PATIENT, type Scenario } from '../scene.js';
+import { orNull } from '../adapter.js';
+import type { Gate } from '../relay/traffic.js';
+import { LONG_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
+
+/** Resolves with the function by which a new leader changes its value. */
+async function lead(scene: Scene) {
+  scene.needs('proclaims');
+  const client = await scene.connect();
+  const terms = { name: scene.name, value: 'first', ttl_ms: LONG_MS, wait_ms: 0 };
+  const { lease } = await scene.granted(client, client.start('elect', terms));
+  return (value: string) => client.call('proclaim', { lease, value });
+}
+
+async function proclaimed(scene: Scene): Promise<string> {
+  return Buffer.from((await scene.lock()).holder?.metadata ?? []).toString();
+}
 
 export const STREAMS: readonly Scenario[] = [
   {
@@ -50,6 +65,33 @@ export const STREAMS: readonly Scenario[] = [
       await sees(second.token, 'second');
       await scene.release(second);
       await sees(0, '');
+    },
+  },
+  {
+    id: 'proclaim',
+    rule: 'a leader changes its value',
+    async run(scene) {
+      const proclaim = await lead(scene);
+      await proclaim('new');
+      assert.equal(await proclaimed(scene), 'new');
+    },
+  },
+  {
+    id: 'late-proclaim',
+    rule: 'a late copy of a proclaim does not undo a later one',
+    async run(scene) {
+      const proclaim = await lead(scene);
+      const gate: Gate = scene.traffic.holdAll(
+        ({ kind }, stage) => kind === 'renew' && stage === 'request' && gate.calls.length === 0,
+      );
+      const first = proclaim('old').catch(orNull);
+      await scene.reached(gate);
+      await proclaim('new');
+      gate.open();
+      const [late] = gate.calls;
+      await waitFor('the late copy', () => late!.isAnswered || late!.connection?.destroyed);
+      await first;
+      assert.equal(await proclaimed(scene), 'new', 'the earlier value has come back');
     },
   },
 ];

@@ -70,7 +70,7 @@ export class ShortageRun {
         throw error;
       });
     }
-    await this.client.call('close');
+    await this.client.call('close', { release_all: true });
   }
 
   /** Makes many acquires, in waves. Resolves with the codes of their errors. */

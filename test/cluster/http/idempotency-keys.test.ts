@@ -38,16 +38,58 @@ for (const [path, body] of [
   ['locks/c/acquire', LONG],
   ['elections/d/campaign', { ...LONG, value: 'me' }],
 ] as const) {
-  t.test(`a replay of ${path} is unchanged, and says whether its lease is held`, async (t) => {
-    const { expires_in_ms: _, ...first } = (await ask('POST', path, body, path)).json;
-    t.strictSame((await ask('POST', path, body, path)).json, { ...first, replay: true });
+  t.test(`a replay of ${path} succeeds only while its lease is held`, async (t) => {
+    const { expires_in_ms: firstMs, ...first } = (await ask('POST', path, body, path)).json;
+    await ask('POST', `leases/${first.lease_id}/renew`, { ttl_ms: 2 * firstMs });
+    const { expires_in_ms: leftMs, ...again } = (await ask('POST', path, body, path)).json;
+    t.strictSame(again, { ...first, replay: true });
+    t.ok(leftMs > firstMs && leftMs <= 2 * firstMs, 'the time left is the present one');
     await ask('DELETE', `leases/${first.lease_id}`);
-    const ended = { ...first, replay: true, held: false };
-    t.strictSame((await ask('POST', path, body, path)).json, ended);
+    const ended = { status: 410, json: { error: { code: 'STALE_LEASE', request_id: path } } };
+    matchExactly(t, await ask('POST', path, body, path), ended);
     await ask('POST', path, body);
-    t.strictSame((await ask('POST', path, body, path)).json, ended, 'another worker holds it');
+    matchExactly(t, await ask('POST', path, body, path), ended, 'another worker holds it');
+    t.equal(
+      (await ask('GET', `requests/${encodeURIComponent(path)}`)).json.lease_id,
+      first.lease_id,
+    );
   });
 }
+
+t.test('an item of a batch that replays an ended lease is refused too', async (t) => {
+  const batch = { requests: [{ acquire: { name: 'batched', request_id: 'item', ...LONG } }] };
+  const [grant] = (await ask('POST', 'batch', batch)).json.results;
+  await ask('DELETE', `leases/${grant.lease_id}`);
+  matchExactly(t, (await ask('POST', 'batch', batch)).json, {
+    statuses: [410],
+    results: [{ error: { code: 'STALE_LEASE' } }],
+  });
+});
+
+t.test('a downgrade without the token is refused, and changes nothing', async (t) => {
+  const { lease_id } = (await ask('POST', 'locks/written/acquire', LONG)).json;
+  for (const body of [{}, { fencing_token: null }]) {
+    matchExactly(t, await ask('POST', `leases/${lease_id}/downgrade`, body), {
+      status: 400,
+      json: { error: { field: 'fencing_token' } },
+    });
+  }
+  t.equal((await ask('GET', 'locks/written')).json.mode, 'exclusive');
+});
+
+t.test('a late copy of a numbered proclaim does not undo a later one', async (t) => {
+  const { lease_id } = (await ask('POST', 'elections/e/campaign', { ...LONG, value: 'first' }))
+    .json;
+  for (const [value, metadata_order] of [
+    ['old', 1],
+    ['new', 2],
+    ['old', 1],
+  ]) {
+    const body = { lease_id, value, metadata_order };
+    t.equal((await ask('POST', 'elections/e/proclaim', body)).status, 200);
+  }
+  t.equal((await ask('GET', 'locks/e')).json.holder.metadata, 'new');
+});
 
 t.test('a body that is refused as a whole is told why', async (t) => {
   const headers = { 'content-type': 'application/json' };

@@ -11,8 +11,8 @@ export async function drivePrimitiveRoutes(client: HttpClient, base: string): Pr
   const { session_id, secret } = await post('sessions', { ttl_ms: 600_000 });
   const proof = { 'holdfast-session-secret': secret };
   const body = { session_id, ttl_ms: 600_000 };
-  const { lease_id } = await post('locks/converted/acquire', body, proof);
-  await post(`leases/${lease_id}/downgrade`);
+  const { lease_id, fencing_token } = await post('locks/converted/acquire', body, proof);
+  await post(`leases/${lease_id}/downgrade`, { fencing_token });
   await post(`leases/${lease_id}/upgrade`);
   await client.get(`${base}/v1/sessions/${session_id}/leases`, { headers: proof });
   await post('locks/numbered/acquire', { ...body, sequence: 1 }, proof).then((grant) =>

@@ -79,7 +79,10 @@ t.test('readers share a lock, and convert without a writer getting in between', 
   matchExactly(t, upgraded, { mode: 'exclusive', lease_id: readers[0].lease_id, replay: false });
   t.ok(upgraded.fencing_token > readers[1].fencing_token);
   const { fencing_token } = upgraded;
-  matchExactly(t, await post(`${path}/downgrade`), { mode: 'shared', fencing_token });
+  matchExactly(t, await post(`${path}/downgrade`, { fencing_token }), {
+    mode: 'shared',
+    fencing_token,
+  });
   matchExactly(t, await post(`${path}/upgrade`, { request_id: 'up' }), {
     replay: true,
     fencing_token,
@@ -101,10 +104,11 @@ t.test('a replayed grant has the present mode and token of its lease', async (t)
   ]) {
     const again = () => acquire('replayed', { mode, request_id: `before-${change}` });
     const lease = await again();
-    const { fencing_token } = await post(`leases/${lease.lease_id}/${change}`);
+    const present = { fencing_token: lease.fencing_token };
+    const { fencing_token } = await post(`leases/${lease.lease_id}/${change}`, present);
     matchExactly(t, await again(), { replay: true, held: true, mode: now, fencing_token });
     await release(lease);
-    matchExactly(t, await again(), { replay: true, held: false });
+    matchExactly(t, await again(), { error: { code: 'STALE_LEASE' } });
   }
 });
 
@@ -273,8 +277,8 @@ t.test('SSE, WebSocket and audit show the same events with their options', async
   const { data } = await waitFor('the snapshot', () => snapshot.events[0]);
   matchExactly(t, data.locks[0].holders, [SHARED, { hold_ms_min: LONG }]);
   await release(first);
-  await post(`leases/${second.lease_id}/upgrade`);
-  await post(`leases/${second.lease_id}/downgrade`);
+  const { fencing_token } = await post(`leases/${second.lease_id}/upgrade`);
+  await post(`leases/${second.lease_id}/downgrade`, { fencing_token });
   await release(second);
   await post('admin/locks/seen/force-release', { any: true, ...WHY });
   const wanted = [
@@ -318,7 +322,7 @@ t.test('an observer follows the oldest holder, and a leader’s new token', asyn
   const wanted = [await told({ fencing_token: 0 })];
   const first = await post('elections/chief/campaign', { value: 'a' });
   wanted.push(await told(first));
-  await post(`leases/${first.lease_id}/downgrade`);
+  await post(`leases/${first.lease_id}/downgrade`, { fencing_token: first.fencing_token });
   const second = await acquire('chief', { ...SHARED, metadata: 'b' });
   await release(await acquire('chief', SHARED));
   await release(first);

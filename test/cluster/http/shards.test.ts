@@ -39,7 +39,7 @@ t.test('a result from before a move is found on the detour, from either shard', 
   const { lease_id } = first;
   for (const base of [main, eu]) {
     const again = await acquire(base, 'eu/old', { request_id: 'old' });
-    matchExactly(t, again, { lease_id, replay: true, held: false });
+    matchExactly(t, again, { error: { code: 'STALE_LEASE' } });
     matchExactly(t, await get(`${base}/v1/requests/old?name=eu/old`), { lease_id });
   }
   t.equal((await get(`${eu}/v1/leases/${lease_id}/explain`)).lease.state, 'ended');
@@ -60,7 +60,9 @@ t.test('a lease id leads to its shard from any node', async (t) => {
   t.equal((await get(lock(main, name))).holder.metadata, metadata);
   for (const base of [main, eu]) {
     for (const step of ['renew', 'downgrade', 'upgrade']) {
-      matchExactly(t, await post(`${base}/v1/leases/${lease_id}/${step}`), { lease_id });
+      const { fencing_token } = (await get(lock(main, name))).holders[0];
+      const body = step === 'renew' ? {} : { fencing_token };
+      matchExactly(t, await post(`${base}/v1/leases/${lease_id}/${step}`, body), { lease_id });
     }
   }
   matchExactly(t, await post(`${main}/v1/leases/${lease_id.slice(0, 32)}/renew?shard=eu`), {

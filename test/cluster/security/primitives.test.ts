@@ -72,12 +72,14 @@ t.test('a set that has lost the verb on one name is neither renewed nor upgraded
   const { json } = await carol.acquire('c/1', { more_names: ['d/1'] });
   await operator.change('/v1/auth/roles/carol/revoke', { prefix: 'd/' });
   const statuses = [];
+  const present = { fencing_token: json.fencing_token };
   for (const what of ['renew', 'downgrade', 'upgrade']) {
-    statuses.push((await carol.post(`leases/${json.lease_id}/${what}`)).status);
+    const body = what === 'renew' ? {} : present;
+    statuses.push((await carol.post(`leases/${json.lease_id}/${what}`, body)).status);
   }
   t.strictSame(statuses, [403, 200, 403]);
   for (const what of ['upgrade', 'downgrade']) {
-    const other = await bob.post(`leases/${json.lease_id}/${what}`);
+    const other = await bob.post(`leases/${json.lease_id}/${what}`, present);
     t.equal(other.json.error.code, 'STALE_LEASE', `another principal’s ${what}`);
   }
   matchExactly(t, await lockOf('d/1'), {

@@ -39,6 +39,6 @@ testWithOldBuild(t, 'the clients of the last release pass their scenarios', asyn
 
 testWithOldBuild(t, 'the current clients work with nodes of the last release', async (t) => {
   const program = path.join(buildOldCommit('whole', commit), 'src/cli/main.js');
-  const runs = LANGUAGES.map((client) => ({ client, only: SAMPLE }));
+  const runs = LANGUAGES.map((client) => ({ client, only: [...SAMPLE, 'proclaim'] }));
   await testConformance(t, runs, { nodeProgram: () => program, hasSteadyLeader: false });
 });

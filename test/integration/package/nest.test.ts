@@ -30,10 +30,15 @@ const APPLICATION = `
   import { connect } from 'holdfast-client';
   const [port, file] = process.argv.slice(2);
   PROVIDER
+  const withLock = (client, ...rest) => client.withLock(...rest);
+  async function acquire(client, name, options, work) {
+    const lease = await client.acquire(name, options);
+    return work().finally(() => lease.release());
+  }
   class Deposits {
     constructor(locks) { this.locks = locks; }
     deposit() {
-      return this.locks.client.withLock(file, { ttlMs: 600000 }, async () => {
+      return FORM(this.locks.client, file, { ttlMs: 600000 }, async () => {
         const balance = Number(readFileSync(file, 'utf8'));
         console.log('working');
         await once(process.stdin.resume(), 'end');
@@ -60,18 +65,21 @@ const cluster = await Cluster.start({ test: t, nodes: 1 });
 const rival = await connect({ endpoints: cluster.endpoints });
 t.teardown(() => rival.close());
 
-for (const [hook, drains] of HOOKS.flatMap((each) =>
-  [true, false].map((d) => [each, d] as const),
-)) {
+const CASES = ['withLock', 'acquire'].flatMap((form) =>
+  HOOKS.flatMap((hook) => [true, false].map((drains) => ({ form, hook, drains }))),
+);
+
+for (const { form, hook, drains } of CASES) {
   t.test(
-    `a close in ${hook} ${drains ? 'with' : 'without'} a drain loses no deposit`,
+    `a close in ${hook} ${drains ? 'with' : 'without'} a drain loses no deposit of ${form}`,
     async (t) => {
       const provider = PROVIDER.replace('onApplicationShutdown', hook)
         .replace('127.0.0.1:7401', cluster.endpointList)
         .replace('20_000', drains ? '600_000' : '0');
-      const [file, port] = [`${hook}-${drains}`, (await reserveBasePort()) + 1];
+      const [file, port] = [`${form}-${hook}-${drains}`, (await reserveBasePort()) + 1];
       const balance = path.join(project, file);
-      writeFileSync(path.join(project, 'app.mjs'), APPLICATION.replace('PROVIDER', provider));
+      const source = APPLICATION.replace('PROVIDER', provider).replace('FORM', form);
+      writeFileSync(path.join(project, 'app.mjs'), source);
       writeFileSync(balance, '0');
       const app = spawn(process.execPath, ['app.mjs', String(port), file], { cwd: project });
       const ended = once(app, 'exit');
@@ -94,7 +102,7 @@ for (const [hook, drains] of HOOKS.flatMap((each) =>
       const isTold = !drains && hook !== 'onApplicationShutdown';
       await said(isTold ? 'has outlasted a close' : 'stopping');
       app.stdin.end();
-      t.equal(await first, isTold ? 'LEASE_EXPIRED' : 'ok');
+      t.equal(await first, isTold && form === 'withLock' ? 'LEASE_EXPIRED' : 'ok');
       await Promise.all([second, ended]);
       t.equal(readFileSync(balance, 'utf8'), '101');
     },

@@ -73,6 +73,11 @@ function refuseTtl(state: MachineState, lease: number, ttlMs: number, outcome: O
 
 function replaceMetadata(state: MachineState, command: Command, lease: number): void {
   const { leases, store } = state;
+  if (command.metadataOrder !== -1) {
+    // The holder has made a later change, which this late copy must not undo.
+    if (command.metadataOrder < (leases.metadataOrder[lease] as number)) return;
+    leases.metadataOrder[lease] = command.metadataOrder;
+  }
   const old = leases.metadata[lease] as number;
   if (old !== 0) store.release(old);
   leases.metadata[lease] = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);

@@ -1,6 +1,7 @@
 /** Reads and validates the snapshot rows of locks, and of the leases, delays and waits on them. */
 import type { RowReader } from '../../../collections/row-bytes.js';
 import { CAPACITY_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../../../limits.js';
+import { FEATURE_LEVEL_METADATA_ORDER } from '../../../schema/lock-commands.js';
 import { Mode } from '../../../schema/primitives.js';
 import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import { DEFAULT_OPTIONS, OPTION_COLUMNS, setOption } from '../../../schema/rows/lease-options.js';
@@ -44,6 +45,9 @@ function readLeaseTimes(state: MachineState, slot: number, input: RowReader): bo
   const ttlMs = input.number();
   const deadlineFloor = input.number();
   const metadata = readBytes(state, input);
+  const hasOrder = metadata !== 0 && state.featureLevel >= FEATURE_LEVEL_METADATA_ORDER;
+  const metadataOrder = hasOrder ? input.u32() : 0;
+  if (metadataOrder !== 0) leases.metadataOrder[slot] = metadataOrder;
   leases.grantedAt[slot] = grantedAt;
   leases.ttlMs[slot] = ttlMs;
   if (renewedAfter !== 0) leases.renewedAfter[slot] = renewedAfter;

@@ -6,6 +6,7 @@
 
 import { textBytes } from '../../../collections/byte-text.js';
 import type { RowWriter } from '../../../collections/row-bytes.js';
+import { FEATURE_LEVEL_METADATA_ORDER } from '../../../schema/lock-commands.js';
 import { OPTION_COLUMNS } from '../../../schema/rows/lease-options.js';
 import { type SettingName, SettingNumber } from '../../../schema/settings.js';
 import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
@@ -181,6 +182,9 @@ export function writeLease(
   out.number(leases.ttlMs[slot] as number);
   out.number(leases.deadlineFloor[slot] as number);
   writeBytes(state, leases.metadata[slot] as number, out);
+  if (leases.metadata[slot] !== 0 && state.featureLevel >= FEATURE_LEVEL_METADATA_ORDER) {
+    out.u32(leases.metadataOrder[slot] as number);
+  }
 }
 
 export function writeWait(

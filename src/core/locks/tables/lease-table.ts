@@ -20,13 +20,15 @@ export class LeaseTable extends ClaimTable {
   token = new Float64Array(CAPACITY_INITIAL);
   grantedAt = new Float64Array(CAPACITY_INITIAL);
   ttlMs = new Uint32Array(CAPACITY_INITIAL);
-  // The next three are 0 in a free row and stay 0 for most leases. A page of a column that is never
+  // The next four are 0 in a free row and stay 0 for most leases. A page of a column that is never
   // written takes no memory, so write them only with other values.
   /** Time from the grant to the last renewal of this lease itself, ms. */
   renewedAfter = new Float64Array(CAPACITY_INITIAL);
   /** The deadline before the last TTL change: a renewal never shortens a lease. */
   deadlineFloor = new Float64Array(CAPACITY_INITIAL);
   metadata = new Uint32Array(CAPACITY_INITIAL);
+  /** The highest `metadata_order` under its present id. It is 0 while there is no metadata. */
+  metadataOrder = new Uint32Array(CAPACITY_INITIAL);
   previousInSession = new Int32Array(CAPACITY_INITIAL);
   nextInSession = new Int32Array(CAPACITY_INITIAL);
   /** For rows with options: the list (slot-list.ts) of the lock's holders, or of its delays. */
@@ -72,6 +74,11 @@ export class LeaseTable extends ClaimTable {
     this.id2[slot] = id[2] as number;
     this.id3[slot] = id[3] as number;
     this.byId.insert(id[0] as number, slot);
+    this.clearOrder(slot);
+  }
+
+  private clearOrder(slot: number): void {
+    if (this.metadataOrder[slot] !== 0) this.metadataOrder[slot] = 0;
   }
 
   /** Turns a lease, which is in no list, into a delay that ends at `until`. */
@@ -81,6 +88,7 @@ export class LeaseTable extends ClaimTable {
     this.id0[slot] = this.id1[slot] = this.id2[slot] = this.id3[slot] = 0;
     this.session[slot] = NONE;
     this.ttlMs[slot] = this.renewedAfter[slot] = 0;
+    this.clearOrder(slot);
     this.deadlineFloor[slot] = until;
     this.endedRevision[slot] = endedRevision;
     this.delayCount += 1;
@@ -144,6 +152,7 @@ export class LeaseTable extends ClaimTable {
     if (metadata !== 0) {
       this.store.release(metadata);
       this.metadata[slot] = 0;
+      this.clearOrder(slot);
     }
     if (this.renewedAfter[slot] !== 0) this.renewedAfter[slot] = 0;
     if (this.deadlineFloor[slot] !== 0) this.deadlineFloor[slot] = 0;
@@ -185,7 +194,7 @@ export class LeaseTable extends ClaimTable {
     hash.numberAt(this.token, slot);
     hash.numberAt(this.grantedAt, slot);
     hash.number(this.renewedAt(slot));
-    hash.words(this.ttlMs[slot] as number, 0);
+    hash.words(this.ttlMs[slot] as number, this.metadataOrder[slot] as number);
     hash.numberAt(this.deadlineFloor, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
     if (this.isDelay(slot)) hash.numberAt(this.endedRevision, slot);

@@ -279,7 +279,7 @@ const REFINEMENTS: Readonly<Record<string, Properties>> = {
     fencing: FENCING,
     held: {
       ...nullable(FLAG),
-      description: 'false: a replay whose lease has ended; null: the check failed',
+      description: 'true, unless a replay in a session has ended (false) or was not checked (null)',
     },
   },
 };

@@ -65,7 +65,7 @@ function digitAt(text: string, at: number): number {
 
 const BEST_EFFORT_AT = Commands.Acquire.replyFields.findIndex(({ name }) => name === 'best_effort');
 
-/** Flat reply fields as JSON. A replay has no `expires_in_ms`, because its cluster time is old. */
+/** Flat reply fields as JSON. A replay's cluster time is old, so it gives no `expires_in_ms`. */
 function flatJson(
   fields: readonly FieldRow[],
   reply: Reply,

@@ -183,15 +183,15 @@ t.test('a close frees the locks of an unfinished acquireInOrder', async (t) => {
   t.equal(await isTaken('x'), false);
 });
 
-t.test('no call returns a lease that a close has freed', async (t) => {
+t.test('a close just after the grant keeps the lock only if the program gets the lease', async (t) => {
   for (const [kind, take] of Object.entries(PLAIN)) {
     let left = kind === 'resume' || kind === 'takeOverSession' ? 2 : 1;
     const { client, run, isTaken } = await site({
       onActivity: ({ kind }) => void (kind === 'acquired' && --left === 0 && client.close()),
     });
-    t.equal(await run(take(client).catch(({ code }) => code)), 'SHUTTING_DOWN', kind);
+    const hasGot = await run(take(client).then(Boolean, () => false));
     await run(client.close());
-    t.equal(await isTaken('x'), false, kind);
+    t.equal(await isTaken('x'), hasGot, kind);
   }
 });
 

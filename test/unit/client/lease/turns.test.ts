@@ -120,7 +120,7 @@ for (const end of ['close', 'loss']) {
       return first;
     });
     await clock.advance(10_500);
-    t.match(warnings, [/reentrant acquire of "x" has waited 10 s/]);
+    t.match(warnings.join(), /reentrant acquire of "x" has waited 10 s/);
     if (end === 'close') await run(client.close());
     else network.blackHole(main.address);
     t.match(await run(result.catch(({ code }) => code)), /SHUTTING_DOWN|LEASE_EXPIRED/);
