@@ -40,7 +40,10 @@ t.test('every example of the patterns prints what its comments say', async (t) =
     const printed: string[] = [];
     const log = (...words: unknown[]): number => printed.push(words.map(String).join(' '));
     const run = new Function('client', 'console', `${outputText}; return example();`);
-    await run(await connected(t), { log });
+    const own = await connected(t);
+    await run(own, { log });
+    await own.close();
+    for await (const { name, holders } of client.list('')) t.strictSame(holders, [], name);
     t.strictSame(printed, text.match(/(?<=; \/\/ ).*/g)?.slice());
   }
 });

@@ -78,7 +78,7 @@ t.test('a downgrade without the token is refused, and changes nothing', async (t
 });
 
 t.test('a late copy of a numbered proclaim does not undo a later one', async (t) => {
-  const { lease_id } = (await ask('POST', 'elections/e/campaign', { ...LONG, value: 'first' }))
+  const { lease_id } = (await ask('POST', 'elections/chief/campaign', { ...LONG, value: 'first' }))
     .json;
   for (const [value, metadata_order] of [
     ['old', 1],
@@ -86,9 +86,9 @@ t.test('a late copy of a numbered proclaim does not undo a later one', async (t)
     ['old', 1],
   ]) {
     const body = { lease_id, value, metadata_order };
-    t.equal((await ask('POST', 'elections/e/proclaim', body)).status, 200);
+    t.equal((await ask('POST', 'elections/chief/proclaim', body)).status, 200);
   }
-  t.equal((await ask('GET', 'locks/e')).json.holder.metadata, 'new');
+  t.equal((await ask('GET', 'locks/chief')).json.holder.metadata, 'new');
 });
 
 t.test('a body that is refused as a whole is told why', async (t) => {

@@ -108,7 +108,7 @@ t.test('a client that has lost its verb is in jeopardy, and its lock delay follo
   await t.rejects(lease.upgrade(), { code: 'FORBIDDEN' });
   await t.rejects(lease.renew(), { code: 'FORBIDDEN' });
   t.strictSame([lease.state, lease.mode, lease.deadlineMs], ['jeopardy', 'shared', deadlineMs]);
-  await client.close(60_000);
+  await client.close({ deadlineMs: 60_000, releaseAll: true });
   matchExactly(t, await lockOf('e/1'), { holder_count: 0, delay: 'lock_delay' });
 });
 
