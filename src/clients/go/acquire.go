@@ -58,6 +58,12 @@ func (c *Client) waitEnd(
 func (c *Client) acquireAs(
 	ctx context.Context, own *claim, t terms, began instant,
 ) (*Lease, error) {
+	warning, err := c.checkSelfWait(ctx, own.names, &t)
+	if err != nil {
+		return nil, err
+	} else if warning != nil {
+		defer warning.Stop()
+	}
 	waitUntil, isOfContext := c.waitEnd(ctx, began, fromMs(t.WaitMs))
 	isChosen := !isOfContext && t.WaitMs < toMs(forever)
 	standby := standby{until: waitUntil, outlastsOutages: t.outlastsOutages}

@@ -2,12 +2,35 @@
 
 package holdfast
 
-import "time"
+import (
+	"fmt"
+	"log"
+	"time"
+)
 
 // Logger takes a message, and then keys and values in turn. A *slog.Logger is one.
 type Logger interface {
 	Debug(message string, args ...any)
 	Warn(message string, args ...any)
+}
+
+// NoLogger, as Config.Logger, silences the client.
+var NoLogger Logger = noLogger{}
+
+type noLogger struct{}
+
+func (noLogger) Debug(string, ...any) {}
+
+func (noLogger) Warn(string, ...any) {}
+
+// standardLogger is the default. It gives warnings to the package log, a line each.
+type standardLogger struct{ noLogger }
+
+func (standardLogger) Warn(message string, args ...any) {
+	for at := 0; at+1 < len(args); at += 2 {
+		message += fmt.Sprintf(" %v=%q", args[at], fmt.Sprint(args[at+1]))
+	}
+	log.Print(message)
 }
 
 // ActivityKind says what has happened. Its text suits the label of a metric.

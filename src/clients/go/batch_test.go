@@ -221,7 +221,7 @@ func TestCloseEndsTheContextOfTokenFunc(t *testing.T) {
 	client.credentials.token.mu.Unlock()
 	go func() { _, _ = client.Acquire(context.WithValue(background, blockKey{}, true), "a") }()
 	<-asked
-	wantError(t, client.Close(), nil)
+	wantError(t, client.ReleaseAllAndClose(), nil)
 	waitFor(t, "the end of its context", func() bool { return len(ended) > 0 })
 }
 
@@ -288,6 +288,7 @@ func TestCloseEndsTheCallsOfABatch(t *testing.T) {
 	node.scripts.Store("/locks/0/", silence)
 	results := together(t, client, background, background)
 	waitFor(t, "the batch", func() bool { return node.saw("/locks/0/") > 0 })
+	client.SetStopTime(0)
 	wantError(t, client.Close(), nil)
 	wantError(t, (<-results[0]).err, ErrClosed)
 }

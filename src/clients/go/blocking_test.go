@@ -94,7 +94,7 @@ func TestACertificateFunctionThatBlocksLeavesItsLastCertificate(t *testing.T) {
 	config := Config{Endpoints: []string{node.URL}, TLS: own, Timeout: time.Hour}
 	client, err := Connect(background, config)
 	wantError(t, err, nil)
-	defer client.Close()
+	defer client.ReleaseAllAndClose()
 	b.renewAndLose(t, node, client)
 }
 
@@ -180,7 +180,7 @@ func TestASlowCertificateFunctionReplacesARefusedCertificate(t *testing.T) {
 	config := Config{Endpoints: []string{node.URL}, TLS: own, Timeout: time.Hour}
 	client, err := Connect(background, config)
 	wantError(t, err, nil)
-	defer client.Close()
+	defer client.ReleaseAllAndClose()
 	lease, err := client.Acquire(background, "a")
 	wantError(t, err, nil)
 	isRotated.Store(true)

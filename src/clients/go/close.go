@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	stopTime     = 2 * time.Second // Close waits this long for work that it has told to stop.
+	stopTime     = 2 * time.Second // Close waits this long for holders that it has told to stop.
 	lookTime     = 5 * time.Millisecond
 	closesMax    = 32  // Close works on this many sessions at a time.
 	keptNamesMax = 100 // The warning names at most this many locks.
@@ -28,18 +28,45 @@ type shutdown struct {
 	waitsEnded chan struct{}
 }
 
-// Close ends all calls, watches and goroutines, and gives up the client's locks:
+// Close ends all calls, watches and goroutines. It frees no lock that the program still holds, so
+// release your leases first:
 //
 //  1. Acquires and waits fail with ErrClosed, and the work of Lead is told to stop.
 //  2. For up to Config.DrainTimeout, other holders go on as usual.
-//  3. The leases that are still held become lost. Close waits up to 2 s for the work of WithLock,
-//     WithLocks and Lead to return, and renews its leases meanwhile.
-//  4. Close frees all locks except those whose work has not returned. Such a lock stays taken until
-//     its work returns or its lease expires.
+//  3. The leases that are still held become lost. Close renews them for up to 2 s, while it waits
+//     for their release, or for the work of WithLock, WithLocks and Lead to return.
+//  4. Close warns of the locks that remain. Each stays taken until that happens or it expires.
 //
-// Work that calls Close waits for itself for both times. A second call waits for the first, and
+// A holder that calls Close waits for itself for both times. A second call waits for the first, and
 // returns nil. After an error, the cluster frees the locks when their leases expire.
-func (c *Client) Close() (err error) {
+func (c *Client) Close() error { return c.close(false) }
+
+// ReleaseAllAndClose is Close for a program whose work has all stopped. It also frees the leases of
+// Acquire, Elect and Resume that were not released, even after an earlier Close. The work of
+// WithLock, WithLocks and Lead still keeps its lock until it returns.
+func (c *Client) ReleaseAllAndClose() error {
+	err := c.close(true)
+	sessions, _, _ := c.allSessions()
+	var kept []*Lease // Only an earlier Close leaves any.
+	for _, s := range sessions {
+		kept = append(kept, s.keptPlainLeases()...)
+	}
+	var isDown atomic.Bool
+	failure := inParallel(kept, 2*batchItemsMax, func(l *Lease) error {
+		if isDown.Load() {
+			return nil
+		}
+		err := l.freeAfterClose(nil)
+		isDown.CompareAndSwap(false, errors.Is(err, ErrUnavailable))
+		return err
+	})
+	if failure != nil {
+		return failure
+	}
+	return err
+}
+
+func (c *Client) close(releasesAll bool) (err error) {
 	c.closeOnce.Do(func() {
 		c.isClosing.Store(true)
 		if c.config.DrainTimeout > 0 {
@@ -48,7 +75,7 @@ func (c *Client) Close() (err error) {
 		c.mu.Lock()
 		c.stop()
 		c.mu.Unlock()
-		err = c.closeSessions()
+		err = c.closeSessions(releasesAll)
 		c.goroutines.Wait()
 		c.monitor.stop()
 		c.interrupt()
@@ -115,11 +142,11 @@ func (c *Client) endWaits(sessions []*session) {
 }
 
 // closeSessions tells the holders of a closed client, and frees what no work relies on.
-func (c *Client) closeSessions() error {
+func (c *Client) closeSessions(releasesAll bool) error {
 	sessions, further, shared := c.allSessions()
 	var working []*session
 	for _, s := range sessions {
-		s.tellAll()
+		s.tellAll(releasesAll)
 		if s.hasWork() {
 			working = append(working, s)
 		}
@@ -188,7 +215,8 @@ func (c *Client) warnOfKept(working []*session) {
 	sort.Strings(names)
 	if len(names) > 0 {
 		c.log.warn(
-			"work has outlasted the close, so its locks stay taken until it returns or they expire",
+			"locks were still held at the close, and stay taken until their release or expiry; "+
+				"release them before Close, or use ReleaseAllAndClose once all work has stopped",
 			"locks", names[:lesser(len(names), keptNamesMax)], "count", len(names),
 		)
 	}

@@ -84,7 +84,7 @@ func TestCloseKeepsTheLocksOfWorkUntilItReturns(t *testing.T) {
 	c := startJob(client, "c", WithLockDelay(time.Hour))
 	_, err := client.Acquire(background, "plain")
 	wantError(t, err, nil)
-	wantError(t, client.Close(), nil)
+	wantError(t, client.ReleaseAllAndClose(), nil)
 	wantError(t, client.Close(), nil)
 	wantError(t, a.ctx.Err(), context.Canceled)
 	wantError(t, a.lease.Release(background), ErrLeaseLost)
@@ -242,7 +242,8 @@ func TestTheReleasesOfACloseGoInBatches(t *testing.T) {
 		for at := 0; at < count && drain == 0; at++ {
 			_, _ = client.Acquire(background, fmt.Sprint("plain", at))
 		}
-		open, closed := holdBatches(client), closeAsync(client)
+		open, closed := holdBatches(client), make(chan error, 1)
+		go func() { closed <- client.ReleaseAllAndClose() }()
 		if drain == 0 {
 			waitFor(t, "the releases", func() bool { return queuedOf(client) >= batchItemsMax })
 			open()
@@ -280,7 +281,7 @@ func TestCloseReturnsWithTheClusterDown(t *testing.T) {
 		_, _ = client.Acquire(background, fmt.Sprint(at), WithDetachable(), WithTTL(time.Hour))
 	}
 	node.scripts.Store("DELETE", silence)
-	wantError(t, client.Close(), ErrUnavailable)
+	wantError(t, client.ReleaseAllAndClose(), ErrUnavailable)
 	wantError(t, j.finish(), ErrLeaseLost)
 	waitForNoGoroutine(t)
 }

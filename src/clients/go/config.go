@@ -45,7 +45,7 @@ type Config struct {
 	// TLS has your own settings, in place of the three files.
 	TLS *tls.Config
 	// Logger gets outages, failed renewals and lost leases as warnings, and failed attempts at the
-	// debug level.
+	// debug level. By default, warnings go to the standard logger. NoLogger silences them.
 	Logger Logger
 	// OnActivity hears of acquires, releases, renewals and losses, from any goroutine. It must not
 	// block.

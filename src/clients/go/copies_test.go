@@ -23,7 +23,7 @@ func TestCopiesWithTheSameRandomBytesSendDifferentRequestIDs(t *testing.T) {
 	node, first := start(t)
 	second, err := Connect(background, first.config)
 	wantError(t, err, nil)
-	defer second.Close()
+	defer second.ReleaseAllAndClose()
 	node.scripts.Store("/leases?", refuse("SESSION_EXPIRED", ""))
 	id := strings.Repeat("0", 32)
 	for _, client := range []*Client{first, second} {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestCloseKeepsOnlyTheLockOfALeaderAtWork(t *testing.T) {
+func TestReleaseAllAndCloseKeepsOnlyTheLockOfALeaderAtWork(t *testing.T) {
 	t.Parallel()
 	node, client := start(t)
 	_, err := client.Acquire(background, "other")
@@ -18,7 +18,7 @@ func TestCloseKeepsOnlyTheLockOfALeaderAtWork(t *testing.T) {
 	acquireAsync(background, client, "busy", WithWait(Forever))
 	waitFor(t, "the stream", func() bool { return node.saw("/sessions/s/watch") > 0 })
 	wantError(t, client.Lead(background, "a", "me", func(context.Context, *Leadership) error {
-		wantError(t, client.Close(), nil)
+		wantError(t, client.ReleaseAllAndClose(), nil)
 		cancels, releases := node.saw("DELETE /v1/requests"), node.saw("DELETE /v1/leases/other")
 		if all := node.saw("DELETE"); cancels != 1 || releases != 1 || all != 2 {
 			t.Error(cancels, "cancels and", releases, "releases among", all)

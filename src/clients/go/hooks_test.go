@@ -6,9 +6,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -185,4 +187,31 @@ func TestOwnTLSSettingsAndATokenFunctionAreUsed(t *testing.T) {
 	client, err := Connect(background, config)
 	wantError(t, err, nil)
 	wantError(t, client.Close(), nil)
+}
+
+type logWriter chan string
+
+func (w logWriter) Write(line []byte) (int, error) {
+	w <- string(line)
+	return len(line), nil
+}
+
+func TestWarningsGoToTheStandardLoggerUnlessItIsSilenced(t *testing.T) {
+	written := make(logWriter, 10_000)
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(written)
+	for _, config := range []Config{{Logger: NoLogger}, {}} {
+		_, client := startWith(t, config)
+		client.SetStopTime(0)
+		client.log.debug("own debug message")
+		mustAcquire(t, client, fmt.Sprint("own ", config.Logger == nil))
+		wantError(t, client.Close(), nil)
+	}
+	line := ""
+	for !strings.Contains(line, "own ") {
+		line = <-written
+	}
+	if !strings.HasSuffix(line, ` locks="[own true]" count="1"`+"\n") {
+		t.Fatal(line)
+	}
 }

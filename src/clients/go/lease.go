@@ -56,7 +56,7 @@ type Lease struct {
 	expiresAt  int64   // The cluster ends the lease at this cluster time, in ms.
 	err        error
 	isFinished bool // The lease was released, and not by ReleaseUnfinished.
-	isKept     bool // Close has told the work under this lease, and that work has not returned.
+	isKept     bool // Close has told the holder, which has not given the lease up yet.
 }
 
 // Token returns the fencing token. Pass it to the guard of whatever you write to.
@@ -131,13 +131,22 @@ func (l *Lease) Remaining() time.Duration {
 
 // Release gives the lock up. It returns an error that matches ErrLeaseLost if the lease was lost
 // before. If ctx ends or the cluster cannot be reached, the release goes on in the background. A
-// second release does nothing.
+// second release does nothing. A lease that Client.Close has ended counts as lost, but its lock is
+// freed only by this call, which then takes up to 2 s whatever ctx says.
 func (l *Lease) Release(ctx context.Context) error { return l.release(ctx, finished) }
 
 // ReleaseUnfinished is Release for work that may still be under way, so the lock delay follows.
 func (l *Lease) ReleaseUnfinished(ctx context.Context) error { return l.release(ctx, unfinished) }
 
 func (l *Lease) release(ctx context.Context, kind releaseKind) error {
+	err := l.releaseIfHeld(ctx, kind)
+	if err != nil && l.terms.work == noWork {
+		_ = l.freeAfterClose(err) // Other work gives its lock up by returning.
+	}
+	return err
+}
+
+func (l *Lease) releaseIfHeld(ctx context.Context, kind releaseKind) error {
 	s := l.session
 	s.mu.Lock()
 	err := l.checkLocked()
@@ -219,7 +228,9 @@ func (l *Lease) loseLocked(code, reason string) {
 		}
 		c := l.session.client
 		loss := Activity{Lost, l.Name(), l, now() - l.since, l.err}
-		c.log.warn("a lease is lost", "lock", loss.Name, "token", l.Token(), "error", loss.Err)
+		if reason != closedReason { // Close warns once, of the locks that stay taken.
+			c.log.warn("a lease is lost", "lock", loss.Name, "token", l.Token(), "error", loss.Err)
+		}
 		go c.config.report(loss)
 	}
 }

@@ -2,13 +2,17 @@
 
 package holdfast
 
-import "context"
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
 
 // Context returns a child of parent that is cancelled when the lease is lost or released.
 func (l *Lease) Context(parent context.Context) (context.Context, context.CancelFunc) {
 	inner, cancel := withCancelCause(parent)
 	outer, _ := parent.Value(leaseKey{}).(*leaseContext)
-	ctx := &leaseContext{inner, l, cancel, outer}
+	ctx := &leaseContext{Context: inner, lease: l, cancel: cancel, parent: parent, outer: outer}
 	go func() {
 		select {
 		case <-l.done:
@@ -26,7 +30,9 @@ type leaseContext struct {
 	context.Context
 	lease  *Lease
 	cancel func(error)
+	parent context.Context
 	outer  *leaseContext // This is the context of an enclosing WithLock, or nil.
+	probes atomic.Int32  // This many calls of endsWithoutDeadline are under way.
 }
 
 func (c *leaseContext) refresh() context.Context {
@@ -47,6 +53,50 @@ func (c *leaseContext) Value(key any) any {
 		return c
 	}
 	return c.Context.Value(key)
+}
+
+// probeZone marks the zero time that a probed leaseContext returns.
+var probeZone = time.FixedZone("UTC", 0)
+
+func (c *leaseContext) Deadline() (time.Time, bool) {
+	deadline, ok := c.Context.Deadline()
+	if !ok && c.probes.Load() > 0 {
+		return time.Time{}.In(probeZone), false
+	}
+	return deadline, ok
+}
+
+// endsWithoutDeadline says whether ctx, which has the values of c, is cancelled with c and has no
+// deadline. Values cannot tell that, because they also pass through context.WithoutCancel, and a
+// WithCancel on top of that has a Done again. Deadline passes through exactly the contexts that
+// hand a cancellation down and have no deadline of their own.
+func (c *leaseContext) endsWithoutDeadline(ctx context.Context) bool {
+	c.probes.Add(1)
+	defer c.probes.Add(-1)
+	deadline, ok := ctx.Deadline()
+	return !ok && deadline.Location() == probeZone && ctx.Done() != nil
+}
+
+// leasesThatEnd returns the distinct leases whose end cancels ctx, or none if it has a deadline.
+func (c *leaseContext) leasesThatEnd(ctx context.Context) (leases []*Lease) {
+	for ; c != nil && c.endsWithoutDeadline(ctx); ctx, c = c.parent, c.outer {
+		if indexOf(leases, c.lease) < 0 {
+			leases = append(leases, c.lease)
+		}
+	}
+	return leases
+}
+
+// holdsAny says whether this or an enclosing context has had a lease on one of the names.
+func (c *leaseContext) holdsAny(names []string) bool {
+	for ; c != nil; c = c.outer {
+		for _, name := range names {
+			if indexOf(c.lease.claim.names, name) >= 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // closestName returns the lock of an enclosing context that a move of name most likely pauses too,

@@ -87,7 +87,7 @@ func (c *fakeCluster) connect(t *testing.T) *Client {
 	override(t, &quietTime, time.Hour)
 	client, err := Connect(background, Config{Endpoints: c.endpoints, Timeout: 10 * time.Hour})
 	wantError(t, err, nil)
-	t.Cleanup(func() { _ = client.Close() })
+	t.Cleanup(func() { _ = client.ReleaseAllAndClose() })
 	take(t, client, "first")
 	return client
 }

@@ -36,7 +36,8 @@ func relative(prefix, name string) (_ string, isInside bool) {
 }
 
 // Acquire takes a lock. It waits in the lock's queue until ctx ends, or for the time of WithWait.
-// ctx limits only this call: the lease lasts until it is released or lost.
+// ctx limits only this call: the lease lasts until it is released or lost. It fails with
+// ErrDeadlock if it would wait for ever, because ctx is that of a lease on the same lock.
 func (v *view) Acquire(ctx context.Context, name string, options ...Option) (*Lease, error) {
 	return v.AcquireAll(ctx, []string{name}, options...)
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -100,6 +101,10 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	_ = json.Unmarshal(body, &answer)
 	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+	if ids, ok := answer["request_ids"].([]any); ok {
+		// The client takes an answer without results for a proxy's page, and asks again.
+		answer["results"] = make([]struct{}, len(ids))
+	}
 	n.requests.Store(fmt.Sprint(line, " ", answer["request_id"]), true)
 	n.scripts.Range(func(word, each any) bool {
 		if strings.Contains(line, word.(string)) {
@@ -170,7 +175,7 @@ func startWith(t *testing.T, config Config) (*fakeNode, *Client) {
 	config.Endpoints, config.Timeout = []string{node.URL}, 10*time.Minute
 	client, err := Connect(context.Background(), config)
 	wantError(t, err, nil)
-	t.Cleanup(func() { _ = client.Close() })
+	t.Cleanup(func() { _ = client.ReleaseAllAndClose() })
 	return node, client
 }
 
@@ -196,6 +201,7 @@ func waitFor(t *testing.T, what string, condition func() bool) {
 // TestMain gives the examples a node.
 func TestMain(m *testing.M) {
 	os.Clearenv()
+	log.SetOutput(io.Discard)
 	closeTime, probeTime, waitSilenceTime = 10*time.Minute, 10*time.Minute, 10*time.Minute
 	lateAnswerTime, lateTime, pingTime = 10*time.Minute, 10*time.Minute, 10*time.Minute
 	node := httptest.NewServer(&fakeNode{})

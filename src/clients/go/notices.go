@@ -65,17 +65,26 @@ func (n *notices) flush() {
 	}
 }
 
-// queuedLog never waits for its Logger, which may be nil.
+// queuedLog never waits for its Logger.
 type queuedLog struct {
-	logger Logger
-	lines  notices
+	logger   Logger
+	hasDebug bool // The program has given a logger that may want debug messages.
+	lines    notices
 
 	mu         sync.Mutex
 	quietUntil map[[2]string]instant // The key is a topic and a kind of cause.
 }
 
+func (l *queuedLog) start(logger Logger) {
+	l.logger, l.quietUntil = logger, map[[2]string]instant{}
+	l.hasDebug = logger != nil && logger != NoLogger
+	if logger == nil {
+		l.logger = standardLogger{}
+	}
+}
+
 func (l *queuedLog) debug(message string, args ...any) {
-	if l.logger != nil {
+	if l.hasDebug {
 		l.lines.post(func() { l.logger.Debug("holdfast: "+message, printable(args)...) })
 	}
 }

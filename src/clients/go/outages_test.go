@@ -64,7 +64,7 @@ func startSite(t *testing.T, hasDeadEndpoint bool) *site {
 		s.client, _ = Connect(background, config)
 		return s.client != nil
 	})
-	t.Cleanup(func() { _ = s.client.Close() })
+	t.Cleanup(func() { _ = s.client.ReleaseAllAndClose() })
 	return s
 }
 

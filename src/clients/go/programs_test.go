@@ -1,5 +1,8 @@
 // Runs seeded programs of users against the test double. Each run has one fault at one step, and
-// from then on a rival tries to deposit at every step. No accepted deposit may vanish.
+// from then on a rival tries to deposit at every step. No accepted deposit may vanish, no acquire
+// may wait for itself, and afterwards every lock that the program has given up can be taken again.
+//
+// The files programs*_test.go also run against the client of 0.6.0, whose faults they must find.
 
 package holdfast_test
 
@@ -19,76 +22,14 @@ import (
 
 const programCount = 14
 
-var (
-	// The client sees the begin and the end of the first three.
-	blockForms   = []string{"WithLock", "WithLocks", "Lead", "Acquire and defer", "dropped lease"}
-	wrapperForms = []string{"retry", "goroutine", "panic and recover", "Goexit"}
-	leafForms    = []string{"deposit", "deposit", "check ctx", "check lease", "Verify"}
-	faultKinds   = []string{"loss", "close inside", "close outside", "close with a drain"}
-)
-
-type statement struct {
-	form string
-	lock string // Only a block has one.
-	body []statement
-}
-
-func generate(random *rand.Rand, path string, depth int) statement {
-	pick := func(forms []string) string { return forms[random.Intn(len(forms))] }
-	var s statement
-	switch choice := random.Intn(4); {
-	case depth == 0 || (choice == 0 && depth < 3):
-		s = statement{form: pick(blockForms), lock: path}
-		s.body = []statement{{form: "deposit"}}
-	case choice == 1 && depth < 3:
-		s = statement{form: pick(wrapperForms)}
-	default:
-		return statement{form: pick(leafForms)}
-	}
-	for _, branch := range []string{"a", "b"} {
-		s.body = append(s.body, generate(random, path+branch, depth+1))
-	}
-	random.Shuffle(len(s.body), func(a, b int) { s.body[a], s.body[b] = s.body[b], s.body[a] })
-	return s
-}
-
-func (s statement) text(depth int) string {
-	text := strings.Repeat("  ", depth) + s.form + " " + s.lock + "\n"
-	for _, each := range s.body {
-		text += each.text(depth + 1)
-	}
-	return text
-}
-
-// store is one balance. With isFenced, it checks the token of each read and write.
-type store struct {
-	isFenced          bool
-	mark              int64
-	balance, accepted int
-}
-
-func (s *store) admits(token int64) bool {
-	if token > s.mark {
-		s.mark = token
-	}
-	return !s.isFenced || token == s.mark
-}
-
-// deposit returns its second half, which writes.
-func (s *store) deposit(token int64) (write func()) {
-	isRead, balance := s.admits(token), s.balance
-	return func() {
-		if isRead && s.admits(token) {
-			s.balance, s.accepted = balance+1, s.accepted+1
-		}
-	}
-}
+var faultKinds = []string{"loss", "close inside", "close outside", "close with a drain"}
 
 // holding is what the statements in a block know.
 type holding struct {
 	lock  string
 	token int64
-	lease *holdfast.Lease // A dropped lease is nil.
+	lease *holdfast.Lease // A dropped lease is nil, and so is its context.
+	ctx   context.Context
 }
 
 // execution is one run of a program. Only one of its goroutines runs at a time.
@@ -99,21 +40,32 @@ type execution struct {
 	faultAt, at   int
 	open          []string // These are the locks of the enclosing blocks.
 	stores        map[string][]*store
+	isDropped     map[string]bool
+	onStep        func() // The next step calls this, if it is set.
+	problems      []string
+}
+
+func (e *execution) depositAtOnce(_ context.Context, lease *holdfast.Lease) error {
+	for _, name := range lease.Names() {
+		for _, s := range e.stores[name] {
+			s.deposit(lease.Token())()
+		}
+	}
+	return nil
 }
 
 func (e *execution) step() {
+	if e.onStep != nil {
+		e.onStep()
+		e.onStep = nil
+	}
 	e.at++
 	if e.at == e.faultAt {
 		e.inject()
 	}
 	for at := 0; e.at >= e.faultAt && at < len(e.open); at++ {
-		deposit := func(_ context.Context, lease *holdfast.Lease) error {
-			for _, s := range e.stores[e.open[at]] {
-				s.deposit(lease.Token())()
-			}
-			return nil
-		}
-		_ = e.rival.WithLock(context.Background(), e.open[at], deposit, holdfast.WithWait(0))
+		try := holdfast.WithWait(0)
+		_ = e.rival.WithLock(context.Background(), e.open[at], e.depositAtOnce, try)
 	}
 }
 
@@ -122,10 +74,8 @@ func (e *execution) inject() {
 	case "loss":
 		e.node.Revoke(e.open[e.at%len(e.open)])
 	case "close inside":
-		e.client.SetStopTime(0)
 		_ = e.client.Close()
 	default:
-		e.client.SetStopTime(time.Hour)
 		go e.client.Close()
 		for err := error(nil); !errors.Is(err, holdfast.ErrClosed); {
 			_, err = e.client.TryAcquire(context.Background(), e.open[0]) // This is busy till then.
@@ -163,6 +113,16 @@ func (e *execution) run(ctx context.Context, s statement, h holding) (err error)
 		} else if h.lease != nil {
 			return h.lease.Err()
 		}
+	case "nested acquire":
+		e.step()
+		if h.ctx != nil {
+			e.runNested(h)
+		}
+	case "cancelled goroutine":
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		e.onStep = cancel // The goroutine works on, and its caller waits for it.
+		return e.runApart(ctx, s, h)
 	case "retry":
 		if e.runAll(ctx, s.body, h) != nil {
 			return e.runAll(context.Background(), s.body, h)
@@ -194,11 +154,25 @@ func (e *execution) runApart(ctx context.Context, s statement, h holding) (err e
 	return err
 }
 
+// runNested calls a helper that takes the lock of its block, and waits without a limit.
+func (e *execution) runNested(h holding) {
+	ctx, cancel := context.WithCancel(h.ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- e.client.WithLock(ctx, h.lock, e.depositAtOnce) }()
+	for len(done) == 0 {
+		time.Sleep(time.Millisecond)
+		if len(done) == 0 && ctx.Err() == nil && e.node.Get(h.lock).Waiters > 0 {
+			e.problems = append(e.problems, h.lock+" waits for itself")
+			cancel()
+		}
+	}
+}
+
 func (e *execution) runBlock(ctx context.Context, s statement) error {
 	lock, try := e.prefix+s.lock, holdfast.WithWait(0)
-	isPlain := s.form == "Acquire and defer" || s.form == "dropped lease"
 	if e.stores[lock] == nil {
-		e.stores[lock] = []*store{{isFenced: true}, {isFenced: isPlain || e.fault == "loss"}}
+		e.stores[lock] = []*store{{isFenced: true}, {isFenced: e.fault == "loss"}}
 	}
 	inside := func(ctx context.Context, h holding) error {
 		e.open = append(e.open, lock)
@@ -209,7 +183,7 @@ func (e *execution) runBlock(ctx context.Context, s statement) error {
 		return e.runAll(context.WithValue(ctx, exitKey{}, nil), s.body, h)
 	}
 	work := func(ctx context.Context, lease *holdfast.Lease) error {
-		return inside(ctx, holding{lock, lease.Token(), lease})
+		return inside(ctx, holding{lock, lease.Token(), lease, ctx})
 	}
 	switch s.form {
 	case "WithLock":
@@ -224,20 +198,61 @@ func (e *execution) runBlock(ctx context.Context, s statement) error {
 			return work(c, l.Lease)
 		}, try)
 	}
-	lease, err := e.client.Acquire(ctx, lock, try)
+	lease, err := e.acquire(ctx, s.form, lock)
 	if err != nil {
 		return err
-	} else if s.form == "dropped lease" {
+	} else if s.form == dropped {
 		token := lease.Token()
+		e.isDropped[lock] = true
 		runtime.GC()
-		return inside(ctx, holding{lock, token, nil})
+		return inside(ctx, holding{lock: lock, token: token})
 	}
-	defer lease.Release(context.Background())
-	return work(ctx, lease)
+	held, cancel := lease.Context(ctx)
+	defer cancel()
+	if s.form == "inline Acquire and Release" {
+		// A correct program of this form does not panic, which would skip the release.
+		err = work(context.WithValue(held, exitKey{}, nil), lease)
+		_ = lease.Release(ctx)
+		return err
+	}
+	defer lease.Release(ctx)
+	return inside(ctx, holding{lock, lease.Token(), lease, held})
+}
+
+func (e *execution) acquire(ctx context.Context, form, lock string) (*holdfast.Lease, error) {
+	switch form {
+	case "Elect and defer":
+		leadership, err := e.client.Elect(ctx, lock, "", holdfast.WithWait(0))
+		if err != nil {
+			return nil, err
+		}
+		return leadership.Lease, nil
+	case "Resume and defer":
+		sent, err := e.client.TryAcquire(ctx, lock, holdfast.WithDetachable())
+		if err != nil {
+			return nil, err
+		}
+		ticket, _ := sent.Detach(context.Background())
+		return e.client.Resume(context.Background(), ticket)
+	}
+	return e.client.TryAcquire(ctx, lock)
+}
+
+// lockAgain takes each lock that the program has given up, or else each that it has dropped.
+func (e *execution) lockAgain(client *holdfast.Client, isDropped bool, wait time.Duration) {
+	for lock := range e.stores {
+		if e.isDropped[lock] != isDropped {
+			continue
+		}
+		err := client.WithLock(context.Background(), lock, e.depositAtOnce, holdfast.WithWait(wait))
+		if err != nil {
+			e.problems = append(e.problems, fmt.Sprint(lock, " cannot be locked again: ", err))
+		}
+	}
 }
 
 // judge runs the program, and returns what is wrong.
-func (e *execution) judge(program statement) (problems []string) {
+func (e *execution) judge(program statement) []string {
 	config := holdfast.Config{Endpoints: []string{e.node.URL}, Timeout: time.Hour}
 	if e.fault == "close with a drain" {
 		config.DrainTimeout = time.Millisecond
@@ -246,20 +261,29 @@ func (e *execution) judge(program statement) (problems []string) {
 	if err != nil {
 		return []string{err.Error()}
 	}
-	e.client, e.stores = client, map[string][]*store{}
+	e.client, e.stores, e.isDropped = client, map[string][]*store{}, map[string]bool{}
+	client.SetStopTime(time.Hour)
+	if e.fault == "close inside" || strings.Contains(program.text(0), dropped) {
+		client.SetStopTime(0) // Close would wait in vain.
+	}
 	_ = e.run(context.Background(), program, holding{})
+	if e.fault == "loss" {
+		e.lockAgain(client, false, time.Minute) // A release may be going on in the background.
+	}
 	_ = client.Close()
+	e.lockAgain(e.rival, false, 0)
+	if newer, ok := any(client).(interface{ ReleaseAllAndClose() error }); ok {
+		_ = newer.ReleaseAllAndClose()
+	}
+	e.lockAgain(e.rival, true, 0)
 	for lock, stores := range e.stores {
 		for _, s := range stores {
 			if s.balance != s.accepted {
-				problems = append(problems, fmt.Sprintf("%s has lost a deposit: %+v", lock, *s))
+				e.problems = append(e.problems, fmt.Sprintf("%s has lost a deposit: %+v", lock, *s))
 			}
 		}
-		if e.node.Get(lock).Holder != nil {
-			problems = append(problems, lock+" is still taken")
-		}
 	}
-	return problems
+	return e.problems
 }
 
 func TestNoProgramLosesADeposit(t *testing.T) {

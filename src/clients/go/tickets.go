@@ -139,6 +139,8 @@ func (s *session) adoptOnlyLease(ctx context.Context, prefix string) (*Lease, er
 			HoldMsMin   int64 `json:"hold_ms_min"`
 			LockDelayMs int64 `json:"lock_delay_ms"`
 			BestEffort  bool  `json:"best_effort"`
+			Permits     int
+			Capacity    int
 		}
 	}
 	for page.NextToken = new(int64); len(page.Leases) == 0; {
@@ -159,7 +161,10 @@ func (s *session) adoptOnlyLease(ctx context.Context, prefix string) (*Lease, er
 	l := &Lease{
 		session: s, grant: row.grant, done: make(chan struct{}), since: now(),
 		claim: &claim{names: row.Names, placed: make(chan struct{})},
-		terms: terms{HoldMsMin: row.HoldMsMin, LockDelayMs: row.LockDelayMs, prefix: prefix},
+		terms: terms{
+			HoldMsMin: row.HoldMsMin, LockDelayMs: row.LockDelayMs, prefix: prefix,
+			Permits: row.Permits, Capacity: row.Capacity,
+		},
 
 		renewedAt: sentAt, expiresAt: row.ExpiresAt,
 		deadline: safeDeadline(sentAt, row.ExpiresAt-renewal.ClusterTime),

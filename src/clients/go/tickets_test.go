@@ -47,7 +47,7 @@ func interruptedResume(
 	if worker, err = holdfast.Connect(background, config); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = worker.Close() })
+	t.Cleanup(func() { _ = worker.ReleaseAllAndClose() })
 	_, err = worker.Resume(ctx, ticket)
 	var failure *holdfast.Error
 	if !errors.As(err, &failure) || failure.Outcome != "unknown" {

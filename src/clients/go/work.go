@@ -1,15 +1,17 @@
-// Runs the work of WithLock and Lead, and keeps its lock when the client is closed meanwhile.
+// Runs the work of WithLock and Lead, and keeps the locks of all holders when the client is closed.
 //
 // Invariants:
-//   - A lease belongs to its work from the moment of its adoption, and a closing client adopts
-//     none. So Close sees all work that has begun or will begin.
+//   - A lease belongs to the program from the moment of its adoption, and a closing client adopts
+//     none. So Close sees every lease under which work has begun or will begin.
 //   - s.kept is the number of leases of s with isKept. Such a lease is never released, and s is not
 //     closed while s.kept > 0.
+//   - Only the program ends isKept: its work returns, or it releases a plain lease, which is one
+//     with noWork. ReleaseAllAndClose is the release of all plain leases.
 //
 // For example, work has read a balance of 100 when Close tells it to stop. It does not look at its
 // context, and writes 110. If Close had freed the lock, a rival could have read 100 too, and one
 // deposit would vanish. So the lease counts as lost here, but stays held in the cluster until the
-// work returns or the lease expires.
+// program gives it up or it expires.
 
 package holdfast
 
@@ -48,7 +50,7 @@ func (l *Lease) run(ctx context.Context, work func(context.Context, *Lease) erro
 		if failure == nil {
 			return
 		}
-		l.freeAfterClose(failure)
+		_ = l.freeAfterClose(failure)
 		var lost *Error
 		if errors.As(failure, &lost) && lost.Is(ErrLeaseLost) && !errors.Is(err, ErrLeaseLost) {
 			both := *lost
@@ -81,7 +83,7 @@ func withoutOtherWork(err error) error {
 	return &own
 }
 
-// keepLocked tells the work under a held lease to stop, and leaves the release to its return.
+// keepLocked tells the holder of a lease to stop, and leaves the release to it.
 func (l *Lease) keepLocked() {
 	if l.err == nil {
 		l.isKept = true
@@ -101,12 +103,12 @@ func (s *session) tellLeaders() {
 }
 
 // tellAll ends all leases. The client is closed, so none is released in the background.
-func (s *session) tellAll() {
+func (s *session) tellAll(releasesAll bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.isTold = true
 	for _, l := range s.leases {
-		if l.terms.work != noWork {
+		if l.terms.work != noWork || !releasesAll {
 			l.keepLocked()
 		} else {
 			l.loseLocked("SESSION_EXPIRED", closedReason)
@@ -120,10 +122,10 @@ func (s *session) hasWork() bool {
 	return s.kept > 0
 }
 
-// freeAfterClose frees the lock of work that has returned, if Close is why its release failed.
+// freeAfterClose frees a lock that the program has given up, if Close is why its release failed.
 // After an error, the lease expires. It does not wait for Close, which may be waiting for the work
 // that encloses this one.
-func (l *Lease) freeAfterClose(failure error) {
+func (l *Lease) freeAfterClose(failure error) (err error) {
 	s, c := l.session, l.session.client
 	s.mu.Lock()
 	wasKept, kind := l.isKept, l.releaseKindLocked()
@@ -131,20 +133,27 @@ func (l *Lease) freeAfterClose(failure error) {
 		l.isKept = false
 		s.kept--
 	}
+	if s.kept < 0 {
+		panic("holdfast: a kept lease must be given up only once")
+	}
 	isLast := wasKept && s.kept == 0 && s.isTold
 	s.mu.Unlock()
 	if !wasKept && failure != ErrClosed {
-		return
+		return nil
 	}
 	<-c.waitsEnded
 	ctx, cancel := context.WithTimeout(closing, closeTime)
 	defer cancel()
 	if isLast {
-		_ = s.closeAfterWork()
+		err = s.closeAfterWork()
 	} else {
-		_ = s.release(ctx, l.grant.ID, l.terms, kind)
+		err = s.release(ctx, l.grant.ID, l.terms, kind)
 	}
 	c.monitor.stopIfIdle()
+	if isFinal(err) {
+		return nil
+	}
+	return err
 }
 
 func (l *Lease) releaseKindLocked() releaseKind {
@@ -193,6 +202,17 @@ func (s *session) closeExceptWork() error {
 		}
 		return nil
 	})
+}
+
+func (s *session) keptPlainLeases() (leases []*Lease) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.leases {
+		if l.isKept && l.terms.work == noWork {
+			leases = append(leases, l)
+		}
+	}
+	return leases
 }
 
 func (s *session) keptNames() (names []string) {

@@ -69,7 +69,7 @@ func (n *Node) ClientWith(config holdfast.Config) *holdfast.Client {
 	if err != nil {
 		n.t.Fatalf("holdfasttest: cannot connect: %v", err)
 	}
-	n.t.Cleanup(func() { _ = client.Close() })
+	n.t.Cleanup(func() { _ = client.ReleaseAllAndClose() })
 	return client
 }
 

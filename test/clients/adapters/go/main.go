@@ -37,6 +37,7 @@ type request struct {
 
 	TokenFunction bool `json:"token_function"`
 	HungHook      bool `json:"hung_hook"`
+	ReleaseAll    bool `json:"release_all"`
 }
 
 var (
@@ -222,6 +223,9 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 	case "guarded":
 		return guarded(ctx, r)
 	case "close":
+		if r.ReleaseAll {
+			return object{}, client.ReleaseAllAndClose()
+		}
 		err = client.Close()
 	default:
 		err = errors.New("unknown operation " + r.Op)
