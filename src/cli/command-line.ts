@@ -10,6 +10,7 @@ import {
   JSON_OPTION,
   type OptionSpec,
 } from '../ops/terminal/command.js';
+import { OptionError } from '../ops/terminal/option-error.js';
 
 /** Other spellings of commands. A command's own name always wins over these. */
 const ALIASES: Readonly<Record<string, string>> = {
@@ -67,31 +68,43 @@ export function optionLength(
   return option.kind === 'flag' || arg.includes('=') ? 1 : 2;
 }
 
-type Arranged = Pick<CommandLine, 'args' | 'caution'>;
+const IF_EMPTY = 'perhaps because a variable is empty';
 
-/** `lock -- -name -- command` has one `--` for the name and one for the command. */
-function withNameAfterDashes(args: readonly string[], nameAt: number): Arranged {
-  if (args[nameAt + 1] === '--') return { args: args.toSpliced(nameAt + 1, 1) };
-  const name = args[nameAt];
-  if (name === undefined || name.startsWith('-')) return { args };
-  // Scripts may mean `lock -- NAME COMMAND`, but `lock $EMPTY -- env job` looks the same.
-  const caution = `no name comes before --, so the lock is '${name}'; write NAME -- COMMAND`;
-  return { args, caution };
+/**
+ * `lock -- -name -- command` has one `--` for the name and one for the command. Any other name is
+ * refused there, because `lock $EMPTY -- sh job` would run `job` under the lock `sh`.
+ */
+function withNameAfterDashes(args: readonly string[], nameAt: number): readonly string[] {
+  if (args[nameAt]?.startsWith('-') === false) {
+    throw new OptionError('NAME', `is missing before --, ${IF_EMPTY}; write NAME -- COMMAND`);
+  }
+  return args[nameAt + 1] === '--' ? args.toSpliced(nameAt + 1, 1) : args;
+}
+
+/** `lock a --and $EMPTY -- job` would run the job under the second lock `--`. */
+function checkValue(args: readonly string[], at: number, options: readonly OptionSpec[]): void {
+  const [option = '', value] = args.slice(at);
+  if (value !== '--' && optionLength(args, at + 1, [...options, JSON_OPTION]) === 0) return;
+  const advice = `if you mean '${value}', write ${option}=${value}`;
+  throw new OptionError(option, `is missing its value, ${IF_EMPTY}; ${advice}`);
 }
 
 /** Inserts `--` before the first word of the command to run, unless one comes earlier. */
-function withDashes(spec: CommandSpec, args: readonly string[]): Arranged {
+function withDashes(spec: CommandSpec, args: readonly string[]): readonly string[] {
   let operandsLeft = spec.arguments.findIndex(({ isVariadic }) => isVariadic === true);
-  if (operandsLeft < 0) return { args };
+  if (operandsLeft < 0) return args;
   for (let at = 0; at < args.length; ) {
     const arg = args[at] ?? '';
-    if (arg === '--') return operandsLeft > 0 ? withNameAfterDashes(args, at + 1) : { args };
+    if (arg === '--') return operandsLeft > 0 ? withNameAfterDashes(args, at + 1) : args;
     const isOption = arg.startsWith('-') && arg !== '-';
-    if (!isOption && operandsLeft === 0) return { args: args.toSpliced(at, 0, '--') };
+    if (!isOption && operandsLeft === 0) return args.toSpliced(at, 0, '--');
+    if (arg === '') throw new OptionError('NAME', `is missing, ${IF_EMPTY}`);
     if (!isOption) operandsLeft -= 1;
-    at += Math.max(1, optionLength(args, at, spec.options));
+    const length = optionLength(args, at, spec.options);
+    if (length === 2) checkValue(args, at, spec.options);
+    at += Math.max(1, length);
   }
-  return { args };
+  return args;
 }
 
 /** Lets `--data`, which names a data directory in `serve`, do so wherever `--folder` does. */
@@ -110,8 +123,8 @@ export interface CommandLine {
   /** The words of the command, or of the group that the arguments have reached. */
   readonly path: readonly string[];
   readonly args: readonly string[];
-  /** A warning of arguments that are valid, but probably not meant. */
-  readonly caution?: string;
+  /** Why the command must not run. `args` are then as they were given. */
+  readonly refusal?: OptionError;
 }
 
 /** Arguments, split at the words that name a command or a group. */
@@ -171,6 +184,11 @@ export function arrangeArguments(
   const spec = commands.find((each) => each.path.join(' ') === path.join(' '));
   // Without a command, the parser should complain about the unknown word, not about the options.
   if (spec === undefined) return { spec, path, args: [...path, ...rest, ...leading] };
-  const arranged = withDashes(spec, withDataAsFolder(spec, [...leading, ...rest]));
-  return { ...arranged, spec, path, args: [...path, ...arranged.args] };
+  const args = withDataAsFolder(spec, [...leading, ...rest]);
+  try {
+    return { spec, path, args: [...path, ...withDashes(spec, args)] };
+  } catch (error) {
+    if (!(error instanceof OptionError)) throw error;
+    return { spec, path, args: [...path, ...args], refusal: error };
+  }
 }

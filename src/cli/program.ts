@@ -122,7 +122,6 @@ export class Program {
   private errorOutput = '';
   /** The arguments as they were given. */
   private given: readonly string[] = [];
-  private caution: string | undefined;
 
   constructor(
     private readonly commands: readonly CommandSpec[],
@@ -146,9 +145,13 @@ export class Program {
       this.host.standardOutput.write(completionLines(this.commands, given.slice(2)));
       return ExitCode.Ok;
     }
-    const { spec, args, caution } = arrangeArguments(this.commands, given);
+    const { spec, args, refusal } = arrangeArguments(this.commands, given);
+    if (refusal !== undefined) {
+      const { standardOutput, standardError } = this.host;
+      const output = new ProcessOutput(asksForJson(args), standardOutput, standardError);
+      return reportFailure(refusal, output);
+    }
     this.given = given;
-    this.caution = caution;
     this.status = ExitCode.Ok;
     this.errorOutput = '';
     try {
@@ -246,7 +249,6 @@ export class Program {
     const isJson = values['json'] === true;
     const output = new ProcessOutput(isJson, standardOutput, standardError, terminal);
     redirectWarnings((message) => output.note(message));
-    if (this.caution !== undefined) output.note(this.caution);
     const input: CommandInput = {
       args,
       output,

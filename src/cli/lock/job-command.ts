@@ -3,17 +3,29 @@
  *
  * Node can pass only UTF-8 to a child, and it resets every signal to its default. A job that needs
  * other bytes or an ignored SIGHUP is started by a shell, which then replaces itself with the job.
+ * If only a parent could tell how the job has ended, the shell stays and reports that.
  */
 import { isUtf8 } from 'node:buffer';
+import { constants } from 'node:os';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import type { JobCommand } from '../watchdog/lines.js';
 import { readProcFile } from '../watchdog/process-table.js';
+import { ENDING_SIGNALS } from '../watchdog/signals.js';
+import { hasHiddenStatus } from './hidden-status.js';
 
 /** Variables that a shell sets or drops by itself. */
 const SHELL_VARIABLES = ['_', 'IFS', 'OLDPWD', 'OPTIND', 'PPID', 'PS1', 'PS2', 'PWD', 'SHLVL'];
 const SHELL_NAME = /^[A-Za-z_]\w*$/;
 /** Linux allows 128 KiB per variable, and escaping turns a byte into up to five. */
 const PART_BYTES = 24_000;
+
+const REAL_TIME_SIGNALS = Array.from({ length: 31 }, (_, at) => 34 + at);
+/** A shell that stays must outlast a command that handles a signal. Its child inherits no trap. */
+const OUTLAST_SIGNALS = [
+  'trap :',
+  ...ENDING_SIGNALS.map((signal) => constants.signals[signal]),
+  ...REAL_TIME_SIGNALS,
+].join(' ');
 
 /** Bytes in a string, one character each. */
 type Latin1 = string;
@@ -82,12 +94,13 @@ export function planJob(
   for (const name of withheld) delete environment[name];
   const binary = binaryVariables().filter((entry) => !withheld.includes(nameOf(entry)));
   const [file = '', ...rest] = args.map(String);
-  if (!ignoresHangUp && binary.length === 0 && args.every((arg) => isUtf8(arg))) {
+  const shellStays = hasHiddenStatus(file);
+  if (!shellStays && !ignoresHangUp && binary.length === 0 && args.every((arg) => isUtf8(arg))) {
     return { file, args: rest, environment };
   }
   if (file.includes('=')) {
-    const when = 'with --ignore-hup or with bytes that are not UTF-8';
-    throw new OptionError('COMMAND', `cannot have "=" in its name ${when}; run it through sh -c`);
+    const problem = 'cannot have "=" in its name here, because a shell must start it';
+    throw new OptionError('COMMAND', `${problem}; run it through sh -c`);
   }
   const binaryNames = new Set(binary.map(nameOf));
   const texts = Object.entries(environment)
@@ -99,10 +112,12 @@ export function planJob(
   const restored = [...texts, ...binary].filter((entry) => !survives(entry));
   const unset = SHELL_VARIABLES.flatMap((name) => ['-u', name]);
   const envArgs = [...unset, '--', ...restored, ...args.map((arg) => arg.toString('latin1'))];
+  const command = `/usr/bin/env ${envArgs.map(quote).join(' ')}`;
   const script = [
+    ...(shellStays ? [OUTLAST_SIGNALS] : []),
     ...(ignoresHangUp ? ["trap '' HUP"] : []),
     ...binary.filter(survives).map((entry) => `export ${quote(entry)}`),
-    `exec /usr/bin/env ${envArgs.map(quote).join(' ')}`,
+    shellStays ? `${command}; exit $?` : `exec ${command}`,
   ];
   return runByShell(script.join('\n'), environment);
 }

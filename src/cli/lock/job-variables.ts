@@ -1,7 +1,7 @@
 /** The variables through which a job reaches the cluster in the same way as `holdfast lock`. */
 import { statSync } from 'node:fs';
 import path from 'node:path';
-import { tokenOriginOf } from '../../ops/cluster/credentials.js';
+import { replacedVariables } from '../../ops/cluster/credentials.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { typedPath, unquoted } from '../../ops/terminal/typed-value.js';
 import { NO_PROFILE } from '../profiles/profile-file.js';
@@ -25,14 +25,14 @@ function fileOf(input: CommandInput, part: string): string | undefined {
 
 /** `input` is a result of withProfile. */
 export function variablesForJob(input: CommandInput): Record<string, string> {
-  const [cert, key] = [fileOf(input, 'cert'), fileOf(input, 'key')];
-  // Without the token that a flag gave, the certificate would log the job in as somebody else.
-  const isCaller = cert && key && tokenOriginOf(input, {}) === undefined;
+  // Credentials from a flag are for this command alone. Inherited ones only get absolute paths.
+  const isInherited = replacedVariables(input).length === 0;
   const variables = {
     HOLDFAST_PROFILE: input.text('profile'),
     HOLDFAST_TLS_CA: fileOf(input, 'ca'),
     HOLDFAST_TLS_SERVER_NAME: passedOn(input, 'tls-server-name'),
-    ...(isCaller && { HOLDFAST_TLS_CERT: cert, HOLDFAST_TLS_KEY: key }),
+    HOLDFAST_TLS_CERT: isInherited && fileOf(input, 'cert'),
+    HOLDFAST_TLS_KEY: isInherited && fileOf(input, 'key'),
   };
   return Object.fromEntries(
     Object.entries(variables).filter((entry): entry is [string, string] => Boolean(entry[1])),

@@ -11,7 +11,7 @@
  * were continued, it would start the job without the lock. So it is killed too.
  */
 import { msUntilNextCheck, readInstant, type SafeDeadline, whatIsDue } from './deadline.js';
-import { JobProcesses, type JobScope, signalProcess } from './job-processes.js';
+import { JobProcesses, type JobScope, REMEMBER_MS, signalProcess } from './job-processes.js';
 import { type BackstopInstruction, LineSplitter } from './lines.js';
 import { killSelf } from './signals.js';
 
@@ -23,6 +23,7 @@ let deadline: SafeDeadline | null = null;
 let isStarting = false;
 
 function killJob(): never {
+  job.cutShort();
   // This comes first, because a job without its marker is recognised only by its parent.
   job.kill();
   if (isStarting && process.ppid === scope.watchdog) {
@@ -30,6 +31,12 @@ function killJob(): never {
     job.kill();
   }
   return killSelf();
+}
+
+/** The signal that has killed the watchdog may have killed the command too. */
+function onWatchdogGone(): never {
+  if (job.command !== null) job.suspectRemembered();
+  return killJob();
 }
 
 function check(): void {
@@ -51,5 +58,6 @@ process.stdin.setEncoding('utf8');
 process.stdin.on('data', (text: string) => {
   splitter.push(text, (line) => onInstruction(JSON.parse(line) as BackstopInstruction));
 });
-process.stdin.on('error', killJob);
-process.stdin.on('close', killJob);
+process.stdin.on('error', onWatchdogGone);
+process.stdin.on('close', onWatchdogGone);
+setInterval(() => job.remember(), REMEMBER_MS);

@@ -4,8 +4,13 @@
  * Without a terminal the job is the watchdog's session. With one, the job stays in the caller's
  * process group and is recognised by ancestry and by a marker that it inherits. A process that
  * starts its own session has left the job, unless it is the watchdog of a nested `holdfast lock`.
+ *
+ * Once the job is cut short, such a process belongs to it too if its parent does, and so does the
+ * rest of its session. The marker is never followed into another session, so a daemon that has left
+ * its parent survives.
  */
 import {
+  childrenOf,
   descriptorsOf,
   listProcesses,
   type ProcessRow,
@@ -36,6 +41,9 @@ export interface JobProcess extends ProcessRow {
   readonly isNested: boolean;
 }
 
+/** How often to call `remember`. */
+export const REMEMBER_MS = 500;
+
 /** Bounds the search for processes that were forked while the others were being signalled. */
 const SWEEPS_MAX = 20;
 
@@ -61,6 +69,14 @@ function isWatchdog({ name }: ProcessRow): boolean {
   return name.startsWith(WATCHDOG_TITLE);
 }
 
+function leadsNestedJob(row: ProcessRow): boolean {
+  return row.pid === row.session && isWatchdog(row);
+}
+
+function callerSessionOf(watchdog: ProcessRow): number {
+  return Number.parseInt(readProcFile(watchdog.pid, 'cmdline').slice(WATCHDOG_TITLE.length), 10);
+}
+
 /** Either mark is enough, since `env -i` drops the first and many runtimes close the second. */
 function isMarked(pid: number, marker: string): boolean {
   if (readProcFile(pid, 'environ').includes(marker)) return true;
@@ -72,39 +88,80 @@ export class JobProcesses {
   command: ProcessId | null = null;
   private found: readonly JobProcess[] = [];
   private readonly terminated = new Set<string>();
+  private isCutShort = false;
+  /** The command's descendants in other sessions, at the last call of `remember`. */
+  private remembered: readonly ProcessRow[] = [];
+  /** These join the job if it is cut short, although they may have lost their parents. */
+  private suspects: readonly ProcessRow[] = [];
 
   constructor(private readonly scope: JobScope) {}
 
   /** Reads the process table, which takes milliseconds. The watchdog is never in the result. */
   find(): readonly JobProcess[] {
     const { watchdog, session, marker } = this.scope;
-    const known = new Set(this.found.map(identityOf));
+    const known = new Map(this.found.map((each) => [identityOf(each), each.isNested]));
     const rows = listProcesses().filter(({ pid }) => pid !== watchdog);
     const members = new Map<number, JobProcess>();
-    const wholeSessions = new Set(marker === null ? [session] : []);
-    const add = (row: ProcessRow): void => {
-      const isNested = row.session !== session && !isSame(row, this.command);
+    /** The sessions that belong to the job as a whole, each with whether it is nested. */
+    const sessions = new Map<number, boolean>(marker === null ? [[session, false]] : []);
+    const add = (row: ProcessRow, isNested: boolean): void => {
       members.set(row.pid, { ...row, isNested });
-      if (isNested) wholeSessions.add(row.session);
+      const isWhole = isNested || (this.isCutShort && row.session !== session);
+      if (isWhole) sessions.set(row.session, isNested);
     };
-    const follows = (row: ProcessRow): boolean => {
-      if (wholeSessions.has(row.session)) return true;
-      if (row.session === session) return row.parent === watchdog || members.has(row.parent);
-      if (row.pid !== row.session || !isWatchdog(row)) return false;
-      const title = readProcFile(row.pid, 'cmdline');
-      const callerSession = Number.parseInt(title.slice(WATCHDOG_TITLE.length), 10);
-      return members.has(row.parent) || wholeSessions.has(callerSession);
+    const follow = (row: ProcessRow): void => {
+      const [parent, isNested] = [members.get(row.parent), sessions.get(row.session)];
+      if (isNested !== undefined) add(row, isNested);
+      else if (row.session === session) {
+        if (row.parent === watchdog || parent !== undefined) add(row, false);
+      } else if (leadsNestedJob(row)) {
+        if (parent !== undefined || sessions.has(callerSessionOf(row))) add(row, true);
+      } else if (this.isCutShort && parent !== undefined) {
+        // A nested watchdog at a terminal must keep its backstop.
+        if (parent.isNested || !isWatchdog(parent)) add(row, parent.isNested);
+      }
     };
     for (const row of rows) {
-      if (isSame(row, this.command) || known.has(identityOf(row))) add(row);
-      else if (marker !== null && row.session === session && isMarked(row.pid, marker)) add(row);
+      const wasNested = known.get(identityOf(row));
+      if (isSame(row, this.command)) add(row, false);
+      else if (wasNested !== undefined) add(row, wasNested || leadsNestedJob(row));
+      else if (marker !== null && row.session === session && isMarked(row.pid, marker)) {
+        add(row, false);
+      }
     }
     for (let before = -1; before !== members.size; ) {
       before = members.size;
-      for (const row of rows) if (!members.has(row.pid) && follows(row)) add(row);
+      for (const row of rows) if (!members.has(row.pid)) follow(row);
     }
     this.found = [...members.values()];
     return this.found;
+  }
+
+  /**
+   * Notes the command's descendants in other sessions. A signal that does not come through the
+   * watchdog, such as Ctrl-C, may orphan them before the process table can be read.
+   */
+  remember(): void {
+    const command = this.command && readProcess(this.command.pid);
+    if (this.command !== null && !isSame(this.command, command)) return;
+    const family = command === null ? [] : [command];
+    // A nested watchdog remembers its own job.
+    for (const { pid } of family) family.push(...childrenOf(pid).filter((row) => !isWatchdog(row)));
+    this.remembered = family.filter(({ session }) => session !== this.scope.session);
+  }
+
+  /** Call when a signal may have ended processes of the job since the last `remember`. */
+  suspectRemembered(): void {
+    const all = new Map([...this.suspects, ...this.remembered].map((row) => [row.pid, row]));
+    this.suspects = [...all.values()].filter((row) => isSame(row, readProcess(row.pid)));
+  }
+
+  /** Adds the job's children in other sessions. Call before a signal, which may orphan them. */
+  cutShort(): void {
+    this.isCutShort = true;
+    this.found = [...this.suspects.map((row) => ({ ...row, isNested: false })), ...this.found];
+    this.suspects = [];
+    this.remembered = [];
   }
 
   /**
@@ -115,6 +172,8 @@ export class JobProcesses {
    */
   signal(signal: NodeJS.Signals, isWitnessed = false): void {
     const { group, marker } = this.scope;
+    // The signal may orphan a child in another session, so the table is read first.
+    if (this.isCutShort) this.find();
     if (marker === null && !isWitnessed) signalProcess(-group, signal);
     for (const each of this.find()) {
       const isInGroup = each.group === group;
@@ -152,6 +211,7 @@ export class JobProcesses {
     for (const each of [this.command, ...this.found]) {
       if (each !== null && isSame(each, readProcess(each.pid))) signalProcess(each.pid, 'SIGSTOP');
     }
+    if (this.isCutShort) this.sweep('SIGSTOP', () => true);
     this.sweep('SIGKILL', () => true);
     if (this.scope.marker === null) signalProcess(-this.scope.group, 'SIGKILL');
   }

@@ -90,7 +90,7 @@ export function spawnCommand(
 }
 
 /** V8 ends the whole process if it cannot reserve the address space for a thread. */
-function hasRoomForThread(): boolean {
+export function hasRoomForThread(): boolean {
   const [, limit] = /^Max address space +(\d+)/m.exec(readProcFile(process.pid, 'limits')) ?? [];
   return limit === undefined || Number(limit) >= THREAD_ADDRESS_BYTES_MIN;
 }

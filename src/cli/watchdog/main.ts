@@ -18,7 +18,7 @@ import {
   type SafeDeadline,
   whatIsDue,
 } from './deadline.js';
-import { JobProcesses, type JobScope, WATCHDOG_TITLE } from './job-processes.js';
+import { JobProcesses, type JobScope, REMEMBER_MS, WATCHDOG_TITLE } from './job-processes.js';
 import { type CommandExit, JobStarter, type SpawnResult } from './job-start.js';
 import { Leftovers } from './leftovers.js';
 import {
@@ -55,6 +55,8 @@ class Watchdog {
   private terminatedAt: Instant | null = null;
   private leftovers: Leftovers | null = null;
   private callerGone = false;
+  /** The job has got a signal that ends processes by default. */
+  private wasSignalled = false;
   /** The signals that were not forwarded, although the job may not have received them. */
   private readonly doubted = new Map<NodeJS.Signals, Instant>();
 
@@ -69,6 +71,17 @@ class Watchdog {
 
   onSignal(signal: NodeJS.Signals): void {
     this.witness.onSignal(signal);
+    // The sender may have signalled the job too, as a terminal does.
+    if (this.witness.has(signal)) this.noteSignal(signal);
+  }
+
+  /** SIGTERM and SIGINT ask a job to stop. Other signals cut it short only if it then fails. */
+  private noteSignal(signal: NodeJS.Signals): void {
+    if (this.phase !== 'running' || !ENDING_SIGNALS.includes(signal)) return;
+    if (signal === 'SIGHUP' && this.setup.ignoresHangUp) return;
+    this.wasSignalled = true;
+    this.job.suspectRemembered();
+    if (signal === 'SIGTERM' || signal === 'SIGINT') this.job.cutShort();
   }
 
   onInstruction(instruction: Instruction): void {
@@ -90,6 +103,7 @@ class Watchdog {
     try {
       writeSync(this.setup.standardFds[2], `holdfast: watchdog fault: ${String(error)}\n`);
     } finally {
+      this.job.cutShort();
       this.kill();
     }
     return this.exit();
@@ -133,12 +147,15 @@ class Watchdog {
     this.job.command = readProcess(child.pid);
     this.setDeadline(deadline);
     this.report({ kind: 'started', command: this.job.command });
+    setInterval(() => this.job.remember(), REMEMBER_MS);
     this.checkRepeatedly();
   }
 
   private onExit({ status, signal }: CommandExit): void {
     this.phase = 'exited';
     this.job.command = null;
+    if (signal !== null) this.job.suspectRemembered();
+    if (signal !== null || (this.wasSignalled && status !== 0)) this.job.cutShort();
     this.report({ kind: 'ended', status, signal });
     // The backstop may have killed the command while this process was stopped.
     if (signal === 'SIGKILL') this.checkDeadline(readInstant());
@@ -176,6 +193,8 @@ class Watchdog {
       // The kernel discards SIGTSTP for a process group whose parent is in another session.
       if (this.terminatedAt === null) this.job.suspend();
     } else {
+      this.job.remember();
+      this.noteSignal(signal);
       if (this.setup.marker === null && !isWitnessed) this.witness.expectEcho(signal);
       this.job.signal(signal, isWitnessed);
     }
@@ -185,6 +204,7 @@ class Watchdog {
     if (this.phase === 'waiting' || this.terminatedAt !== null) return;
     this.terminatedAt = readInstant();
     this.report({ kind: 'terminating', reason });
+    this.job.cutShort();
     this.job.signal('SIGTERM');
     // A stopped process would not handle it.
     this.job.resume();
@@ -196,6 +216,7 @@ class Watchdog {
     if (due === 'terminate') this.terminate('deadline');
     if (due !== 'kill') return;
     if (this.terminatedAt === null) this.report({ kind: 'terminating', reason: 'deadline' });
+    this.job.cutShort();
     this.kill();
   }
 

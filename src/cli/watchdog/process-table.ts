@@ -83,6 +83,20 @@ export function listProcesses(): ProcessRow[] {
   return pids.flatMap((pid) => readProcess(pid) ?? []);
 }
 
+/** The children of a process, without reading the whole table. Some kernels list none. */
+export function childrenOf(pid: number): ProcessRow[] {
+  let threads: string[];
+  try {
+    threads = readdirSync(`/proc/${pid}/task`);
+  } catch {
+    return [];
+  }
+  const pids = threads.flatMap(
+    (id) => readProcFile(pid, `task/${id}/children`).match(/\d+/g) ?? [],
+  );
+  return pids.flatMap((child) => readProcess(Number(child)) ?? []);
+}
+
 /** The open descriptors of a process, each with its target, such as `pipe:[4711]` or a path. */
 export function descriptorsOf(pid: number): Map<number, string> {
   const targets = new Map<number, string>();

@@ -152,6 +152,7 @@ export class WatchdogProcess {
     if (signalCode !== null && ENDING_SIGNALS.includes(signalCode) && this.job.command === null) {
       this.end ??= { kind: 'refused', reason: 'a signal came first' };
     }
+    if (this.end === null) this.job.cutShort();
     // The watchdog may have been killed after the command exited, while it ended the leftovers.
     this.job.kill();
     // The backstop kills a watchdog that was stopped during the start.

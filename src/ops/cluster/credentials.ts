@@ -162,7 +162,7 @@ export function replacedVariables(input: Flags): string[] {
   const certificate = ['HOLDFAST_TLS_CERT', 'HOLDFAST_TLS_KEY'];
   const hasToken = TOKEN_FLAGS.some((flag) => input.text(flag) !== undefined);
   if (hasToken) return [...TOKEN_VARIABLES, ...certificate];
-  return input.text('tls-cert') === undefined ? [] : certificate;
+  return (input.text('tls-cert') ?? input.text('tls-key')) === undefined ? [] : certificate;
 }
 
 /** What the TLS files hold now; undefined for plain text. */

@@ -37,5 +37,7 @@ export const GO: Plants = {
       'began := now(); s.client.config.report(Activity{Kind: Renewed}); if s.setAwaited',
     ],
   ],
-  'keeping the lock of running work': [['work.go', 'l.terms.work != noWork || !releasesAll', 'false']],
+  'keeping the lock of running work': [
+    ['work.go', 'l.terms.work != noWork || !releasesAll', 'false'],
+  ],
 };

@@ -23,15 +23,27 @@ t.test('no option is read after the first word of the command to run', async (t)
   for (const [given, wanted] of cases) t.equal(arranged(given), wanted);
 });
 
-t.test('a name that follows -- is pointed out, as a variable may have been empty', async (t) => {
+t.test('a name or value that an empty variable has left out is refused', async (t) => {
   // The wrong endpoint ends each command before it connects.
-  const errorsOf = async (line: string) =>
-    (await runInProcess(['--endpoints', 'no-port', ...line.split(' ')])).err;
-  for (const line of ['lock -- env job', 'lock --wait 0s -- env job -- file']) {
-    t.match(await errorsOf(line), /^holdfast: no name comes before --, so the lock is 'env'/, line);
+  const run = (line: string) => runInProcess(['--endpoints', 'no-port', ...line.split(' ')]);
+  const refused = {
+    'lock -- sh job': 'NAME',
+    'lock -- nice -- job': 'NAME',
+    'lock --wait 0s -- env job -- file': 'NAME',
+    'lock --and b -- sh job': 'NAME',
+    'lock --owner a -- sh job': 'NAME',
+    'lock  -- sh job': 'NAME',
+    'lock a --and -- sh job': '--and',
+    'lock a --and --shared -- sh job': '--and',
+    'lock --owner -- sh job': '--owner',
+  };
+  for (const [line, what] of Object.entries(refused)) {
+    const { status, err } = await run(line);
+    t.equal(status, 64, line);
+    t.match(err, new RegExp(`^holdfast: USAGE: ${what}: is missing`), line);
   }
-  for (const line of ['lock a -- env job', 'lock a job', 'lock -- -a job', 'lock -- a -- job']) {
-    t.match(await errorsOf(line), /^holdfast: USAGE: --endpoints/, line);
+  for (const line of ['lock a -- env job', 'lock a job', 'lock -- -a job', 'lock a --and -b job']) {
+    t.match((await run(line)).err, /^holdfast: USAGE: --endpoints/, line);
   }
 });
 
