@@ -9,6 +9,8 @@ import path from 'node:path';
 import { hasRoomForThread } from '../watchdog/job-start.js';
 
 const SET_ID_BITS = 0o6000;
+/** A launcher may replace itself with one of its first arguments, as in `nice sudo job`. */
+const LAUNCHER_WORDS_MAX = 16;
 /** Node searches these without a PATH. */
 const PATH_DEFAULT = '/usr/bin:/bin';
 
@@ -37,8 +39,9 @@ function hasWorkingDirectory(): boolean {
 }
 
 /** False for a command that cannot be started, so that the watchdog reports why. */
-export function hasHiddenStatus(command: string): boolean {
-  const stats = process.platform === 'linux' ? executableOf(command) : undefined;
-  if (stats === undefined) return false;
-  return (stats.mode & SET_ID_BITS) !== 0 || !hasRoomForThread() || !hasWorkingDirectory();
+export function hasHiddenStatus(command: string, args: readonly string[]): boolean {
+  if (process.platform !== 'linux' || executableOf(command) === undefined) return false;
+  const words = [command, ...args.join(' ').split(/\s+/, LAUNCHER_WORDS_MAX)];
+  const isSetId = (word: string): boolean => ((executableOf(word)?.mode ?? 0) & SET_ID_BITS) !== 0;
+  return words.some(isSetId) || !hasRoomForThread() || !hasWorkingDirectory();
 }

@@ -94,7 +94,7 @@ export function planJob(
   for (const name of withheld) delete environment[name];
   const binary = binaryVariables().filter((entry) => !withheld.includes(nameOf(entry)));
   const [file = '', ...rest] = args.map(String);
-  const shellStays = hasHiddenStatus(file);
+  const shellStays = hasHiddenStatus(file, rest);
   if (!shellStays && !ignoresHangUp && binary.length === 0 && args.every((arg) => isUtf8(arg))) {
     return { file, args: rest, environment };
   }

@@ -223,7 +223,7 @@ func TestCloseEndsEveryCallAndGoroutine(t *testing.T) {
 	defer cancel()
 	unread, _ := client.Watch(background, "a", WatchOptions{})
 	waitFor(t, "all waits", func() bool { return node.saw("/busy/") == waiters })
-	_ = client.Close()
+	_ = client.ReleaseAllAndClose()
 	for count := 0; count < waiters; count++ {
 		wantError(t, <-results, ErrClosed)
 	}

@@ -176,7 +176,7 @@ func TestConnectAndClosePassOverSilentNodes(t *testing.T) {
 	cluster.members[1].isSilent.Store(true)
 	cluster.leader.Store(3)
 	hasten(client)
-	wantError(t, client.Close(), nil)
+	wantError(t, client.ReleaseAllAndClose(), nil)
 	override(t, &lateTime, pollTime)
 	override(t, &probeTime, time.Millisecond)
 	cluster.connect(t)

@@ -77,7 +77,7 @@ func TestOnlyANodesOwnAnswerShowsThatItIsTooOld(t *testing.T) {
 			config := Config{Endpoints: []string{node.URL}, Timeout: time.Hour}
 			client, err := Connect(background, config)
 			wantError(t, err, nil)
-			defer client.Close()
+			defer client.ReleaseAllAndClose()
 			node.scripts.Store("/readyz", always(object{"ready": true, "node": 1, "leader_id": 1}))
 			client.pool.dropIdle()
 			take(t, client, "a") // A new connection does not ask again.

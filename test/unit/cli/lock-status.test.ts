@@ -39,6 +39,9 @@ t.test('the shell around a set-user-ID command reports its end, and hides nothin
   t.strictSame(run('kill -TERM $PPID; kill -34 $PPID; exit 4'), [4, ''], 'it outlasts signals');
   t.strictSame(run('kill -TERM $$'), [143, ''], 'the command does not ignore them');
   t.strictSame(run('kill -HUP $$ $PPID', true), [0, '']);
+  const launched = ['nice', shell, '-c', 'kill -34 $$'].map((word) => Buffer.from(word));
+  const { file, args, environment } = planJob(launched, false);
+  t.equal(spawnSync(file, args, { env: environment }).status, 162, 'also behind a launcher');
 });
 
 t.test('an ordinary or missing command gets no shell', async (t) => {

@@ -28,6 +28,7 @@ func main() {
 	var leases []*holdfast.Lease
 	for _, name := range []string{"job/a", "job/b", "job/c"} {
 		lease := must(client.Acquire(ctx, name, holdfast.WithMaxHold(fortyDays)))
+		defer lease.Release(ctx)
 		leases = append(leases, lease)
 		fmt.Println(lease.Token())
 	}
