@@ -71,17 +71,18 @@ class Watchdog {
 
   onSignal(signal: NodeJS.Signals): void {
     this.witness.onSignal(signal);
-    // The sender may have signalled the job too, as a terminal does.
-    if (this.witness.has(signal)) this.noteSignal(signal);
+    // The sender may have signalled the job too, as a terminal does. In a group of the job's own,
+    // the sender may be the job, which cleans up with `kill 0`.
+    if (this.witness.has(signal)) this.noteSignal(signal, this.setup.marker !== null);
   }
 
   /** SIGTERM and SIGINT ask a job to stop. Other signals cut it short only if it then fails. */
-  private noteSignal(signal: NodeJS.Signals): void {
+  private noteSignal(signal: NodeJS.Signals, isOfCaller: boolean): void {
     if (this.phase !== 'running' || !ENDING_SIGNALS.includes(signal)) return;
     if (signal === 'SIGHUP' && this.setup.ignoresHangUp) return;
     this.wasSignalled = true;
     this.job.suspectRemembered();
-    if (signal === 'SIGTERM' || signal === 'SIGINT') this.job.cutShort();
+    if (isOfCaller && (signal === 'SIGTERM' || signal === 'SIGINT')) this.job.cutShort();
   }
 
   onInstruction(instruction: Instruction): void {
@@ -194,7 +195,7 @@ class Watchdog {
       if (this.terminatedAt === null) this.job.suspend();
     } else {
       this.job.remember();
-      this.noteSignal(signal);
+      this.noteSignal(signal, true);
       if (this.setup.marker === null && !isWitnessed) this.witness.expectEcho(signal);
       this.job.signal(signal, isWitnessed);
     }

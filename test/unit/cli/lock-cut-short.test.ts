@@ -21,7 +21,8 @@ const SCRIPTS = {
   sleeper: 'echo $$ >"$1"; exec sleep 600',
   // The orphan has left its parent, but not the session of the worker.
   worker: 'cd "$1"; (sh sleeper orphan &); setsid sh sleeper inner & exec sh sleeper outer',
-  job: `cd "$1"; eval "$2"; setsid -f sh sleeper daemon; setsid sh worker . & echo $$ >command; wait`,
+  job: `cd "$1"; eval "$2"; setsid -f sh sleeper daemon
+    setsid sh worker . & echo $$ >command; wait`,
 };
 
 /** Resolves when the job's processes run. The test kills those that are left at its end. */
@@ -90,6 +91,13 @@ for (const [name, [sharesGroup, cut]] of Object.entries(CUTS)) {
 t.test('a job that handles SIGHUP and then succeeds keeps them', async (t) => {
   const job = await startJob(t, false, 'trap "exit 0" HUP');
   job.watchdog.send({ kind: 'signal', signal: 'SIGHUP' });
+  t.strictSame(await job.watchdog.ended, { kind: 'exited', status: 0 });
+  t.ok(job.workers.every(isAlive));
+});
+
+t.test('so does one that signals its own group as it succeeds', async (t) => {
+  const job = await startJob(t, false, `trap 'trap "" TERM; kill 0; exit 0' USR1`);
+  process.kill(job.command, 'SIGUSR1');
   t.strictSame(await job.watchdog.ended, { kind: 'exited', status: 0 });
   t.ok(job.workers.every(isAlive));
 });
