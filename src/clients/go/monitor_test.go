@@ -87,7 +87,7 @@ func (c *fakeCluster) connect(t *testing.T) *Client {
 	override(t, &quietTime, time.Hour)
 	client, err := Connect(background, Config{Endpoints: c.endpoints, Timeout: 10 * time.Hour})
 	wantError(t, err, nil)
-	t.Cleanup(func() { _ = client.Close() })
+	t.Cleanup(func() { _ = client.ReleaseAllAndClose() })
 	take(t, client, "first")
 	return client
 }
@@ -176,7 +176,7 @@ func TestConnectAndClosePassOverSilentNodes(t *testing.T) {
 	cluster.members[1].isSilent.Store(true)
 	cluster.leader.Store(3)
 	hasten(client)
-	wantError(t, client.Close(), nil)
+	wantError(t, client.ReleaseAllAndClose(), nil)
 	override(t, &lateTime, pollTime)
 	override(t, &probeTime, time.Millisecond)
 	cluster.connect(t)
