@@ -15,7 +15,15 @@ func (l *Leadership) Proclaim(ctx context.Context, value string) error {
 	if err := checkText("the value", value, 1024); err != nil {
 		return err
 	}
-	return l.verify(ctx, object{"metadata": value})
+	// The order keeps a late copy of this request from undoing a later one.
+	err := l.verify(ctx, object{"metadata": value, "metadata_order": l.proclaims.Add(1)})
+	var refused *Error
+	if errors.As(err, &refused) &&
+		(refused.Code == "BAD_REQUEST" || refused.Code == "UNSUPPORTED_VERSION") {
+		// A cluster below level 13 knows no order.
+		return l.verify(ctx, object{"metadata": value})
+	}
+	return err
 }
 
 // Elect waits until this caller leads the election. Observers then see the value.

@@ -49,6 +49,7 @@ type Lease struct {
 	wasTaken atomic.Bool // The release has found that the cluster had ended the lease by force.
 	// A call of Release is under way, which a drain waits for.
 	isReleasing atomic.Bool
+	proclaims   atomic.Uint32
 
 	// The session's mutex protects the following fields.
 	renewedAt  instant // The acquire, or the newest renewal that succeeded, was sent at this time.

@@ -203,7 +203,10 @@ export async function acquireAndRelease(
 ): Promise<void> {
   const lease = await take(caller, attempt);
   if (lease === undefined) return;
+  // The close of its own session is a release.
+  const endWork = attempt.options.session ? undefined : caller.tenures.beginWork(lease);
   await hold(caller, attempt, lease);
+  endWork?.();
   await release(caller, attempt, lease);
 }
 
@@ -439,7 +442,11 @@ export async function burst(caller: Caller, count = caller.world.between(5, 30))
 /** Holds a lock and waits for the same lock, both until the client is closed. */
 export async function standBy(caller: Caller, options: AcquireOptions = {}): Promise<void> {
   const first = freeAttempt(caller, 'standby/', { ttlMs: LONG_TTL_MS });
-  if ((await take(caller, first)) === undefined) return;
+  const lease = await take(caller, first);
+  if (lease === undefined) return;
+  const release = (): void => void lease.dispose();
+  if (lease.signal.aborted) release();
+  else lease.signal.addEventListener('abort', release);
   const waitMs = pick(caller.world, [STANDBY_WAIT_MS, Number.POSITIVE_INFINITY]);
   const waiting = { ...options, ttlMs: LONG_TTL_MS, waitMs };
   void take(caller, { ...freeAttempt(caller, '', waiting), name: first.name });

@@ -47,10 +47,7 @@ export async function outliveContext(caller: Caller): Promise<void> {
     const isLate = hasEnded;
     await withLock(caller, innerOf(caller, outer, {}), async (lease) => {
       if (lease.leaseId === held.leaseId) caller.claim(lease, { kind: 'reentry', isLate });
-      // Ticks that entered in time run beside each other, so they only read.
-      if (isLate) return updateGuarded(caller, lease, 60);
-      await readGuarded(caller, lease);
-      await process.sleep(60);
+      await updateGuarded(caller, lease, 60);
     });
   };
   await withLock(caller, outer, async (lease) => {

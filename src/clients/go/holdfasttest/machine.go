@@ -75,6 +75,7 @@ type body struct {
 	Permits        int
 	Capacity       int
 	Metadata       *string
+	MetadataOrder  int64 `json:"metadata_order"`
 }
 
 type state int
@@ -261,6 +262,7 @@ func (m *machine) grant(c *claim) {
 func (m *machine) move(c *claim, to *session) {
 	moved := *c
 	c.state, c.cause, moved.session = ended, "taken_over", to
+	moved.MetadataOrder = 0
 	m.claims = append(m.claims, &moved)
 	m.issue(&moved)
 }

@@ -376,8 +376,10 @@ func (s *server) renewLease(r request) any {
 	c, refused := s.liveLease(r.target)
 	if refused != nil {
 		return refused
-	} else if r.Metadata != nil {
+	} else if r.Metadata != nil && r.MetadataOrder == 0 {
 		c.Metadata = r.Metadata
+	} else if r.Metadata != nil && r.MetadataOrder >= c.MetadataOrder {
+		c.Metadata, c.MetadataOrder = r.Metadata, r.MetadataOrder
 	}
 	s.renew(c)
 	return merge(s.period(c.deadline, c.TTLMs), object{"fencing_token": c.token})

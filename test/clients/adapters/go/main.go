@@ -155,7 +155,7 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 	case "hello":
 		features := []string{
 			"namespaces", "prefix_watches", "tickets", "standby", "lead", "warnings", "callbacks",
-			"token_function", "threads", "batches", "blocks",
+			"token_function", "threads", "batches", "blocks", "proclaims",
 		}
 		return object{"protocol": "http", "features": features}, nil
 	case "clock":
@@ -185,6 +185,8 @@ func (r request) run(ctx context.Context) (_ object, err error) {
 		if leadership, err = r.view().Elect(ctx, r.Name, r.Value, r.options()...); err == nil {
 			return r.keep(leadership.Lease, nil)
 		}
+	case "proclaim":
+		err = (&holdfast.Leadership{Lease: r.lease()}).Proclaim(ctx, r.Value)
 	case "abort":
 		if cancel, ok := aborts.Load(r.Target); ok {
 			cancel.(context.CancelFunc)()
