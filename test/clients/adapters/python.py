@@ -253,10 +253,11 @@ class Adapter:
             holdfast.postgres.guard(cursor, self.leases[request["lease"]])
             return {"value": cursor.execute(request["sql"]).fetchone()[0]}
 
-    def close(self, _):
-        self.client.close()
+    def close(self, request):
+        release_all = request.get("release_all", False)
+        self.client.close(release_all=release_all)
         if self.tasks:
-            self.tasks.start(self.tasks.client.close()).result()
+            self.tasks.start(self.tasks.client.close(release_all=release_all)).result()
 
 
 def follow_skips(file):

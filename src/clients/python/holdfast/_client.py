@@ -152,7 +152,7 @@ class Namespace(CoreOwner):
         """
         scope = Scope((core := self._core).acquiring)
         lease = Lease(block(_tickets.resume(core, scope, ticket)), self._view_prefix)
-        lease._hold.caller = None
+        lease._hold.hand_over(scope)
         return lease
 
     def elect(
@@ -202,7 +202,7 @@ class Namespace(CoreOwner):
         lease = kind(
             block(core.acquire(scope, self._in_view(name), wait, options)), self._view_prefix
         )
-        lease._hold.caller = None
+        lease._hold.hand_over(scope)
         return lease
 
     def get(self, name: str) -> LockState:
@@ -246,13 +246,14 @@ class Client(Namespace):
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
         super().__init__(Core(Config(endpoints, options)))
 
-    def close(self) -> None:
-        """End all calls and watches, and give up all locks but those of running blocks.
+    def close(self, *, release_all: bool = False) -> None:
+        """End all calls and watches. This frees no lock that the program has not released.
 
-        Holders get `drain_timeout` to finish. The remaining leases then become lost, and their
-        blocks get 2 seconds to end. A block that takes longer frees its lock at its own end.
+        Holders get `drain_timeout` to finish. The remaining leases then become lost, and get 2
+        seconds to be released. After that, a lock stays taken until its release or its expiry.
+        `release_all` says that all work has stopped, and frees the leases that are in no block.
         """
-        self._core.closing.close(Closer())
+        self._core.closing.close(Closer(releases_all=check.flag("release_all", release_all)))
 
     def __enter__(self) -> Self:
         return self

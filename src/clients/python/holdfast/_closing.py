@@ -1,12 +1,14 @@
 """Closes a client without handing a lock over in the middle of its work.
 
-Work is a `with` block of a lease. A close has four steps, each of which can be repeated:
+Work is a `with` block of a lease, or whatever the program does under a plain lease until it
+releases that. A close has four steps, each of which can be repeated:
 1. Refuse new acquires, end the waits, and tell the work of `lead`, which never ends by itself.
 2. Drain: wait for the leases to be released, without telling their holders.
 3. Tell the remaining holders, and wait for their work. Its leases are still renewed.
 4. Stop renewing, and free every lease that is not in its session's `kept`.
 
-Invariant: work that has started before step 3 is in `kept`, and no work starts after it.
+Invariant: work that has started before step 3 is in `kept`, and no work starts after it. Only
+`release_all` takes a lease out of `kept` before its release, and never one that has a block.
 
 For example, a SIGTERM handler closes the client on top of a block that has read a balance. The
 block cannot go on meanwhile, so the close does not wait for it. It leaves the lock and the session
@@ -44,6 +46,8 @@ class Closer:
 
     task: object = None
     """The task that awaits the close, or None if the close blocks its whole thread."""
+    releases_all: bool = False
+    """True if the program says that all work under its plain leases has stopped."""
     thread: int = field(default_factory=lambda: threading.get_ident())
     is_in_work: bool = False
 
@@ -80,10 +84,10 @@ class Closing:
         try:
             self._closers.add(closer)
             self._drain(closer)
-            self._tell()
+            self._tell(closer)
             self._wait(closer, self._kept, self._stop_until)
         except BaseException:
-            self._tell()
+            self._tell(closer)
             self._renewing.cancel()  # Unless the close is repeated, the leases expire.
             raise
         finally:
@@ -110,10 +114,12 @@ class Closing:
                     session.tell(hold)
             self._wait(closer, lambda: [*self._held(), *self._kept()], self._drain_until)
 
-    def _tell(self) -> None:
+    def _tell(self, closer: Closer) -> None:
         if not self._calls.process.is_inherited():
             for session in self.sessions.all():
                 session.tell_all()
+                if closer.releases_all:
+                    session.stop_keeping_plain()
             self._calls.cancel()
             self._stop_until = min(self._stop_until, _clock.now() + STOP_S)
 
@@ -150,8 +156,12 @@ class Closing:
         if not self._has_warned:
             self._has_warned, more = True, len(names) - NAMES_MAX
             shown = ", ".join(map(repr, names[:NAMES_MAX])) + (f" and {more} more" * (more > 0))
-            text = "the client was closed under running work, which keeps %s until it returns or "
-            self._transport.log.write(logging.WARNING, text + "the lease expires", shown)
+            text = (
+                "the client was closed under work that may still run, which keeps %s until it "
+                "releases or the lease expires; release before you close, or call "
+                "close(release_all=True) once all work has stopped"
+            )
+            self._transport.log.write(logging.WARNING, text, shown)
 
 
 def _is_stuck(hold: Hold, closers: set[Closer]) -> bool:

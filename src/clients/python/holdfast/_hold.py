@@ -31,6 +31,7 @@ class Keeper(Protocol):
     scope: Scope
     fault: str
     has_thread: bool
+    kept: set[Hold]
     unannounced: set[Hold]
 
     def on_lost(self, hold: Hold) -> None: ...
@@ -72,6 +73,8 @@ class Hold:
         """True if the release has reached no node, or only after the lease had expired."""
         self.caller: weakref.ref[Scope] | None = None
         """The scope of a call that must pass the lease on or release it before it ends."""
+        self.is_plain = False
+        """True once the program has got it outside a block, so that unseen work may rely on it."""
         self._state: State = "held"
         self._reason = "it belongs to the parent process"
         self._details: Json = {}
@@ -147,6 +150,15 @@ class Hold:
         if self._state != "lost":
             self._on_lost[callback] = None
         return self._state != "lost"
+
+    @exclusive
+    def hand_over(self, scope: Scope) -> None:
+        """Leave the release to the program, unless a close or a loss has come first."""
+        self.is_plain = True  # This comes first, since a signal handler may close the client.
+        if self.state() != "held" and self not in self.session.kept:
+            scope.check()
+            raise self.error()
+        self.caller = None
 
     @exclusive
     def join(self, block: Block) -> None:

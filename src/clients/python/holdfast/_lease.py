@@ -132,15 +132,20 @@ class BaseLease:
 
     async def _release(self, scope: Scope, unfinished: bool) -> None:
         unfinished = flag("unfinished", unfinished)
-        if not self._is_held():
+        if self.state == "released":
             return
         if unfinished:
             self._hold.is_unfinished = True
         self._hold.leave(self)
-        if not await self._release_if_last(scope):
-            self._has_left = True
-            for withdraw in self._withdrawals:
-                withdraw()
+        try:
+            if not self._is_held() or await self._release_if_last(scope):
+                return
+        except LeaseLost:
+            await self._hold.session.cleanup.release_kept(scope, self._hold)
+            raise
+        self._has_left = True
+        for withdraw in self._withdrawals:
+            withdraw()
 
     async def _release_if_last(self, scope: Scope) -> bool:
         hold, cleanup = self._hold, self._hold.session.cleanup
@@ -195,7 +200,7 @@ class BaseLease:
             and not hold.caller
             and not hold.session.has_ended()
         ):
-            message = f"{self!r} was dropped, and stays held until its client is closed"
+            message = f"{self!r} was dropped without a release, so its lock stays taken"
             warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
 
@@ -212,6 +217,7 @@ class Lease(BaseLease):
 
         With `unfinished`, the lock delay follows. If the cluster cannot be reached, this raises
         `Unavailable` and the release goes on in the background. A second release does nothing.
+        After a close it raises `LeaseLost` too, but frees the lock.
         While another reentrant block shares the lease, this ends only the share of this one.
         """
         block(self._release(Scope(self._hold.session.scope), unfinished))
@@ -231,7 +237,13 @@ class Lease(BaseLease):
         self._on_lost(lambda: hold.session.cleanup.notify(lambda: callback(hold.error())))
 
     def __enter__(self) -> Self:
-        return self._enter()
+        try:
+            return self._enter()
+        except LeaseLost:  # The block does not run, so this is its end.
+            block(
+                self._hold.session.cleanup.release_kept(Scope(self._hold.session.scope), self._hold)
+            )
+            raise
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         block(self._exit(Scope(self._hold.session.scope), error))

@@ -26,11 +26,11 @@ class SessionState:
         self.holds: dict[str, Hold] = {}
         self.pending: dict[str, Pending] = {}
         self.kept: set[Hold] = set()
-        """The leases that a close has ended under their work. Only that work's end frees them."""
+        """The leases that a close has ended under their work. Only their release frees them."""
         self.unannounced: set[Hold] = set()
         """The leases whose loss is being announced, or was until a signal handler raised."""
         self.is_told = False
-        """True once a close has ended all its leases here. That close frees those without work."""
+        """True once a close has ended all its leases here. That close frees those not kept."""
         self.wake = Gate()
         self.ending: tuple[str, Json | None] | None = None
         """Why the session has ended, unless it was idle."""
@@ -83,7 +83,7 @@ class SessionState:
     @exclusive
     def tell(self, hold: Hold) -> None:
         """End a lease in this process for a close. No block can join it afterwards."""
-        if hold.state() == "held" and hold.work():
+        if hold.state() == "held" and (hold.is_plain or hold.work()):
             self.kept.add(hold)
         hold.lose(*_CLOSED)
 
@@ -92,6 +92,12 @@ class SessionState:
         self.is_told = True
         for hold in list(self.holds.values()):
             self.tell(hold)
+
+    @exclusive
+    def stop_keeping_plain(self) -> None:
+        """The program has said that no work runs outside its blocks."""
+        assert self.is_told, "only a close frees the leases that are no longer kept"
+        self.kept -= {hold for hold in self.kept.copy() if hold.is_plain and not hold.work()}
 
     @exclusive
     def end_for_close(self) -> set[Hold]:

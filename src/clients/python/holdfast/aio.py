@@ -83,7 +83,12 @@ class Lease(BaseLease):
         self._on_lost(lambda: in_loop(loop, lambda: callback(hold.error())))
 
     async def __aenter__(self) -> Self:
-        return self._enter()
+        try:
+            return self._enter()
+        except LeaseLost:  # The block does not run, so this is its end.
+            scope = self._scope()
+            await scope.call(self._hold.session.cleanup.release_kept(scope, self._hold))
+            raise
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if isinstance(error, GeneratorExit) and current_task() is None:
@@ -280,7 +285,7 @@ class Namespace:
         lease = kind(
             await scope.call(core.acquire(scope, name, wait, options)), self._client._view_prefix
         )
-        lease._hold.caller = None
+        lease._hold.hand_over(scope)
         return lease
 
     async def acquire(
@@ -299,7 +304,7 @@ class Namespace:
         lease = Lease(
             await scope.call(_tickets.resume(core, scope, ticket)), self._client._view_prefix
         )
-        lease._hold.caller = None
+        lease._hold.hand_over(scope)
         return lease
 
     async def elect(
@@ -382,8 +387,8 @@ class Client(Namespace):
     def _lose(self, lease_id: str, details: Json) -> None:
         self._client._lose(lease_id, details)
 
-    async def close(self) -> None:
-        closer = Closer(current_task())
+    async def close(self, *, release_all: bool = False) -> None:
+        closer = Closer(current_task(), check.flag("release_all", release_all))
         await in_thread(lambda: self._client._core.closing.close(closer))
 
     async def __aenter__(self) -> Self:

@@ -14,6 +14,8 @@ from unittest import mock
 from urllib.parse import quote, unquote
 
 import holdfast
+import holdfast.aio
+import holdfast.testing
 from holdfast import _clock
 
 TTL_MS = 3_600_000
@@ -155,12 +157,14 @@ class NodeTest(unittest.TestCase):
             "pings.PING_S",
         ):
             self.enterContext(mock.patch(f"holdfast._{limit}", 120))
+        self.enterContext(mock.patch("holdfast._closing.STOP_S", 0))
         self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
         clean = {key: value for key, value in os.environ.items() if "HOLDFAST" not in key}
         self.enterContext(mock.patch.dict(os.environ, clean, clear=True))
         self.node = self.enterContext(FakeNode())
         self.addCleanup(self.node.shutdown)
-        self.client = self.enterContext(holdfast.Client(self.node.url, timeout=600))
+        self.client = holdfast.Client(self.node.url, timeout=600)
+        self.addCleanup(self.client.close, release_all=True)
 
     def wait_for_threads(self):
         """Ignore the threads of earlier tests, for which the clock has gone back by `skipped`."""
@@ -173,3 +177,20 @@ class NodeTest(unittest.TestCase):
         self.addCleanup(gate.set)
         self.node.scripts[word] = lambda: gate.wait() and None
         return gate
+
+
+class RivalTest(unittest.TestCase):
+    """Its node keeps real locks, none of which expires during a test. A close does not wait."""
+
+    def setUp(self):
+        self.enterContext(mock.patch("holdfast._closing.STOP_S", 0))
+        self.enterContext(mock.patch("holdfast._cleanup.CLOSE_S", 120))
+        for ttl in ("SESSION_TTL_MS", "LEASE_TTL_MS"):
+            self.enterContext(mock.patch(f"holdfast.testing._machine.{ttl}", TTL_MS))
+        self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
+        self.node = self.enterContext(holdfast.testing.FakeNode())
+        self.client, self.rival = self.node.client(timeout=600), self.node.client(timeout=600)
+        self.tasks = holdfast.aio.Client._over(self.client)
+
+    def is_free(self, name="a"):
+        return not self.rival.get(name).holders

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from unittest import mock
 
-from fake_node import TTL_MS, NodeTest, refusal, wait_for
+from fake_node import NodeTest, refusal, wait_for
 
 import holdfast
 import holdfast.aio
@@ -49,18 +49,19 @@ class ClosingTest(NodeTest):
         wait_for(lambda: self.client._core.closing._closers or closing.done())
         return closing
 
-    def give_up_waiting(self):
+    def give_up_waiting(self, **options):
         with mock.patch("holdfast._closing.STOP_S", 0):
-            self.client.close()
+            self.client.close(**options)
 
 
 class WithoutDrain(ClosingTest):
     def test_work_is_told_and_its_lock_is_renewed_until_it_returns(self):
+        self.enterContext(mock.patch("holdfast._closing.STOP_S", 3000))
         lease, end = self.start_work()
         closing = self.pool.submit(self.client.close)
         lease.lost.wait()
-        with mock.patch.object(lease._hold, "renewed_at", -TTL_MS):
-            wait_for(lambda: self.node.saw("renew") or closing.done())
+        self.skipped += 1300
+        wait_for(lambda: self.node.saw("renew") or closing.done())
         self.assertEqual((closing.done(), self.node.saw("DELETE")), (False, []))
         with self.assertRaises(holdfast.LeaseLost) as raised:
             end()
@@ -73,7 +74,7 @@ class WithoutDrain(ClosingTest):
         (_, end), (_, end_other) = self.start_work(), self.start_work("b")
         self.client.acquire("plain")
         with self.assertLogs("holdfast", "WARNING") as logs:
-            self.give_up_waiting()
+            self.give_up_waiting(release_all=True)
             self.client.close()
         self.assertEqual(sum("keeps 'a', 'b' until" in each for each in logs.output), 1)
         self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/leases/plain"])

@@ -86,7 +86,7 @@ class Lead(NodeTest):
         wait_for(lambda: self.node.streams)
 
         def work(_):
-            self.client.close()
+            self.client.close(release_all=True)
             self.assertTrue(other.lost.is_set())
             self.assertTrue(self.node.cancelled)
             freed = [each for each in self.node.saw("DELETE") if "/requests/" not in each]

@@ -17,7 +17,7 @@ if os.fork() == 0:
         lease.release()
     except holdfast.LeaseLost:
         print(lease.state, client.acquire("child").state, flush=True)
-    client.close()
+    client.close(release_all=True)
     sys.exit()
 os.wait()
 print(lease.state, client.acquire("later").state)
@@ -45,7 +45,7 @@ class Service:
         self.lease.on_lost(print)
 
     def __del__(self):
-        self.client.close()
+        self.client.close(release_all=True)
 
 service = Service()
 """
@@ -83,6 +83,11 @@ class Processes(NodeTest):
         self.assertEqual(
             (child.returncode, self.node.saw("DELETE")), (0, ["DELETE /v1/sessions/s1"])
         )
+
+    def test_without_release_all_that_close_leaves_them_to_expire(self):
+        child = self.start(FINALIZER.replace("release_all=True", ""))
+        child.communicate(timeout=120)
+        self.assertEqual((child.returncode, self.node.saw("DELETE")), (0, []))
 
     def test_the_first_call_may_come_from_a_finalizer_at_the_exit(self):
         self.assertEqual(self.start(FIRST_IN_FINALIZER).communicate(timeout=120)[0], "held")

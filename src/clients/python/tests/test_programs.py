@@ -100,7 +100,7 @@ class Run:
             asyncio.run(names["main"]()) if is_async else names["main"]()
         # A lease that the program has dropped would last through the drain.
         self.client._core.config.drain_timeout = 0
-        self.client.close()
+        self.client.close(release_all=True)
         if self.closing:
             self.closing.result()
 

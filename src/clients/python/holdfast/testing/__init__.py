@@ -80,7 +80,7 @@ class FakeNode:
         self._is_closed = True
         try:
             for client in self._clients:
-                client.close()
+                client.close(release_all=True)  # The locks end with the node.
         finally:
             self._server.close()
 
