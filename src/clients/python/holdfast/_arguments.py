@@ -49,6 +49,8 @@ class LockOptions(TypedDict, total=False):
     """The sequential task that acquires, for deadlock detection."""
     detachable: bool | None
     """Let `lease.detach()` pass the lease to another process. It takes a session of its own."""
+    within_transaction: bool | None
+    """Allow the acquire inside Django's `atomic`, whose commit comes after the release."""
 
 
 _DURATIONS = {
@@ -59,7 +61,7 @@ _DURATIONS = {
 }
 _ELSEWHERE = {
     "reentrant": "lock and locked",
-    "cancel_on_loss": "lock and locked of holdfast.aio.Client",
+    "cancel_on_loss": "the blocks of holdfast.aio.Client",
     "skip_if_busy": "locked",
 }
 
@@ -174,6 +176,7 @@ def acquire_body(names: tuple[str, ...], options: LockOptions) -> Json:
         body["owner"] = label("owner", given["owner"], 128)
     if flag("detachable", given.get("detachable")) and "owner" in given:
         raise BadRequest("a detachable lease cannot have an owner")
+    flag("within_transaction", given.get("within_transaction"))
     if flag("shared", given.get("shared")):
         body["mode"] = "shared"
     if "capacity" in given or "permits" in given:

@@ -36,6 +36,13 @@ class Block:
     thread: int
     manager: Callable[[], object] | None = None
     """A weak reference to the manager of its `with` statement, once that has become garbage."""
+    may_outlive: bool = False
+    """True if a thread of its work may go on after a loss without having heard of it."""
+    has_closed: bool = False
+    """True if it has closed its own client."""
+
+    def is_in_generator(self) -> bool:
+        return self.frame is not None and bool(self.frame.f_code.co_flags & _GENERATOR)
 
     def was_skipped(self) -> bool:
         """Return True if an exception from a signal handler has left it without its exit."""

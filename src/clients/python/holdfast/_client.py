@@ -17,6 +17,7 @@ from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, LockBusy
 from ._lease import Leadership, Lease
+from ._results import covered
 from ._scope import Scope, block
 from ._statement import Manager, exit_method
 from ._transport import BACKOFF_MAX_S
@@ -145,13 +146,14 @@ class Namespace(CoreOwner):
         except LockBusy:
             return None
 
-    def resume(self, ticket: str) -> Lease:
+    def resume(self, ticket: str, *, within_transaction: bool = False) -> Lease:
         """Take over the lease that `Lease.detach` has left, with a new token.
 
         A ticket works once. This raises `StaleTicket` if it was used or its lease has ended.
         """
         scope = Scope((core := self._core).acquiring)
-        lease = Lease(block(_tickets.resume(core, scope, ticket)), self._view_prefix)
+        hold = block(_tickets.resume(core, scope, ticket, within_transaction))
+        lease = Lease(hold, self._view_prefix)
         lease._hold.hand_over(scope)
         return lease
 
@@ -191,7 +193,7 @@ class Namespace(CoreOwner):
                 won = self.elect(name, value, wait=wait, **options)
                 core.closing.mark_leader(won._hold)
                 with won as leadership:
-                    return work(leadership)
+                    return covered(work(leadership), work, leadership)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise

@@ -5,7 +5,7 @@ releases that. A close has four steps, each of which can be repeated:
 1. Refuse new acquires, end the waits, and tell the work of `lead`, which never ends by itself.
 2. Drain: wait for the leases to be released, without telling their holders.
 3. Tell the remaining holders, and wait for their work. Its leases are still renewed.
-4. Stop renewing, and free every lease that is not in its session's `kept`.
+4. Stop renewing, and free every lease that is not in its session's `kept` or `expiring`.
 
 Invariant: work that has started before step 3 is in `kept`, and no work starts after it. Only
 `release_all` takes a lease out of `kept` before its release, and never one that has a block.
@@ -23,7 +23,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from . import _clock
-from ._blocks import Block
+from ._block_index import Index, entries
+from ._blocks import Block, begun
 from ._cleanup import closing_scope
 from ._hold import Hold
 from ._mutex import Gate, exclusive
@@ -49,6 +50,8 @@ class Closer:
     releases_all: bool = False
     """True if the program says that all work under its plain leases has stopped."""
     thread: int = field(default_factory=lambda: threading.get_ident())
+    blocks: Index[Block] = field(default_factory=begun)
+    """The blocks of the caller's context, which a task inherits from the one that starts it."""
     is_in_work: bool = False
 
     def holds_up(self, block: Block) -> bool:
@@ -80,7 +83,10 @@ class Closing:
             closer.task = None  # No thread could be started, so the close blocks the event loop.
         self.has_begun = True
         self.acquiring.cancel()
-        closer.is_in_work = any(closer.holds_up(b) for hold in self._holds() for b in hold.work())
+        held_up = [each for hold in self._holds() for each in hold.work() if closer.holds_up(each)]
+        closer.is_in_work = bool(held_up)
+        for block in [*held_up, *(each for _, each in entries(closer.blocks))]:
+            block.has_closed = True
         try:
             self._closers.add(closer)
             self._drain(closer)

@@ -28,6 +28,7 @@ from ._pending import Pending
 from ._scope import Scope, block
 from ._session import Session, SessionHold
 from ._standby import Standby
+from ._transactions import refuse_in_transaction
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._views import LockState, lock_of
 from ._waits import WAIT_UNLIMITED_MS
@@ -89,6 +90,8 @@ class Core:
         names = names_of(name)
         body = acquire_body(names, options)
         seconds, is_chosen = wait_of(wait)
+        if not options.get("within_transaction"):
+            refuse_in_transaction(repr(names[0]))
         claim, began, hold = Claim(names, self.claims), _clock.now(), None
         claim.own_session = new_id() if options.get("detachable") else ""
         try:

@@ -18,6 +18,7 @@ from typing import Any, TypeVar, cast
 
 from ._arguments import Names
 from ._errors import BadRequest, LeaseLost, LockBusy
+from ._results import covered
 from ._template import Template
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -115,7 +116,7 @@ class Wrapping:
         self.passes_lease = self.passes_lease and _takes_lease(self.function)
 
     def blocking(self, lock: Callable[[Names], AbstractContextManager[object]]) -> Function:
-        new_stack, new_outcome = ExitStack, _Outcome
+        new_stack, new_outcome, cover = ExitStack, _Outcome, covered
 
         def _enter(stack: ExitStack, args: Any, kwargs: Any) -> object:
             try:
@@ -129,8 +130,8 @@ class Wrapping:
         def plain(*args: Any, **kwargs: Any) -> Any:
             try:
                 with new_outcome() as outcome, new_stack() as stack:
-                    result = self._call(_enter(stack, args, kwargs), args, kwargs)
-                    return outcome.of(self._finished(result))
+                    result = self._call(lease := _enter(stack, args, kwargs), args, kwargs)
+                    return outcome.of(cover(result, self.function, lease))
             finally:
                 # If a signal handler has skipped the exit, the lock is freed when the stack is
                 # collected. The open block refers to this frame, which must therefore let it go.
@@ -150,6 +151,7 @@ class Wrapping:
         if self._is(inspect.isgeneratorfunction):
             raise TypeError("a plain generator cannot await a lock; use holdfast.Client for it")
         new_stack, new_outcome, is_awaitable = AsyncExitStack, _Outcome, inspect.isawaitable
+        cover = covered
 
         async def _enter(stack: AsyncExitStack, args: Any, kwargs: Any) -> object:
             try:
@@ -163,9 +165,9 @@ class Wrapping:
         async def coroutine(*args: Any, **kwargs: Any) -> Any:
             with new_outcome() as outcome:
                 async with new_stack() as stack:
-                    result = self._call(await _enter(stack, args, kwargs), args, kwargs)
-                    result = await result if is_awaitable(result) else self._finished(result)
-                    return outcome.of(result)
+                    result = self._call(lease := await _enter(stack, args, kwargs), args, kwargs)
+                    result = await result if is_awaitable(result) else result
+                    return outcome.of(cover(result, self.function, lease))
 
         async def generator(*args: Any, **kwargs: Any) -> AsyncGenerator[Any, Any]:
             async with new_stack() as stack:
@@ -197,23 +199,6 @@ class Wrapping:
         if self.passes_lease:
             kwargs = kwargs | {"lease": lease}
         return self.function(*args, **kwargs)
-
-    def _finished(self, result: Any) -> Any:
-        """Refuse a body that has not run yet, because another decorator hides its kind."""
-        body = inspect.unwrap(self.function)
-        is_lazy = inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body)
-        is_unstarted = inspect.isgenerator(result) or inspect.isasyncgen(result)
-        is_block = isinstance(result, AbstractContextManager | AbstractAsyncContextManager)
-        if inspect.iscoroutine(result):
-            result.close()
-        elif not (is_lazy and (is_unstarted or is_block)):
-            return result
-        name = getattr(body, "__qualname__", "the function")
-        advice = (
-            "put the lock's decorator below the one that defers the body, but keep it above any "
-            "that commits a transaction, or take the lock with a `with` block in the body"
-        )
-        raise TypeError(f"the body of {name} would run after its lock is released; {advice}")
 
     def _dressed(self, wrapper: Function) -> Function:
         """Make the wrapper look like the function. It must use no global of this module.

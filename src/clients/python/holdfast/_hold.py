@@ -169,6 +169,13 @@ class Hold:
             block.end()
             raise self.error()
 
+    @exclusive
+    def extend_work(self, block: Block) -> bool:
+        """Add a block for work that has begun earlier. Return False if the lock is given up."""
+        if is_taken := self.state() == "held" or self in self.session.kept:
+            self.blocks.append(block)
+        return is_taken
+
     def work(self) -> list[Block]:
         """Return the blocks that may rely on the lease."""
         return [each for each in self.blocks.copy() if not each.was_skipped()]

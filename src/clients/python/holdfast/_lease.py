@@ -6,13 +6,15 @@ import math
 import sys
 import threading
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
+from functools import partial
 from typing import Literal, Self
 
-from . import _blocks, _clock
+from . import _blocks, _clock, _offload
 from ._activity import Activity
 from ._arguments import flag, plain_function, text
+from ._blocks import Block
 from ._config import log
 from ._errors import (
     BadRequest,
@@ -24,9 +26,10 @@ from ._errors import (
 )
 from ._hold import Hold, State, lease_ended
 from ._mutex import Gate
+from ._remainder import Remainder, remainder_of
 from ._scope import PAUSE_MAX_S, Scope, block
 from ._session import SessionHold
-from ._threads import Callback, Signal, listening
+from ._threads import Callback, Signal, listening, start_thread
 from ._views import relative
 
 
@@ -78,6 +81,7 @@ class BaseLease:
         self._has_left = False
         """True if this view was released while another block shared the lease."""
         self._withdrawals: list[Callback] = []
+        self._mark = _offload.mark()
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r} token={self.token}>"
@@ -103,12 +107,40 @@ class BaseLease:
         if self.state != "released":
             self._withdrawals.append(self._hold.when_lost(callback))
 
-    def _enter(self) -> Self:
+    def _enter(self, cancels: bool = False) -> Block:
         self.check()
-        self._hold.join(_blocks.begin(self))
-        return self
+        if self._mark.line:
+            _offload.mark()  # Another task may have acquired the lease.
+        entered = _blocks.begin(self)
+        entered.may_outlive = cancels and entered.task is not None and not entered.is_in_generator()
+        self._hold.join(entered)
+        return entered
+
+    def _leave_behind(self, error: BaseException | None, futures: Collection[object] = ()) -> None:
+        """Give a share of the lease to the work that goes on. Call this before leaving it."""
+        if (remainder := remainder_of(self._mark, error, futures)) and not self._has_left:
+            share, caller = BaseLease(self), self._hold.caller
+            if self._hold.extend_work(Block(share, None, None, thread=0, may_outlive=True)):
+                keep = partial(share._exit_after, remainder, caller and caller())
+                try:
+                    start_thread(keep)
+                except RuntimeError:
+                    self._hold.lose("no thread can be started to wait for its work")
+                except BaseException:  # A signal handler has raised. A second exit does nothing.
+                    start_thread(keep)
+                    raise
+
+    def _exit_after(self, remainder: Remainder, caller: object) -> None:
+        """The reference to the caller keeps the background from releasing before this does."""
+        remainder.wait(self._hold)
+        with suppress(LeaseLost):
+            block(self._leave(Scope(self._hold.session.scope), None))
 
     async def _exit(self, scope: Scope, error: BaseException | None) -> None:
+        self._leave_behind(error)
+        await self._leave(scope, error)
+
+    async def _leave(self, scope: Scope, error: BaseException | None) -> None:
         self._hold.leave(self)
         forget_nested_work(error)
         try:
@@ -136,6 +168,7 @@ class BaseLease:
             return
         if unfinished:
             self._hold.is_unfinished = True
+        self._leave_behind(sys.exception())
         self._hold.leave(self)
         try:
             if not self._is_held() or await self._release_if_last(scope):
@@ -237,13 +270,13 @@ class Lease(BaseLease):
         self._on_lost(lambda: hold.session.cleanup.notify(lambda: callback(hold.error())))
 
     def __enter__(self) -> Self:
+        session = self._hold.session
         try:
-            return self._enter()
+            self._enter()
         except LeaseLost:  # The block does not run, so this is its end.
-            block(
-                self._hold.session.cleanup.release_kept(Scope(self._hold.session.scope), self._hold)
-            )
+            block(session.cleanup.release_kept(Scope(session.scope), self._hold))
             raise
+        return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         block(self._exit(Scope(self._hold.session.scope), error))

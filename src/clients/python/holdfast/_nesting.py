@@ -48,10 +48,18 @@ def reentered(claims: Claims, names: tuple[str, ...], body: Json) -> BaseLease |
 
 def refuse_own_wait(claims: Claims, names: tuple[str, ...], body: Json) -> None:
     """With an owner, the cluster reports the deadlock. A maximum hold would end it."""
-    for lease in () if "owner" in body else _enclosing(claims, names):
+    permits = body.get("permits", 0)
+    leases = {each._hold: each for each in _enclosing(claims, names) if "owner" not in body}
+    for lease in leases.values():
+        if lease.state != "held" or lease._hold.grant["hold_ms_max"]:
+            continue
+        if permits and lease._hold.asked.get("capacity") == body["capacity"]:
+            permits += lease._hold.asked.get("permits", 1)
+            if permits > body["capacity"]:
+                own = f"its own permits of {names[0]!r}"
+                raise SelfDeadlock(f"this thread or task would wait for {own}")
         modes = {lease.mode, body.get("mode", "exclusive")}
-        is_in_the_way = "exclusive" in modes and "semaphore" not in modes
-        if is_in_the_way and lease.state == "held" and not lease._hold.grant["hold_ms_max"]:
+        if "exclusive" in modes and "semaphore" not in modes:
             name = min(set(names) & set(lease.names))
             advice = (
                 "lock(..., reentrant=True) shares the outer lease, but only if that has all the "

@@ -27,6 +27,8 @@ class SessionState:
         self.pending: dict[str, Pending] = {}
         self.kept: set[Hold] = set()
         """The leases that a close has ended under their work. Only their release frees them."""
+        self.expiring: dict[Hold, float] = {}
+        """The lost leases that nothing may free before the given time. See _cancelling.py."""
         self.unannounced: set[Hold] = set()
         """The leases whose loss is being announced, or was until a signal handler raised."""
         self.is_told = False
@@ -92,6 +94,13 @@ class SessionState:
         self.is_told = True
         for hold in list(self.holds.values()):
             self.tell(hold)
+
+    @exclusive
+    def let_expire(self, hold: Hold) -> None:
+        """The session's renewals prolong a lost lease too, so it needs a release after its TTL."""
+        assert hold.state() == "lost", "a lease is left to expire while its holder relies on it"
+        self.expiring[hold] = _clock.now() + hold.grant["ttl_ms"] / 1000
+        self.kept.discard(hold)
 
     @exclusive
     def stop_keeping_plain(self) -> None:

@@ -5,14 +5,14 @@ Only a request that is on a connection takes a thread, and the lanes bound the n
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from contextlib import contextmanager, suppress
+from contextlib import suppress
+from contextvars import Context
 from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
 from ._config import log
-from ._hold import Hold
 from ._scope import Job, Scope, current_task
 from ._threads import Callback, Signal, listening, start_or_run
 from ._workers import Workers
@@ -141,31 +141,4 @@ def in_thread(work: Callable[[], T]) -> asyncio.Future[T]:
             future.set_exception(error)
 
     start_or_run(run)  # Without a thread, blocking is better than keeping a lock.
-    return asyncio.wrap_future(future)
-
-
-@contextmanager
-def cancelling_on_loss(hold: Hold) -> Iterator[None]:
-    """Cancel the task if the lease is lost, and raise `LeaseLost` in place of that cancellation."""
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
-    assert task is not None
-    earlier, is_inside, is_cancelled = task.cancelling(), True, False
-
-    def cancel() -> None:
-        nonlocal is_cancelled
-        is_cancelled = is_inside and task.cancel()
-
-    forget = hold.when_lost(lambda: in_loop(loop, cancel))
-    try:
-        yield
-    except BaseException as error:
-        is_only_cause = is_cancelled and task.uncancel() <= earlier
-        if is_only_cause and isinstance(error, asyncio.CancelledError):
-            raise hold.error() from error
-        raise
-    else:
-        if is_cancelled:
-            task.uncancel()
-    finally:
-        is_inside = False
-        forget()
+    return Context().run(asyncio.wrap_future, future)  # It is no work of the caller's blocks.

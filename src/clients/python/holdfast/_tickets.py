@@ -15,6 +15,7 @@ from contextlib import suppress
 
 from . import _clock
 from ._activity import Activity
+from ._arguments import flag
 from ._claims import Claim
 from ._core import Core
 from ._errors import (
@@ -31,15 +32,18 @@ from ._ids import new_id
 from ._scope import Scope, block
 from ._session import Session, SessionHold
 from ._threads import start_or_run
+from ._transactions import refuse_in_transaction
 
 _TICKET = re.compile(r"hft1\.([0-9a-f]{32}(?:[0-3][0-9a-f])?)\.([0-9a-f]{32})")
 _STALE = "the ticket was already resumed, its lease has ended, or it belongs to another principal"
 
 
-async def resume(core: Core, scope: Scope, ticket: object) -> SessionHold:
+async def resume(core: Core, scope: Scope, ticket: object, within_transaction: bool) -> SessionHold:
     """Return a lease that is given up when nothing refers to `scope` any more."""
     if not (parts := isinstance(ticket, str) and _TICKET.fullmatch(ticket)):
         raise BadRequest("the ticket is not a string that detach() returned")
+    if not flag("within_transaction", within_transaction):
+        refuse_in_transaction("the ticket's lock")
     began, key, session = _clock.now(), new_id(), None
     body = {"secret": parts[2], "request_id": key}
     request = Request("POST", f"/v1/sessions/{parts[1]}/take-over", "secret", body, lane="urgent")

@@ -5,9 +5,8 @@ in a thread, so a blocked event loop does not cost a lease.
 """
 
 import asyncio
-import inspect
 from collections.abc import Awaitable, Callable, Generator
-from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from contextlib import AbstractAsyncContextManager
 from functools import cached_property
 from itertools import islice
 from types import TracebackType
@@ -16,6 +15,7 @@ from typing import Any, Generic, Literal, Self, TypeVar, Unpack, cast
 from . import _arguments as check
 from . import _clock, _tickets, _watch
 from ._arguments import DEFAULT_WAIT, ELECTION_WAIT, Duration, LockOptions, Names
+from ._cancelling import Cancelling
 from ._closing import Closer
 from ._config import ClientOptions, Config, Endpoints
 from ._core import Core, CoreOwner
@@ -24,10 +24,11 @@ from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
 from ._hold import Hold
 from ._lease import BaseLease
+from ._results import covered
 from ._scope import Scope, current_task
 from ._session import SessionHold
 from ._statement import Manager, exit_method
-from ._tasks import TaskScope, cancelling_on_loss, in_loop, in_thread
+from ._tasks import TaskScope, in_loop, in_thread
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
 from ._watch import Plan, election_watch, lock_watch, prefix_watch
@@ -58,11 +59,14 @@ class _Lost(asyncio.Event):
 
 
 class Lease(BaseLease):
-    """A held lock. `async with` releases it, even if the task is cancelled."""
+    """A held lock. `async with` releases it, and is cancelled if the lease is lost."""
 
     def __init__(self, source: SessionHold | BaseLease, prefix: str = "") -> None:
         super().__init__(source, prefix)
         self.lost: asyncio.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
+        self._cancels = True
+        self._cancellings: dict[object, list[Cancelling]] = {}
+        """For each task, those of its open blocks."""
 
     def _scope(self) -> TaskScope:
         session = self._hold.session
@@ -84,18 +88,25 @@ class Lease(BaseLease):
 
     async def __aenter__(self) -> Self:
         try:
-            return self._enter()
+            entered = self._enter(self._cancels)
         except LeaseLost:  # The block does not run, so this is its end.
             scope = self._scope()
             await scope.call(self._hold.session.cleanup.release_kept(scope, self._hold))
             raise
+        if entered.may_outlive:
+            self._cancellings.setdefault(entered.task, []).append(Cancelling(self._hold, entered))
+        return self
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if isinstance(error, GeneratorExit) and current_task() is None:
             self._hold.leave(self)
             return  # The task is being collected, and cannot wait.
-        scope = self._scope()
-        await scope.call(self._exit(scope, error))
+        scope, lost = self._scope(), None
+        for cancelling in reversed(self._cancellings.pop(current_task(), [])):
+            lost = cancelling.end(error)
+        await scope.call(self._exit(scope, lost or error))
+        if lost:
+            raise lost from error
 
 
 class Leadership(Lease):
@@ -162,12 +173,11 @@ class Lock(Manager, AbstractAsyncContextManager[Lease]):
 
     def __init__(self, client: "Namespace", name: Names, terms: dict[str, Any]) -> None:
         self._client, self._name, self._terms = client, name, terms
-        self._cancelling: AbstractContextManager[None] | None = None
 
     async def __aenter__(self) -> Lease:
         self._use()
         client, terms = self._client._client, self._terms
-        cancels = check.flag("cancel_on_loss", terms.get("cancel_on_loss"))
+        cancels = check.flag("cancel_on_loss", terms.get("cancel_on_loss", True))
         core, name, options = client._core, client._in_view(self._name), terms["options"]
         is_reentrant = check.flag("reentrant", terms["reentrant"])
         outer = core.reentered(name, options) if is_reentrant else None
@@ -176,13 +186,10 @@ class Lock(Manager, AbstractAsyncContextManager[Lease]):
             outer if outer else await scope.call(core.acquire(scope, name, terms["wait"], options))
         )
         lease = Lease(acquired, client._view_prefix)
+        lease._cancels = cancels
         try:
             self._begin(lease)
-            await lease.__aenter__()
-            if cancels:
-                self._cancelling = cancelling_on_loss(lease._hold)
-                self._cancelling.__enter__()
-            return lease
+            return await lease.__aenter__()
         except BaseException:
             self._end()
             raise
@@ -195,17 +202,10 @@ class Lock(Manager, AbstractAsyncContextManager[Lease]):
         traceback: TracebackType | None,
     ) -> None:
         try:
-            if self._cancelling:
-                self._cancelling.__exit__(kind, error, traceback)
-        except BaseException as replacement:
-            error = replacement
-            raise
+            if isinstance(self._lease, Lease):
+                await self._lease.__aexit__(kind, error, traceback)
         finally:
-            try:
-                if isinstance(self._lease, Lease):
-                    await self._lease.__aexit__(kind, error, traceback)
-            finally:
-                self._end()
+            self._end()
 
     def __call__(self, function: F) -> F:
         wrapping = Wrapping(function, lambda *_, **__: self._name)
@@ -246,10 +246,10 @@ class Namespace:
         *,
         wait: Duration | None = DEFAULT_WAIT,
         reentrant: bool = False,
-        cancel_on_loss: bool = False,
+        cancel_on_loss: bool = True,
         **options: Unpack[LockOptions],
     ) -> Lock:
-        """With `cancel_on_loss`, a loss cancels the block, which then raises `LeaseLost`."""
+        """A loss cancels the block, which then raises `LeaseLost`, unless it is in a generator."""
         terms = {"wait": wait, "reentrant": reentrant, "cancel_on_loss": cancel_on_loss}
         return Lock(self, name, terms | {"options": options})
 
@@ -260,7 +260,7 @@ class Namespace:
         wait: Duration | None = DEFAULT_WAIT,
         skip_if_busy: bool = False,
         reentrant: bool = False,
-        cancel_on_loss: bool = False,
+        cancel_on_loss: bool = True,
         **options: Unpack[LockOptions],
     ) -> Callable[[F], F]:
         wait = check.decorator_wait(wait, skip_if_busy, options)
@@ -274,36 +274,49 @@ class Namespace:
         return decorate
 
     def _wrap(self, wrapping: Wrapping, terms: dict[str, Any]) -> object:
-        if terms["cancel_on_loss"] and inspect.isasyncgenfunction(wrapping.function):
-            raise BadRequest("cancel_on_loss would cancel the reader of a generator; leave it out")
         return wrapping.in_task(lambda name: Lock(self, name, terms)._enclosed())
 
     async def _lease(
-        self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions
+        self, kind: type[L], name: Names, wait: Duration | None, cancels: bool, options: LockOptions
     ) -> L:
+        cancels = check.flag("cancel_on_loss", cancels)
         scope, core, name = self._acquiring(), self._client._core, self._client._in_view(name)
         lease = kind(
             await scope.call(core.acquire(scope, name, wait, options)), self._client._view_prefix
         )
+        lease._cancels = cancels
         lease._hold.hand_over(scope)
         return lease
 
     async def acquire(
-        self, name: Names, *, wait: Duration | None = DEFAULT_WAIT, **options: Unpack[LockOptions]
+        self,
+        name: Names,
+        *,
+        wait: Duration | None = DEFAULT_WAIT,
+        cancel_on_loss: bool = True,
+        **options: Unpack[LockOptions],
     ) -> Lease:
-        return await self._lease(Lease, name, wait, options)
+        """`cancel_on_loss` applies to an `async with` block of the lease."""
+        return await self._lease(Lease, name, wait, cancel_on_loss, options)
 
-    async def try_acquire(self, name: Names, **options: Unpack[LockOptions]) -> Lease | None:
+    async def try_acquire(
+        self, name: Names, *, cancel_on_loss: bool = True, **options: Unpack[LockOptions]
+    ) -> Lease | None:
         try:
-            return await self._lease(Lease, name, 0, options)
+            return await self._lease(Lease, name, 0, cancel_on_loss, options)
         except LockBusy:
             return None
 
-    async def resume(self, ticket: str) -> Lease:
+    async def resume(
+        self, ticket: str, *, cancel_on_loss: bool = True, within_transaction: bool = False
+    ) -> Lease:
+        cancels = check.flag("cancel_on_loss", cancel_on_loss)
         scope, core = self._acquiring(), self._client._core
         lease = Lease(
-            await scope.call(_tickets.resume(core, scope, ticket)), self._client._view_prefix
+            await scope.call(_tickets.resume(core, scope, ticket, within_transaction)),
+            self._client._view_prefix,
         )
+        lease._cancels = cancels
         lease._hold.hand_over(scope)
         return lease
 
@@ -313,10 +326,13 @@ class Namespace:
         value: str,
         *,
         wait: Duration | None = ELECTION_WAIT,
+        cancel_on_loss: bool = True,
         **options: Unpack[LockOptions],
     ) -> Leadership:
         options = check.election_options(value, options)
-        return await self._lease(Leadership, check.label("name", name), wait, options)
+        return await self._lease(
+            Leadership, check.label("name", name), wait, cancel_on_loss, options
+        )
 
     async def lead(
         self,
@@ -333,6 +349,8 @@ class Namespace:
         """
         if not callable(work):
             raise BadRequest("the work must be a coroutine function")
+        if "cancel_on_loss" in options:
+            raise TypeError("lead always cancels its work after a loss; use elect")
         scope, core, task = self._acquiring(), self._client._core, current_task()
         cancellations = task.cancelling()
         while True:
@@ -341,8 +359,7 @@ class Namespace:
                 won = await self.elect(name, value, wait=wait, **options)
                 core.closing.mark_leader(won._hold)
                 async with won as leadership:
-                    with cancelling_on_loss(leadership._hold):
-                        return await work(leadership)
+                    return covered(await work(leadership), work, leadership)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise

@@ -177,6 +177,14 @@ class Reentrancy(NodeTest):
             self.assertEqual(len(self.node.saw("acquire")), 1)
             self.client.acquire("a", shared=True).release()
 
+    def test_a_nested_acquire_of_a_semaphore_is_refused_only_if_it_can_never_fit(self):
+        with self.client.lock("a", capacity=3), self.client.lock("a", capacity=3):
+            self.client.acquire("a", capacity=3, wait=None).release()
+            with self.assertRaises(holdfast.SelfDeadlock):
+                self.client.acquire("a", capacity=3, permits=2, wait=None)
+        self.client.acquire("a", capacity=1)  # Another thread may release a plain lease.
+        self.client.acquire("a", capacity=1, wait=None)
+
     def test_an_inner_block_reports_a_loss(self):
         with contextlib.suppress(holdfast.LeaseLost), self.client.lock("a"):
             with self.assertRaises(holdfast.LeaseLost), self.client.lock("a", reentrant=True):

@@ -50,6 +50,7 @@ class FakeNode:
 
     def hold(self, name: Names, *, wait: Duration = 0, **options: Unpack[LockOptions]) -> Lease:
         """Take a lock as another process would, and keep it until you release the lease."""
+        options["within_transaction"] = True
         lease = self._rival.acquire(name, wait=wait, **options)
         self._held.append(lease)
         return lease
