@@ -19,6 +19,8 @@ export interface Server {
   python(program: string): Promise<string>;
   /** What the server has printed. */
   output(): string;
+  /** Sends SIGTERM, and resolves when the process has ended. */
+  terminate(): Promise<void>;
 }
 
 const SITES = projectFile('test/integration/clients/frameworks');
@@ -65,6 +67,7 @@ export async function startServer(
   { teardown, python, postgresPort }: Setting,
   framework: Framework,
   example: string,
+  flags: readonly string[] = [],
 ): Promise<Server> {
   const directory = teardown.directory();
   fs.cpSync(SITES, directory, { recursive: true });
@@ -74,7 +77,7 @@ export async function startServer(
   fs.mkdirSync(`${directory}/${framework}_site`, { recursive: true });
   fs.writeFileSync(`${directory}/${framework}_site/example.py`, example);
   const [port = 0] = await reservePorts(1);
-  const words = COMMANDS[framework].replace('PORT', `${port}`).split(/\s+/);
+  const words = [...COMMANDS[framework].replace('PORT', `${port}`).split(/\s+/), ...flags];
   const daemon = new Daemon(framework, directory);
   t.teardown(async () => {
     await daemon.end('SIGTERM');
@@ -95,5 +98,6 @@ export async function startServer(
     deposit,
     python: (program) => run(directory, [python, '-c', program]),
     output: () => daemon.output,
+    terminate: () => daemon.end('SIGTERM'),
   };
 }

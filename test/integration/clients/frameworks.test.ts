@@ -49,15 +49,48 @@ from fastapi_site.example import app
 for _ in range(2):
     with TestClient(app) as http:
         print(http.post("/accounts/7/deposit").json()["balance"])`;
+const REFUSED: Readonly<Record<string, Edit>> = {
+  'locked below atomic': [/(@client.*\n)(@transaction.*\n)/, '$2$1'],
+  ATOMIC_REQUESTS,
+};
 const MISTAKES: Readonly<Record<string, readonly [Framework, ...Edit[]]>> = {
-  'locked below atomic': ['django', [/(@client.*\n)(@transaction.*\n)/, '$2$1']],
-  ATOMIC_REQUESTS: ['django', ATOMIC_REQUESTS, ['durable=True', '']],
+  'within_transaction=True': ['django', ATOMIC_REQUESTS, ['ttl=', 'within_transaction=True, ttl=']],
   'a session from a dependency': [
     'fastapi',
     ['app = ', COMMITTING_DEPENDENCY],
     ['account_id: int', 'account_id: int, session=Depends(begin)'],
     [', Session.begin() as session', ''],
   ],
+};
+
+const ENDPOINT = /    async with client\.lock[^]*/;
+const IN_SESSION = `async with Session.begin() as session:
+            (await session.get(Account, account_id)).balance += 1`;
+const IN_THREAD = 'await asyncio.to_thread(add, account_id)';
+const ADD = `
+import asyncio, psycopg
+
+def add(account_id):
+    with psycopg.connect("postgresql://localhost/app") as db:
+        row = db.execute("SELECT balance FROM accounts WHERE id = %s", [account_id]).fetchone()
+        db.execute("UPDATE accounts SET balance = %s WHERE id = %s", [row[0] + 1, account_id])
+`;
+/** A process that ends before its thread leaves the lock to expire, so this TTL is shorter. */
+const TERMS = 'f"accounts/{account_id}", wait=None, ttl=20';
+const inBlock = (work: string): Edit => [
+  ENDPOINT,
+  `    async with client.lock(${TERMS}):\n        ${work}\n${ADD}`,
+];
+const afterAcquire = (work: string): Edit => [
+  ENDPOINT,
+  `    lease = await client.acquire(${TERMS})
+    try:\n        ${work}\n    finally:\n        await lease.release()\n${ADD}`,
+];
+const SHUTDOWNS: Readonly<Record<string, readonly Edit[]>> = {
+  'the example': [],
+  'a plain acquire': [afterAcquire(IN_SESSION)],
+  'a block with a thread': [inBlock(IN_THREAD)],
+  'a plain acquire with a thread': [afterAcquire(IN_THREAD)],
 };
 
 t.setTimeout(0);
@@ -76,7 +109,7 @@ const cluster = await Cluster.start({ test: t, nodes: 1 });
 const url = cluster.httpUrl(1);
 const setting = { teardown, python, postgresPort: postgres.port };
 
-async function start(t: Test, framework: Framework, ...edits: Edit[]): Promise<Server> {
+function exampleOf(framework: Framework, edits: readonly Edit[]): string {
   let text = examples('python').find((each) => each.includes(`from ${framework}`)) ?? '';
   const addresses: Edit = ['http://127.0.0.1:7501', url];
   const patience: Edit = ['wait=30', 'wait=None, ttl=600'];
@@ -84,12 +117,15 @@ async function start(t: Test, framework: Framework, ...edits: Edit[]): Promise<S
     if (text.replace(from, to) === text) throw new Error(`the example lacks ${from}`);
     text = text.replace(from, to);
   }
-  text = text
-    .replace('localhost/app', `postgres@127.0.0.1:${postgres.port}/postgres`)
+  return text
+    .replaceAll('localhost/app', `postgres@127.0.0.1:${postgres.port}/postgres`)
     .replace('redis://localhost', `redis://127.0.0.1:${redis.port}`);
+}
+
+async function start(t: Test, framework: Framework, ...edits: Edit[]): Promise<Server> {
   await db.query('UPDATE accounts SET balance = 0');
   await db.query('DELETE FROM commits');
-  return startServer(t, setting, framework, text);
+  return startServer(t, setting, framework, exampleOf(framework, edits));
 }
 
 async function numberOf(query: string): Promise<number> {
@@ -146,12 +182,45 @@ t.test('the example for fastapi serves two test clients in a row', { timeout: 0 
   t.strictSame((await server.python(TWO_LIFETIMES)).trim().split('\n'), ['1', '2']);
 });
 
-t.test('durable=True refuses the transaction of ATOMIC_REQUESTS', { timeout: 0 }, async (t) => {
-  const server = await start(t, 'django', ATOMIC_REQUESTS);
-  await t.rejects(server.deposit(1), /the server answered 500/);
-  t.match(server.output(), /A durable atomic block cannot be nested/);
-  t.equal(await balanceAfter(0), 0);
-});
+for (const [mistake, edit] of Object.entries(REFUSED)) {
+  t.test(`django with ${mistake} is refused`, { timeout: 0 }, async (t) => {
+    const server = await start(t, 'django', edit);
+    await t.rejects(server.deposit(1), /the server answered 500/);
+    t.match(server.output(), /would be released before Django commits/);
+    t.equal(await balanceAfter(0), 0);
+  });
+}
+
+/** Stops `server` during the commit of a deposit, while a deposit of `rival` waits for the lock. */
+async function terminateDuringCommit(server: Server, rival: Server, isCut: boolean): Promise<void> {
+  const sent: Promise<unknown>[] = [];
+  await db.query('SELECT pg_advisory_lock(1)');
+  try {
+    for (const each of [server, rival]) {
+      const count = sent.push(each.deposit(1).catch(() => {}));
+      await waitFor(`deposit ${count}`, async () => (await waitingCount()) === count, PATIENCE_MS);
+    }
+    sent.push(server.terminate());
+    const reached = isCut ? 'Finished server process' : 'Waiting for connections to close';
+    await waitFor('the shutdown', () => server.output().includes(reached), PATIENCE_MS);
+  } finally {
+    await db.query('SELECT pg_advisory_unlock(1)');
+  }
+  await Promise.all(sent);
+}
+
+for (const [form, edits] of Object.entries(SHUTDOWNS)) {
+  for (const flags of [[], ['--timeout-graceful-shutdown=1']]) {
+    t.test(`fastapi with ${form} loses no deposit at SIGTERM ${flags}`, { timeout: 0 }, async (t) => {
+      const rival = await start(t, 'fastapi');
+      const server = await startServer(t, setting, 'fastapi', exampleOf('fastapi', edits), flags);
+      await terminateDuringCommit(server, rival, flags.length > 0);
+      const commits = await numberOf('SELECT count(*) FROM commits');
+      t.ok(commits >= (flags.length > 0 ? 1 : 2), 'only a cancelled deposit may be rolled back');
+      t.equal(await balanceAfter(commits), commits, 'every commit counts');
+    });
+  }
+}
 
 t.test('the example of tickets strands no lock and skips no work', { timeout: 0 }, (t) =>
   testCeleryTickets(t, setting, cluster, redis.port),

@@ -1,6 +1,7 @@
 """Runs seeded programs, with a fault at each step in turn, while a rival tries to deposit.
 
-No accepted deposit may vanish. SEEDS=100-200 runs other seeds.
+No accepted deposit may vanish, and the lock must be free afterwards.
+SEEDS=100-200 runs other seeds.
 """
 
 import asyncio
@@ -8,9 +9,11 @@ import contextlib
 import gc
 import itertools
 import os
+import sys
+import threading
 import unittest
 import warnings
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from unittest import mock
 
 from fake_node import wait_for
@@ -20,8 +23,9 @@ import holdfast
 import holdfast.aio
 from holdfast.testing import FakeNode
 
-SEEDS = range(*map(int, os.environ.get("SEEDS", "0-21").split("-")))
+SEEDS = range(*map(int, os.environ.get("SEEDS", "0-22").split("-")))
 CLOSES = ("close inside", "close outside", "drain")
+EXPECTED = (holdfast.LeaseLost, holdfast.ClientClosed, holdfast.LockBusy, TimeoutError)
 
 
 class Store:
@@ -48,7 +52,8 @@ class Run:
         self.store = Store(checks_tokens=fault == "loss")
         self.client = test.node.client(**({"drain_timeout": 600} if fault == "drain" else {}))
         self.tasks = holdfast.aio.Client._over(self.client)
-        self.steps, self.closing = 0, None
+        self.steps, self.closing, self.jobs, self.has_struck = 0, None, {}, False
+        self.has_read, self.may_write = threading.Event(), threading.Event()
 
     def step(self):
         if self.steps == self.at:
@@ -57,12 +62,14 @@ class Run:
 
     async def step_in_task(self):
         if self.steps == self.at and self.fault == "close inside":
+            self.has_struck = True
             await self.tasks.close()
         elif self.steps == self.at:
             self.strike()
         self.rival_deposits()
 
     def strike(self):
+        self.has_struck = True
         if self.fault == "loss":
             self.test.node.revoke(self.name)
         elif self.fault == "close inside":
@@ -85,22 +92,73 @@ class Run:
             with session.lock:
                 session.cleanup.find_abandoned()
 
+    def deposit(self, lease):
+        """Pause between the read and the write until the program has ended."""
+        with contextlib.suppress(holdfast.StaleToken):
+            try:
+                balance = self.store.read(lease.token)
+            finally:
+                self.has_read.set()
+            self.may_write.wait()
+            self.store.write(lease.token, balance + 1)
+
+    async def give_up(self, waiting):
+        task = asyncio.ensure_future(waiting)
+        try:
+            while not self.has_read.is_set():
+                await asyncio.sleep(0.001)
+        finally:
+            task.cancel()
+            await asyncio.wait([task])
+        raise TimeoutError
+
+    def submit(self, job):
+        """Return the future of a job that begins only in `finish`."""
+        self.jobs[future := Future()] = job
+        return future
+
+    async def run_in_task(self, main):
+        try:
+            await main()
+        finally:
+            self.end_jobs()
+            self.rival_deposits()
+            self.may_write.set()
+
+    def end_jobs(self):
+        while self.jobs:
+            self.jobs.popitem()[0].set_result(None)
+
+    def can_lock_again(self):
+        """Only a block that the client has cancelled leaves its lock to expire."""
+        sessions = self.client._core.sessions.all()
+        return not self.test.rival.get(self.name).holder or any(e.expiring for e in sessions)
+
     def execute(self, source):
         is_async = source.startswith("async")
         names = vars(contextlib) | vars(holdfast) | {"name": self.name, "store": self.store}
-        names["collect"] = self.collect
+        names |= {"collect": self.collect, "submit": self.submit, "exc_info": sys.exc_info}
         if is_async:
             names |= {"client": self.tasks, "step": self.step_in_task}
             names["beside"] = lambda job: asyncio.create_task(job())
+            names["twice"] = lambda job: asyncio.gather(job(), job())
+            names["finish"] = lambda future: asyncio.create_task(self.jobs[future]())
+            names |= {"asyncio": asyncio, "deposit": self.deposit, "give_up": self.give_up}
         else:
             names |= {"client": self.client, "step": self.step}
             names["beside"] = lambda job: self.test.pool.submit(job).result()
+            names["twice"] = lambda job: [names["beside"](job) for _ in range(2)]
+            names["finish"] = lambda future: names["beside"](self.jobs[future])
         exec(source, names)
-        with contextlib.suppress(holdfast.LeaseLost, holdfast.ClientClosed, holdfast.LockBusy):
-            asyncio.run(names["main"]()) if is_async else names["main"]()
+        with contextlib.suppress(*EXPECTED):
+            asyncio.run(self.run_in_task(names["main"])) if is_async else names["main"]()
+        self.end_jobs()
+        wait_for(self.can_lock_again)
         # A lease that the program has dropped would last through the drain.
-        self.client._core.config.drain_timeout = 0
-        self.client.close(release_all=True)
+        for hold in list(self.client._core.closing._holds()):
+            with contextlib.suppress(holdfast.LeaseLost):
+                holdfast.Lease(hold).release()
+        self.client.close()
         if self.closing:
             self.closing.result()
 
@@ -109,6 +167,7 @@ class Programs(unittest.TestCase):
     def setUp(self):
         self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
         limits = {"_closing.STOP_S": 0, "_closing.POLL_S": 0.001, "_cleanup.CLOSE_S": 120}
+        limits |= {f"testing._machine.{each}_TTL_MS": 3_600_000 for each in ("SESSION", "LEASE")}
         for name, value in (limits | {"_client.BACKOFF_MAX_S": 0, "aio.BACKOFF_MAX_S": 0}).items():
             self.enterContext(mock.patch(f"holdfast.{name}", value))
         self.pool = self.enterContext(ThreadPoolExecutor(4))
@@ -128,6 +187,7 @@ class Programs(unittest.TestCase):
             run = Run(self, f"{seed}/{fault}/{at}", fault, at)
             with self.subTest(f"seed {seed}, {fault} at step {at}:\n{source}\n"):
                 run.execute(source)
-                self.assertEqual(run.store.balance, run.store.accepted)
-            if run.steps <= at:
+                cause = fault if run.has_struck else "no fault"
+                self.assertEqual(run.store.balance, run.store.accepted, f"after {cause}")
+            if not run.has_struck:
                 break
