@@ -63,7 +63,7 @@ const MISTAKES: Readonly<Record<string, readonly [Framework, ...Edit[]]>> = {
   ],
 };
 
-const ENDPOINT = /    async with client\.lock[^]*/;
+const ENDPOINT = / {4}async with client\.lock[^]*/;
 const IN_SESSION = `async with Session.begin() as session:
             (await session.get(Account, account_id)).balance += 1`;
 const IN_THREAD = 'await asyncio.to_thread(add, account_id)';
@@ -211,14 +211,18 @@ async function terminateDuringCommit(server: Server, rival: Server, isCut: boole
 
 for (const [form, edits] of Object.entries(SHUTDOWNS)) {
   for (const flags of [[], ['--timeout-graceful-shutdown=1']]) {
-    t.test(`fastapi with ${form} loses no deposit at SIGTERM ${flags}`, { timeout: 0 }, async (t) => {
-      const rival = await start(t, 'fastapi');
-      const server = await startServer(t, setting, 'fastapi', exampleOf('fastapi', edits), flags);
-      await terminateDuringCommit(server, rival, flags.length > 0);
-      const commits = await numberOf('SELECT count(*) FROM commits');
-      t.ok(commits >= (flags.length > 0 ? 1 : 2), 'only a cancelled deposit may be rolled back');
-      t.equal(await balanceAfter(commits), commits, 'every commit counts');
-    });
+    t.test(
+      `fastapi with ${form} loses no deposit at SIGTERM ${flags}`,
+      { timeout: 0 },
+      async (t) => {
+        const rival = await start(t, 'fastapi');
+        const server = await startServer(t, setting, 'fastapi', exampleOf('fastapi', edits), flags);
+        await terminateDuringCommit(server, rival, flags.length > 0);
+        const commits = await numberOf('SELECT count(*) FROM commits');
+        t.ok(commits >= (flags.length > 0 ? 1 : 2), 'only a cancelled deposit may be rolled back');
+        t.equal(await balanceAfter(commits), commits, 'every commit counts');
+      },
+    );
   }
 }
 

@@ -108,7 +108,7 @@ def main(url: str, signals: int) -> None:
 
     client = holdfast.Client(url, timeout=HOUR, on_activity=hear)
     with holdfast.Client(url, timeout=HOUR) as rival, ThreadPoolExecutor(1) as pool:
-        rival.acquire("busy", ttl=HOUR)
+        busy = rival.acquire("busy", ttl=HOUR)
         with rival.lock("job-control"):
             assert jobs_in_use(rival) == 1
         kept = client.acquire("kept", ttl=HOUR)
@@ -131,10 +131,11 @@ def main(url: str, signals: int) -> None:
         kept.check()
         print("it renews", flush=True)
 
-        client.close()
+        client.close(release_all=True)
         assert isinstance(waiting.exception(), holdfast.ClientClosed)
         assert kept.lost.wait() and rival.get("kept").holder is None
         wait_for(lambda: rival.get("busy").waiters == 0)
+        busy.release()
     wait_for(lambda: all(each.name != "holdfast" for each in threading.enumerate()))
     print("it has closed")
 
