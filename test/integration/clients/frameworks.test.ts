@@ -63,7 +63,7 @@ const MISTAKES: Readonly<Record<string, readonly [Framework, ...Edit[]]>> = {
   ],
 };
 
-const ENDPOINT = / {4}async with client\.lock[^]*/;
+const ENDPOINT = / {4}async with client\.lock.*/s;
 const IN_SESSION = `async with Session.begin() as session:
             (await session.get(Account, account_id)).balance += 1`;
 const IN_THREAD = 'await asyncio.to_thread(add, account_id)';
@@ -75,7 +75,7 @@ def add(account_id):
         row = db.execute("SELECT balance FROM accounts WHERE id = %s", [account_id]).fetchone()
         db.execute("UPDATE accounts SET balance = %s WHERE id = %s", [row[0] + 1, account_id])
 `;
-/** A process that ends before its thread leaves the lock to expire, so this TTL is shorter. */
+/** A process that ends before its work leaves the lock to expire, so this TTL is shorter. */
 const TERMS = 'f"accounts/{account_id}", wait=None, ttl=20';
 const inBlock = (work: string): Edit => [
   ENDPOINT,
@@ -87,7 +87,7 @@ const afterAcquire = (work: string): Edit => [
     try:\n        ${work}\n    finally:\n        await lease.release()\n${ADD}`,
 ];
 const SHUTDOWNS: Readonly<Record<string, readonly Edit[]>> = {
-  'the example': [],
+  'the example': [['ttl=600', 'ttl=20']],
   'a plain acquire': [afterAcquire(IN_SESSION)],
   'a block with a thread': [inBlock(IN_THREAD)],
   'a plain acquire with a thread': [afterAcquire(IN_THREAD)],
@@ -197,7 +197,7 @@ async function terminateDuringCommit(server: Server, rival: Server, isCut: boole
   await db.query('SELECT pg_advisory_lock(1)');
   try {
     for (const each of [server, rival]) {
-      const count = sent.push(each.deposit(1).catch(() => {}));
+      const count = sent.push(each.deposit(1).catch(String));
       await waitFor(`deposit ${count}`, async () => (await waitingCount()) === count, PATIENCE_MS);
     }
     sent.push(server.terminate());

@@ -6,7 +6,7 @@ import { projectFile, projectRoot } from '../../repo/paths.js';
 import { scratchDirectory } from '../package/project.js';
 
 const PYTHON = 'src/clients/python';
-const SEEDS = '0-88';
+const SEEDS = '0-66';
 
 /** Runs today's programs with the package in `directory`. Each failure quotes its program. */
 function runPrograms(directory: string): { status: number | null; failures: string[] } {

@@ -109,7 +109,7 @@ class Run:
                 await asyncio.sleep(0.001)
         finally:
             task.cancel()
-            await asyncio.wait([task])
+            await asyncio.gather(task, return_exceptions=True)
         raise TimeoutError
 
     def submit(self, job):
