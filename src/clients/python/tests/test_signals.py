@@ -160,9 +160,9 @@ class Signals(NodeTest):
 
         self.client.acquire("a")
         with interrupted(is_sending, 0):
-            self.client.close()
+            self.client.close(release_all=True)
         gc.collect()
-        self.client.close()
+        self.client.close(release_all=True)
         self.assertEqual(self.node.saw("DELETE /v1/sessions"), ["DELETE /v1/sessions/s1"])
 
     def test_an_interrupted_wait_leaves_no_listener_that_keeps_a_thread_alive(self):

@@ -189,7 +189,7 @@ class SilentNodes(NodeTest):
         self.connect(self.urls[:2])
         self.silent, self.leader = {1}, 2
         self.hasten()
-        self.client.close()
+        self.client.close(release_all=True)
         self.assertTrue(self.nodes[1].saw("DELETE /v1/sessions"))
         self.wait_for_threads()
 

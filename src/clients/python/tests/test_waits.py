@@ -112,7 +112,7 @@ class Waits(NodeTest):
         for _ in range(3):
             self.client.acquire("a")
         self.assertEqual(self.node.session_ttls, [None, 3_600_000, 3_600_000])
-        self.client.close()
+        self.client.close(release_all=True)
         self.assertEqual(len(self.node.saw("DELETE /v1/sessions")), 3)
 
     def test_a_refused_further_session_leaves_the_shared_one(self):
