@@ -84,9 +84,9 @@ def count(what: str, value: object, most: int) -> int:
     raise BadRequest(f"{what} is {value!r}; give a whole number from 1 to {most}")
 
 
-def flag(what: str, value: object) -> bool:
+def flag(what: str, value: object, default: bool = False) -> bool:
     if value is None or isinstance(value, bool):
-        return bool(value)
+        return default if value is None else value
     raise BadRequest(f"{what} is {value!r}; give True or False")
 
 

@@ -1,8 +1,8 @@
 """Cancels the asyncio block of a lost lease.
 
 Invariant: a lease whose block this has cancelled is not released before it would have expired,
-because the work may have a thread that the client cannot see. The exception is `lead` at a close,
-whose work never ends otherwise.
+because the work may have a thread that the client cannot see. The exceptions are a lease that the
+cluster has already ended, and `lead` at a close, whose work never ends otherwise.
 """
 
 import asyncio

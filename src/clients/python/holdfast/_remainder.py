@@ -59,6 +59,8 @@ def remainder_of(
     A block that returns has left on purpose the threads that it has never given up waiting for.
     """
     last = _offload.mark()
+    if not (first.line or last.line or futures):
+        return None
     offloads = _offload.between(first, last)
     if not futures and not any(error is not None or each.waiter.cancelled() for each in offloads):
         return None

@@ -9,7 +9,6 @@ import math
 import sys
 import threading
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
 from typing import Any, TypeVar
 
 from . import _clock
@@ -36,9 +35,11 @@ def block(call: Coroutine[Any, Any, T]) -> T:
 
 def current_task() -> Any:
     """Return the running asyncio task or None, without importing asyncio."""
-    with suppress(RuntimeError, KeyError, AttributeError):
-        return sys.modules["asyncio"].current_task()
-    return None
+    asyncio = sys.modules.get("asyncio")
+    try:
+        return asyncio.current_task() if asyncio and asyncio._get_running_loop() else None
+    except AttributeError:  # Another thread is importing it.
+        return None
 
 
 class Scope:

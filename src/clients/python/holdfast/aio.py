@@ -177,7 +177,7 @@ class Lock(Manager, AbstractAsyncContextManager[Lease]):
     async def __aenter__(self) -> Lease:
         self._use()
         client, terms = self._client._client, self._terms
-        cancels = check.flag("cancel_on_loss", terms.get("cancel_on_loss", True))
+        cancels = check.flag("cancel_on_loss", terms.get("cancel_on_loss"), default=True)
         core, name, options = client._core, client._in_view(self._name), terms["options"]
         is_reentrant = check.flag("reentrant", terms["reentrant"])
         outer = core.reentered(name, options) if is_reentrant else None
@@ -279,7 +279,7 @@ class Namespace:
     async def _lease(
         self, kind: type[L], name: Names, wait: Duration | None, cancels: bool, options: LockOptions
     ) -> L:
-        cancels = check.flag("cancel_on_loss", cancels)
+        cancels = check.flag("cancel_on_loss", cancels, default=True)
         scope, core, name = self._acquiring(), self._client._core, self._client._in_view(name)
         lease = kind(
             await scope.call(core.acquire(scope, name, wait, options)), self._client._view_prefix
@@ -310,7 +310,7 @@ class Namespace:
     async def resume(
         self, ticket: str, *, cancel_on_loss: bool = True, within_transaction: bool = False
     ) -> Lease:
-        cancels = check.flag("cancel_on_loss", cancel_on_loss)
+        cancels = check.flag("cancel_on_loss", cancel_on_loss, default=True)
         scope, core = self._acquiring(), self._client._core
         lease = Lease(
             await scope.call(_tickets.resume(core, scope, ticket, within_transaction)),

@@ -52,7 +52,7 @@ class Cancelling(NodeTest):
                 await body(lease=lease)
 
         async def elected(body):
-            async with await self.tasks.elect("a", "me") as lease:
+            async with await self.tasks.elect("a", "me", cancel_on_loss=None) as lease:
                 await body(lease=lease)
 
         async def in_wrapper(body):
