@@ -17,6 +17,7 @@ from ._decorate import F, Naming, Wrapping, is_async, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, LockBusy
 from ._lease import Leadership, Lease
+from ._results import covered
 from ._scope import Scope, block
 from ._statement import Manager, exit_method
 from ._transport import BACKOFF_MAX_S
@@ -145,14 +146,15 @@ class Namespace(CoreOwner):
         except LockBusy:
             return None
 
-    def resume(self, ticket: str) -> Lease:
+    def resume(self, ticket: str, *, within_transaction: bool = False) -> Lease:
         """Take over the lease that `Lease.detach` has left, with a new token.
 
         A ticket works once. This raises `StaleTicket` if it was used or its lease has ended.
         """
         scope = Scope((core := self._core).acquiring)
-        lease = Lease(block(_tickets.resume(core, scope, ticket)), self._view_prefix)
-        lease._hold.caller = None
+        hold = block(_tickets.resume(core, scope, ticket, within_transaction))
+        lease = Lease(hold, self._view_prefix)
+        lease._hold.hand_over(scope)
         return lease
 
     def elect(
@@ -191,7 +193,7 @@ class Namespace(CoreOwner):
                 won = self.elect(name, value, wait=wait, **options)
                 core.closing.mark_leader(won._hold)
                 with won as leadership:
-                    return work(leadership)
+                    return covered(work(leadership), work, leadership)
             except HoldfastError as error:
                 if not stands_again(name, error, leadership):
                     raise
@@ -202,7 +204,7 @@ class Namespace(CoreOwner):
         lease = kind(
             block(core.acquire(scope, self._in_view(name), wait, options)), self._view_prefix
         )
-        lease._hold.caller = None
+        lease._hold.hand_over(scope)
         return lease
 
     def get(self, name: str) -> LockState:
@@ -246,13 +248,14 @@ class Client(Namespace):
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
         super().__init__(Core(Config(endpoints, options)))
 
-    def close(self) -> None:
-        """End all calls and watches, and give up all locks but those of running blocks.
+    def close(self, *, release_all: bool = False) -> None:
+        """End all calls and watches. This frees no lock that the program has not released.
 
-        Holders get `drain_timeout` to finish. The remaining leases then become lost, and their
-        blocks get 2 seconds to end. A block that takes longer frees its lock at its own end.
+        Holders get `drain_timeout` to finish. The remaining leases then become lost, and get 2
+        seconds to be released. After that, a lock stays taken until its release or its expiry.
+        `release_all` says that all work has stopped, and frees the leases that are in no block.
         """
-        self._core.closing.close(Closer())
+        self._core.closing.close(Closer(releases_all=check.flag("release_all", release_all)))
 
     def __enter__(self) -> Self:
         return self

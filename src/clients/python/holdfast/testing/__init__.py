@@ -50,6 +50,7 @@ class FakeNode:
 
     def hold(self, name: Names, *, wait: Duration = 0, **options: Unpack[LockOptions]) -> Lease:
         """Take a lock as another process would, and keep it until you release the lease."""
+        options["within_transaction"] = True
         lease = self._rival.acquire(name, wait=wait, **options)
         self._held.append(lease)
         return lease
@@ -80,7 +81,7 @@ class FakeNode:
         self._is_closed = True
         try:
             for client in self._clients:
-                client.close()
+                client.close(release_all=True)  # The locks end with the node.
         finally:
             self._server.close()
 
