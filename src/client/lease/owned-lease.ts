@@ -11,7 +11,6 @@ import { hexOf } from '../../collections/bytes.js';
 import type { Link } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { SUSPECT_MS_MIN } from '../bounds.js';
 import { isOver } from '../calls/cleanup-queue.js';
 import { type Grant, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
@@ -24,10 +23,11 @@ import { Conversions } from './conversions.js';
 import type { HandedOut } from './dropped-leases.js';
 import { Hold, type HoldOwner } from './hold.js';
 import type { KeptOptions } from './kept-options.js';
+import { OwnRenewals } from './own-renewals.js';
 import type { OwnerEntry } from './owners.js';
 import { type LeaseRef, type LeaseUser, Release } from './releases.js';
 import { isRefusedForm, type Metadata, renewOperation } from './renew-operation.js';
-import { type Renewable, RenewalLoop } from './renewal-loop.js';
+import { RenewalLoop } from './renewal-loop.js';
 import { YieldSignal } from './yield-signal.js';
 
 const NONE: readonly number[] = [];
@@ -35,6 +35,7 @@ const NONE: readonly number[] = [];
 /** The session that keeps a lease, as the lease sees it. */
 export interface LeaseSession {
   readonly isLive: boolean;
+  readonly ttlMs: number;
   /** True once this process has asked the cluster to close the session. */
   readonly isClosedHere: boolean;
   readonly isLeft: boolean;
@@ -192,6 +193,11 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
 
   get description(): string {
     return `lease of ${this.name}`;
+  }
+
+  /** No renewal reaches further, because a lease does not outlive its session. */
+  get reachMs(): number {
+    return Math.min(this.ttlMs, this.#leaseSession?.ttlMs ?? this.ttlMs);
   }
 
   get inSession(): boolean {
@@ -453,32 +459,4 @@ function ttlStartMs({ grant, sample }: OwnedLeaseInit): number {
 /** The longest time from a grant to its first deadline. */
 export function periodOf({ ttlMs, holdMsMax }: Grant): number {
   return holdMsMax === 0 ? ttlMs : Math.min(ttlMs, holdMsMax);
-}
-
-/** The renewals of a lease without a session. */
-class OwnRenewals implements Renewable {
-  readonly #shard: ShardServices;
-  readonly #ownedLease: OwnedLease;
-
-  constructor(shard: ShardServices, ownedLease: OwnedLease) {
-    this.#shard = shard;
-    this.#ownedLease = ownedLease;
-  }
-
-  get shortestTtlMs(): number {
-    return this.#ownedLease.ttlMs;
-  }
-
-  renew(): Promise<void> {
-    return this.#ownedLease.renewInBackground();
-  }
-
-  onFailed(): void {
-    this.#ownedLease.hold.jeopardize();
-  }
-
-  onUnanswered(timeoutMs: number): void {
-    this.#ownedLease.hold.jeopardize();
-    this.#shard.leader.suspect(Math.max(timeoutMs, SUSPECT_MS_MIN));
-  }
 }

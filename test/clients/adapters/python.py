@@ -24,7 +24,7 @@ DURATIONS = {
     "lock_delay_ms": "lock_delay",
 }
 FEATURES = ["namespaces", "prefix_watches", "tickets"]
-FEATURES += ["standby", "lead", "blocks", "warnings", "callbacks", "token_function"]
+FEATURES += ["standby", "lead", "blocks", "warnings", "callbacks", "token_function", "proclaims"]
 writing = threading.Lock()
 blocks_may_end = threading.Event()
 
@@ -212,6 +212,9 @@ class Adapter:
         self.leases[request["lease"]].on_lost(lambda _: send(request, item={}) or hang())
         send(request, item={})
         hang()
+
+    def proclaim(self, request):
+        self.leases[request["lease"]].proclaim(request["value"])
 
     def release(self, request):
         released = self.leases[request["lease"]].release()

@@ -69,8 +69,10 @@ export interface Tenure {
   isUnfinished: boolean;
   /** When the client gave it up because its safe deadline had passed. */
   unrenewedUs?: number;
-  /** When the work of its withLock returned: Infinity until then, and absent for a plain lease. */
+  /** When its work returned: Infinity until then, and absent if that is not recorded. */
   workEndedUs?: number;
+  /** True once the program has called `release`. */
+  isReleased?: boolean;
   /** True if a close of its session or client has ended it in its process. */
   wasClosed?: boolean;
 }

@@ -282,9 +282,10 @@ class ClientRun implements Programs {
   private census(): LeaseCensus {
     const { world, sampler, leases } = this.scene;
     const held = sampler.believedTokens();
-    // A close keeps the lease of running work.
-    for (const { token, wasClosed, workEndedUs } of this.scene.history.tenures) {
-      if (wasClosed === true && workEndedUs === Number.POSITIVE_INFINITY) held.add(token);
+    // A close keeps a lease until its work returns, or the program releases it.
+    for (const { token, wasClosed, workEndedUs, isReleased } of this.scene.history.tenures) {
+      const isInUse = workEndedUs === undefined ? !isReleased : workEndedUs > world.nowUs;
+      if (wasClosed === true && isInUse) held.add(token);
     }
     // After an upgrade a lease has two tokens.
     for (const token of held) held.add(leases.byToken.get(token)?.token ?? token);

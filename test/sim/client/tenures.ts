@@ -27,6 +27,11 @@ export class Tenures {
     const tenure: Tenure = { processId: process.id, token, ttlMs, isUnfinished: false };
     this.bySignal.set(signal, tenure);
     this.all.push(tenure);
+    const release = lease.release.bind(lease);
+    lease.release = (options) => {
+      tenure.isReleased = true;
+      return release(options);
+    };
     const onAbort = (): void => {
       if (process.isKilled) return;
       tenure.isUnfinished = true;
@@ -39,7 +44,7 @@ export class Tenures {
     else signal.addEventListener('abort', onAbort);
   }
 
-  /** The work of the outermost withLock begins. Returns what to call at its end. */
+  /** Work begins under a plain lease or the outermost withLock. Returns what to call at its end. */
   beginWork(lease: Lease): () => void {
     const tenure = this.bySignal.get(lease.signal);
     if (tenure === undefined || tenure.workEndedUs !== undefined) return () => undefined;

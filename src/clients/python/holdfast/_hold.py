@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import threading
 import weakref
 from contextlib import suppress
@@ -73,6 +74,7 @@ class Hold:
         """True if the release has reached no node, or only after the lease had expired."""
         self.caller: weakref.ref[Scope] | None = None
         """The scope of a call that must pass the lease on or release it before it ends."""
+        self.proclaims = itertools.count(1)
         self.is_plain = False
         """True once the program has got it outside a block, so that unseen work may rely on it."""
         self._state: State = "held"

@@ -220,7 +220,15 @@ class BaseLease:
     async def _proclaim(self, scope: Scope, value: str) -> None:
         body = {"metadata": text("value", value)}
         self.check()
-        await self._hold.session.verify(scope, self._hold, body)
+        hold = self._hold
+        # The order keeps a late copy of this request from undoing a later one.
+        order = next(hold.proclaims)
+        try:
+            await hold.session.verify(scope, hold, body | {"metadata_order": order})
+        except HoldfastError as error:
+            if error.code not in ("BAD_REQUEST", "UNSUPPORTED_VERSION"):
+                raise
+            await hold.session.verify(scope, hold, body)  # A cluster below level 13 has no order.
 
     def __del__(self, is_finalizing: Callback = sys.is_finalizing) -> None:
         """A finalizer can run anywhere, so this takes no lock."""

@@ -183,17 +183,20 @@ t.test('a close frees the locks of an unfinished acquireInOrder', async (t) => {
   t.equal(await isTaken('x'), false);
 });
 
-t.test('a close just after the grant keeps the lock only if the program gets the lease', async (t) => {
-  for (const [kind, take] of Object.entries(PLAIN)) {
-    let left = kind === 'resume' || kind === 'takeOverSession' ? 2 : 1;
-    const { client, run, isTaken } = await site({
-      onActivity: ({ kind }) => void (kind === 'acquired' && --left === 0 && client.close()),
-    });
-    const hasGot = await run(take(client).then(Boolean, () => false));
-    await run(client.close());
-    t.equal(await isTaken('x'), hasGot, kind);
-  }
-});
+t.test(
+  'a close just after the grant keeps the lock only if the program gets the lease',
+  async (t) => {
+    for (const [kind, take] of Object.entries(PLAIN)) {
+      let left = kind === 'resume' || kind === 'takeOverSession' ? 2 : 1;
+      const { client, run, isTaken } = await site({
+        onActivity: ({ kind }) => void (kind === 'acquired' && --left === 0 && client.close()),
+      });
+      const hasGot = await run(take(client).then(Boolean, () => false));
+      await run(client.close());
+      t.equal(await isTaken('x'), hasGot, kind);
+    }
+  },
+);
 
 t.test('a bad releaseAll is refused, and leaves the client open', async (t) => {
   const { client, run, fails } = await site();

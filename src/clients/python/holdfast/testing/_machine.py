@@ -57,6 +57,7 @@ class Claim:
     """The present state ends at this time."""
     metadata: str | None
     state: Literal["waiting", "held", "delayed", "ended"] = "waiting"
+    metadata_order: int = 0
     place: int = 0
     token: int = 0
     since: int = 0
@@ -158,7 +159,8 @@ class Machine:
         """Give a lease to another session, under a new id and token."""
         self._remove(claim)
         claim.cause = "taken_over"
-        self.claims.append(moved := dataclasses.replace(claim, session=session, cause=""))
+        moved = dataclasses.replace(claim, session=session, cause="", metadata_order=0)
+        self.claims.append(moved)
         self._issue(moved)
 
     def _issue(self, claim: Claim) -> None:

@@ -232,7 +232,9 @@ class Routes:
 
     def _renew(self, request: Request) -> Json:
         claim = self._lease(request.target)
-        claim.metadata = request.body.get("metadata", claim.metadata)
+        order = request.body.get("metadata_order", claim.metadata_order)
+        if "metadata" in request.body and order >= claim.metadata_order:
+            claim.metadata, claim.metadata_order = request.body["metadata"], order
         self._machine.renew(claim)
         return self._machine.period(claim.deadline, claim.ttl_ms) | {"fencing_token": claim.token}
 
