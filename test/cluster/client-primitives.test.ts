@@ -18,7 +18,7 @@ const cluster = await Cluster.start({ test: t, nodes: 1 });
 
 async function connected(t: Test): Promise<Client> {
   const opened = await connect({ endpoints: cluster.endpoints });
-  t.teardown(() => opened.close());
+  t.teardown(() => opened.close({ releaseAll: true }));
   return opened;
 }
 

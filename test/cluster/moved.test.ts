@@ -33,7 +33,7 @@ async function isServedEverywhere(): Promise<void> {
   const client = await connect({ endpoints: [cluster.endpoint(follower)], deadlineMs: 60_000 });
   locks += 1;
   await client.acquire(`moved/${locks}`, { session: null, ttlMs: TTL_MS });
-  await client.close();
+  await client.close({ releaseAll: true });
   await waitFor('a grant over HTTP', async () => {
     locks += 1;
     const response = await fetch(`${cluster.httpUrl(follower)}/v1/locks/moved-${locks}/acquire`, {

@@ -110,5 +110,6 @@ export async function barrierCases(
   t.equal(JSON.parse(free.out).fencing_token, revision, 'the last holder does not');
   const next = await client.acquire(lock);
   t.ok(next.token > revision, 'the next one does');
+  await next.release();
   await client.close();
 }

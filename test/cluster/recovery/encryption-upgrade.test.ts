@@ -97,7 +97,7 @@ async function fromReleased(t: Test): Promise<void> {
   await cluster.settled();
   await lease.renew();
   t.equal((await client.get(lease.name))?.holder?.token, lease.token, 'no lease was lost');
-  await client.close();
+  await client.close({ releaseAll: true });
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)));
   for (const nodeId of [1, 2])
     t.strictSame(filesContaining(cluster.dataDirectory(nodeId), MARK), []);

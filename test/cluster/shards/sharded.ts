@@ -125,7 +125,7 @@ export class Sharded {
   async connect(name = 'main') {
     const { endpoints } = this.at(name);
     const client = await connect({ endpoints, ...this.main.credentials, deadlineMs: 60_000 });
-    this.options.test.teardown(() => client.close());
+    this.options.test.teardown(() => client.close({ releaseAll: true }));
     return client;
   }
 

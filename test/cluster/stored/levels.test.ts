@@ -78,7 +78,7 @@ class Stored extends Unpacked<Contents> {
     await t.rejects(connect({ endpoints, ...PATIENT }), { code: 'UNAUTHENTICATED' });
     await using worker = await connect({ endpoints, authToken, ...PATIENT });
     await t.rejects(worker.acquire('other', LONG), { code: 'FORBIDDEN' });
-    await t.resolves(worker.acquire('held/new', { ...LONG, waitMs: 600_000 }));
+    await t.resolves(worker.withLock('held/new', { ...LONG, waitMs: 600_000 }, () => undefined));
   }
 }
 
@@ -119,7 +119,8 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   const { ticket } = stored.contents;
   if (ticket === undefined) return;
   await using receiver = await connect({ endpoints, ...credentials, ...PATIENT });
-  t.equal((await receiver.resume(ticket, PATIENT)).name, 'eu/sent', 'the ticket of s1 works');
+  await using resumed = await receiver.resume(ticket, PATIENT);
+  t.equal(resumed.name, 'eu/sent', 'the ticket of s1 works');
 }
 
 async function restoreBackup(t: Test, archive: Archive): Promise<void> {
@@ -132,8 +133,8 @@ async function restoreBackup(t: Test, archive: Archive): Promise<void> {
   if (archive.isShard) await stored.checkJournal(cluster, true);
   const { endpoints, credentials } = cluster;
   await using client = await connect({ endpoints, ...credentials, ...PATIENT });
-  const { token } = await client.acquire('held/alone', { ...LONG, waitMs: 600_000 });
-  t.ok(token > stored.contents.revision, 'tokens go on above those of the old cluster');
+  await using lease = await client.acquire('held/alone', { ...LONG, waitMs: 600_000 });
+  t.ok(lease.token > stored.contents.revision, 'tokens go on above those of the old cluster');
   await stored.checkRules(cluster, archive.level);
 }
 

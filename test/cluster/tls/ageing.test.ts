@@ -14,7 +14,7 @@ import { ca, LONG, start, trusting, why } from './ageing-cluster.js';
 t.test('a leader whose certificate expires hands over, and is unready until renewed', async (t) => {
   const { directory, cluster, endpoints, passDays, urlOf } = await start(t, 3);
   await using client = await connect({ endpoints, tls: trusting });
-  const lease = await client.acquire('held', LONG);
+  await using lease = await client.acquire('held', LONG);
   const leader = await cluster.leader();
   writePem(`${directory}/${leader}`, await ca.node(leader, validFor(1)));
   await waitFor('the reload', () => cluster.output(leader).includes('certificates reloaded'));
@@ -42,7 +42,7 @@ t.test('a holder keeps its lease through a renewal and each step of a CA rotatio
   const { token } = await client.auth.createToken('shop', {}, why);
   cluster.credentials = { authToken: () => token };
   await client.auth.enable({}, why);
-  const lease = await client.acquire('held', LONG);
+  await using lease = await client.acquire('held', LONG);
   const steps = [
     [ca, ca.pair.cert],
     [ca, both],

@@ -139,6 +139,6 @@ t.test('dev --tls needs no preparation, and says where its CA is', async (t) => 
 t.test('startCluster can use TLS', async (t) => {
   await using cluster = await startCluster({ tls: true });
   await using client = await connect({ endpoints: cluster.endpoints, tls: cluster.tls });
-  t.ok((await client.acquire('a')).token > 0);
+  t.ok(await client.withLock('a', ({ token }) => token > 0));
   t.match(cluster.httpUrl, /^https:/);
 });
