@@ -45,13 +45,17 @@ final class Acquire {
   /** True if it waits behind another lease or wait of this client. */
   boolean isBehind;
 
+  /** The thread that can do nothing else until this is over, or null. */
+  volatile Thread blocked;
+
+  final Terms terms;
+  final long began = Clock.now();
+
   private final ClientState state;
   private final Scheduler scheduler;
-  private final Terms terms;
   private final Listener listener;
   private final Route route;
   private final Thread thread;
-  private final long began = Clock.now();
   private final long waitUntil;
 
   /** The request id of a lease without a session, or else null. */
@@ -62,6 +66,9 @@ final class Acquire {
 
   /** Since when it has not been queued at a connected leader, or NEVER while it is. */
   private long stalledSince = began;
+
+  /** When the cluster first confirmed the wait of the newest request, or NEVER. */
+  private long queuedAt = Clock.NEVER;
 
   /** The wait of the newest request. */
   private long waitMs;
@@ -120,6 +127,10 @@ final class Acquire {
 
   boolean mayWait() {
     return terms.wait > 0;
+  }
+
+  long queuedAt() {
+    return queuedAt;
   }
 
   void start() {
@@ -182,6 +193,7 @@ final class Acquire {
   /** A wait that was queued lasts until its time is up, whatever happens to the cluster. */
   private void onQueued() {
     giveUpAt = waitUntil + scheduler.timeout;
+    queuedAt = Math.min(queuedAt, Clock.now());
     attempt.onQueued();
   }
 
@@ -204,6 +216,7 @@ final class Acquire {
     Call last = call;
     attempt = null;
     call = null;
+    queuedAt = Clock.NEVER;
     if (ended != null) {
       ended.end(isDecided);
     } else if (last != null) {
@@ -278,7 +291,7 @@ final class Acquire {
 
   private void confirm(Row reply, long sentAt) {
     Hold.Grant grant = Hold.Grant.of(reply);
-    hold = new Hold(state, route.shard, session, names, terms.mode, grant);
+    hold = new Hold(state, route.shard, session, names, terms, grant);
     // A replayed lease may have ended, and after a wait little of a lease is provably left.
     boolean isOld =
         Clock.now() - sentAt > (reply.number(AcquireReply.DEADLINE) - grant.since()) * Clock.MS / 3;

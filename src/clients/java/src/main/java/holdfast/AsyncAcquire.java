@@ -3,12 +3,9 @@ package holdfast;
 import holdfast.LockOptions.Terms;
 import java.lang.ref.WeakReference;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
@@ -22,13 +19,6 @@ import java.util.function.Predicate;
  * begun ends only its own stage. The work is still running, so it keeps the lock.
  */
 final class AsyncAcquire {
-  /**
-   * {@code cancel} and {@code orTimeout} end a stage with exactly these, and do not stop its work.
-   * A subclass, such as that of a Kotlin coroutine, is the work's own report of its end.
-   */
-  private static final Set<Class<?>> MAY_STILL_RUN =
-      Set.of(CancellationException.class, TimeoutException.class);
-
   private final ClientState state;
   private final Scheduler scheduler;
   private final String prefix;
@@ -54,6 +44,9 @@ final class AsyncAcquire {
         false,
         lease -> {
           lease.hold.delivered = new WeakReference<>(lease);
+          if (state.closing.hasBegun() && !lease.isHeld()) {
+            future.settle(null, HoldfastException.closed());
+          }
           return future.settle(lease, null);
         });
     return future;
@@ -66,20 +59,26 @@ final class AsyncAcquire {
         future,
         true,
         lease -> {
+          var release = new StageRelease<T>(lease, future::settle);
           lease.hold.worker = Thread.currentThread();
           try {
             lease.check(); // It may have waited behind other stages.
             var unused =
                 Checks.given("the stage of the work", work.apply(lease))
-                    .whenComplete((value, failure) -> release(lease, future, value, failure));
+                    .whenComplete(release::onEnd);
           } catch (Throwable failure) {
-            release(lease, future, null, failure);
+            release.onEnd(null, failure);
           } finally {
             lease.hold.worker = null;
           }
           return true;
         });
     return future;
+  }
+
+  /** Whether it has yet to get one of the locks of that lease. */
+  boolean waitsFor(Hold hold) {
+    return !isDecided.get() && state == hold.state && hold.names.containsAll(names);
   }
 
   /** A stage ends from outside. It does so first, so that it keeps its own result. */
@@ -104,7 +103,7 @@ final class AsyncAcquire {
           if (isForWork && hold != null) {
             hold.beginWork(null);
           }
-          submit(() -> onEnd(hold, error, take));
+          scheduler.submit(() -> onEnd(hold, error, take));
         };
     acquire = state.acquire(names, terms, true, listener);
   }
@@ -116,49 +115,6 @@ final class AsyncAcquire {
       result.settle(null, error.copy());
     } else if (!take.test(new Lease(hold, prefix))) {
       scheduler.run(() -> hold.release(Release.Kind.UNUSED, (r, e) -> {}));
-    }
-  }
-
-  /** {@code failure} may be null. */
-  private <T> void release(Lease lease, LeaseFuture<T> future, T value, Throwable failure) {
-    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
-    boolean wasStopped =
-        cause instanceof CancellationException || cause instanceof TimeoutException;
-    Hold hold = lease.hold;
-    Call.Listener onReleased =
-        (reply, error) -> {
-          if (error != null) {
-            scheduler.callbacks.warn("the release of " + lease + " is not confirmed", error);
-          }
-          submit(() -> future.settle(value, lossOr(hold, value, failure)));
-        };
-    scheduler.run(
-        () -> {
-          if (wasStopped && MAY_STILL_RUN.contains(cause.getClass())) {
-            hold.review(Clock.now());
-            Throwable outcome = lossOr(hold, value, failure);
-            hold.letExpire("the stage of its work was cancelled or has timed out");
-            submit(() -> future.settle(null, outcome));
-          } else {
-            hold.release(wasStopped ? Release.Kind.UNFINISHED : Release.Kind.FINISHED, onReleased);
-          }
-        });
-  }
-
-  private static Throwable lossOr(Hold hold, Object value, Throwable failure) {
-    LeaseLostException loss = hold.loss();
-    if (loss != null && failure != null) {
-      loss.addSuppressed(failure);
-    }
-    Throwable outcome = loss != null ? loss : failure;
-    LeaseLostException.recordWork(outcome, failure == null, value);
-    return outcome;
-  }
-
-  /** The caller holds the mutex. After the close, the task runs in the calling thread. */
-  private void submit(Runnable task) {
-    if (!scheduler.callbacks.submit(task)) {
-      scheduler.afterUnlock(task);
     }
   }
 }

@@ -19,6 +19,7 @@ record Caller(List<Frame> frames) {
           "holdfast.FencedLock",
           "holdfast.HoldfastLockRegistry$RegistryLock",
           "holdfast.Owners",
+          "holdfast.Owners$Doubt",
           "holdfast.Owners$Entry");
 
   record Frame(String method, int line) {

@@ -28,7 +28,7 @@ final class ClientState {
   final Set<Acquire> acquires = new LinkedHashSet<>();
   final Set<Hold> holds = new LinkedHashSet<>();
 
-  /** The leases that all sessions keep for work. */
+  /** The leases that have ended here, and whose locks the sessions keep. */
   final Set<Hold> kept = new LinkedHashSet<>();
 
   /** The lost leases whose holders are yet to be told, because the heap was full. */
@@ -166,6 +166,8 @@ final class ClientState {
       owners.warnOfDeadThreads(scheduler.callbacks);
       holds.stream().filter(hold -> !hold.isRenewed()).toList().forEach(hold -> hold.review(now));
       holds.forEach(Hold::warnIfDropped);
+      holds.forEach(hold -> hold.warnIfFutureLasts(now));
+      Deadlocks.refuseAll(this);
       List.copyOf(kept).forEach(hold -> hold.reviewKept(now));
     }
   }

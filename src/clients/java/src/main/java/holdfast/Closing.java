@@ -1,35 +1,39 @@
 package holdfast;
 
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 
 /**
  * The order in which a close ends what a client has under way.
  *
- * <p>Invariant: it frees no lock whose work has not returned. For example, a request has read a
- * balance under {@code withLock}, and ignores the news of the close. If its session were closed, a
+ * <p>Invariant: it frees no lock that the program may still rely on. For example, a request has
+ * read a balance under a lease, and ignores the news of the close. If its session were closed, a
  * rival would deposit at once, and the request would then overwrite that. So its session stays
- * open, and the lock ends when the work returns or the lease expires.
+ * open, and the lock ends when the program releases it or the lease expires.
  */
 final class Closing {
   /** The longest wait for the cluster in each step. */
   static final long STEP = 2 * Clock.SECOND;
 
   private static final String KEPT =
-      "the client is closed, but the work under %s has not returned;"
-          + " each lock stays taken until its work returns or its TTL ends";
+      "the client is closed, but the leases on %s were not released;"
+          + " each lock stays taken until its release or the end of its TTL;"
+          + " release before you close, or call releaseAllAndClose() once all work has stopped";
 
   final LateReleases late;
 
-  /** How long it waits for work that it has told to stop. */
+  /** How long it waits for holders that it has told to stop. */
   volatile long stopTime = 2 * Clock.SECOND;
 
   private final ClientState state;
   private final Scheduler scheduler;
   private final Signal changed;
-  private boolean hasBegun;
+  private volatile boolean hasBegun;
   private boolean hasLeft;
+  private boolean releasesAll;
   private boolean isClosed;
   private int openSessions;
 
@@ -40,6 +44,7 @@ final class Closing {
     changed = new Signal(scheduler);
   }
 
+  /** Needs no mutex. */
   boolean hasBegun() {
     return hasBegun;
   }
@@ -63,8 +68,8 @@ final class Closing {
     }
     await(() -> state.holds.stream().allMatch(hold -> hold.worker == caller), drainTimeout);
     scheduler.run(this::endLeases);
-    await(() -> state.kept.stream().noneMatch(h -> h.isAtWork && h.worker != caller), stopTime);
-    scheduler.run(this::leaveKept);
+    await(() -> unreleased().allMatch(hold -> hold.worker == caller), stopTime);
+    scheduler.run(() -> leaveKept(caller));
     await(() -> !state.hasChores(), STEP);
     scheduler.run(this::closeSessions);
     await(() -> openSessions == 0, STEP);
@@ -72,6 +77,29 @@ final class Closing {
     state.dialer.close();
     scheduler.callbacks.close();
     scheduler.threads.joinAll(Clock.now() + STEP);
+  }
+
+  /**
+   * The program says that the work under its plain leases has stopped. This blocks for the release
+   * of those that an earlier close has kept, and is called without the mutex.
+   */
+  void releaseAll() {
+    List<Result<Row>> results = new ArrayList<>();
+    scheduler.run(
+        () -> {
+          releasesAll = true;
+          for (Hold hold : unreleased().filter(each -> !each.isAtWork).toList()) {
+            var result = new Result<Row>(scheduler);
+            hold.release(Release.Kind.UNFINISHED, result::settle);
+            results.add(result);
+          }
+        });
+    results.forEach(Result::join);
+  }
+
+  /** The kept leases whose release may still come. */
+  private Stream<Hold> unreleased() {
+    return state.kept.stream().filter(hold -> !hold.isRunningOut());
   }
 
   /**
@@ -107,7 +135,7 @@ final class Closing {
     List.copyOf(state.feeds).forEach(feed -> feed.end(HoldfastException.closed()));
     state.owners.warnOfDeadThreads(scheduler.callbacks);
     for (Hold hold : List.copyOf(state.holds)) {
-      if (hold.isAtWork) {
+      if (hold.isRenewed() && (hold.isAtWork || !releasesAll)) {
         hold.keep("SHUTTING_DOWN", "the client was closed");
       } else {
         hold.lose("SHUTTING_DOWN", "the client was closed");
@@ -115,14 +143,17 @@ final class Closing {
     }
   }
 
-  private void leaveKept() {
+  /** Work that has itself closed the client knows of that, and is not interrupted. */
+  private void leaveKept(Thread caller) {
     hasLeft = true;
     sessions().stream().filter(session -> !session.kept.isEmpty()).forEach(Session::leave);
-    if (!state.kept.isEmpty()) {
-      List<String> names = state.kept.stream().limit(5).map(hold -> hold.names.get(0)).toList();
-      String more = state.kept.size() > 5 ? " and " + (state.kept.size() - 5) + " more" : "";
+    List<Hold> left = unreleased().toList();
+    if (!left.isEmpty()) {
+      List<String> names = left.stream().limit(5).map(hold -> hold.names.get(0)).toList();
+      String more = left.size() > 5 ? " and " + (left.size() - 5) + " more" : "";
       scheduler.callbacks.warn(KEPT.formatted(names + more), null);
     }
+    left.stream().filter(hold -> hold.worker != caller).forEach(Hold::onRenewalsEnded);
   }
 
   private List<Session> sessions() {

@@ -52,6 +52,7 @@ public final class Election implements AutoCloseable {
   public <T, E extends Exception> T lead(Work<Leadership, T, E> work)
       throws E, InterruptedException {
     Checks.given("the work", work);
+    SpringTransaction.checkAcquire(names.get(0), terms);
     if (isRunning.getAndSet(true)) {
       throw HoldfastException.badRequest(
           "lead is already running; make an election for each candidate");
@@ -64,7 +65,7 @@ public final class Election implements AutoCloseable {
         } catch (InterruptedException interrupted) {
           throw interrupted;
         } catch (Exception failure) {
-          if (won.loss() == null) {
+          if (won.loss() == null || won.isAbandoned) {
             throw failure;
           }
           String message = "standing again for " + names.get(0) + " after " + failure;
@@ -140,6 +141,7 @@ public final class Election implements AutoCloseable {
           result.settle(granted, error);
         };
     acquire = state.acquire(names, terms, true, listener);
+    acquire.blocked = leader;
     return acquire;
   }
 

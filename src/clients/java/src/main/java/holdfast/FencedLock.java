@@ -17,7 +17,10 @@ import java.util.concurrent.locks.Lock;
  * <p>So always unlock, also after a loss. A thread that skips its unlock, for example because
  * {@link #isHeldByCurrentThread()} has returned false, cannot take this lock again.
  *
- * <p>If the owning thread ends without unlocking, the lock stays held until the client is closed,
+ * <p>After a refused entry, an unlock may be that of the refused call. So the method that had the
+ * lock can take it again only at the same place, or once each refused call has had an unlock too.
+ *
+ * <p>If the owning thread ends without unlocking, the lock is renewed until the client is closed,
  * and the client logs a warning.
  */
 public class FencedLock implements Lock {
@@ -25,6 +28,10 @@ public class FencedLock implements Lock {
       "; this thread locked it at %s, and cannot lock it again before that block calls unlock(),"
           + " which it must do even if isHeldByCurrentThread() is false; an unlock() in another"
           + " method, within which a lock() was refused, does not count";
+
+  private static final String MAYBE_INSIDE =
+      "; this thread locked it at %s, and that block may still run, because its unlock() may have"
+          + " been that of a refused lock(); lock again at that place, or after its method returns";
 
   private final Namespace namespace;
   private final Owners owners;
@@ -87,9 +94,10 @@ public class FencedLock implements Lock {
    */
   @Override
   public void unlock() {
-    Owners.Entry entry = entry();
+    Owners.Entry inDoubt = owners.leaveInDoubt(fullName);
+    Owners.Entry entry = inDoubt != null ? inDoubt : entry();
     try {
-      if (!entry.isUnlockOfRefusedCall() && owners.leave(entry)) {
+      if (inDoubt == null && owners.leave(entry)) {
         release(entry.lease);
       } else {
         entry.lease.check();
@@ -157,8 +165,10 @@ public class FencedLock implements Lock {
   private void enter(LockOptions chosen) throws InterruptedException {
     if (Thread.interrupted()) {
       Owners.Entry entry = owners.get(fullName);
-      if (entry != null && !entry.lease.isHeld()) {
-        entry.refused.add(Caller.ofLock()); // The interrupt may be that of the loss.
+      if (entry == null) {
+        owners.refuseInDoubt(fullName); // Its unlock must not count as that of the block.
+      } else if (!entry.lease.isHeld()) {
+        entry.onRefused(); // The interrupt may be that of the loss.
       }
       throw new InterruptedException();
     } else if (!entersAgain()) {
@@ -169,17 +179,22 @@ public class FencedLock implements Lock {
   private boolean entersAgain() {
     Owners.Entry entry = owners.get(fullName);
     if (entry == null) {
+      Owners.Entry inDoubt = owners.refuseInDoubt(fullName);
+      if (inDoubt != null) {
+        throw refusal(inDoubt, MAYBE_INSIDE);
+      }
       return false;
-    }
-    try {
-      entry.lease.check();
-    } catch (LeaseLostException loss) {
-      entry.refused.add(Caller.ofLock());
-      String advice = STILL_INSIDE.formatted(entry.place());
-      throw new LeaseLostException(loss.code(), loss.getMessage() + advice);
+    } else if (!entry.lease.isHeld()) {
+      entry.onRefused();
+      throw refusal(entry, STILL_INSIDE);
     }
     entry.enter();
     return true;
+  }
+
+  private static LeaseLostException refusal(Owners.Entry entry, String advice) {
+    LeaseLostException end = entry.lease.end();
+    return new LeaseLostException(end.code(), end.getMessage() + advice.formatted(entry.place()));
   }
 
   private Owners.Entry entry() {

@@ -1,5 +1,6 @@
 package holdfast;
 
+import holdfast.LockOptions.Terms;
 import holdfast.Schema.AcquireReply;
 import holdfast.Schema.RenewReply;
 import java.lang.ref.Reference;
@@ -17,9 +18,10 @@ import java.util.function.Consumer;
  *   <li>While it counts as held, the cluster has not let it expire.
  *   <li>It ends once, and no renewal revives it.
  *   <li>It has ended here before anything is sent that frees its lock.
- *   <li>After a loss, the client sends its own release only when it has interrupted the work.
- *   <li>If the client itself ends it under running work, it stays kept: nothing frees its lock
- *       before that work has returned, or a TTL has passed.
+ *   <li>If a close ends it, it stays kept: nothing frees its lock before the program has released
+ *       it, its work has returned, or a TTL has passed.
+ *   <li>If a loss interrupts its work, or that work may go on unseen, it runs out: the client frees
+ *       its lock only after a TTL.
  * </ul>
  *
  * <p>For the first, a deadline counts from when its request was sent, and is compared with the
@@ -46,6 +48,7 @@ final class Hold {
   final ClientState state;
   final List<String> names;
   final Mode mode;
+  final int permits;
   final Grant grant;
   long ttlMs;
   long renewedAt;
@@ -59,6 +62,12 @@ final class Hold {
 
   /** True from the grant to the release, if the client runs the work or a thread has locked it. */
   boolean isAtWork;
+
+  /** Since when it is held only for a future that its work has returned, until that is logged. */
+  private long returnedAt = Clock.NEVER;
+
+  /** True if it was lost only because its work may go on unseen. */
+  volatile boolean isAbandoned;
 
   /** The work that a loss interrupts, or null. */
   LockedWork interruptible;
@@ -81,19 +90,25 @@ final class Hold {
   private boolean isLetGo;
   private boolean isKept;
 
-  /** When a kept lease whose work cannot report its end is released. */
-  private long keptUntil = Clock.NEVER;
+  /** When a lease that runs out is released. Its session would renew it for ever. */
+  private volatile long keptUntil = Clock.NEVER;
 
   /** A renewal that was not answered can still set its TTL at any later time. */
   private long lostTtlMs = Long.MAX_VALUE;
 
   Hold(
-      ClientState state, Shard shard, Session session, List<String> names, Mode mode, Grant grant) {
+      ClientState state,
+      Shard shard,
+      Session session,
+      List<String> names,
+      Terms terms,
+      Grant grant) {
     this.state = state;
     this.shard = shard;
     this.session = session;
     this.names = names;
-    this.mode = mode;
+    mode = terms.mode;
+    permits = terms.permits;
     this.grant = grant;
     ttlMs = grant.ttlMs();
   }
@@ -181,16 +196,24 @@ final class Hold {
         });
   }
 
+  /** The lease can no longer be relied on. */
   void lose(String code, String reason) {
     state.scheduler.assertLocked();
     if (isEnded) {
       return;
+    } else if (interruptible != null && session.isOpen() && !isReleaseSent) {
+      keepLock();
+      runOut();
     }
+    endAsLost(code, reason, interruptible != null);
+  }
+
+  private void endAsLost(String code, String reason, boolean interrupts) {
     LeaseLostException found = lossOf(code, reason);
     state.untold.add(this);
     loss = found;
     lostAt = Clock.now();
-    isInterruptDue = interruptible != null;
+    isInterruptDue = interrupts;
     end(Activity.Kind.LOST);
     tell();
   }
@@ -199,9 +222,8 @@ final class Hold {
   void tell() {
     Callbacks callbacks = state.scheduler.callbacks;
     if (isInterruptDue) {
-      callbacks.interrupt(this::interruptAndRelease);
+      interruptWork();
       isInterruptDue = false;
-      state.beginChore(session);
     }
     while (!listeners.isEmpty()) {
       Consumer<LeaseLostException> listener = listeners.peek();
@@ -212,9 +234,7 @@ final class Hold {
     state.untold.remove(this);
     if (session != null) {
       callbacks.warn(loss.getMessage(), null);
-      if (interruptible == null) {
-        releaseLost();
-      }
+      releaseLost();
     }
   }
 
@@ -225,6 +245,17 @@ final class Hold {
     worker = thread;
   }
 
+  /** Its work goes on in a future, which no thread runs and nothing interrupts. */
+  void onFutureReturned() {
+    state.scheduler.assertLocked();
+    interruptible = null;
+    worker = null;
+    returnedAt = Clock.now();
+    if (stopReason != null) {
+      keep("SHUTTING_DOWN", stopReason);
+    }
+  }
+
   /** The client will not see the end of the work. Returns whether the lease is still held. */
   boolean endWork() {
     state.scheduler.assertLocked();
@@ -233,21 +264,46 @@ final class Hold {
     return !isEnded;
   }
 
-  /** Tells the work that the lease is lost, but keeps the lock in the cluster. */
+  /** Tells the holder that the lease is lost, but keeps the lock. It interrupts only a leader. */
   void keep(String code, String reason) {
     if (review(Clock.now())) {
-      isKept = true;
-      session.kept.add(this);
-      state.kept.add(this);
-      lose(code, reason);
+      keepLock();
+      endAsLost(code, reason, interruptible != null && interruptible.stopsAtClose());
     }
   }
 
-  /** Its session would renew it for ever, so the client releases it when it would have expired. */
-  void letExpire(String cause) {
+  private void keepLock() {
+    session.kept.add(this);
+    state.kept.add(this);
+    isKept = true;
+  }
+
+  private void runOut() {
+    keptUntil = Math.min(keptUntil, Clock.now() + ttlMs * Clock.MS);
+  }
+
+  /** Whether only time frees its lock. Needs no mutex. */
+  boolean isRunningOut() {
+    return keptUntil != Clock.NEVER;
+  }
+
+  /** Its work may go on unseen, so it runs out. Returns a loss that came before this, or null. */
+  LeaseLostException letExpire(String cause) {
+    interruptible = null;
+    isAbandoned |= review(Clock.now());
+    LeaseLostException earlier = loss();
     keep("LEASE_EXPIRED", cause + "; that work may still run, so the lock stays taken for one TTL");
-    keptUntil = Clock.now() + ttlMs * Clock.MS;
+    runOut();
     endWork();
+    return earlier;
+  }
+
+  /** A close no longer renews this kept lease, which is a real loss for its work. */
+  void onRenewalsEnded() {
+    if (interruptible != null && !interruptible.stopsAtClose() && !isRunningOut()) {
+      runOut();
+      interruptWork();
+    }
   }
 
   /** Is called for each kept lease from time to time. */
@@ -262,18 +318,37 @@ final class Hold {
     if (delivered != null && delivered.refersTo(null)) {
       delivered = null;
       String message =
-          "the program has dropped its lease on \"%s\", which stays held until the client is closed";
+          "the program has dropped its lease on \"%s\", which is renewed until the client is closed";
       state.scheduler.callbacks.warn(message.formatted(names.get(0)), null);
     }
   }
 
-  /** Interrupts its work once, now or when that starts. The lease stays until the work ends. */
+  /** A returned future that itself needs the lock never ends, and the client cannot see that. */
+  void warnIfFutureLasts(long now) {
+    if (returnedAt != Clock.NEVER && now - returnedAt >= ttlMs * Clock.MS) {
+      returnedAt = Clock.NEVER;
+      String message =
+          "\"%s\" is still held for the future that its work has returned;"
+              + " if that future must not hold the lock, wrap it, as in Optional.of(future)";
+      state.scheduler.callbacks.warn(message.formatted(names.get(0)), null);
+    }
+  }
+
+  /** Tells its work once to stop, now or when that starts. The lock stays until the work ends. */
   void stopWork(String reason) {
     if (stopReason == null && !isEnded) {
       stopReason = reason;
-      if (interruptible != null) {
-        state.scheduler.callbacks.interrupt(interruptible::interrupt);
+      if (worker == null) {
+        keep("SHUTTING_DOWN", reason);
+      } else {
+        interruptWork();
       }
+    }
+  }
+
+  private void interruptWork() {
+    if (interruptible != null) {
+      state.scheduler.callbacks.interrupt(interruptible::interrupt);
     }
   }
 
@@ -283,19 +358,6 @@ final class Hold {
    */
   long inDoubtSince() {
     return Math.max(heldSince, lostAt != 0 ? lostAt - Clock.SECOND : renewedAt - ttlMs * Clock.MS);
-  }
-
-  /** Is called without the mutex. */
-  private void interruptAndRelease() {
-    try {
-      interruptible.interrupt();
-    } finally {
-      state.scheduler.run(
-          () -> {
-            releaseLost();
-            state.endChore(session);
-          });
-    }
   }
 
   private void releaseLost() {
@@ -336,12 +398,9 @@ final class Hold {
     isAtWork = false;
     if (isKept) {
       releaseKept(kind == Release.Kind.UNUSED ? kind : Release.Kind.UNFINISHED, listener);
-      return;
-    } else if (loss != null && interruptible != null && kind == Release.Kind.FINISHED) {
-      // The program has come before the interrupt, but the lock delay still applies.
-      releaseLost();
+    } else {
+      send(kind, listener);
     }
-    send(kind, listener);
   }
 
   /** Its work hears of the loss in any case, and a lease that is not released here expires. */

@@ -84,15 +84,25 @@ public final class HoldfastClient extends Namespace implements AutoCloseable {
    * Refuses new acquires, ends all waits, and interrupts the work of {@link #lead}. It keeps
    * renewing for the drain timeout while holders finish. The leases that are left are then lost.
    *
-   * <p>Those from a plain acquire are released as unfinished. For the work of {@link #withLock},
-   * {@link #withLockAsync}, {@link #lead} and a {@link FencedLock}, this waits up to 2 s more. Work
-   * that takes longer keeps its lock until it returns or the lease expires.
+   * <p>This frees no lock that the program may still rely on. It waits up to 2 s more for each
+   * release, and then interrupts the work of {@link #withLock}, whose lease expires. Any other
+   * lease keeps its lock until it is released or expires. So release and resign before you close.
    *
    * <p>If the cluster cannot be reached, this gives up after another 4 s, and the leases expire.
    */
   @Override
   public void close() {
     state.closing.run(drainTimeout);
+  }
+
+  /**
+   * Closes as {@link #close()} does, but releases the leases of {@link #acquire}, {@link
+   * #acquireAsync}, {@link #elect} and the like as unfinished. Call it only when all their work has
+   * stopped. Work that the client sees running, such as that of {@link #withLock}, keeps its lock.
+   */
+  public void releaseAllAndClose() {
+    state.closing.releaseAll();
+    close();
   }
 
   /** The settings of a client. A bad one throws a {@link HoldfastException} with BAD_REQUEST. */

@@ -27,6 +27,9 @@ final class InterruptWitness extends AbstractSelector {
   /** How many of the nested calls the client has interrupted. */
   final AtomicInteger interruptedCalls = new AtomicInteger();
 
+  /** How many interrupts the client has sent in all. */
+  final AtomicInteger sent = new AtomicInteger();
+
   private final Thread thread = Thread.currentThread();
   private volatile long seenAt = Long.MIN_VALUE;
   private int depth;

@@ -67,10 +67,15 @@ public sealed class Lease implements AutoCloseable permits Leadership {
    */
   public void check() {
     if (!isHeld()) {
-      LeaseLostException loss = hold.loss();
-      String released = "STALE_LEASE: the lease on \"" + name() + "\" was released";
-      throw loss != null ? loss : new LeaseLostException("STALE_LEASE", released);
+      throw end();
     }
+  }
+
+  /** How it has ended, once it is no longer held. */
+  LeaseLostException end() {
+    LeaseLostException loss = hold.loss();
+    String released = "STALE_LEASE: the lease on \"" + name() + "\" was released";
+    return loss != null ? loss : new LeaseLostException("STALE_LEASE", released);
   }
 
   /**

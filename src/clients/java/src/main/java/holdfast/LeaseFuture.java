@@ -11,7 +11,7 @@ import java.util.function.BooleanSupplier;
  * that.
  */
 final class LeaseFuture<T> extends CompletableFuture<T> {
-  private final AsyncAcquire acquire;
+  final AsyncAcquire acquire;
 
   LeaseFuture(AsyncAcquire acquire) {
     this.acquire = acquire;

@@ -35,7 +35,9 @@ public final class LockOptions {
     long maxHoldMs;
     long lockDelayMs;
     boolean hasLockDelay;
-    boolean interruptsOnLoss;
+    boolean interruptsOnLoss = true;
+    boolean hasInterruptOnLoss;
+    boolean isWithinTransaction;
 
     @Override
     protected Terms clone() {
@@ -115,7 +117,7 @@ public final class LockOptions {
   }
 
   /**
-   * {@return options that enable deadlock detection}
+   * {@return options that enable deadlock detection between clients}
    *
    * @param owner the name of the sequential task that acquires
    */
@@ -155,13 +157,34 @@ public final class LockOptions {
         });
   }
 
-  /** {@return options with which {@code withLock} interrupts its work if the lease is lost} */
-  public LockOptions withInterruptOnLoss() {
-    return with(t -> t.interruptsOnLoss = true);
+  /**
+   * {@return options with which a loss does not interrupt the work of {@code withLock}} Use them if
+   * an interrupt would do harm, such as closing a shared {@code FileChannel}, and use a guard.
+   */
+  public LockOptions withoutInterruptOnLoss() {
+    return interrupting(false);
   }
 
-  LockOptions withoutInterrupt() {
-    return terms.interruptsOnLoss ? with(t -> t.interruptsOnLoss = false) : this;
+  /** {@return options with which a loss interrupts the work of {@code withLock}, as by default} */
+  public LockOptions withInterruptOnLoss() {
+    return interrupting(true);
+  }
+
+  private LockOptions interrupting(boolean interrupts) {
+    return with(
+        t -> {
+          t.interruptsOnLoss = interrupts;
+          t.hasInterruptOnLoss = true;
+        });
+  }
+
+  /**
+   * {@return options that allow the acquire inside a Spring transaction} The release then comes
+   * before the commit. Use them only if the lock does not protect that transaction's data, or if
+   * the transaction calls the guard.
+   */
+  public LockOptions withinTransaction() {
+    return with(t -> t.isWithinTransaction = true);
   }
 
   private LockOptions with(Consumer<Terms> change) {

@@ -2,9 +2,15 @@ package holdfast;
 
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.stream.BaseStream;
 
-/** Runs work under a lease in the caller's thread, and releases the lease afterwards. */
-final class LockedWork {
+/**
+ * Runs work under a lease in the caller's thread, and releases the lease afterwards.
+ *
+ * <p>Invariant: it releases no lease whose work is known to have left something running. For
+ * example, an interrupt ends the work in {@code Future.get}, while the task of that future goes on.
+ */
+final class LockedWork implements AutoCloseable {
   /** When the client interrupts the work. A leader's work ends only when it is told to. */
   enum Interrupts {
     NEVER,
@@ -17,27 +23,35 @@ final class LockedWork {
   /** It keeps an interrupt from arriving after the work has ended. */
   private final ReentrantLock guard = new ReentrantLock();
 
+  private final Lease lease;
   private final Hold hold;
   private final Interrupts interrupts;
-  private final InterruptWitness witness;
+  private final InterruptWitness witness = InterruptWitness.enter();
+  private final int sentBefore = witness.sent.get();
   private boolean isInside = true;
   private boolean hasSent;
 
   /** True if the flag was set before the client's first interrupt, and so is the program's. */
   private boolean wasFlagSet;
 
-  private LockedWork(Hold hold, Interrupts interrupts, InterruptWitness witness) {
-    this.hold = hold;
+  /** Why the work may go on unseen, or null. */
+  private String doubt;
+
+  /** True once the release is left to the end of what the work has returned. */
+  private boolean isHandedOn;
+
+  private LockedWork(Lease lease, Interrupts interrupts) {
+    this.lease = lease;
     this.interrupts = interrupts;
-    this.witness = witness;
+    hold = lease.hold;
   }
 
   static <L extends Lease, T, E extends Exception> T run(
       L lease, Interrupts interrupts, Work<L, T, E> work) throws E, InterruptedException {
     T result = null;
     boolean hasReturned = false;
-    try (lease) {
-      result = runHeld(lease, interrupts, work);
+    try (var block = new LockedWork(lease, interrupts)) {
+      result = block.follow(block.runInside(lease, work));
       hasReturned = true;
     } catch (Exception failure) {
       LeaseLostException.recordWork(failure, hasReturned, result);
@@ -46,35 +60,76 @@ final class LockedWork {
     return result;
   }
 
-  private static <L extends Lease, T, E extends Exception> T runHeld(
-      L lease, Interrupts interrupts, Work<L, T, E> work) throws E, InterruptedException {
-    if (interrupts == Interrupts.NEVER) {
-      return work.run(lease);
-    }
-    InterruptWitness witness = InterruptWitness.enter();
+  private <L extends Lease, T, E extends Exception> T runInside(L own, Work<L, T, E> work)
+      throws E, InterruptedException {
+    Exception failure = null;
     try {
-      return new LockedWork(lease.hold, interrupts, witness).runInterruptibly(lease, work);
+      if (interrupts != Interrupts.NEVER && !hold.state.scheduler.get(this::attach)) {
+        own.check();
+        interrupt();
+      }
+      return work.run(own);
+    } catch (Exception thrown) {
+      failure = thrown;
+      if (leave()) {
+        HoldfastException cause = hold.loss() != null ? hold.loss() : HoldfastException.closed();
+        cause.addSuppressed(thrown);
+        throw cause;
+      }
+      throw thrown;
     } finally {
-      witness.leave();
+      try {
+        leave();
+        doubt = doubtOf(failure);
+      } finally {
+        witness.leave();
+      }
     }
   }
 
-  private <L extends Lease, T, E extends Exception> T runInterruptibly(L lease, Work<L, T, E> work)
-      throws E, InterruptedException {
-    if (!hold.state.scheduler.get(this::attach)) {
-      interrupt();
+  /** {@code failure} may be null. A leader that a close has stopped does not run out. */
+  private String doubtOf(Exception failure) {
+    if (hasInterrupted()) {
+      return hold.isRunningOut() ? "the client has interrupted its work" : null;
+    } else if (witness.sent.get() != sentBefore && witness.interruptedCalls.get() > 0) {
+      return "the client has interrupted an enclosing block";
     }
-    try {
-      return work.run(lease);
-    } catch (Exception failure) {
-      if (leave()) {
-        HoldfastException cause = hold.loss() != null ? hold.loss() : HoldfastException.closed();
-        cause.addSuppressed(failure);
-        throw cause;
+    return BrokenWait.isIn(failure) ? "its work has stopped waiting for other work" : null;
+  }
+
+  /** Returns what the caller gets in place of the work's result. */
+  private <T> T follow(T result) {
+    if (LazyResult.is(result)) {
+      // A publisher may stand for work that has begun.
+      doubt = doubt != null || result instanceof BaseStream ? doubt : "its work is a publisher";
+      throw LazyResult.refusal(result);
+    }
+    ReturnedFuture future = doubt == null ? ReturnedFuture.of(lease, result) : null;
+    if (future == null) {
+      return result;
+    }
+    isHandedOn = true;
+    return future.follow(result);
+  }
+
+  @Override
+  public void close() {
+    if (doubt != null) {
+      LeaseLostException loss = hold.state.scheduler.get(() -> hold.letExpire(doubt));
+      if (loss != null) {
+        throw loss;
       }
-      throw failure;
+    } else if (!isHandedOn) {
+      lease.close();
+    }
+  }
+
+  boolean hasInterrupted() {
+    guard.lock();
+    try {
+      return hasSent;
     } finally {
-      leave();
+      guard.unlock();
     }
   }
 
@@ -100,7 +155,7 @@ final class LockedWork {
         interruptIfInside();
         return;
       } catch (VirtualMachineError noHeap) {
-        LockSupport.parkNanos(100 * Clock.MS); // The lease must not be released before this.
+        LockSupport.parkNanos(100 * Clock.MS); // The work must still be told.
       }
     }
   }
@@ -113,6 +168,7 @@ final class LockedWork {
           wasFlagSet = thread.isInterrupted() && witness.hasSeenSince(hold.heldSince);
         }
         hasSent = true;
+        witness.sent.incrementAndGet();
         InterruptWitness.unseen(thread::interrupt);
       }
     } finally {
@@ -151,6 +207,7 @@ final class LockedWork {
   private void endAfterStop() {
     if (hold.review(Clock.now())) {
       hold.letGo();
+      hold.interruptible = null;
       hold.lose("SHUTTING_DOWN", hold.stopReason);
     }
   }

@@ -20,13 +20,17 @@ import java.util.function.Function;
  *
  * <p>Every call throws a {@link HoldfastException} for a bad argument or a refusal, and an {@link
  * UnavailableException} if the cluster cannot be reached. After an exception you hold no lock.
+ *
+ * <p>A blocking acquire fails with BAD_REQUEST inside a Spring transaction, unless it has {@link
+ * LockOptions#withinTransaction()}. A wait without a limit fails with DEADLOCK if the blocks of
+ * this client's threads keep it from ever ending.
  */
 public sealed class Namespace permits HoldfastClient {
   /** What a lease is acquired for. */
   enum Use {
     /** The program gets the lease, and the client cannot see its work. */
     PLAIN,
-    /** The calling thread works under it until the release, so a close keeps it. */
+    /** The calling thread works under it until the release. */
     WORK,
     /** It has no session and is not renewed. */
     JOB
@@ -149,7 +153,7 @@ public sealed class Namespace permits HoldfastClient {
    *
    * <p>Prefer {@link #withLockAsync}, because a stage that never runs cannot release the lease.
    * Ending the result or one of its stages cancels the wait, but ending a stage that only composes
-   * it does not. A lease that the program has dropped stays held until the client is closed, and
+   * it does not. A lease that the program has dropped is renewed until the client is closed, and
    * causes a warning once the garbage collector has found it.
    *
    * @param name the name of the lock
@@ -181,7 +185,13 @@ public sealed class Namespace permits HoldfastClient {
   }
 
   /**
-   * Holds a lock while some work runs.
+   * Holds a lock while some work runs. A loss interrupts the work.
+   *
+   * <p>If the work returns an unfinished future, the lock is held until that ends, by the rules of
+   * {@link #withLockAsync}. A lazy result, such as a stream or a publisher, gets BAD_REQUEST.
+   *
+   * <p>Other threads of the work may still run if the client has interrupted it, or if an interrupt
+   * or a timeout has ended its wait for them. The lock then stays taken for one TTL.
    *
    * @param <T> the result of the work
    * @param <E> the checked exception of the work
@@ -196,9 +206,10 @@ public sealed class Namespace permits HoldfastClient {
   public <T, E extends Exception> T withLock(
       String name, LockOptions options, Work<Lease, T, E> work) throws E, InterruptedException {
     Checks.given("the work", work);
-    Lease lease = acquireForWork(name, Checks.given("options", options).withoutInterrupt());
-    return LockedWork.run(
-        lease, options.terms.interruptsOnLoss ? Interrupts.ON_LOSS : Interrupts.NEVER, work);
+    Terms terms = Checks.given("options", options).terms;
+    Lease lease = new Lease(await(List.of(fullName(name)), terms, Use.WORK), prefix);
+    Interrupts interrupts = terms.interruptsOnLoss ? Interrupts.ON_LOSS : Interrupts.NEVER;
+    return LockedWork.run(lease, interrupts, work);
   }
 
   /**
@@ -212,7 +223,7 @@ public sealed class Namespace permits HoldfastClient {
    */
   public Leadership elect(String name, String value, LockOptions options)
       throws InterruptedException {
-    Hold won = await(List.of(fullName(name)), termsOfCandidate(value, options), Use.PLAIN);
+    Hold won = await(List.of(fullName(name)), termsOf(asCandidate(value, options)), Use.PLAIN);
     return new Leadership(won, prefix);
   }
 
@@ -224,9 +235,12 @@ public sealed class Namespace permits HoldfastClient {
    * @param options the TTL and so on
    */
   public Election election(String name, String value, LockOptions options) {
-    LockOptions standing = Checks.given("options", options).withoutInterrupt();
+    LockOptions standing = asCandidate(value, options);
+    if (!standing.terms.interruptsOnLoss) {
+      throw badRequest("a loss always interrupts the work of lead; use elect instead");
+    }
     standing = standing.terms.hasWait ? standing : standing.withWait(LockOptions.FOREVER);
-    return new Election(this, name, termsOfCandidate(value, standing));
+    return new Election(this, name, standing.terms);
   }
 
   /**
@@ -312,17 +326,19 @@ public sealed class Namespace permits HoldfastClient {
   }
 
   static Terms termsOf(LockOptions options) {
-    if (Checks.given("options", options).terms.interruptsOnLoss) {
+    if (Checks.given("options", options).terms.hasInterruptOnLoss
+        && options.terms.interruptsOnLoss) {
       throw badRequest("only withLock and lead can interrupt their work; use onLost instead");
     }
     return options.terms;
   }
 
-  private static Terms termsOfCandidate(String value, LockOptions options) {
-    if (termsOf(options).mode != Mode.EXCLUSIVE || options.terms.metadata != null) {
+  private static LockOptions asCandidate(String value, LockOptions options) {
+    if (Checks.given("options", options).terms.mode != Mode.EXCLUSIVE
+        || options.terms.metadata != null) {
       throw badRequest("an election is exclusive, and its value is its metadata");
     }
-    return options.withMetadata(value).terms;
+    return options.withMetadata(value);
   }
 
   Lease acquireForWork(String name, LockOptions options) throws InterruptedException {
@@ -337,6 +353,9 @@ public sealed class Namespace permits HoldfastClient {
   }
 
   private Acquire start(List<String> names, Terms terms, Use use, Result<Hold> result) {
+    if (use != Use.JOB) {
+      SpringTransaction.checkAcquire(names.get(0), terms);
+    }
     Thread caller = Thread.currentThread();
     Acquire.Listener listener =
         (hold, error) -> {
@@ -345,7 +364,9 @@ public sealed class Namespace permits HoldfastClient {
           }
           result.settle(hold, error);
         };
-    return state.acquire(names, terms, use != Use.JOB, listener);
+    Acquire acquire = state.acquire(names, terms, use != Use.JOB, listener);
+    acquire.blocked = caller;
+    return acquire;
   }
 
   private Hold await(List<String> names, Terms terms, Use use) throws InterruptedException {

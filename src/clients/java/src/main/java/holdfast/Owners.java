@@ -15,6 +15,9 @@ import java.util.concurrent.ConcurrentHashMap;
  * example, a block reads under token 5 and loses its lease. If a call inside that block got token
  * 8, it would write the old data, and a guard would accept that. The client cannot know whether a
  * call is inside the old block or belongs to the next task, so it refuses both.
+ *
+ * <p>The unlock that ends an entry may be that of a refused call. Then the entry leaves a {@link
+ * Doubt}, which refuses in its place.
  */
 final class Owners {
   static final class Entry {
@@ -24,7 +27,10 @@ final class Owners {
     private final Deque<Throwable> origins = new ArrayDeque<>(1);
 
     /** The callers whose entry was refused because of the loss. */
-    final Set<Caller> refused = new HashSet<>();
+    private final Set<Caller> refused = new HashSet<>();
+
+    /** The refused calls, less the unlocks that did not count. */
+    private int unpaired;
 
     Entry(Lease lease) {
       this.lease = lease;
@@ -33,6 +39,11 @@ final class Owners {
 
     void enter() {
       origins.push(new Throwable());
+    }
+
+    void onRefused() {
+      refused.add(Caller.ofLock());
+      unpaired++;
     }
 
     /** Where the program has first locked, for a message. */
@@ -50,7 +61,7 @@ final class Owners {
      * and only one with the newest entry. The unlock of {@code deposit} shares one with both, and
      * counts.
      */
-    boolean isUnlockOfRefusedCall() {
+    private boolean isUnlockOfRefusedCall() {
       if (refused.isEmpty()) {
         return false;
       }
@@ -60,32 +71,101 @@ final class Owners {
     }
   }
 
+  /**
+   * An entry whose block may still run, although its count is zero.
+   *
+   * <p>For example, a method has locked, and then runs {@code try { lock(); } finally { unlock();
+   * }} for each of two items. The first lock is refused, and its unlock looks like that of the
+   * outer block. The second lock must not get a new token.
+   */
+  private static final class Doubt {
+    private final Entry entry;
+    private final Caller origin;
+
+    /** The number of calls that enclose the lock and the unlock. The last one has the block. */
+    private final int depth;
+
+    /** False if the stacks do not tell the block's own place from others, as without lines. */
+    private final boolean isPlaceKnown;
+
+    private Doubt(Entry entry) {
+      this.entry = entry;
+      origin = Caller.of(entry.origins.getLast());
+      Caller unlock = Caller.ofLock();
+      depth = unlock.callsSharedWith(origin);
+      isPlaceKnown =
+          depth > 0
+              && !(entry.refused.contains(origin)
+                  && origin.frames().get(depth - 1).equals(unlock.frames().get(depth - 1)));
+    }
+
+    /** The block has ended if its method has returned, or has come back to its first lock. */
+    private boolean isEndedBy(Caller lock) {
+      int shared = lock.callsSharedWith(origin);
+      return shared < depth || (isPlaceKnown && (shared > depth || lock.equals(origin)));
+    }
+  }
+
   private static final String DEAD =
       "the thread that locked \"%s\" at %s has ended without unlocking it;"
-          + " the lock stays held until the client is closed";
+          + " the lock is renewed until the client is closed";
 
   private record Key(String name, Thread thread) {}
 
   private final Map<Key, Entry> entries = new ConcurrentHashMap<>();
+  private final Map<Key, Doubt> doubts = new ConcurrentHashMap<>();
 
   /** Returns null unless the calling thread has entered the lock. */
   Entry get(String name) {
     return entries.get(new Key(name, Thread.currentThread()));
   }
 
+  /** Is called before a first lock. Returns the entry whose block may enclose it, or null. */
+  Entry refuseInDoubt(String name) {
+    Key key = new Key(name, Thread.currentThread());
+    Doubt doubt = doubts.get(key);
+    if (doubt == null || doubt.isEndedBy(Caller.ofLock())) {
+      doubts.remove(key);
+      return null;
+    }
+    doubt.entry.unpaired++;
+    return doubt.entry;
+  }
+
+  /**
+   * Is called for an unlock without an entry. Returns the entry in doubt, or null. Once every lock
+   * and every refusal has had an unlock, no block is left.
+   */
+  Entry leaveInDoubt(String name) {
+    Key key = new Key(name, Thread.currentThread());
+    Doubt doubt = doubts.get(key);
+    if (doubt != null && --doubt.entry.unpaired == 0) {
+      doubts.remove(key);
+    }
+    return doubt == null ? null : doubt.entry;
+  }
+
   void add(Lease lease) {
-    if (entries.put(new Key(lease.name(), Thread.currentThread()), new Entry(lease)) != null) {
-      throw new IllegalStateException("a thread has one lease for each lock");
+    Key key = new Key(lease.name(), Thread.currentThread());
+    if (doubts.containsKey(key) || entries.put(key, new Entry(lease)) != null) {
+      throw new IllegalStateException("a thread gets no new lease while its old block may run");
     }
   }
 
-  /** Lowers the count. Returns whether that has ended the entry. */
+  /** Lowers the count, unless the unlock is that of a refused call. Returns true at zero. */
   boolean leave(Entry entry) {
-    if (entry.origins.size() > 1) {
+    if (entry.isUnlockOfRefusedCall()) {
+      entry.unpaired--;
+      return false;
+    } else if (entry.origins.size() > 1) {
       entry.origins.pop();
       return false;
     }
-    entries.remove(new Key(entry.lease.name(), Thread.currentThread()));
+    Key key = new Key(entry.lease.name(), Thread.currentThread());
+    if (entry.unpaired > 0) {
+      doubts.put(key, new Doubt(entry));
+    }
+    entries.remove(key);
     return true;
   }
 
@@ -94,6 +174,7 @@ final class Owners {
    * that rely on it, as {@code main} does in a service.
    */
   void warnOfDeadThreads(Callbacks callbacks) {
+    doubts.keySet().removeIf(key -> !key.thread.isAlive());
     entries.forEach(
         (key, entry) -> {
           if (!key.thread.isAlive()) {

@@ -101,6 +101,13 @@ final class Scheduler {
     deferred.add(wake);
   }
 
+  /** Runs code of the user in a listener's thread, or after the close in the calling thread. */
+  void submit(Runnable task) {
+    if (!callbacks.submit(task)) {
+      afterUnlock(task);
+    }
+  }
+
   private void unlock() {
     List<Runnable> wakes = List.of();
     try {

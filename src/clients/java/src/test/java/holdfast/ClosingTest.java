@@ -17,7 +17,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
 
-/** A close frees no lock whose work has not returned. */
+/** A close frees no lock that the program may still rely on. */
 class ClosingTest extends Site {
   private final Semaphore end = new Semaphore(0);
   private final BlockingQueue<Lease> began = new LinkedBlockingQueue<>();
@@ -36,10 +36,26 @@ class ClosingTest extends Site {
   private List<Task<?>> startEachKindOfWork(HoldfastClient own) {
     keep(() -> end.release(100));
     FencedLock lock = own.lock(prefix + "fenced", LONG);
-    LockOptions interrupting = LONG.withInterruptOnLoss();
     return List.of(
-        inThread(() -> own.withLock(name, DELAYED, this::work)),
-        inThread(() -> own.withLock(prefix + "interrupting", interrupting, this::work)),
+        inThread(() -> own.withLock(name, DELAYED.withoutInterruptOnLoss(), this::work)),
+        inThread(
+            () -> {
+              try (Lease lease = own.acquire(prefix + "plain", LONG)) {
+                return work(lease);
+              }
+            }),
+        inThread(
+            () -> {
+              try (Lease lease = own.acquireAsync(prefix + "got", LONG).get()) {
+                return work(lease);
+              }
+            }),
+        inThread(
+            () -> {
+              try (Lease lease = own.elect(prefix + "elected", "me", LONG)) {
+                return work(lease);
+              }
+            }),
         inThread(() -> own.lead(prefix + "leader", "me", LONG, this::work)),
         inThread(
             () ->
@@ -79,18 +95,19 @@ class ClosingTest extends Site {
     HoldfastClient own = connect(builder(NODE));
     List<Task<?>> tasks = startEachKindOfWork(own);
     List<Lease> leases = leasesOf(tasks);
-    own.acquire(prefix + "plain", LONG);
+    own.state.closing.stopTime = 0;
     var waiting = own.acquireAsync(name, LONG);
     untilQueued(1);
     own.close();
     assertThrows(ExecutionException.class, waiting::get);
     untilQueued(0);
-    until("the plain lease to end", () -> !isTaken(prefix + "plain"));
     for (Lease lease : leases) {
       assertCode("SHUTTING_DOWN", lease::check);
       assertTrue(isTaken(lease.name()), lease.name());
     }
-    until("the warning", () -> warnings.count("has not returned", name) == 1);
+    until(
+        "the warning",
+        () -> warnings.count("were not released", "releaseAllAndClose", prefix) == 1);
     end.release(tasks.size());
     for (Task<?> task : tasks) {
       String message = assertThrows(ExecutionException.class, task::get).getMessage();
@@ -123,11 +140,68 @@ class ClosingTest extends Site {
     outlast(own, Duration.ofMinutes(4));
     until("a renewal", () -> lease.hold.deadline > before);
     assertTrue(isTaken(name));
+    assertFalse(lease.hold.interruptible.hasInterrupted());
     end.release();
     closing.get();
     assertInstanceOf(
         LeaseLostException.class, assertThrows(ExecutionException.class, worker::get).getCause());
     untilFree();
+  }
+
+  @Test
+  void aCloseWaitsForTheReleaseOfAPlainLease() throws Exception {
+    client.state.closing.stopTime = Clock.NEVER;
+    Lease lease = client.acquire(name, LONG);
+    var told = new CompletableFuture<LeaseLostException>();
+    lease.onLost(told::complete);
+    Task<Void> closing = inThread(() -> close(client));
+    assertEquals("SHUTTING_DOWN", told.get().code());
+    long before = lease.hold.deadline;
+    outlast(client, Duration.ofMinutes(4));
+    until("a renewal", () -> lease.hold.deadline > before);
+    assertTrue(isTaken(name));
+    assertCode("SHUTTING_DOWN", lease::release);
+    closing.get();
+    assertFalse(isTaken(name));
+  }
+
+  @Test
+  void releaseAllFreesPlainLeasesButNotTheLockOfRunningWork() throws Exception {
+    keep(() -> end.release(100));
+    client.state.closing.stopTime = 0;
+    client.acquire(name, DELAYED);
+    inThread(() -> client.withLock(prefix + "block", LONG, this::work));
+    began.take();
+    client.releaseAllAndClose();
+    untilDelayed();
+    assertTrue(isTaken(prefix + "block"));
+  }
+
+  @Test
+  void releaseAllAlsoFreesWhatAnEarlierCloseHasKept() throws Exception {
+    client.state.closing.stopTime = 0;
+    client.acquire(name, LONG);
+    client.close();
+    assertTrue(isTaken(name));
+    client.releaseAllAndClose();
+    untilFree();
+  }
+
+  @Test
+  void workIsInterruptedWhenTheRenewalsEndAndItsLeaseThenExpires() throws Exception {
+    client.state.closing.stopTime = 0;
+    Work<Lease, Void, RuntimeException> work =
+        lease -> {
+          began.add(lease);
+          end.acquire();
+          return null;
+        };
+    var worker =
+        inThread(() -> assertCode("SHUTTING_DOWN", () -> client.withLock(name, LONG, work)));
+    began.take();
+    client.close();
+    assertInstanceOf(InterruptedException.class, worker.get().getSuppressed()[0]);
+    assertTrue(isTaken(name));
   }
 
   private static Void close(HoldfastClient own) {

@@ -46,6 +46,11 @@ class ElectionTest extends Site {
         });
   }
 
+  private static void loseAndRunOut(Lease lease) {
+    lose(lease);
+    runOut(lease);
+  }
+
   private void waitAndSetTheFlagAgain() throws InterruptedException {
     try {
       never.acquire();
@@ -57,7 +62,7 @@ class ElectionTest extends Site {
   @Test
   void workThatSetsTheFlagAgainAfterALossLeadsAgain() throws Exception {
     Task<String> leader = lead(this::waitAndSetTheFlagAgain);
-    lose(terms.take());
+    loseAndRunOut(terms.take());
     assertEquals("led again", leader.get());
   }
 
@@ -69,14 +74,15 @@ class ElectionTest extends Site {
           waitAndSetTheFlagAgain();
           return null;
         };
-    assertCode("LEASE_EXPIRED", () -> client.withLock(name, LONG.withInterruptOnLoss(), work));
+    assertCode("LEASE_EXPIRED", () -> client.withLock(name, LONG, work));
     assertFalse(Thread.interrupted());
   }
 
-  /** The rival gets the lock once the client has sent its own interrupt. */
   private void interruptAfterALoss(Task<String> leader) throws Exception {
-    lose(terms.take());
+    Lease term = terms.take();
+    loseAndRunOut(term);
     Lease next = rival.acquire(name, LONG);
+    until("the client's interrupt", () -> term.hold.interruptible.hasInterrupted());
     until("the clean-up", cleanUp::hasQueuedThreads);
     leader.thread().interrupt();
     cleanUp.release();
@@ -181,17 +187,16 @@ class ElectionTest extends Site {
           }
           return null;
         };
-    LockOptions options = LONG.withInterruptOnLoss();
     Task<String> leader =
         lead(
             () -> {
-              assertCode("LEASE_EXPIRED", () -> client.withLock(prefix + "inner", options, inner));
+              assertCode("LEASE_EXPIRED", () -> client.withLock(prefix + "inner", LONG, inner));
               assertTrue(Thread.currentThread().isInterrupted());
             });
     Lease term = terms.take();
     for (Lease lease : List.of(terms.take(), term)) {
-      lose(lease);
-      rival.acquire(lease.name(), LONG).release();
+      loseAndRunOut(lease);
+      until("the interrupt", () -> lease.hold.interruptible.hasInterrupted());
     }
     cleanUp.release();
     assertEquals("led again", leader.get());
@@ -207,7 +212,7 @@ class ElectionTest extends Site {
           leader.thread().interrupt();
           told.complete(null);
         });
-    lose(term);
+    loseAndRunOut(term);
     told.get();
     untilFree();
     cleanUp.release();
@@ -226,7 +231,7 @@ class ElectionTest extends Site {
     leader.thread().interrupt();
     until("the next job", cleanUp::hasQueuedThreads);
     Thread.sleep(1_100);
-    lose(term);
+    loseAndRunOut(term);
     assertEquals("led again", leader.get());
   }
 }

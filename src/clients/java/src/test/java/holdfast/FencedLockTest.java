@@ -49,8 +49,7 @@ class FencedLockTest extends Site {
     assertTrue(rival.tryAcquire(name).isPresent());
   }
 
-  @Test
-  void afterALossEnteringThrowsAndEachUnlockLowersTheCount() throws Exception {
+  private long enterTwiceAndLose() throws Exception {
     assertTrue(lock.tryLock());
     assertTrue(lock.tryLock());
     long token = lock.token();
@@ -62,11 +61,16 @@ class FencedLockTest extends Site {
     assertThrows(LeaseLostException.class, () -> lock.tryLock(1, DAYS));
     assertThrows(LockLostException.class, lock::unlock);
     assertThrows(LockLostException.class, lock::unlock);
-    assertTrue(pass(lock) > token);
+    return token;
   }
 
   @Test
-  void aThreadThatSkippedItsUnlockAfterALossIsToldSoUntilItUnlocks() {
+  void afterALossEnteringThrowsAndEachUnlockLowersTheCount() throws Exception {
+    long token = enterTwiceAndLose();
+    assertTrue(pass(lock) > token);
+  }
+
+  private long skipTheUnlockAtFirst() {
     assertTrue(lock.tryLock());
     long token = lock.token();
     lose(lock.lease());
@@ -75,6 +79,12 @@ class FencedLockTest extends Site {
     assertTrue(message.contains("unlock()") && message.contains("FencedLockTest.java"), message);
     assertEquals(token, lock.token());
     assertThrows(LockLostException.class, lock::unlock);
+    return token;
+  }
+
+  @Test
+  void aThreadThatSkippedItsUnlockAfterALossIsToldSoUntilItUnlocks() {
+    long token = skipTheUnlockAtFirst();
     assertTrue(pass(lock) > token);
   }
 
@@ -121,8 +131,7 @@ class FencedLockTest extends Site {
     method.run();
   }
 
-  @Test
-  void norDoesItThroughHelpersOrAfterAnotherRefusal() {
+  private long loseAroundHelpers() {
     callOf(lock::lock);
     long token = lock.token();
     lose(lock.lease());
@@ -132,6 +141,12 @@ class FencedLockTest extends Site {
       assertEquals(token, lock.token());
     }
     assertThrows(LockLostException.class, () -> callOf(lock::unlock));
+    return token;
+  }
+
+  @Test
+  void norDoesItThroughHelpersOrAfterAnotherRefusal() {
+    long token = loseAroundHelpers();
     assertTrue(pass(lock) > token);
   }
 

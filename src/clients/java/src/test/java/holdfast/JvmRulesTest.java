@@ -164,13 +164,13 @@ class JvmRulesTest extends Site {
   }
 
   @Test
-  void theLockOfADeadThreadStaysHeldWithAWarningUntilTheClose() throws Exception {
+  void theLockOfADeadThreadStaysHeldWithAWarning() throws Exception {
     Warnings warnings = keep(new Warnings());
     assertTrue(inThread(client.lock(name, DELAYED)::tryLock).get());
     until("the warning", () -> warnings.count(name, "has ended without unlocking") == 1);
     client.acquire(prefix + "later", LONG).release();
     assertEquals(1, rival.get(name).holders().size());
-    client.close();
+    client.releaseAllAndClose();
     untilDelayed();
   }
 

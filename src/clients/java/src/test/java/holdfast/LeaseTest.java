@@ -32,7 +32,7 @@ class LeaseTest extends Site {
   }
 
   @Test
-  void aLossInterruptsTheWorkOnlyIfAsked() {
+  void aLossInterruptsTheWorkUnlessItOptsOut() {
     Work<Lease, String, IOException> sleeper =
         lease -> {
           force(name);
@@ -40,10 +40,7 @@ class LeaseTest extends Site {
           Thread.sleep(PATIENCE.toMillis());
           return "slept";
         };
-    var loss =
-        assertThrows(
-            LeaseLostException.class,
-            () -> client.withLock(name, LONG.withInterruptOnLoss(), sleeper));
+    var loss = assertThrows(LeaseLostException.class, () -> client.withLock(name, LONG, sleeper));
     assertTrue(loss.getSuppressed()[0] instanceof InterruptedException);
     assertFalse(Thread.interrupted());
 
@@ -53,7 +50,10 @@ class LeaseTest extends Site {
           Thread.sleep(50);
           return "done";
         };
-    assertThrows(LeaseLostException.class, () -> client.withLock(name, LONG, unaware));
+    LockOptions options = LONG.withoutInterruptOnLoss();
+    loss = assertThrows(LeaseLostException.class, () -> client.withLock(name, options, unaware));
+    assertEquals("done", loss.result());
+    assertCode("BAD_REQUEST", () -> client.lead(name, "me", options, term -> null));
   }
 
   @Test

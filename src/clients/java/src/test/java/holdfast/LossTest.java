@@ -6,9 +6,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
@@ -29,11 +29,10 @@ class LossTest extends Site {
           never.acquire();
           return null;
         };
-    LockOptions options = DELAYED.withInterruptOnLoss();
     var worker =
         inThread(
             () ->
-                assertThrows(LeaseLostException.class, () -> client.withLock(name, options, work)));
+                assertThrows(LeaseLostException.class, () -> client.withLock(name, DELAYED, work)));
     var told = new CompletableFuture<LeaseLostException>();
     Lease lease = held.get();
     lease.onLost(told::complete);
@@ -45,40 +44,51 @@ class LossTest extends Site {
     lose(lease);
     assertEquals("LEASE_EXPIRED", worker.result().get(PATIENCE.toSeconds(), SECONDS).code());
     assertEquals("LEASE_EXPIRED", told.get().code());
+  }
+
+  @Test
+  void aLeaseWhoseWorkALossHasInterruptedRunsOut() throws Exception {
+    Work<Lease, Void, RuntimeException> work =
+        lease -> {
+          lose(lease);
+          assertThrows(InterruptedException.class, never::acquire);
+          return null;
+        };
+    assertCode("LEASE_EXPIRED", () -> client.withLock(name, DELAYED, work));
+    assertStillTaken();
+    outlast(client, Duration.ofMinutes(9));
+    assertStillTaken();
+    outlast(client, Duration.ofMinutes(11));
     untilDelayed();
   }
 
   @Test
-  void aLostLeaseIsReleasedOnlyAfterItsWorkWasInterrupted() throws Exception {
-    var held = new CompletableFuture<Lease>();
-    Semaphore gate = new Semaphore(0);
-    keep(() -> gate.release(10));
-    Work<Lease, Void, RuntimeException> work =
-        lease -> {
-          held.complete(lease);
+  void soDoesThatOfALeaderAlsoThroughAClose() throws Exception {
+    Work<Leadership, Void, RuntimeException> work =
+        term -> {
+          lose(term);
           never.acquire();
           return null;
         };
-    LockOptions options = DELAYED.withInterruptOnLoss();
-    var body =
-        new FutureTask<>(
-            () ->
-                assertThrows(LeaseLostException.class, () -> client.withLock(name, options, work)));
-    new Thread(body) {
-      @Override
-      public void interrupt() {
-        gate.acquireUninterruptibly();
-        super.interrupt();
-      }
-    }.start();
-    lose(held.get());
-    until("the interrupt to begin", gate::hasQueuedThreads);
-    // This is committed after any release that was sent before it.
-    client.acquire(prefix + "later", LONG).release();
+    inThread(() -> client.lead(name, "me", LONG, work));
+    untilQueued(1);
+    client.releaseAllAndClose();
     assertEquals(1, rival.get(name).holders().size());
-    gate.release();
-    assertEquals("LEASE_EXPIRED", body.get().code());
-    untilDelayed();
+  }
+
+  @Test
+  void soDoesThatOfABlockInsideTheInterruptedOne() throws Exception {
+    Work<Lease, Object, RuntimeException> work =
+        outer ->
+            client.withLock(
+                name,
+                LONG,
+                inner -> {
+                  lose(outer);
+                  return assertThrows(InterruptedException.class, never::acquire);
+                });
+    assertCode("LEASE_EXPIRED", () -> client.withLock(prefix + "outer", LONG, work));
+    assertStillTaken();
   }
 
   @Test

@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import holdfast.conformance.Shortages;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
@@ -142,11 +144,9 @@ class ShortageTest extends Site {
           new Semaphore(0).acquire();
           return null;
         };
-    LockOptions options = LONG.withInterruptOnLoss();
     var worker =
         inThread(
-            () ->
-                assertThrows(LeaseLostException.class, () -> client.withLock(name, options, work)));
+            () -> assertThrows(LeaseLostException.class, () -> client.withLock(name, LONG, work)));
     Lease lease = result(held);
     refuseThreads(client, true);
     lose(lease);
@@ -164,6 +164,22 @@ class ShortageTest extends Site {
     until("the grant", () -> client.state.scheduler.get(() -> !client.state.holds.isEmpty()));
     refuseThreads(client, false);
     assertEquals(true, result(stage.toCompletableFuture()));
+  }
+
+  @Test
+  void aCloseFreesAGrantThatHasNotReachedTheProgram() throws Exception {
+    Lease ahead = rival.acquire(name, LONG);
+    var result = client.acquireAsync(name, DELAYED);
+    untilQueued(1);
+    refuseThreads(client, true);
+    ahead.release();
+    until("the grant", () -> client.state.scheduler.get(() -> !client.state.holds.isEmpty()));
+    client.state.closing.stopTime = Clock.NEVER;
+    inThread(Executors.callable(client::close));
+    until("the close", () -> client.state.scheduler.get(client.state.holds::isEmpty));
+    refuseThreads(client, false);
+    assertThrows(ExecutionException.class, result::get);
+    rival.acquire(name, LONG.withWait(PATIENCE));
   }
 
   @Test

@@ -52,7 +52,9 @@ abstract class Site {
   }
 
   final HoldfastClient connect(HoldfastClient.Builder builder) {
-    return keep(builder.connect());
+    HoldfastClient own = builder.connect();
+    keep(own::releaseAllAndClose);
+    return own;
   }
 
   final <T extends AutoCloseable> T keep(T resource) {
@@ -133,6 +135,18 @@ abstract class Site {
   /** The lease passes its safe deadline, while the cluster still has it. */
   static void lose(Lease lease) {
     lease.hold.state.scheduler.run(() -> lease.hold.review(Clock.NEVER));
+  }
+
+  /** One TTL has passed since the client left the lease to run out. */
+  static void runOut(Lease lease) {
+    assertTrue(lease.hold.isRunningOut(), "it does not run out");
+    lease.hold.state.scheduler.run(() -> lease.hold.reviewKept(Clock.NEVER));
+  }
+
+  /** The first request is committed after any release that the client has sent. */
+  void assertStillTaken() throws InterruptedException {
+    client.acquire(prefix + "later", LONG).release();
+    assertEquals(1, rival.get(name).holders().size(), "the lock was freed");
   }
 
   /** Ticks as if every timeout had passed, so that the test need not shorten one. */

@@ -6,15 +6,19 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.ConcurrentModificationException;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.spring.annotation.EnableSchedulerLock;
 import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
@@ -25,6 +29,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.event.EventListener;
 import org.springframework.integration.dsl.IntegrationFlow;
+import org.springframework.integration.leader.Context;
 import org.springframework.integration.leader.DefaultCandidate;
 import org.springframework.integration.leader.event.OnRevokedEvent;
 import org.springframework.integration.support.MessageBuilder;
@@ -33,6 +38,7 @@ import org.springframework.messaging.MessageChannel;
 import org.springframework.messaging.PollableChannel;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /** The two adapters under their real consumers, in Spring Boot applications. */
 class SpringTest extends Site {
@@ -190,6 +196,78 @@ class SpringTest extends Site {
     assertThrows(ConcurrentModificationException.class, lock::unlock);
     rival.acquire(name, LONG).release();
     assertTrue(System.nanoTime() - began >= 990 * Clock.MS, "no lock delay follows");
+  }
+
+  private static void inTransaction(Executable work) throws Throwable {
+    TransactionSynchronizationManager.setActualTransactionActive(true);
+    try {
+      work.execute();
+    } finally {
+      TransactionSynchronizationManager.clear();
+    }
+  }
+
+  @Test
+  void aTransactionRefusesEachBlockingAcquire() throws Throwable {
+    FencedLock lock = client.lock(name, LONG);
+    var registry = new HoldfastLockRegistry(client);
+    List<Executable> calls =
+        List.of(
+            () -> client.acquire(name),
+            () -> client.acquireAll(List.of(name), LONG),
+            () -> client.tryAcquire(name),
+            () -> client.withLock(name, LONG, lease -> null),
+            () -> client.elect(name, "me", LONG),
+            () -> client.lead(name, "me", LONG, term -> null),
+            lock::lock,
+            lock::lockInterruptibly,
+            lock::tryLock,
+            () -> lock.tryLock(1, TimeUnit.DAYS),
+            () -> registry.executeLocked(name, () -> 0),
+            () -> registry.obtain(name).tryLock(PATIENCE, PATIENCE));
+    for (Executable call : calls) {
+      inTransaction(
+          () ->
+              assertTrue(assertCode("BAD_REQUEST", call).getMessage().contains("@Transactional")));
+    }
+    assertTrue(rival.tryAcquire(name).isPresent());
+  }
+
+  @Test
+  void aTransactionAllowsAReentryTheOptionAndShedLock() throws Throwable {
+    FencedLock lock = client.lock(name, LONG);
+    LockOptions within = LONG.withinTransaction();
+    var job = new LockConfiguration(Instant.now(), prefix + "job", PATIENCE, Duration.ZERO);
+    assertTrue(lock.tryLock());
+    inTransaction(
+        () -> {
+          assertTrue(lock.tryLock());
+          lock.unlock();
+          client.acquire(prefix + "other", within).release();
+          new HoldfastLockRegistry(client, within).executeLocked(prefix + "key", () -> 0);
+          new HoldfastLockProvider(client).lock(job).orElseThrow().unlock();
+        });
+    lock.unlock();
+  }
+
+  @Test
+  void theInitiatorLeadsAgainAfterItsHeartbeatWasRefused() throws Exception {
+    var registry = new HoldfastLockRegistry(client, LONG.withLockDelay(Duration.ZERO));
+    BlockingQueue<Lease> terms = new LinkedBlockingQueue<>();
+    var candidate =
+        new DefaultCandidate("me", name) {
+          @Override
+          public void onGranted(Context context) {
+            terms.add(registry.obtain(name).lease());
+          }
+        };
+    var initiator = new LockRegistryLeaderInitiator(registry, candidate);
+    initiator.setHeartBeatMillis(20);
+    initiator.start();
+    keep(initiator::stop);
+    Lease first = terms.take();
+    lose(first);
+    assertTrue(terms.take().token() > first.token());
   }
 
   @Test

@@ -3,9 +3,13 @@ package holdfast;
 import static java.util.concurrent.TimeUnit.SECONDS;
 
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeoutException;
 import java.util.function.LongSupplier;
 
@@ -38,6 +42,12 @@ final class UsersProgram {
     WITH_LOCK,
     WITH_LOCK_ASYNC,
     RESOURCE,
+    RELEASE_IN_FINALLY,
+    ELECTED,
+    /** This and the next two forms do their work in another thread. */
+    RETURNED_STAGE,
+    RETURNED_FUTURE,
+    AWAITED_FUTURE,
     /** This and the following forms drop their lease, and so have no token. */
     THEN_RUN,
     THEN_COMPOSE,
@@ -49,10 +59,26 @@ final class UsersProgram {
       return compareTo(LOCK_UNLESS_HELD) <= 0;
     }
 
+    /** After a loss, such a block never unlocks. */
+    boolean checksBeforeUnlock() {
+      return this == TRY_BEFORE_CHECKED_UNLOCK || this == TRY_INSIDE_CHECKED_UNLOCK;
+    }
+
+    boolean hasThread() {
+      return this == RETURNED_STAGE || this == RETURNED_FUTURE || this == AWAITED_FUTURE;
+    }
+
     boolean dropsItsLease() {
       return compareTo(THEN_RUN) >= 0;
     }
   }
+
+  private static final int REENTRANT_FORMS =
+      (int) Arrays.stream(Form.values()).filter(Form::isReentrant).count();
+  private static final int OTHER_FORMS = Form.values().length - REENTRANT_FORMS;
+
+  /** So many consecutive seeds have every outer form that is not reentrant. */
+  static final int SEEDS_OF_ALL_FORMS = 2 * OTHER_FORMS;
 
   final Form outer;
   private final List<Form> aroundRead;
@@ -62,6 +88,12 @@ final class UsersProgram {
 
   private final boolean checksBetweenSteps;
 
+  /** Whether the outer block and the first block of each save are in one method. */
+  private final boolean isInline;
+
+  /** Whether a concurrent branch inside the outer block tries to enter the lock too. */
+  private final boolean hasBranch;
+
   private HoldfastClient client;
   private World world;
   private String name;
@@ -70,19 +102,40 @@ final class UsersProgram {
   private long balance;
   private boolean isSaved;
 
+  /** Ends the caller's wait for the thread of the work, and returns once the caller has left. */
+  private Body cancel;
+
   UsersProgram(long seed) {
     Random random = new Random(seed * 0x9e3779b97f4a7c15L);
-    // Consecutive seeds cover every outer form, and half of them can nest.
-    outer = seed % 2 == 0 ? reentrant(random) : Form.values()[(int) (5 + seed / 2 % 8)];
+    isInline = seed % 4 == 2;
+    if (seed % 2 == 1) {
+      outer = Form.values()[(int) (REENTRANT_FORMS + seed / 2 % OTHER_FORMS)];
+    } else {
+      outer = isInline ? Form.LOCK_BEFORE_TRY : reentrant(random);
+    }
     aroundRead = blocks(random, 0);
     for (int left = 1 + random.nextInt(3); left > 0; left--) {
       aroundSaves.add(blocks(random, 1));
     }
     checksBetweenSteps = outer.isReentrant() && random.nextBoolean();
+    hasBranch = outer.isReentrant() && random.nextInt(3) == 0;
+  }
+
+  /** Whether each of its blocks unlocks, also after a loss. */
+  boolean isCorrect() {
+    List<Form> all = new ArrayList<>(aroundRead);
+    all.add(outer);
+    aroundSaves.forEach(all::addAll);
+    return all.stream().noneMatch(form -> form.checksBeforeUnlock() || form.dropsItsLease());
+  }
+
+  /** Does what a timeout or a shutdown does to a program whose work has a thread. */
+  void cancel() throws Exception {
+    cancel.run();
   }
 
   private static Form reentrant(Random random) {
-    return Form.values()[random.nextInt(5)];
+    return Form.values()[random.nextInt(REENTRANT_FORMS)];
   }
 
   private List<Form> blocks(Random random, int least) {
@@ -101,16 +154,78 @@ final class UsersProgram {
     lock = own.lock(lockName, Site.LONG);
     token = outer.isReentrant() ? lock::token : () -> 0;
     isSaved = false;
-    attempt(() -> block(outer, this::deposit));
+    attempt(isInline ? this::depositInline : () -> block(outer, this::deposit));
   }
 
   private void deposit() throws Exception {
-    nested(aroundRead, () -> balance = world.read(token.getAsLong()));
+    read();
     for (List<Form> forms : aroundSaves) {
       if (!isSaved) {
         attempt(() -> nested(forms, this::save));
       }
     }
+  }
+
+  @SuppressWarnings("LockNotBeforeTry")
+  private void depositInline() throws Exception {
+    lock.lock();
+    try {
+      read();
+      for (int at = 0; at < aroundSaves.size() && !isSaved; at++) {
+        world.step();
+        List<Form> forms = aroundSaves.get(at);
+        Form form = forms.get(0);
+        boolean isBeforeTry =
+            form == Form.LOCK_BEFORE_TRY || form == Form.TRY_BEFORE_CHECKED_UNLOCK;
+        try {
+          if (isBeforeTry) {
+            lock.lock();
+          }
+          try {
+            if (!isBeforeTry) {
+              lock.lock();
+            }
+            nested(forms.subList(1, forms.size()), this::save);
+          } finally {
+            if (!form.checksBeforeUnlock() || lock.isHeldByCurrentThread()) {
+              lock.unlock();
+            }
+          }
+        } catch (HoldfastException | IllegalMonitorStateException | SecurityException refused) {
+          // The program goes on with its next attempt.
+        }
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void read() throws Exception {
+    nested(aroundRead, () -> balance = world.read(token.getAsLong()));
+    if (hasBranch) {
+      inThread(this::branch).get();
+    }
+  }
+
+  private void branch() {
+    if (lock.tryLock()) {
+      try {
+        world.write(lock.token(), world.read(lock.token()) + 1);
+      } finally {
+        lock.unlock();
+      }
+    }
+  }
+
+  private static FutureTask<Void> inThread(Body body) {
+    var task =
+        new FutureTask<Void>(
+            () -> {
+              attempt(body);
+              return null;
+            });
+    new Thread(task).start();
+    return task;
   }
 
   private void save() {
@@ -151,6 +266,19 @@ final class UsersProgram {
           under(lease, body);
         }
       }
+      case RELEASE_IN_FINALLY, ELECTED -> {
+        Lease lease =
+            form == Form.ELECTED
+                ? client.elect(name, "me", Site.LONG)
+                : client.acquire(name, Site.LONG);
+        try {
+          under(lease, body);
+        } finally {
+          lease.release();
+        }
+      }
+      case RETURNED_STAGE, RETURNED_FUTURE -> returnFuture(form, body);
+      case AWAITED_FUTURE -> awaitFuture(body);
       case WITH_LOCK_ASYNC -> withLockAsync(body);
       default -> {
         acquireAndDrop(form).join();
@@ -208,6 +336,52 @@ final class UsersProgram {
     return null;
   }
 
+  /** The task starts only once {@code withLock} has returned, as in a busy pool. */
+  private void returnFuture(Form form, Body body) throws Exception {
+    var stage = new CompletableFuture<Void>();
+    var plain = new FutureTask<Void>(() -> null);
+    Future<Void> result =
+        client.withLock(
+            name,
+            Site.LONG,
+            lease -> {
+              token = lease::token;
+              return form == Form.RETURNED_STAGE ? stage : plain;
+            });
+    cancel = () -> result.cancel(true);
+    try {
+      inThread(body).get();
+    } finally {
+      stage.complete(null);
+      plain.run();
+    }
+  }
+
+  private void awaitFuture(Body body) throws Exception {
+    Thread caller = Thread.currentThread();
+    var hasLeft = new CountDownLatch(1);
+    var task = new CompletableFuture<Future<Void>>();
+    cancel =
+        () -> {
+          caller.interrupt();
+          hasLeft.await();
+        };
+    try {
+      client.withLock(
+          name,
+          Site.LONG,
+          lease -> {
+            task.complete(inThread(() -> under(lease, body)));
+            return task.join().get();
+          });
+    } catch (InterruptedException cancelled) {
+      // The request has ended, but its task has not.
+    } finally {
+      hasLeft.countDown();
+      task.get().get();
+    }
+  }
+
   private void withLockAsync(Body body) {
     var result =
         client.withLockAsync(
@@ -244,7 +418,13 @@ final class UsersProgram {
 
   @Override
   public String toString() {
-    return "%s { read in %s; save in each of %s }%s"
-        .formatted(outer, aroundRead, aroundSaves, checksBetweenSteps ? " with checks" : "");
+    return "%s { read in %s; save in each of %s }%s%s%s"
+        .formatted(
+            outer,
+            aroundRead,
+            aroundSaves,
+            checksBetweenSteps ? " with checks" : "",
+            isInline ? " inline" : "",
+            hasBranch ? " with a branch" : "");
   }
 }

@@ -149,11 +149,11 @@ public final class Adapter {
       case "hang_token" -> Hooks.isTokenHung = true;
       case "warnings" -> Hooks.followWarnings(line -> send("item", Map.of("message", line)));
       case "lead" -> view().lead(text("name"), text("value"), options(), this::work);
-      case "block" -> view().withLock(text("name"), options(), this::block);
+      case "block" -> view().withLock(text("name"), blockOptions(), this::block);
       case "end_blocks" -> blocksMayEnd.complete(null);
       case "watch" -> watch();
       case "observe" -> observe();
-      case "close" -> client.close();
+      case "close" -> close();
       default -> throw new IllegalArgumentException("unknown operation " + text("op"));
     }
     return Map.of();
@@ -191,6 +191,20 @@ public final class Adapter {
       case "semaphore" -> options.withPermits((int) number("permits"), (int) number("capacity"));
       default -> options;
     };
+  }
+
+  /** Reflection lets this adapter compile with released clients too. */
+  private void close() throws ReflectiveOperationException {
+    if (fields.get("release_all") instanceof Boolean releasesAll && releasesAll) {
+      HoldfastClient.class.getMethod("releaseAllAndClose").invoke(client);
+    } else {
+      client.close();
+    }
+  }
+
+  /** A block of the suite is only told of a loss, and ends when the suite says so. */
+  private LockOptions blockOptions() throws ReflectiveOperationException {
+    return (LockOptions) LockOptions.class.getMethod("withoutInterruptOnLoss").invoke(options());
   }
 
   private void tellAndHang() {

@@ -1,0 +1,123 @@
+package holdfast;
+
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/**
+ * Finds the waits that the blocks of this client's own threads keep from ever ending.
+ *
+ * <p>Invariant: it refuses no wait that could end. So it counts only blocked threads whose waits
+ * have no limit, and only their leases that nothing but the thread can end. For example, another
+ * thread may release a plain lease, and a maximum hold ends by itself.
+ */
+final class Deadlocks {
+  private static final String MESSAGE =
+      "the wait can never end, because this thread holds that lock, or one that its holder waits"
+          + " for; pass the lease on or use a reentrant client.lock(name), and lock in one order";
+
+  /** The threads that may be blocked for ever, the oldest wait first. */
+  private final Map<Thread, Acquire> waits = new LinkedHashMap<>();
+
+  /** By name, the leases of those threads. */
+  private final Map<String, List<Hold>> holds = new HashMap<>();
+
+  /** By name, the wait of those threads for an exclusive lease that was queued first. */
+  private final Map<String, Acquire> writers = new HashMap<>();
+
+  private Deadlocks(ClientState state) {
+    for (Acquire acquire : state.acquires) {
+      if (acquire.blocked != null
+          && acquire.terms.wait >= Clock.NEVER
+          && acquire.queuedAt() != Clock.NEVER) {
+        waits.put(acquire.blocked, acquire);
+        if (acquire.terms.mode == Mode.EXCLUSIVE) {
+          acquire.names.forEach(name -> writers.merge(name, acquire, Deadlocks::earlier));
+        }
+      }
+    }
+    for (Hold hold : waits.isEmpty() ? Set.<Hold>of() : state.holds) {
+      if (waits.containsKey(hold.worker) && hold.grant.maxHoldMs() == 0) {
+        hold.names.forEach(name -> holds.computeIfAbsent(name, key -> new ArrayList<>()).add(hold));
+      }
+    }
+  }
+
+  private static Acquire earlier(Acquire one, Acquire other) {
+    return one.queuedAt() <= other.queuedAt() ? one : other;
+  }
+
+  /** Fails the newest wait of each cycle with DEADLOCK. */
+  static void refuseAll(ClientState state) {
+    state.scheduler.assertLocked();
+    var search = new Deadlocks(state);
+    for (Acquire last = search.victim(); last != null; last = search.victim()) {
+      search.waits.remove(last.blocked);
+      last.fail(HoldfastException.of("DEADLOCK", MESSAGE, false));
+    }
+  }
+
+  /** Returns null if every wait can end. */
+  private Acquire victim() {
+    for (boolean hasShrunk = true; hasShrunk; ) {
+      hasShrunk = waits.values().removeIf(wait -> blockersOf(wait).isEmpty());
+    }
+    List<Acquire> stuck = new ArrayList<>(waits.values());
+    for (int at = stuck.size() - 1; at >= 0; at--) {
+      if (isInCycle(stuck.get(at))) {
+        return stuck.get(at);
+      }
+    }
+    return null;
+  }
+
+  /** A wait that only stands behind a cycle ends once that is broken. */
+  private boolean isInCycle(Acquire wait) {
+    Set<Thread> seen = new HashSet<>();
+    Deque<Thread> next = new ArrayDeque<>(blockersOf(wait));
+    while (!next.isEmpty()) {
+      Thread thread = next.pop();
+      if (seen.add(thread)) {
+        next.addAll(blockersOf(waits.get(thread)));
+      }
+    }
+    return seen.contains(wait.blocked);
+  }
+
+  /** The waiting threads beside whose leases it does not fit, or behind which it is queued. */
+  private List<Thread> blockersOf(Acquire wait) {
+    List<Thread> blockers = new ArrayList<>();
+    for (String name : wait.names) {
+      List<Hold> held =
+          holds.getOrDefault(name, List.of()).stream()
+              .filter(hold -> waits.containsKey(hold.worker))
+              .toList();
+      if (!fits(wait, held) || (!held.isEmpty() && isBehindWriter(wait, name))) {
+        held.forEach(hold -> blockers.add(hold.worker));
+      }
+    }
+    return blockers;
+  }
+
+  private static boolean fits(Acquire wait, List<Hold> held) {
+    return switch (wait.terms.mode) {
+      case EXCLUSIVE -> held.isEmpty();
+      case SHARED -> held.stream().allMatch(hold -> hold.mode == Mode.SHARED);
+      case SEMAPHORE ->
+          held.stream().allMatch(hold -> hold.mode == Mode.SEMAPHORE)
+              && held.stream().mapToLong(hold -> hold.permits).sum() + wait.terms.permits
+                  <= wait.terms.capacity;
+    };
+  }
+
+  private boolean isBehindWriter(Acquire wait, String name) {
+    Acquire writer = writers.get(name);
+    return writer != null && !writer.isOver() && writer.queuedAt() < wait.began;
+  }
+}
