@@ -38,6 +38,7 @@ final class AsyncAcquire {
 
   /** Leaves the release to the program. */
   CompletableFuture<Lease> deliver() {
+    SpringTransaction.checkAcquire(names.get(0), terms);
     var future = new LeaseFuture<Lease>(this);
     start(
         future,

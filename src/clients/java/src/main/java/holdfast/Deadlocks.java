@@ -57,6 +57,9 @@ final class Deadlocks {
   static void refuseAll(ClientState state) {
     state.scheduler.assertLocked();
     var search = new Deadlocks(state);
+    if (search.holds.isEmpty()) {
+      return;
+    }
     for (Acquire last = search.victim(); last != null; last = search.victim()) {
       search.waits.remove(last.blocked);
       last.fail(HoldfastException.of("DEADLOCK", MESSAGE, false));

@@ -27,8 +27,8 @@ final class InterruptWitness extends AbstractSelector {
   /** How many of the nested calls the client has interrupted. */
   final AtomicInteger interruptedCalls = new AtomicInteger();
 
-  /** How many interrupts the client has sent in all. */
-  final AtomicInteger sent = new AtomicInteger();
+  /** When the client has last interrupted one of them. */
+  volatile long sentAt = Long.MIN_VALUE;
 
   private final Thread thread = Thread.currentThread();
   private volatile long seenAt = Long.MIN_VALUE;

@@ -27,7 +27,6 @@ final class LockedWork implements AutoCloseable {
   private final Hold hold;
   private final Interrupts interrupts;
   private final InterruptWitness witness = InterruptWitness.enter();
-  private final int sentBefore = witness.sent.get();
   private boolean isInside = true;
   private boolean hasSent;
 
@@ -91,8 +90,8 @@ final class LockedWork implements AutoCloseable {
   private String doubtOf(Exception failure) {
     if (hasInterrupted()) {
       return hold.isRunningOut() ? "the client has interrupted its work" : null;
-    } else if (witness.sent.get() != sentBefore && witness.interruptedCalls.get() > 0) {
-      return "the client has interrupted an enclosing block";
+    } else if (witness.sentAt >= hold.heldSince) {
+      return "the client has interrupted its thread for another lock";
     }
     return BrokenWait.isIn(failure) ? "its work has stopped waiting for other work" : null;
   }
@@ -168,7 +167,7 @@ final class LockedWork implements AutoCloseable {
           wasFlagSet = thread.isInterrupted() && witness.hasSeenSince(hold.heldSince);
         }
         hasSent = true;
-        witness.sent.incrementAndGet();
+        witness.sentAt = Clock.now();
         InterruptWitness.unseen(thread::interrupt);
       }
     } finally {

@@ -21,9 +21,9 @@ import java.util.function.Function;
  * <p>Every call throws a {@link HoldfastException} for a bad argument or a refusal, and an {@link
  * UnavailableException} if the cluster cannot be reached. After an exception you hold no lock.
  *
- * <p>A blocking acquire fails with BAD_REQUEST inside a Spring transaction, unless it has {@link
- * LockOptions#withinTransaction()}. A wait without a limit fails with DEADLOCK if the blocks of
- * this client's threads keep it from ever ending.
+ * <p>Inside a Spring transaction, every acquire but {@link #withLockAsync} fails with BAD_REQUEST,
+ * unless it has {@link LockOptions#withinTransaction()}. A wait without a limit fails with DEADLOCK
+ * if the blocks of this client's threads keep it from ever ending.
  */
 public sealed class Namespace permits HoldfastClient {
   /** What a lease is acquired for. */

@@ -127,7 +127,7 @@ class LeaseTest extends Site {
     first.release();
     first.close();
     Lease second = own.acquire(name, LONG);
-    own.close();
+    own.releaseAllAndClose();
     assertCode("SHUTTING_DOWN", second::check);
     List<String> kinds = List.of("ACQUIRED", "ACQUIRE_FAILED", "RELEASED", "ACQUIRED", "LOST");
     until("the reports", () -> heard.contains("LOST " + name));

@@ -92,6 +92,19 @@ class LossTest extends Site {
   }
 
   @Test
+  void soDoesThatOfABlockAroundIt() throws Exception {
+    Work<Lease, Object, RuntimeException> work =
+        inner -> {
+          lose(inner);
+          return assertThrows(InterruptedException.class, never::acquire);
+        };
+    assertCode(
+        "LEASE_EXPIRED",
+        () -> client.withLock(name, LONG, outer -> client.withLock(prefix + "inner", LONG, work)));
+    assertStillTaken();
+  }
+
+  @Test
   void aCloseInterruptsALeaderAndKeepsItsLeaseWhileItFinishes() throws Exception {
     HoldfastClient own = connect(builder(NODE).drainTimeout(PATIENCE));
     var leads = new CountDownLatch(1);

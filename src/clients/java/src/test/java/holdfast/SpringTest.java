@@ -208,7 +208,7 @@ class SpringTest extends Site {
   }
 
   @Test
-  void aTransactionRefusesEachBlockingAcquire() throws Throwable {
+  void aTransactionRefusesEachAcquire() throws Throwable {
     FencedLock lock = client.lock(name, LONG);
     var registry = new HoldfastLockRegistry(client);
     List<Executable> calls =
@@ -216,6 +216,7 @@ class SpringTest extends Site {
             () -> client.acquire(name),
             () -> client.acquireAll(List.of(name), LONG),
             () -> client.tryAcquire(name),
+            () -> client.acquireAsync(name, LONG).get(),
             () -> client.withLock(name, LONG, lease -> null),
             () -> client.elect(name, "me", LONG),
             () -> client.lead(name, "me", LONG, term -> null),
