@@ -40,7 +40,5 @@ export const JAVA: Plants = {
   ],
   'the check for forced releases': [patch('Session', ' compare();', '')],
   'a thread of its own for the hook': [patch('Callbacks', 'losses.submit(', 'reports.execute(')],
-  'keeping the lock of running work': [
-    patch('Closing', 'hold.isAtWork || !releasesAll', 'false'),
-  ],
+  'keeping the lock of running work': [patch('Closing', 'hold.isAtWork || !releasesAll', 'false')],
 };

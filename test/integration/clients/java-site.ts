@@ -90,16 +90,21 @@ export async function testJava(t: Test, checks: readonly string[], runs: [JavaRu
   }
 }
 
-/** Removes the reports, so that the next run has only its own. */
 function assertReports(t: Test, reports: string): void {
+  const problems = takeReports(reports);
+  t.ok(problems.length > 0, 'tests have run');
+  for (const [name, problem] of problems) t.equal(problem, undefined, name);
+}
+
+/** Each test and its problem. Removes the reports, so that the next run has only its own. */
+export function takeReports(reports: string): [string, string | undefined][] {
   mkdirSync(reports, { recursive: true });
   const files = readdirSync(reports).filter((file) => file.endsWith('.xml'));
   const text = files.map((file) => readFileSync(path.join(reports, file), 'utf8')).join('');
   rmSync(reports, { recursive: true });
   const cases = text.split('<testcase name="').slice(1);
-  t.ok(cases.length > 0, 'tests have run');
-  for (const each of cases) {
-    const [problem] = /<(failure|error|skipped)[\s\S]{0,2000}/.exec(each) ?? [];
-    t.equal(problem, undefined, each.slice(0, each.indexOf('"')));
-  }
+  return cases.map((each) => [
+    each.slice(0, each.indexOf('"')),
+    /<(failure|error|skipped)[\s\S]{0,2000}/.exec(each)?.[0],
+  ]);
 }

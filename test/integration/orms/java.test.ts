@@ -67,7 +67,7 @@ const ownConnection = edited(spring, guard, onConnection('dataSource.getConnecti
 /** The write has a transaction of its own, as a repository of Spring Data gives it. */
 const withoutTransaction = edited(
   edited(
-    edited(spring, /@Transactional\(propagation.*/, ''),
+    spring,
     /@Transactional.*/,
     '@Autowired org.springframework.transaction.support.TransactionTemplate own;',
   ),
@@ -114,13 +114,10 @@ scenario("Spring: the guard refuses another DataSource than the transaction's", 
 });
 
 scenario('Spring: a call after the commit of another transaction fails loudly', async (t) => {
-  const listener = (example: Example): Example => ({
+  const example = withoutAutoCommit(spring);
+  const holder = await start(t, {
     ...example,
     build: async (text, url) => [...(await example.build(text, url)), '--after-commit'],
   });
-  const joins = edited(spring, /@Transactional\(propagation.*/, '');
-  t.equal(await (await start(t, listener(withoutAutoCommit(joins)))).debit(7), 'ok');
-  t.equal((await account()).updates, 0, 'without NEVER, the debit is lost in silence');
-  const holder = await start(t, listener(withoutAutoCommit(spring)));
-  t.match(await holder.debit(7), /^failed: .*IllegalTransactionState/);
+  t.match(await holder.debit(7), /^failed: .*BAD_REQUEST.*inside a Spring transaction/);
 });
