@@ -27,6 +27,9 @@ final class InterruptWitness extends AbstractSelector {
   /** How many of the nested calls the client has interrupted. */
   final AtomicInteger interruptedCalls = new AtomicInteger();
 
+  /** When the client has last interrupted one of them. */
+  volatile long sentAt = Long.MIN_VALUE;
+
   private final Thread thread = Thread.currentThread();
   private volatile long seenAt = Long.MIN_VALUE;
   private int depth;
