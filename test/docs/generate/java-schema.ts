@@ -60,7 +60,7 @@ const COMMANDS: Partial<Record<keyof typeof Commands, readonly [sent: string, re
      lock_delay_ms hold_ms_max accepts_hold_max hold_ms_min more_names checked_epoch within`,
     'cluster_time lease token deadline ttl_ms hold_ms_max best_effort',
   ],
-  Renew: ['lease ttl_ms metadata', 'cluster_time deadline ttl_ms'],
+  Renew: ['lease ttl_ms metadata metadata_order', 'cluster_time deadline ttl_ms'],
   Release: ['lease unfinished unused'],
   Cancel: ['session target lock_name checked_epoch', 'lease'],
 };

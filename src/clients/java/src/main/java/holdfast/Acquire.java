@@ -314,7 +314,7 @@ final class Acquire {
       return;
     }
     route.shard.ask(
-        Wire.renew(granted.grant.id(), 0, null),
+        Wire.renew(granted.grant.id(), 0, null, 0),
         (renewal, reply, error) -> {
           if (hold != granted) {
             return;

@@ -93,6 +93,8 @@ final class Hold {
   /** When a lease that runs out is released. Its session would renew it for ever. */
   private volatile long keptUntil = Clock.NEVER;
 
+  private long metadataOrder;
+
   /** A renewal that was not answered can still set its TTL at any later time. */
   private long lostTtlMs = Long.MAX_VALUE;
 
@@ -178,10 +180,21 @@ final class Hold {
         session.lengthen(newTtlMs, Clock.now() + state.scheduler.timeout, (reply, error) -> {});
       }
     }
-    Object[] operation = Wire.renew(grant.id(), newTtlMs, metadata);
+    sendRenewal(newTtlMs, metadata, metadata == null ? 0 : ++metadataOrder, listener);
+  }
+
+  /** The order keeps a late copy of the request from undoing a later change of the metadata. */
+  private void sendRenewal(long newTtlMs, String metadata, long order, Call.Listener listener) {
     shard.ask(
-        operation,
+        Wire.renew(grant.id(), newTtlMs, metadata, order),
         (call, reply, error) -> {
+          if (order > 0
+              && error != null
+              && (error.is("BAD_REQUEST") || error.is("UNSUPPORTED_VERSION"))) {
+            // A cluster below level 13 knows no order.
+            sendRenewal(newTtlMs, metadata, 0, listener);
+            return;
+          }
           if (newTtlMs > 0 && call.hasLostAttempt) {
             lostTtlMs = Math.min(lostTtlMs, newTtlMs);
           }

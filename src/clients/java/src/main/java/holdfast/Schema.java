@@ -134,10 +134,11 @@ final class Schema {
 
   static final class RenewRequest {
     static final int COMMAND = 37;
-    static final int LENGTH = 8;
+    static final int LENGTH = 9;
     static final int LEASE = 5;
     static final int TTL_MS = 6;
     static final int METADATA = 7;
+    static final int METADATA_ORDER = 8;
   }
 
   static final class ReleaseRequest {

@@ -163,11 +163,12 @@ final class Wire {
         .values;
   }
 
-  static Object[] renew(byte[] lease, long ttlMs, String metadata) {
+  static Object[] renew(byte[] lease, long ttlMs, String metadata, long order) {
     return new Operation(RenewRequest.COMMAND, RenewRequest.LENGTH)
         .with(RenewRequest.LEASE, lease)
         .with(RenewRequest.TTL_MS, given(ttlMs))
         .with(RenewRequest.METADATA, metadata)
+        .with(RenewRequest.METADATA_ORDER, given(order))
         .values;
   }
 

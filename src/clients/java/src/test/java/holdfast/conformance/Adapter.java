@@ -96,6 +96,7 @@ public final class Adapter {
                 "standby",
                 "lead",
                 "blocks",
+                "proclaims",
                 "warnings",
                 "callbacks",
                 "token_function",
@@ -131,6 +132,7 @@ public final class Adapter {
       }
       case "connect" -> connect();
       case "abort" -> aborts.get(number("target")).cancel(false);
+      case "proclaim" -> ((holdfast.Leadership) lease()).proclaim(text("value"));
       case "release" -> lease().release();
       case "on_lost" -> {
         var loss = new CompletableFuture<Object>();
