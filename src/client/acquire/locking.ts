@@ -115,8 +115,8 @@ export class Locking {
       if (entry === undefined) {
         this.#start(plan, options, undefined, new Callbacks(resolve, reject));
       } else {
-        this.#reentrancy.follow(entry.handle, result.promise);
-        inTurn(entry, plan, (handle) => result.resolve(this.#plain(handle, plan)), reject);
+        const deliver = this.#reentrancy.deliverer(entry.handle, result);
+        inTurn(entry, plan, (handle) => deliver(this.#plain(handle, plan)), reject);
       }
     } catch (error) {
       result.reject(error);

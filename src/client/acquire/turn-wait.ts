@@ -8,7 +8,7 @@ import type { AcquirePlan } from '../options.js';
 import { Alarm } from '../time/alarm.js';
 import { cancelled } from './acquire-plan.js';
 
-const CAUSE = 'another reentrant call under the same lease has not ended';
+const CAUSE = 'another reentrant call has not ended; to nest calls, use withLock or await using';
 
 /** The leases whose long waits were reported. */
 const warned = new WeakSet<OwnedLease>();

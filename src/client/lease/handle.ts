@@ -17,6 +17,8 @@ export class Handle {
   isReleased = false;
   /** Its upgrades that have not settled. */
   upgrades = 0;
+  /** Is called when the program reads its token or signal. */
+  onRead: (() => void) | undefined = undefined;
   /** The count of its lease in which it stands while the program has it. */
   #use: 'works' | 'plainUses' | undefined;
   /** That of a first handle is created when it is entered. */

@@ -107,6 +107,7 @@ export class Lease implements AsyncDisposable {
 
   /** Fencing token: larger than that of every earlier grant, below 2^53. An upgrade replaces it. */
   get token(): number {
+    this.#handle.onRead?.();
     return this.#ownedLease.token;
   }
 
@@ -161,6 +162,7 @@ export class Lease implements AsyncDisposable {
    * reason is a HoldfastError. Does not abort on release(). Reads the clock when it is read.
    */
   get signal(): AbortSignal {
+    this.#handle.onRead?.();
     return this.#ownedLease.hold.signal;
   }
 

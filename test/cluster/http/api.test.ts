@@ -78,7 +78,9 @@ t.test('I6: one key has one effect on any node, and names the operation alone', 
   t.equal(second.json.lease_id, first.json.lease_id);
   t.same([first.json.replay, second.json.replay], [false, true]);
   const { expires_in_ms: _, ...told } = first.json;
-  t.same(second.json, { ...told, replay: true }, 'the first answer, and not what was left then');
+  const { expires_in_ms: leftMs, ...again } = second.json;
+  t.same(again, { ...told, replay: true }, 'the first answer');
+  t.ok(leftMs > 0 && leftMs <= 60_000, 'with what is left now');
   const other = await client.post(`${leader}/v1/locks/twice/acquire`, { ttl_ms: 60_000 }, named);
   matchExactly(t, [other.status, other.json.error.code], [409, 'REQUEST_MISMATCH']);
   const body = { ttl_ms: 60_000, request_id: 'attempt-2' };

@@ -118,8 +118,8 @@ const REENTRANCY_PLANTS: readonly ClientPlant[] = [
     theme: 'reentrancy',
     seed: 10,
     file: 'client/lease/reentrancy.ts',
-    find: 'isGiven && !handle.isReleased;',
-    replace: "isGiven && handle.ownedLease.hold.state !== 'released';",
+    find: 'return !handle.isReleased;',
+    replace: "return handle.ownedLease.hold.state !== 'released';",
   },
   {
     name: 'concurrent reentrant writers all enter',

@@ -1,7 +1,7 @@
 /** Concurrent reentrant calls exclude each other inside a withLock as they do outside it. */
 import t from 'tap';
 import { connectWith } from '../../../../src/client/connect.js';
-import type { AcquireOptions } from '../../../../src/client/index.js';
+import type { AcquireOptions, Lease } from '../../../../src/client/index.js';
 import { Deferred } from '../../../../src/client/results.js';
 import { watchRejections } from '../fixture.js';
 import { sharded } from '../shards/lone-shards.js';
@@ -52,6 +52,16 @@ const BRANCHES: [string, AcquireOptions, (site: Site) => Promise<unknown>[], num
     ({ block, plain }) => [1, 2, 3].map(() => plain(AGAIN, () => plain(AGAIN, block))),
     1,
   ],
+  [
+    'an early and two late starters',
+    {},
+    ({ plain, block, sleep }) => [
+      plain(),
+      sleep(1).then(() => plain()),
+      sleep(2).then(() => block()),
+    ],
+    1,
+  ],
   ['readers', {}, ({ block, plain }) => [block(READ), plain(READ), block(READ)], 3],
   ['a writer between readers', {}, ({ block }) => [block(READ), block(), block(READ)], 1],
   ['single permits of two', permits(2), ({ block }) => [1, 1, 1].map((n) => block(permits(n))), 2],
@@ -74,6 +84,40 @@ for (const [kind, outer, start, most] of BRANCHES) {
     });
   }
 }
+
+t.test('calls that a loop starts one by one take turns', async (t) => {
+  const { client, run, seen, sleep, plain } = await site();
+  const loop = async () => {
+    const started = [];
+    for (let count = 0; count < 4; count += 1)
+      started.push(plain(await sleep(1).then(() => AGAIN)));
+    await Promise.all(started);
+  };
+  await run(client.withLock('x', loop));
+  t.strictSame([seen.most, seen.done], [1, 4]);
+});
+
+t.test('code that uses its reentrant lease at once may nest further calls', async (t) => {
+  const { client, run, sleep, block } = await site();
+  const uses: Record<string, (lease: Lease) => unknown> = {
+    token: (lease) => lease.token,
+    signal: (lease) => lease.signal,
+    using: (lease) => lease[Symbol.asyncDispose],
+    call: () => block(),
+    nothing: () => undefined,
+  };
+  for (const [kind, use] of Object.entries(uses)) {
+    const work = async () => {
+      const lease = await client.acquire('x', AGAIN);
+      await use(lease);
+      await sleep(5);
+      await block().finally(() => lease.release());
+    };
+    const error = await run(client.withLock('x', work).catch((thrown) => thrown));
+    if (kind === 'nothing') t.match(error.message, /still taken.*to nest calls, use withLock/);
+    else t.equal(error, undefined, kind);
+  }
+});
 
 t.test('a call that outlives its branch keeps the turn of that branch', async (t) => {
   const { client, run, seen, block } = await site();
