@@ -48,6 +48,6 @@ final class BrokenWait {
           thrower.startsWith("java.lang.") && stack[0].getMethodName().startsWith("sleep");
       return !isSleep && !OWN.contains(thrower);
     }
-    return thrower.contains("Future") || thrower.contains("ForkJoinTask");
+    return thrower.contains("Future") || thrower.startsWith("java.util.concurrent.");
   }
 }

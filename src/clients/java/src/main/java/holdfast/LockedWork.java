@@ -92,6 +92,8 @@ final class LockedWork implements AutoCloseable {
       return hold.isRunningOut() ? "the client has interrupted its work" : null;
     } else if (witness.sentAt >= hold.heldSince) {
       return "the client has interrupted its thread for another lock";
+    } else if (thread.isInterrupted() && witness.hasSeenSince(hold.heldSince)) {
+      return "its work has stopped waiting for other work";
     }
     return BrokenWait.isIn(failure) ? "its work has stopped waiting for other work" : null;
   }
@@ -103,17 +105,18 @@ final class LockedWork implements AutoCloseable {
       doubt = doubt != null || result instanceof BaseStream ? doubt : "its work is a publisher";
       throw LazyResult.refusal(result);
     }
-    ReturnedFuture future = doubt == null ? ReturnedFuture.of(lease, result) : null;
+    ReturnedFuture future =
+        doubt == null || !hasInterrupted() ? ReturnedFuture.of(lease, result) : null;
     if (future == null) {
       return result;
     }
     isHandedOn = true;
-    return future.follow(result);
+    return future.follow(result, doubt);
   }
 
   @Override
   public void close() {
-    if (doubt != null) {
+    if (doubt != null && !isHandedOn) {
       LeaseLostException loss = hold.state.scheduler.get(() -> hold.letExpire(doubt));
       if (loss != null) {
         throw loss;
@@ -207,7 +210,7 @@ final class LockedWork implements AutoCloseable {
     if (hold.review(Clock.now())) {
       hold.letGo();
       hold.interruptible = null;
-      hold.lose("SHUTTING_DOWN", hold.stopReason);
+      hold.keep("SHUTTING_DOWN", hold.stopReason);
     }
   }
 }

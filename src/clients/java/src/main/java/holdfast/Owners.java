@@ -88,6 +88,9 @@ final class Owners {
     /** False if the stacks do not tell the block's own place from others, as without lines. */
     private final boolean isPlaceKnown;
 
+    /** The line of that method before which the block has no code. */
+    private final int firstLine;
+
     private Doubt(Entry entry) {
       this.entry = entry;
       origin = Caller.of(entry.origins.getLast());
@@ -97,12 +100,18 @@ final class Owners {
           depth > 0
               && !(entry.refused.contains(origin)
                   && origin.frames().get(depth - 1).equals(unlock.frames().get(depth - 1)));
+      firstLine = isPlaceKnown && lineOf(unlock) > lineOf(origin) ? lineOf(origin) : -1;
+    }
+
+    private int lineOf(Caller caller) {
+      return caller.frames().get(depth - 1).line();
     }
 
     /** The block has ended if its method has returned, or has come back to its first lock. */
     private boolean isEndedBy(Caller lock) {
       int shared = lock.callsSharedWith(origin);
-      return shared < depth || (isPlaceKnown && (shared > depth || lock.equals(origin)));
+      return shared < depth
+          || (isPlaceKnown && (shared > depth || lock.equals(origin) || lineOf(lock) < firstLine));
     }
   }
 

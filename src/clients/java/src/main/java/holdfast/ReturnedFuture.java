@@ -80,7 +80,7 @@ final class ReturnedFuture {
    * with one that ends after the release and reports a loss.
    */
   @SuppressWarnings("unchecked") // T is CompletableFuture or one of its supertypes.
-  <T> T follow(T result) {
+  <T> T follow(T result, String doubt) {
     hold.state.scheduler.run(hold::onFutureReturned);
     LeaseLostException loss = hold.loss();
     Outcome outcome =
@@ -90,7 +90,7 @@ final class ReturnedFuture {
             ? new Outcome((CompletableFuture<Object>) result)
             : null;
     var release = new StageRelease<>(lease, outcome != null ? outcome::settle : (v, f) -> {});
-    var unused = end.thenAccept(known -> release.onEnd(known.value, known.failure));
+    var unused = end.thenAccept(known -> release.onEnd(known.value, known.failure, doubt));
     if (loss != null) {
       throw loss;
     }

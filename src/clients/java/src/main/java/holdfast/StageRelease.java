@@ -43,6 +43,11 @@ final class StageRelease<T> {
 
   /** {@code failure} may be null. */
   void onEnd(T value, Throwable failure) {
+    onEnd(value, failure, null);
+  }
+
+  /** With a {@code doubt}, other work may go on unseen, so the lease runs out. */
+  void onEnd(T value, Throwable failure, String doubt) {
     Throwable cause = causeOf(failure);
     boolean wasStopped =
         cause instanceof CancellationException || cause instanceof TimeoutException;
@@ -58,6 +63,8 @@ final class StageRelease<T> {
           if (mayStillRun(failure)) {
             String reason = "the stage of its work was cancelled or has timed out";
             report(hold.letExpire(reason), null, failure);
+          } else if (doubt != null) {
+            report(hold.letExpire(doubt), value, failure);
           } else {
             hold.release(wasStopped ? Release.Kind.UNFINISHED : Release.Kind.FINISHED, onReleased);
           }

@@ -101,6 +101,28 @@ class OldWorkTest extends Site {
     }
   }
 
+  private void twoSections(boolean loses) {
+    enter();
+    leave();
+    enter();
+    try {
+      if (loses) {
+        lose(lock.lease());
+        assertThrows(LeaseLostException.class, this::enter);
+      }
+    } finally {
+      leave();
+    }
+  }
+
+  @Test
+  void theNextCallOfAMethodLocksAgainInAnEarlierSection() {
+    for (boolean loses : new boolean[] {true, false, false}) {
+      twoSections(loses);
+    }
+    assertTrue(rival.tryAcquire(name).isPresent());
+  }
+
   private void inRedissonsIdiom(Work<Lease, ?, RuntimeException> work) throws InterruptedException {
     try {
       lock.lock();

@@ -15,6 +15,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.SubmissionPublisher;
 import java.util.concurrent.TimeoutException;
@@ -104,6 +105,86 @@ class UnfinishedWorkTest extends Site {
     client.state.scheduler.run(() -> held.join().hold.warnIfFutureLasts(Clock.NEVER));
     until("the warning", () -> warnings.count(name, "Optional.of") == 1);
     task.complete("done");
+  }
+
+  @Test
+  void aStoppedLeaderKeepsItsLockForTheFutureThatItReturns() throws Exception {
+    Election election = client.election(name, "a", LONG);
+    var unused =
+        inThread(
+            () -> {
+              election.lead(
+                  term -> {
+                    held.complete(term);
+                    assertThrows(InterruptedException.class, () -> Thread.sleep(Long.MAX_VALUE));
+                    return task;
+                  });
+              return null;
+            });
+    held.get();
+    election.close();
+    until("the end of the work", () -> !held.get().isHeld());
+    assertStillTaken();
+    task.complete("done");
+    untilFree();
+  }
+
+  @Test
+  void aFutureIsFollowedAfterTheWorkHasHandledAnInnerLoss() throws Exception {
+    Work<Lease, Void, RuntimeException> losing =
+        inner -> {
+          lose(inner);
+          Thread.sleep(Long.MAX_VALUE);
+          return null;
+        };
+    var result =
+        client.withLock(
+            name,
+            LONG,
+            outer -> {
+              held.complete(outer);
+              assertThrows(
+                  LeaseLostException.class, () -> client.withLock(name + "2", LONG, losing));
+              return task;
+            });
+    assertTrue(held.get().isHeld());
+    task.complete("done");
+    assertEquals("done", result.get());
+    assertRunsOut();
+  }
+
+  @Test
+  void theLeaseOfWorkThatRestoresAnInterruptRunsOut() throws Exception {
+    var worker =
+        inThread(
+            () ->
+                client.withLock(
+                    name,
+                    LONG,
+                    lease -> {
+                      held.complete(lease);
+                      assertThrows(InterruptedException.class, task::get);
+                      Thread.currentThread().interrupt();
+                      return null;
+                    }));
+    held.get();
+    worker.thread().interrupt();
+    worker.result().get();
+    assertRunsOut();
+  }
+
+  @Test
+  void soDoesThatOfWorkWhoseInvokeAnyTimesOut() throws Exception {
+    var pool = Executors.newSingleThreadExecutor();
+    keep(pool::shutdownNow);
+    keep(() -> task.complete("done"));
+    Work<Lease, String, Exception> work =
+        lease -> {
+          held.complete(lease);
+          return pool.invokeAny(List.<Callable<String>>of(task::join), 1, MILLISECONDS);
+        };
+    assertThrows(TimeoutException.class, () -> client.withLock(name, LONG, work));
+    assertRunsOut();
   }
 
   @Test
