@@ -13,8 +13,9 @@ import pg from 'pg';
 const endpoints = (process.env.HOLDFAST_ENDPOINTS ?? '127.0.0.1:7401').split(',');
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
 const client = await connect({ endpoints });
+let lease = null;
 try {
-  const lease = await client.tryAcquire('cron/daily-report', { ttlMs: 10_000 });
+  lease = await client.tryAcquire('cron/daily-report', { ttlMs: 10_000 });
   if (lease === null) {
     console.log('another machine runs it');
   } else {
@@ -27,9 +28,9 @@ try {
       return (await database.query(insert, [lease.token])).rowCount;
     });
     console.log(rows === 1 ? 'made the report' : 'the report of today is there');
-    await lease.release();
   }
 } finally {
+  await lease?.dispose();
   await client.close();
   await pool.end();
 }

@@ -29,7 +29,7 @@ const http = new HttpClient();
 const events: LockEvent[] = [];
 t.teardown(async () => {
   http.close();
-  await Promise.all([holder.close(), operator.close()]);
+  await Promise.all([holder.close({ releaseAll: true }), operator.close({ releaseAll: true })]);
 });
 
 /** Follows every event of the cluster from the first on. */

@@ -17,7 +17,7 @@ const cluster = await Cluster.start({ test: t, nodes: 1 });
 
 async function connected(t: Test, options: Partial<ConnectOptions> = {}) {
   const opened = await connect({ endpoints: cluster.endpoints, ...PATIENT, ...options });
-  t.teardown(() => opened.close());
+  t.teardown(() => opened.close({ releaseAll: true }));
   return opened;
 }
 

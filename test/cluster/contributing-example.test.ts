@@ -75,7 +75,7 @@ t.test('the field and the command work', async (t) => {
   });
   const { connect } = await import(pathToFileURL(path.join(program, '../../client/index.js')).href);
   const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
-  t.teardown(() => client.close());
+  t.teardown(() => client.close({ releaseAll: true }));
   const why = { actor: 'ops', reason: 'test', deadlineMs: 60_000 };
   const options = { ttlMs: LONG_MS, waitMs: LONG_MS, deadlineMs: 60_000 };
 
@@ -120,7 +120,7 @@ t.test('the stored option is shown everywhere, and survives a snapshot', async (
   const { connect } = await import(pathToFileURL(path.join(program, '../../client/index.js')).href);
   const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
   const http = new HttpClient();
-  t.teardown(() => Promise.all([client.close(), http.close()]));
+  t.teardown(() => Promise.all([client.close({ releaseAll: true }), http.close()]));
   const cli = async (...words: string[]) => {
     const where = ['--timeout', '60s', '--endpoints', cluster.endpointList];
     return (await promisify(execFile)(process.execPath, [program, ...words, ...where])).stdout;

@@ -17,7 +17,9 @@ t.test('a failed thread ends its node, and no lease or wait is lost', NEEDS_THRE
   });
   const { endpoints } = cluster;
   const [holder, waiter] = [await connect({ endpoints }), await connect({ endpoints })];
-  t.teardown(() => Promise.all([holder.close(), waiter.close()]));
+  t.teardown(() =>
+    Promise.all([holder.close({ releaseAll: true }), waiter.close({ releaseAll: true })]),
+  );
   const lease = await holder.acquire('a', { ttlMs: 600_000 });
   const next = waiter.acquire('a', { waitMs: 600_000 });
   const leader = await cluster.leader();

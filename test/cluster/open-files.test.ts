@@ -58,7 +58,7 @@ class Scene {
   async client() {
     const { endpoints, credentials } = this.cluster;
     const client = await connect({ endpoints, ...credentials });
-    this.closers.push(() => client.close());
+    this.closers.push(() => client.close({ releaseAll: true }));
     return client;
   }
 

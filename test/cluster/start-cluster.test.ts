@@ -23,7 +23,7 @@ t.test('clusters are real and separate, and stop leaves nothing behind', async (
     const headers = { 'content-type': 'application/json', 'idempotency-key': 'short' };
     const init = { method: 'POST', headers, body: '{"ttl_ms":100}' };
     statuses.push((await fetch(`${httpUrl}/v1/locks/short/acquire`, init)).status);
-    await client.close();
+    await client.close({ releaseAll: true });
   }
   t.strictSame(statuses, [400, 200], 'the setting is that of the second cluster');
   t.equal(childrenOf(process.pid).length, 2);

@@ -101,7 +101,7 @@ export class MalformedTraffic {
 
   async close(): Promise<void> {
     for (const socket of this.stalled) socket.destroy();
-    await this.client.close();
+    await this.client.close({ releaseAll: true });
   }
 
   private portOf(nodeId: number, protocol: Protocol): number {

@@ -15,6 +15,7 @@ import type { OwnedLease } from './owned-lease.js';
 import { RenewalLoop } from './renewal-loop.js';
 
 const NAMES_SHOWN = 5;
+const WORK_ADVICE = 'await the work before the close, or give connect a drainTimeoutMs';
 const PLAIN_ADVICE = 'release it before the close, or give releaseAll if all work has stopped';
 
 /** Resolves when `isDone` is true, after `limitMs`, or when the client is closed. */
@@ -64,8 +65,8 @@ export async function awaitWork(
   const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : '';
   const shown = `${names.slice(0, NAMES_SHOWN).join(', ')}${more}`;
   const fate = 'each lock stays taken until its release or the end of its TTL';
-  const advice = kept.some(({ works }) => works === 0) ? `; ${PLAIN_ADVICE}` : '';
-  const message = `the lease of ${shown} has outlasted a close; ${fate}${advice}`;
+  const advice = kept.some(({ works }) => works === 0) ? PLAIN_ADVICE : WORK_ADVICE;
+  const message = `the lease of ${shown} has outlasted a close; ${fate}; ${advice}`;
   context.warn?.(message, 'HOLDFAST_KEPT_LOCK');
   return false;
 }

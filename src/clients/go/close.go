@@ -216,7 +216,8 @@ func (c *Client) warnOfKept(working []*session) {
 	if len(names) > 0 {
 		c.log.warn(
 			"locks were still held at the close, and stay taken until their release or expiry; "+
-				"release them before Close, or use ReleaseAllAndClose once all work has stopped",
+				"release them before Close, set DrainTimeout, "+
+				"or use ReleaseAllAndClose once all work has stopped",
 			"locks", names[:lesser(len(names), keptNamesMax)], "count", len(names),
 		)
 	}

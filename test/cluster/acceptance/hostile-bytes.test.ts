@@ -43,7 +43,7 @@ const follower = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
 const targets = [leader, follower];
 const pids = cluster.nodeIds.map((nodeId) => cluster.pid(nodeId));
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
-t.teardown(() => client.close());
+t.teardown(() => client.close({ releaseAll: true }));
 const locks = Array.from({ length: LOCKS }, (_, at) => {
   const options = { ttlMs: 3_600_000, deadlineMs: 60_000, metadata: 'm'.repeat(1_024) };
   return client.acquire(`hostile/${at}`, options);

@@ -90,7 +90,9 @@ t.test('kill -9 of all nodes under load loses nothing that was acknowledged', as
     const [first] = statuses;
     t.ok((first?.revision ?? 0) >= maxToken(held), 'no revision went back');
     for (const hold of held.kept) hold.isReleaseBegun = true; // by the close of its client
-    await Promise.all([...clients, reader as Client].map((client) => client.close()));
+    await Promise.all(
+      [...clients, reader as Client].map((client) => client.close({ releaseAll: true })),
+    );
   }
 });
 

@@ -65,7 +65,7 @@ t.test('with --report the cluster is told of every stale write, to the last', as
   const cluster = await Cluster.start({ test: t, nodes: 1 });
   const environment = { HOLDFAST_ENDPOINTS: cluster.endpointList };
   const client = await connect({ endpoints: cluster.endpoints });
-  t.teardown(() => client.close());
+  t.teardown(() => client.close({ releaseAll: true }));
   const place = await startService(t);
   const words = ['--report', '--endpoints', cluster.endpointList];
   const { cli, put } = await startProxy(t, place, words);

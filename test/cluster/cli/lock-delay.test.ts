@@ -9,7 +9,7 @@ import { waitFor } from '../harness/wait-for.js';
 const cluster = await Cluster.start({ test: t, nodes: 1 });
 const ENVIRONMENT = { HOLDFAST_ENDPOINTS: cluster.endpointList };
 const client = await connect({ endpoints: cluster.endpoints });
-t.teardown(() => client.close());
+t.teardown(() => client.close({ releaseAll: true }));
 
 t.test('the lock delay follows a job that was cut short, and no other', async (t) => {
   const cases = [

@@ -15,7 +15,7 @@ const cluster = await Cluster.start({ test: t, nodes: 1 });
 const ENVIRONMENT = { HOLDFAST_ENDPOINTS: cluster.endpointList };
 const HOLDFAST = `"${process.execPath}" "${compiledFile('src/cli/main.ts')}"`;
 const client = await connect({ endpoints: cluster.endpoints });
-t.teardown(() => client.close());
+t.teardown(() => client.close({ releaseAll: true }));
 
 function lockWords(line: string, script: string): string[] {
   return ['lock', ...line.split(' '), '--', '/bin/sh', '-c', script];

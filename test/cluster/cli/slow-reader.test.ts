@@ -14,7 +14,7 @@ const PROBE = pathToFileURL(compiledFile('test/cluster/harness/unread-probe.ts')
 const LOCKS = 16_000;
 const cluster = await Cluster.start({ test: t, nodes: 1, hasHttp: false });
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
-t.teardown(() => client.close());
+t.teardown(() => client.close({ releaseAll: true }));
 const options = { ttlMs: 600_000, metadata: 'm'.repeat(METADATA_BYTES_MAX) };
 for (let first = 0; first < LOCKS; first += 1_000) {
   const names = Array.from({ length: 1_000 }, (_, at) => `${first + at}`.padEnd(200, '.'));

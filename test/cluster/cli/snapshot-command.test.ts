@@ -14,7 +14,7 @@ function snapshot(...nodeIds: number[]) {
 
 t.test('the nodes that are named make one of all that was acknowledged, no other', async (t) => {
   const client = await connect({ endpoints: cluster.endpoints });
-  t.teardown(() => client.close());
+  t.teardown(() => client.close({ releaseAll: true }));
   await client.acquire('held');
   const { appliedIndex } = await cluster.status(await cluster.leader());
   const { status, out, err } = await snapshot(1, 3);

@@ -14,7 +14,7 @@ const startedMs = Date.now();
 const cluster = await Cluster.start({ test: t, nodes: 1 });
 const ENDPOINTS = { HOLDFAST_ENDPOINTS: cluster.endpointList };
 const client = await connect({ endpoints: cluster.endpoints });
-t.teardown(() => client.close());
+t.teardown(() => client.close({ releaseAll: true }));
 const LONG = { ttlMs: 3_600_000 };
 
 function cron(name: string, ...flags: string[]) {

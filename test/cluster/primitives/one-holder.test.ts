@@ -20,7 +20,14 @@ const [x, y, z] = [await open(), await open(), await open()];
 const http = new HttpClient();
 const base = `${cluster.httpUrl(1)}/v1`;
 await http.learn(cluster.httpUrl(1));
-t.teardown(() => Promise.all([x.close(), y.close(), z.close(), http.close()]));
+t.teardown(() =>
+  Promise.all([
+    x.close({ releaseAll: true }),
+    y.close({ releaseAll: true }),
+    z.close({ releaseAll: true }),
+    http.close(),
+  ]),
+);
 
 function waiters(name: string, count: number) {
   return waitFor(`${count} waiters`, async () => (await z.get(name)).waiters === count);
@@ -114,7 +121,7 @@ t.test('the lock delay follows an unfinished end only', async (t) => {
   const closing = await open();
   await closing.acquire('end/closed', options);
   await closing.acquire('end/closed-alone', { ...options, session: null });
-  await closing.close(60_000);
+  await closing.close({ deadlineMs: 60_000, releaseAll: true });
   const body = { ttl_ms: LONG_MS, lock_delay_ms: LONG_MS };
   for (const flag of ['true', 'false']) {
     const { json } = await http.post(`${base}/locks/http-${flag}/acquire`, body);

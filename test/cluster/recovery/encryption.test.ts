@@ -144,7 +144,7 @@ t.test('a backup is encrypted or refused, and restores with its key', async (t) 
   const client = await connect({ endpoints: restored.endpoints, deadlineMs: 60_000 });
   const lease = await client.acquire(`${MARK}-held`, { waitMs: 60_000 });
   t.ok(lease.token > Number(grant['fencing_token']));
-  await client.close();
+  await client.close({ releaseAll: true });
 
   const verify = ['verify', '--backup', backup, ...keyFlag('a')];
   t.equal((await runInProcess(verify)).status, 0);

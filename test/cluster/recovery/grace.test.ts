@@ -22,7 +22,7 @@ const cluster = await startRestored(t, 1, () => path.join(restored, 'node-1'));
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
 const http = new HttpClient();
 t.teardown(() => http.close());
-t.teardown(() => client.close());
+t.teardown(() => client.close({ releaseAll: true }));
 const url = cluster.httpUrl(1);
 await http.learn(url);
 

@@ -53,7 +53,7 @@ t.test('init --auth leaves every node closed until its token is added', async (t
   for await (const { login } of root.auth.principals()) t.equal(login, 'token');
   await root.auth.disable(why);
   await waitFor('the node to open', async () => (await ask(`${url}/v1/locks`)).status === 200);
-  await root.close();
+  await root.close({ releaseAll: true });
   for (const node of nodes) node.signal('SIGKILL');
   await Promise.all(nodes.map((node) => node.ended));
 });

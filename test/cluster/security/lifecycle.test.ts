@@ -100,7 +100,7 @@ t.test('the client retries at the pace of a rate limit', async (t) => {
   const authToken = await operator.principal('paced', 'app');
   await operator.change('/v1/quotas', { scope: 'principal', subject: 'paced', rate: 2 });
   const client = await connect({ endpoints: cluster.endpoints, authToken });
-  t.teardown(() => client.close());
+  t.teardown(() => client.close({ releaseAll: true }));
   const leases = await Promise.all([1, 2, 3].map((at) => client.acquire(`app/paced/${at}`)));
   t.equal(new Set(leases.map(({ token }) => token)).size, 3);
 });

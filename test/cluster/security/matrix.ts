@@ -286,7 +286,6 @@ function requestFor(route: Route, caller: MatrixCaller, field: string, place: Pl
   );
   if (route.isNamed) values['request_id'] = USED_ID;
   if (route.id === 'force-release') values['any'] = true;
-  if (route.id === 'downgrade') values['fencing_token'] = 0;
   const headers = headersOf(caller);
   if (route.method === 'POST') return { path, body: values, headers };
   return { path: `${path}?${new URLSearchParams(values as never)}`, body: undefined, headers };

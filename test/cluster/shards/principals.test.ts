@@ -13,7 +13,7 @@ await shards.add('s1');
 await shards.json('shard', 'move', 'eu/', '--to', 's1', '--yes');
 const { token: authToken } = await shards.json('auth', 'token', 'create', 'worker');
 const worker = await connect({ endpoints: shards.main.endpoints, authToken });
-t.teardown(() => worker.close());
+t.teardown(() => worker.close({ releaseAll: true }));
 
 async function listedWorker() {
   const { principals } = await shards.json('auth', 'principal', 'list');

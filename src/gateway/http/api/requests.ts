@@ -238,10 +238,6 @@ export function checkTogether(route: Route, values: Values): BadParameter | null
   if (values.get('answer_queued') === true && !values.has('session_id')) {
     return new BadParameter('session_id', 'is needed with answer_queued');
   }
-  if (route.id === 'downgrade' && !values.has('fencing_token')) {
-    const why = 'or a late copy of this request could undo a later upgrade';
-    return new BadParameter('fencing_token', `is needed: send the lease's present token, ${why}`);
-  }
   if (route.id !== 'force-release') return checkSequence(route, values);
   const isNamed = values.has('fencing_token') || values.has('lease_id');
   if (isNamed !== (values.get('any') === true)) return null;

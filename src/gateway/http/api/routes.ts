@@ -58,7 +58,10 @@ const COMMAND_ROUTES = COMMAND_ROWS.flatMap((command) => {
   const { http, name } = command;
   if (http === null) return [];
   const parameters = [...parametersOf(command, http.path), ...(EXTRA_PARAMETERS[name] ?? [])];
-  return commandRoute(command, http, parameters);
+  // Without the token, a late copy of a downgrade could undo a later upgrade.
+  const needed = command === Commands.Downgrade ? 'fencing_token' : '';
+  const own = parameters.map((each) => (each.name === needed ? { ...each, isNeeded: true } : each));
+  return commandRoute(command, http, own);
 });
 
 /** A GET without parameters, unless `more` says otherwise. */
