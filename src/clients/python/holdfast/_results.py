@@ -49,8 +49,10 @@ def covered(result: T, function: Callable[..., object], lease: object) -> T:
     if type(result) in _SCALARS or not isinstance(lease, BaseLease):
         return result
     values: Any = [result]
-    if type(result) in _COLLECTIONS:
-        values = result.values() if isinstance(result, dict) else result
+    base: Any
+    for base in _COLLECTIONS:
+        if issubclass(type(result), base):  # A subclass's own methods may load or consume items.
+            values = list(base.values(result) if base is dict else base.__iter__(result))
     kinds = (Future, getattr(sys.modules.get("asyncio"), "Future", Future))
     if futures := [each for each in _of_kind(kinds, values) if not each.done()]:
         lease._leave_behind(None, futures)

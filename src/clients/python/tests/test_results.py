@@ -4,6 +4,7 @@ import asyncio
 import io
 import itertools
 import threading
+from collections import OrderedDict, defaultdict, namedtuple
 from concurrent.futures import Future
 
 from fake_node import RivalTest, wait_for
@@ -95,3 +96,16 @@ class Results(RivalTest):
 
         asyncio.run(main())
         wait_for(self.is_free)
+
+    def test_work_in_a_subclass_of_a_collection_is_seen(self):
+        locked = self.client.locked("a")(lambda result: result)
+        for pack in (
+            namedtuple("Job", "work"),
+            lambda each: OrderedDict(work=each),
+            lambda each: defaultdict(list, work=each),
+        ):
+            self.assertRaises(TypeError, locked, pack(rows()))
+            locked(pack(future := Future()))
+            self.assertFalse(self.is_free())
+            future.set_result(1)
+            wait_for(self.is_free)
