@@ -81,7 +81,9 @@ class BaseLease:
         self._has_left = False
         """True if this view was released while another block shared the lease."""
         self._withdrawals: list[Callback] = []
-        self._mark = _offload.mark()
+        self._mark = _offload.watch()
+        self._other_marks: list[_offload.Mark] = []
+        """These keep watching the other tasks that may work under the lease."""
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r} token={self.token}>"
@@ -110,7 +112,7 @@ class BaseLease:
     def _enter(self, cancels: bool = False) -> Block:
         self.check()
         if self._mark.line:
-            _offload.mark()  # Another task may have acquired the lease.
+            self._other_marks.append(_offload.watch())
         entered = _blocks.begin(self)
         entered.may_outlive = cancels and entered.task is not None and not entered.is_in_generator()
         self._hold.join(entered)

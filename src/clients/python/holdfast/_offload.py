@@ -5,7 +5,8 @@ So the first lease in a task wraps the two functions through which tasks reach t
 `wrap_future`, `run_in_executor` and `to_thread` in every event loop, and the other is AnyIO's.
 
 Invariant: an offload that has not ended is in the line of the task that started it, and in the
-line of each ancestor. Its serial there is that of the ancestor's last mark before the branch.
+line of each ancestor that a lease watches. Its serial there is that of the ancestor's last mark
+before the branch.
 """
 
 from __future__ import annotations
@@ -34,13 +35,18 @@ class Offload:
     task: Any
 
 
+class Watcher:
+    """The marks of leases refer to this, so it lives while any of them may read its line."""
+
+
 class Line:
     """The offloads of one task and of the tasks below it."""
 
     def __init__(self, task: object, origin: Mark | None) -> None:
         self.task = weakref.ref(task)
         self.serials: dict[Offload, int] = {}
-        above = origin.lines() if origin else []
+        self.watcher: Callable[[], Watcher | None] = lambda: None
+        above = [each for each in origin.lines() if each[0].watcher()] if origin else []
         self.ancestors = [(weakref.ref(line), serial) for line, serial in above]
         """These are weak, so that a chain of tasks that start each other does not grow."""
 
@@ -50,6 +56,7 @@ class Mark(NamedTuple):
 
     line: Line | None
     serial: int
+    watcher: Watcher | None = None
 
     def lines(self) -> list[tuple[Line, int]]:
         if self.line is None:
@@ -74,6 +81,14 @@ def mark() -> Mark:
     line = last.line if last and last.line and last.line.task() is task else Line(task, last)
     _last.set(now := Mark(line, next(_serials)))
     return now
+
+
+def watch() -> Mark:
+    """Return a mark whose line gets the offloads of the tasks below it while the mark is kept."""
+    if (line := (now := mark()).line) is None:
+        return now
+    line.watcher = weakref.ref(watcher := line.watcher() or Watcher())
+    return Mark(line, now.serial, watcher)
 
 
 def between(first: Mark, last: Mark) -> list[Offload]:

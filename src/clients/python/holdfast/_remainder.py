@@ -58,7 +58,7 @@ def remainder_of(
 
     A block that returns has left on purpose the threads that it has never given up waiting for.
     """
-    last = _offload.mark()
+    last = _offload.watch()
     if not (first.line or last.line or futures):
         return None
     offloads = _offload.between(first, last)

@@ -8,6 +8,8 @@ from functools import partial
 
 from fake_node import RivalTest, wait_for
 
+from holdfast import _offload
+
 
 async def in_group(work):
     async with asyncio.TaskGroup() as group:
@@ -177,3 +179,20 @@ class Offloaded(RivalTest):
             self.assertTrue(is_free)
 
         asyncio.run(main())
+
+    def test_a_task_of_a_chain_does_not_record_its_threads_for_all_earlier_ones(self):
+        async def page(left, locks):
+            if locks:
+                async with self.tasks.lock("a"):
+                    pass
+            await asyncio.to_thread(int)
+            if left:
+                return await asyncio.create_task(page(left - 1, locks))
+            return len(_offload.mark().lines())
+
+        async def main(locks):
+            async with self.tasks.lock("outer"):
+                return await asyncio.create_task(page(20, locks))
+
+        for locks in (False, True):
+            self.assertEqual(asyncio.run(main(locks)), 2)
