@@ -24,6 +24,7 @@ from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
 from ._hold import Hold
 from ._lease import BaseLease
+from ._marking import marks_its_caller
 from ._results import covered
 from ._scope import Scope, current_task
 from ._session import SessionHold
@@ -288,6 +289,7 @@ class Namespace:
         lease._hold.hand_over(scope)
         return lease
 
+    @marks_its_caller
     async def acquire(
         self,
         name: Names,
@@ -299,6 +301,7 @@ class Namespace:
         """`cancel_on_loss` applies to an `async with` block of the lease."""
         return await self._lease(Lease, name, wait, cancel_on_loss, options)
 
+    @marks_its_caller
     async def try_acquire(
         self, name: Names, *, cancel_on_loss: bool = True, **options: Unpack[LockOptions]
     ) -> Lease | None:
@@ -307,6 +310,7 @@ class Namespace:
         except LockBusy:
             return None
 
+    @marks_its_caller
     async def resume(
         self, ticket: str, *, cancel_on_loss: bool = True, within_transaction: bool = False
     ) -> Lease:
@@ -320,6 +324,7 @@ class Namespace:
         lease._hold.hand_over(scope)
         return lease
 
+    @marks_its_caller
     async def elect(
         self,
         name: str,

@@ -1,10 +1,12 @@
 """A task that gives up waiting for a thread does not free the lock under that thread."""
 
 import asyncio
+import inspect
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
+from unittest import mock
 
 from fake_node import RivalTest, wait_for
 
@@ -196,3 +198,30 @@ class Offloaded(RivalTest):
 
         for locks in (False, True):
             self.assertEqual(asyncio.run(main(locks)), 2)
+
+    def test_a_lease_that_a_child_task_has_acquired_covers_the_threads_of_its_caller(self):
+        async def holder(acquire):
+            (lease,) = await asyncio.gather(acquire())
+            with suppress(TimeoutError):
+                try:
+                    await self.time_out(asyncio.to_thread(self.work))
+                finally:
+                    await lease.release()
+
+        for acquire in (
+            partial(self.tasks.acquire, "a"),
+            partial(self.tasks.try_acquire, "a"),
+            partial(self.tasks.elect, "a", "me"),
+            lambda: self.tasks.resume(self.client.acquire("a", detachable=True).detach()),
+        ):
+            self.assert_kept_until_the_thread_ends(partial(holder, acquire))
+
+    def test_the_calls_that_acquire_are_coroutine_functions(self):
+        for client in (self.tasks, type(self.tasks)):
+            double = mock.create_autospec(client)
+            for name in ("acquire", "try_acquire", "elect", "resume"):
+                self.assertTrue(inspect.iscoroutinefunction(getattr(client, name)))
+                self.assertTrue(inspect.iscoroutinefunction(getattr(double, name)))
+                self.assertRaises(TypeError, getattr(double, name))
+        self.assertEqual(next(iter(inspect.signature(self.tasks.acquire).parameters)), "name")
+        self.assertEqual(self.tasks.acquire, self.tasks.acquire)
