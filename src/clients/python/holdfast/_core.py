@@ -99,7 +99,10 @@ class Core:
                 scope.check()
                 if seconds:
                     _nesting.refuse_own_wait(self.claims, names, body)
-                hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
+                standby, remainders = Standby(seconds, is_chosen), self.claims.remainders
+                if remainders.by_key:
+                    await remainders.let_ended_go(scope, names, body, began + self.config.timeout)
+                hold = await self._acquire(scope, claim, body, standby)
             finally:
                 self._settle(claim, hold)
         except BaseException as error:

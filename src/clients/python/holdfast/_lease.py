@@ -26,10 +26,10 @@ from ._errors import (
 )
 from ._hold import Hold, State, lease_ended
 from ._mutex import Gate
-from ._remainder import Remainder, remainder_of
-from ._scope import PAUSE_MAX_S, Scope, block
+from ._remainder import remainder_of
+from ._scope import PAUSE_MAX_S, Job, Scope, block
 from ._session import SessionHold
-from ._threads import Callback, Signal, listening, start_thread
+from ._threads import Callback, Signal, listening
 from ._views import relative
 
 
@@ -120,21 +120,21 @@ class BaseLease:
 
     def _leave_behind(self, error: BaseException | None, futures: Collection[object] = ()) -> None:
         """Give a share of the lease to the work that goes on. Call this before leaving it."""
-        if (remainder := remainder_of(self._mark, error, futures)) and not self._has_left:
-            share, caller = BaseLease(self), self._hold.caller
-            if self._hold.extend_work(Block(share, None, None, thread=0, may_outlive=True)):
-                keep = partial(share._exit_after, remainder, caller and caller())
+        hold = self._hold
+        if (remainder := remainder_of(hold, self._mark, error, futures)) and not self._has_left:
+            share, caller = BaseLease(self), hold.caller
+            remainder.exit = Job(partial(share._exit_late, caller and caller()))
+            if hold.extend_work(Block(share, None, None, thread=0, may_outlive=True)):
                 try:
-                    start_thread(keep)
+                    hold.claim.claims.remainders.add(remainder)
                 except RuntimeError:
-                    self._hold.lose("no thread can be started to wait for its work")
-                except BaseException:  # A signal handler has raised. A second exit does nothing.
-                    start_thread(keep)
+                    hold.lose("no thread can be started to wait for its work")
+                except BaseException:  # A signal handler has raised.
+                    hold.claim.claims.remainders.add(remainder)
                     raise
 
-    def _exit_after(self, remainder: Remainder, caller: object) -> None:
+    def _exit_late(self, caller: object) -> None:
         """The reference to the caller keeps the background from releasing before this does."""
-        remainder.wait(self._hold)
         with suppress(LeaseLost):
             block(self._leave(Scope(self._hold.session.scope), None))
 

@@ -6,6 +6,7 @@ import itertools
 import threading
 from collections import OrderedDict, defaultdict, namedtuple
 from concurrent.futures import Future
+from unittest import mock
 
 from fake_node import RivalTest, wait_for
 
@@ -109,3 +110,37 @@ class Results(RivalTest):
             self.assertFalse(self.is_free())
             future.set_result(1)
             wait_for(self.is_free)
+
+    def test_futures_that_keep_locks_take_no_thread_each(self):
+        futures = [Future() for _ in range(60)]
+        start = self.client.locked("job/{at}")(lambda at: futures[at])
+        before = threading.active_count()
+        for at in range(len(futures)):
+            start(at)
+        added = threading.active_count() - before
+        for future in futures:
+            future.set_result(1)
+        self.assertLess(added, len(futures) / 2)
+        for at in range(len(futures)):
+            wait_for(lambda at=at: self.is_free(f"job/{at}"))
+
+    def test_the_end_of_a_future_frees_its_lock_without_a_timer(self):
+        self.enterContext(mock.patch("holdfast._remainder.SWEEP_S", 600, create=True))
+        start = self.client.locked("a")(lambda future: future)
+
+        async def main():
+            for future in (Future(), asyncio.Future()):
+                start(future)
+                self.assertFalse(await asyncio.to_thread(self.is_free))
+                future.set_result(1)
+                await asyncio.to_thread(wait_for, self.is_free)
+
+        asyncio.run(main())
+
+    def test_a_lease_whose_future_has_ended_does_not_refuse_the_next_call(self):
+        start = self.client.locked("a", skip_if_busy=True)(Future)
+        for _ in range(10):
+            future = start()
+            self.assertIsNotNone(future)
+            self.assertIsNone(start())
+            future.set_result(1)
