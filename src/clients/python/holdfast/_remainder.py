@@ -52,6 +52,8 @@ class Remainder:
         """The futures before this index have ended."""
         self._tasks: set[Any] = set()
         """The shielded tasks that were seen with a thread. Each may start another."""
+        self._final_threads: list[Any] | None = None
+        """Those that were running once the TTL had passed and the futures had ended."""
         self._threads()
 
     def _threads(self) -> list[Any]:
@@ -63,14 +65,17 @@ class Remainder:
     def running(self) -> Any:
         """Return a future, task or thread's call that keeps the lock, or None. Any thread may ask.
 
-        A task counts for one TTL, because it may be a service that never ends.
+        A task and its new threads count for one TTL, because it may be a service that never ends.
         """
         for at in range(self._ended, len(self._futures)):
             if _goes_on(self._futures[at]):
                 return self._futures[at]
             self._ended = at + 1
-        is_early = _clock.now() - self.began < self.hold.grant["ttl_ms"] / 1000
-        task = next(filter(_goes_on, self._tasks.copy() if is_early else ()), None)
+        if _clock.now() - self.began >= self.hold.grant["ttl_ms"] / 1000:
+            if self._final_threads is None:
+                self._final_threads = self._threads()
+            return next(filter(_goes_on, self._final_threads), None)
+        task = next(filter(_goes_on, self._tasks.copy()), None)
         # Threads come last, since a task may start one just before it ends.
         return next(iter(self._threads()), task)
 

@@ -3,7 +3,7 @@
 import asyncio
 import inspect
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from unittest import mock
@@ -225,3 +225,31 @@ class Offloaded(RivalTest):
                 self.assertRaises(TypeError, getattr(double, name))
         self.assertEqual(next(iter(inspect.signature(self.tasks.acquire).parameters)), "name")
         self.assertEqual(self.tasks.acquire, self.tasks.acquire)
+
+    def test_after_one_ttl_only_the_threads_that_are_running_keep_the_lock(self):
+        async def poll(call, turn):
+            await turn.wait()
+            await asyncio.wrap_future(call)
+
+        async def main():
+            turns = [asyncio.Event(), asyncio.Event()]
+            turns[0].set()
+            with suppress(KeyError):
+                async with self.tasks.lock("a") as lease:
+                    pollers = asyncio.gather(*map(poll, calls, turns))
+                    await asyncio.sleep(0)
+                    raise KeyError
+            (remainder,) = self.client._core.claims.remainders.by_key["a", "exclusive"]
+            remainder.began -= lease._hold.grant["ttl_ms"] / 1000
+            self.assertIs(remainder.running(), calls[0])
+            self.assertFalse(self.is_free())
+            turns[1].set()
+            await asyncio.sleep(0)
+            calls[0].set_result(None)
+            self.assertIsNone(remainder.running())
+            await asyncio.to_thread(wait_for, self.is_free)
+            calls[1].set_result(None)
+            await pollers
+
+        calls = [Future(), Future()]
+        asyncio.run(main())
