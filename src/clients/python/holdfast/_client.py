@@ -38,8 +38,9 @@ class Lock(Manager, AbstractContextManager[Lease]):
         self._use()
         client, terms = self._client, self._terms
         core, name, options = client._core, client._in_view(self._name), terms["options"]
-        is_reentrant = check.flag("reentrant", terms["reentrant"])
-        outer = core.reentered(name, options) if is_reentrant else None
+        outer = None
+        if check.flag("reentrant", terms["reentrant"]):
+            outer = block(core.reentered(Scope(core.scope), name, terms["wait"], options))
         scope = Scope(core.acquiring)  # Until it has a block, the lease ends with this.
         acquired = outer if outer else block(core.acquire(scope, name, terms["wait"], options))
         lease = Lease(acquired, client._view_prefix)

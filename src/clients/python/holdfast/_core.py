@@ -77,11 +77,16 @@ class Core:
         block(self.cluster.check(scope))
         return Watch(self.transport, scope, plan)
 
-    def reentered(self, name: Names, options: LockOptions) -> BaseLease | None:
+    async def reentered(
+        self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions
+    ) -> BaseLease | None:
         names = names_of(name)
         if options.get("detachable"):
             raise BadRequest("a detachable lease cannot be reentrant")
-        return _nesting.reentered(self.claims, names, acquire_body(names, options))
+        outer = _nesting.reentered(self.claims, names, body := acquire_body(names, options))
+        if outer and self.claims.remainders.by_key and outer.state == "held":
+            await self.claims.remainders.take_turn(scope, outer._hold, body, wait_of(wait)[0])
+        return outer
 
     async def acquire(
         self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions

@@ -13,7 +13,7 @@ from itertools import product
 from typing import TYPE_CHECKING, Any
 
 from . import _clock, _offload
-from ._errors import Json
+from ._errors import Json, LockBusy, WaitTimeout
 from ._mutex import Gate, exclusive
 from ._offload import Mark
 from ._scope import Job, Scope
@@ -122,6 +122,16 @@ class Remainders:
                 each.is_over = True
                 self._wake(weakref.ref(each))
                 await each.exit.join(scope, until)
+
+    async def take_turn(self, scope: Scope, hold: SessionHold, body: Json, wait: float) -> None:
+        """Keep a reentrant block out while the work of an earlier one goes on under `hold`."""
+        until = _clock.now() + wait
+        for each in self._against(hold.claim.names[:1], body):
+            if each.hold is hold and not each.is_over and each.running() is not None:
+                await each.exit.join(scope, until)
+                if not each.is_over and each.running() is not None:
+                    kind = WaitTimeout if wait else LockBusy
+                    raise kind(f"the work of an earlier reentrant block of {hold.name!r} goes on")
 
     def _wake(self, remainder: weakref.ref[Remainder], _future: object = None) -> None:
         """This runs wherever a future ends, so it takes no lock."""

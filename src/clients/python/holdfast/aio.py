@@ -180,8 +180,9 @@ class Lock(Manager, AbstractAsyncContextManager[Lease]):
         client, terms = self._client._client, self._terms
         cancels = check.flag("cancel_on_loss", terms.get("cancel_on_loss"), default=True)
         core, name, options = client._core, client._in_view(self._name), terms["options"]
-        is_reentrant = check.flag("reentrant", terms["reentrant"])
-        outer = core.reentered(name, options) if is_reentrant else None
+        outer = None
+        if check.flag("reentrant", terms["reentrant"]):
+            outer = await core.reentered(self._client._scope(), name, terms["wait"], options)
         scope = self._client._acquiring()  # Until it has a block, the lease ends with this.
         acquired = (
             outer if outer else await scope.call(core.acquire(scope, name, terms["wait"], options))

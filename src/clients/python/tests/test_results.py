@@ -10,6 +10,8 @@ from unittest import mock
 
 from fake_node import RivalTest, wait_for
 
+import holdfast
+
 
 class Rows:
     def __init__(self, rows):
@@ -144,3 +146,31 @@ class Results(RivalTest):
             self.assertIsNotNone(future)
             self.assertIsNone(start())
             future.set_result(1)
+
+    def test_a_reentrant_call_waits_for_the_future_of_an_earlier_one(self):
+        def start(**options):
+            return self.client.locked("a", reentrant=True, **options)(Future)()
+
+        with self.client.lock("a"):
+            first = start()
+            self.assertIsNone(start(skip_if_busy=True))
+            self.assertRaises(holdfast.WaitTimeout, start, wait=0.01)
+            threading.Timer(0.05, first.set_result, [1]).start()
+            second = start(wait=None)
+            self.assertTrue(first.done())
+            second.set_result(1)
+            start(wait=0).set_result(1)
+        wait_for(self.is_free)
+
+    def test_a_reentrant_call_of_a_task_waits_without_blocking_its_loop(self):
+        @self.tasks.locked("a", reentrant=True, wait=None)
+        async def start():
+            return asyncio.create_task(asyncio.sleep(0.05))
+
+        async def main():
+            async with self.tasks.lock("a"):
+                first, second = await start(), await start()
+                self.assertTrue(first.done())
+                await second
+
+        asyncio.run(main())
