@@ -20,7 +20,7 @@ from ._claims import Claim, Claims
 from ._closing import Closer, Closing
 from ._cluster import Cluster
 from ._config import Config
-from ._errors import BadRequest, HoldfastError, Json, Unavailable
+from ._errors import BadRequest, HoldfastError, Json, Unavailable, WaitTimeout
 from ._http import Request
 from ._ids import new_id
 from ._lease import BaseLease
@@ -133,6 +133,7 @@ class Core:
         name, restarts = claim.names[0], 0
         while True:
             session, pending = None, None
+            was_leaving = "owner" in body and self._is_leaving(body["owner"])
             try:
                 is_behind = await self._line_up(scope, claim, standby.wait > 0)
                 session = await self._session_for(scope, claim, body, is_behind)
@@ -147,6 +148,11 @@ class Core:
                         raise
                 elif error.code == "SESSION_EXPIRED":
                     session.end("its session has ended", error.details)
+                elif _blames_owner(error) and (was_leaving or self._is_leaving(body.get("owner"))):
+                    # Asking without the owner would leave the new lease out of deadlock detection.
+                    if _clock.now() >= standby.until:
+                        reason = "an earlier lease of its owner has not ended yet"
+                        raise WaitTimeout(f"{name!r} was not acquired in time: {reason}") from error
                 elif error.code == "CROSS_SHARD" and "owner_shard" in error.details:
                     self.cluster.note(name, error.details["owner_shard"])
                 elif (
@@ -168,6 +174,13 @@ class Core:
             # Until its cancel is answered, the next request could wait for the one before.
             while pending and session and _clock.now() < standby.until and session.has(pending):
                 await scope.sleep_until(_clock.now() + backoff(restarts))
+
+    def _is_leaving(self, owner: object) -> bool:
+        """Return True if a lease of the owner will end while it waits, which no node can know."""
+        return owner in self.claims.remainders.by_key or any(
+            owner in each.lost_owners.values() and not each.has_ended()
+            for each in self.sessions.all()
+        )
 
     async def _session_for(
         self, scope: Scope, claim: Claim, body: Json, is_behind: bool
@@ -249,6 +262,11 @@ class CoreOwner:
         """Mark a lease as lost, without asking the cluster. The test double uses this."""
         for session in self._core.sessions.all():
             session.disown(lease_id, details)
+
+
+def _blames_owner(error: HoldfastError) -> bool:
+    """The test double detects no deadlocks, and refuses the field of an owner that has a lock."""
+    return error.code == "DEADLOCK" or error.details.get("field") == "owner"
 
 
 def _since(began: float) -> float:

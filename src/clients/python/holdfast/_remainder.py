@@ -44,6 +44,8 @@ class Remainder:
     ) -> None:
         self.hold, self.began = hold, _clock.now()
         self.keys: list[object] = [(name, hold.grant["mode"]) for name in hold.claim.names]
+        if "owner" in hold.asked:
+            self.keys.append(hold.asked["owner"])
         self.awaited: Any = None
         """The future that has a callback for this."""
         self.is_over = self.has_warned = False
@@ -86,6 +88,7 @@ class Remainders:
     def __init__(self) -> None:
         self.lock = threading.RLock()
         self.by_key: dict[object, dict[Remainder, None]] = {}
+        """A key is a lock's name with its mode, or an owner."""
         self._due: deque[weakref.ref[Remainder]] = deque()
         self._gate, self._has_thread = Gate(), False
 

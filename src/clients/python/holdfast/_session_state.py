@@ -29,6 +29,8 @@ class SessionState:
         """The leases that a close has ended under their work. Only their release frees them."""
         self.expiring: dict[Hold, float] = {}
         """The lost leases that nothing may free before the given time. See _cancelling.py."""
+        self.lost_owners: dict[str, str] = {}
+        """By lease id, the owners of the lost leases that the cluster may still have."""
         self.unannounced: set[Hold] = set()
         """The leases whose loss is being announced, or was until a signal handler raised."""
         self.is_told = False

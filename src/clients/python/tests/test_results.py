@@ -174,3 +174,30 @@ class Results(RivalTest):
                 await second
 
         asyncio.run(main())
+
+    def test_an_owner_waits_for_its_lease_that_a_future_keeps(self):
+        def start(wait):
+            return self.client.locked("a", owner="me", wait=wait)(Future)()
+
+        first = start(None)
+        self.assertRaises(holdfast.WaitTimeout, start, 0.01)
+        threading.Timer(0.05, first.set_result, [1]).start()
+        second = start(None)
+        (hold,) = self.client._core.closing._held()
+        self.assertEqual(hold.asked["owner"], "me")
+        second.set_result(1)
+
+    def test_an_owner_waits_for_its_lost_lease_to_run_out(self):
+        async def main():
+            with self.assertRaises(holdfast.LeaseLost):
+                async with self.tasks.lock("a", owner="me") as lease:
+                    lease._hold.lose("it was not renewed in time")
+                    await asyncio.sleep(600)
+            with self.assertRaises(holdfast.WaitTimeout):
+                await self.tasks.acquire("a", owner="me", wait=0.01)
+            lease._hold.session.expiring[lease._hold] = 0
+            async with self.tasks.lock("a", owner="me", wait=None):
+                with self.assertRaisesRegex(holdfast.BadRequest, "deadlocks"):
+                    await self.tasks.acquire("a", owner="me", wait=60)
+
+        asyncio.run(main())
