@@ -20,7 +20,14 @@ T = TypeVar("T")
 
 _CALLING = (map, filter, starmap, filterfalse, takewhile, dropwhile)
 """These iterators call a function of the program for each item."""
-_COLLECTIONS = (tuple, list, set, frozenset, dict)
+_READERS: dict[type, Callable[[Any], Iterable[Any]]] = {
+    tuple: tuple.__iter__,
+    list: list.__iter__,
+    set: set.__iter__,
+    frozenset: frozenset.__iter__,
+    dict: dict.values,
+}
+"""The methods of a subclass are not used, because they may load or consume items."""
 _SCALARS = {type(None), bool, int, float, str, bytes}
 DEPTH_MAX = 6
 """An iterator's source is looked for through this many references."""
@@ -49,10 +56,9 @@ def covered(result: T, function: Callable[..., object], lease: object) -> T:
     if type(result) in _SCALARS or not isinstance(lease, BaseLease):
         return result
     values: Any = [result]
-    base: Any
-    for base in _COLLECTIONS:
-        if issubclass(type(result), base):  # A subclass's own methods may load or consume items.
-            values = list(base.values(result) if base is dict else base.__iter__(result))
+    for base, read in _READERS.items():
+        if issubclass(type(result), base):
+            values = list(read(result))
     kinds = (Future, getattr(sys.modules.get("asyncio"), "Future", Future))
     if futures := [each for each in _of_kind(kinds, values) if not each.done()]:
         lease._leave_behind(None, futures)
