@@ -6,7 +6,7 @@ then belongs to the caller, of which the body of an `async def` knows nothing.
 
 from collections.abc import Callable, Coroutine
 from functools import update_wrapper, wraps
-from types import MethodType
+from types import FunctionType, MethodType
 from typing import Any, TypeVar, cast
 
 from . import _offload
@@ -17,6 +17,9 @@ M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, BaseLease | None]])
 
 class _Marking:
     """It has the attributes of its method, so that `inspect` takes it for a coroutine function."""
+
+    __class__: Any = FunctionType
+    """`mock` leaves `self` out of a method's signature only if it is an instance of this."""
 
     def __init__(self, method: Any) -> None:
         @wraps(method)
@@ -29,7 +32,7 @@ class _Marking:
 
         update_wrapper(self, method)
         self._method, self._run = method, run
-        for name in ("__code__", "__defaults__", "__kwdefaults__", "__annotations__"):
+        for name in ("__code__", "__defaults__", "__kwdefaults__", "__annotations__", "__globals__"):
             setattr(self, name, getattr(method, name))
 
     def __get__(self, client: object, kind: object = None) -> object:

@@ -221,8 +221,13 @@ class Offloaded(RivalTest):
             double = mock.create_autospec(client)
             for name in ("acquire", "try_acquire", "elect", "resume"):
                 self.assertTrue(inspect.iscoroutinefunction(getattr(client, name)))
-                self.assertTrue(inspect.iscoroutinefunction(getattr(double, name)))
+                self.assertIsInstance(getattr(double, name), mock.AsyncMock)
                 self.assertRaises(TypeError, getattr(double, name))
+            asyncio.run(double.acquire("a"))
+            double.acquire.assert_awaited_once_with(name="a")
+        with mock.patch("holdfast.aio.Namespace.acquire", autospec=True) as acquire:
+            asyncio.run(self.tasks.acquire("a"))
+            acquire.assert_awaited_once_with(self.tasks, "a")
         self.assertEqual(next(iter(inspect.signature(self.tasks.acquire).parameters)), "name")
         self.assertEqual(self.tasks.acquire, self.tasks.acquire)
 
