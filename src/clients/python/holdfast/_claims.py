@@ -6,7 +6,6 @@ import threading
 from dataclasses import dataclass, field
 
 from ._mutex import exclusive
-from ._remainder import Remainders
 from ._threads import Signal
 
 
@@ -32,7 +31,6 @@ class Claim:
 class Claims:
     def __init__(self) -> None:
         self.lock = threading.RLock()
-        self.remainders = Remainders()
         self._by_name: dict[str, dict[Claim, None]] = {}
 
     @exclusive

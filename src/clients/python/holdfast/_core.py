@@ -25,6 +25,7 @@ from ._http import Request
 from ._ids import new_id
 from ._lease import BaseLease
 from ._pending import Pending
+from ._remainder import REMAINDERS, Remainders
 from ._scope import Scope, block
 from ._session import Session, SessionHold
 from ._standby import Standby
@@ -47,6 +48,7 @@ class Core:
         self.closing = Closing(self.transport, self.scope)
         self.sessions, self.acquiring = self.closing.sessions, self.closing.acquiring
         self.claims = Claims()
+        self.remainders = REMAINDERS[self.claims] = Remainders()
         self._successors: list[Core] = []
         """In a child, the first of these takes this core's place. Threads may race to add one."""
 
@@ -84,8 +86,8 @@ class Core:
         if options.get("detachable"):
             raise BadRequest("a detachable lease cannot be reentrant")
         outer = _nesting.reentered(self.claims, names, body := acquire_body(names, options))
-        if outer and self.claims.remainders.by_key and outer.state == "held":
-            await self.claims.remainders.take_turn(scope, outer._hold, body, wait_of(wait)[0])
+        if outer and self.remainders.by_key and outer.state == "held":
+            await self.remainders.take_turn(scope, outer._hold, body, wait_of(wait)[0])
         return outer
 
     async def acquire(
@@ -104,7 +106,7 @@ class Core:
                 scope.check()
                 if seconds:
                     _nesting.refuse_own_wait(self.claims, names, body)
-                standby, remainders = Standby(seconds, is_chosen), self.claims.remainders
+                standby, remainders = Standby(seconds, is_chosen), self.remainders
                 if remainders.by_key:
                     await remainders.let_ended_go(scope, names, body, began + self.config.timeout)
                 hold = await self._acquire(scope, claim, body, standby)
@@ -177,7 +179,7 @@ class Core:
 
     def _is_leaving(self, owner: object) -> bool:
         """Return True if a lease of the owner will end while it waits, which no node can know."""
-        return owner in self.claims.remainders.by_key or any(
+        return owner in self.remainders.by_key or any(
             owner in each.lost_owners.values() and not each.has_ended()
             for each in self.sessions.all()
         )

@@ -26,7 +26,7 @@ from ._errors import (
 )
 from ._hold import Hold, State, lease_ended
 from ._mutex import Gate
-from ._remainder import remainder_of
+from ._remainder import REMAINDERS, remainder_of
 from ._scope import PAUSE_MAX_S, Job, Scope, block
 from ._session import SessionHold
 from ._threads import Callback, Signal, listening
@@ -126,11 +126,11 @@ class BaseLease:
             remainder.exit = Job(partial(share._exit_late, caller and caller()))
             if hold.extend_work(Block(share, None, None, thread=0, may_outlive=True)):
                 try:
-                    hold.claim.claims.remainders.add(remainder)
+                    REMAINDERS[hold.claim.claims].add(remainder)
                 except RuntimeError:
                     hold.lose("no thread can be started to wait for its work")
                 except BaseException:  # A signal handler has raised.
-                    hold.claim.claims.remainders.add(remainder)
+                    REMAINDERS[hold.claim.claims].add(remainder)
                     raise
 
     def _exit_late(self, caller: object) -> None:

@@ -13,6 +13,7 @@ from . import _offload
 from ._lease import BaseLease
 
 M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, BaseLease | None]])
+_ATTRIBUTES = ("__code__", "__defaults__", "__kwdefaults__", "__annotations__", "__globals__")
 
 
 class _Marking:
@@ -32,7 +33,7 @@ class _Marking:
 
         update_wrapper(self, method)
         self._method, self._run = method, run
-        for name in ("__code__", "__defaults__", "__kwdefaults__", "__annotations__", "__globals__"):
+        for name in _ATTRIBUTES:
             setattr(self, name, getattr(method, name))
 
     def __get__(self, client: object, kind: object = None) -> object:

@@ -10,17 +10,16 @@ from collections.abc import Collection
 from contextlib import suppress
 from functools import partial
 from itertools import product
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from . import _clock, _offload
+from ._claims import Claims
 from ._errors import Json, LockBusy, WaitTimeout
 from ._mutex import Gate, exclusive
 from ._offload import Mark
 from ._scope import Job, Scope
+from ._session import SessionHold
 from ._threads import start_thread
-
-if TYPE_CHECKING:
-    from ._session import SessionHold
 
 SWEEP_S = 0.25
 """No callback reports a closed event loop or the end of a TTL, so the client looks this often."""
@@ -182,6 +181,10 @@ class Remainders:
             remainder.has_warned = True
             text = "%s stays held until a thread or future that its block has left behind ends"
             session.transport.log.write(logging.WARNING, text, repr(hold.name))
+
+
+REMAINDERS: weakref.WeakKeyDictionary[Claims, Remainders] = weakref.WeakKeyDictionary()
+"""A lease finds those of its client here, through its claim."""
 
 
 def remainder_of(

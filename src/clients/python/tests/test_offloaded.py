@@ -244,7 +244,7 @@ class Offloaded(RivalTest):
                     pollers = asyncio.gather(*map(poll, calls, turns))
                     await asyncio.sleep(0)
                     raise KeyError
-            (remainder,) = self.client._core.claims.remainders.by_key["a", "exclusive"]
+            (remainder,) = self.client._core.remainders.by_key["a", "exclusive"]
             remainder.began -= lease._hold.grant["ttl_ms"] / 1000
             self.assertIs(remainder.running(), calls[0])
             self.assertFalse(self.is_free())
