@@ -20,11 +20,12 @@ from ._claims import Claim, Claims
 from ._closing import Closer, Closing
 from ._cluster import Cluster
 from ._config import Config
-from ._errors import BadRequest, HoldfastError, Json, Unavailable
+from ._errors import BadRequest, HoldfastError, Json, Unavailable, WaitTimeout
 from ._http import Request
 from ._ids import new_id
 from ._lease import BaseLease
 from ._pending import Pending
+from ._remainder import REMAINDERS, Remainders
 from ._scope import Scope, block
 from ._session import Session, SessionHold
 from ._standby import Standby
@@ -47,6 +48,7 @@ class Core:
         self.closing = Closing(self.transport, self.scope)
         self.sessions, self.acquiring = self.closing.sessions, self.closing.acquiring
         self.claims = Claims()
+        self.remainders = REMAINDERS[self.claims] = Remainders()
         self._successors: list[Core] = []
         """In a child, the first of these takes this core's place. Threads may race to add one."""
 
@@ -77,11 +79,16 @@ class Core:
         block(self.cluster.check(scope))
         return Watch(self.transport, scope, plan)
 
-    def reentered(self, name: Names, options: LockOptions) -> BaseLease | None:
+    async def reentered(
+        self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions
+    ) -> BaseLease | None:
         names = names_of(name)
         if options.get("detachable"):
             raise BadRequest("a detachable lease cannot be reentrant")
-        return _nesting.reentered(self.claims, names, acquire_body(names, options))
+        outer = _nesting.reentered(self.claims, names, body := acquire_body(names, options))
+        if outer and self.remainders.by_key and outer.state == "held":
+            await self.remainders.take_turn(scope, outer._hold, body, wait_of(wait)[0])
+        return outer
 
     async def acquire(
         self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions
@@ -99,7 +106,10 @@ class Core:
                 scope.check()
                 if seconds:
                     _nesting.refuse_own_wait(self.claims, names, body)
-                hold = await self._acquire(scope, claim, body, Standby(seconds, is_chosen))
+                standby, remainders = Standby(seconds, is_chosen), self.remainders
+                if remainders.by_key:
+                    await remainders.let_ended_go(scope, names, body, began + self.config.timeout)
+                hold = await self._acquire(scope, claim, body, standby)
             finally:
                 self._settle(claim, hold)
         except BaseException as error:
@@ -125,6 +135,7 @@ class Core:
         name, restarts = claim.names[0], 0
         while True:
             session, pending = None, None
+            was_leaving = "owner" in body and self._is_leaving(body["owner"])
             try:
                 is_behind = await self._line_up(scope, claim, standby.wait > 0)
                 session = await self._session_for(scope, claim, body, is_behind)
@@ -139,6 +150,11 @@ class Core:
                         raise
                 elif error.code == "SESSION_EXPIRED":
                     session.end("its session has ended", error.details)
+                elif _blames_owner(error) and (was_leaving or self._is_leaving(body.get("owner"))):
+                    # Asking without the owner would leave the new lease out of deadlock detection.
+                    if _clock.now() >= standby.until:
+                        reason = "an earlier lease of its owner has not ended yet"
+                        raise WaitTimeout(f"{name!r} was not acquired in time: {reason}") from error
                 elif error.code == "CROSS_SHARD" and "owner_shard" in error.details:
                     self.cluster.note(name, error.details["owner_shard"])
                 elif (
@@ -160,6 +176,13 @@ class Core:
             # Until its cancel is answered, the next request could wait for the one before.
             while pending and session and _clock.now() < standby.until and session.has(pending):
                 await scope.sleep_until(_clock.now() + backoff(restarts))
+
+    def _is_leaving(self, owner: object) -> bool:
+        """Return True if a lease of the owner will end while it waits, which no node can know."""
+        return owner in self.remainders.by_key or any(
+            owner in each.lost_owners.values() and not each.has_ended()
+            for each in self.sessions.all()
+        )
 
     async def _session_for(
         self, scope: Scope, claim: Claim, body: Json, is_behind: bool
@@ -241,6 +264,11 @@ class CoreOwner:
         """Mark a lease as lost, without asking the cluster. The test double uses this."""
         for session in self._core.sessions.all():
             session.disown(lease_id, details)
+
+
+def _blames_owner(error: HoldfastError) -> bool:
+    """The test double detects no deadlocks, and refuses the field of an owner that has a lock."""
+    return error.code == "DEADLOCK" or error.details.get("field") == "owner"
 
 
 def _since(began: float) -> float:

@@ -26,10 +26,10 @@ from ._errors import (
 )
 from ._hold import Hold, State, lease_ended
 from ._mutex import Gate
-from ._remainder import Remainder, remainder_of
-from ._scope import PAUSE_MAX_S, Scope, block
+from ._remainder import REMAINDERS, remainder_of
+from ._scope import PAUSE_MAX_S, Job, Scope, block
 from ._session import SessionHold
-from ._threads import Callback, Signal, listening, start_thread
+from ._threads import Callback, Signal, listening
 from ._views import relative
 
 
@@ -81,7 +81,9 @@ class BaseLease:
         self._has_left = False
         """True if this view was released while another block shared the lease."""
         self._withdrawals: list[Callback] = []
-        self._mark = _offload.mark()
+        self._mark = _offload.watch()
+        self._other_marks: list[_offload.Mark] = []
+        """These keep watching the other tasks that may work under the lease."""
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r} token={self.token}>"
@@ -110,7 +112,7 @@ class BaseLease:
     def _enter(self, cancels: bool = False) -> Block:
         self.check()
         if self._mark.line:
-            _offload.mark()  # Another task may have acquired the lease.
+            self._other_marks.append(_offload.watch())
         entered = _blocks.begin(self)
         entered.may_outlive = cancels and entered.task is not None and not entered.is_in_generator()
         self._hold.join(entered)
@@ -118,21 +120,21 @@ class BaseLease:
 
     def _leave_behind(self, error: BaseException | None, futures: Collection[object] = ()) -> None:
         """Give a share of the lease to the work that goes on. Call this before leaving it."""
-        if (remainder := remainder_of(self._mark, error, futures)) and not self._has_left:
-            share, caller = BaseLease(self), self._hold.caller
-            if self._hold.extend_work(Block(share, None, None, thread=0, may_outlive=True)):
-                keep = partial(share._exit_after, remainder, caller and caller())
+        hold = self._hold
+        if (remainder := remainder_of(hold, self._mark, error, futures)) and not self._has_left:
+            share, caller = BaseLease(self), hold.caller
+            remainder.exit = Job(partial(share._exit_late, caller and caller()))
+            if hold.extend_work(Block(share, None, None, thread=0, may_outlive=True)):
                 try:
-                    start_thread(keep)
+                    REMAINDERS[hold.claim.claims].add(remainder)
                 except RuntimeError:
-                    self._hold.lose("no thread can be started to wait for its work")
-                except BaseException:  # A signal handler has raised. A second exit does nothing.
-                    start_thread(keep)
+                    hold.lose("no thread can be started to wait for its work")
+                except BaseException:  # A signal handler has raised.
+                    REMAINDERS[hold.claim.claims].add(remainder)
                     raise
 
-    def _exit_after(self, remainder: Remainder, caller: object) -> None:
+    def _exit_late(self, caller: object) -> None:
         """The reference to the caller keeps the background from releasing before this does."""
-        remainder.wait(self._hold)
         with suppress(LeaseLost):
             block(self._leave(Scope(self._hold.session.scope), None))
 

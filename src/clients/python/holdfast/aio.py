@@ -24,6 +24,7 @@ from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
 from ._hold import Hold
 from ._lease import BaseLease
+from ._marking import marks_its_caller
 from ._results import covered
 from ._scope import Scope, current_task
 from ._session import SessionHold
@@ -179,8 +180,9 @@ class Lock(Manager, AbstractAsyncContextManager[Lease]):
         client, terms = self._client._client, self._terms
         cancels = check.flag("cancel_on_loss", terms.get("cancel_on_loss"), default=True)
         core, name, options = client._core, client._in_view(self._name), terms["options"]
-        is_reentrant = check.flag("reentrant", terms["reentrant"])
-        outer = core.reentered(name, options) if is_reentrant else None
+        outer = None
+        if check.flag("reentrant", terms["reentrant"]):
+            outer = await core.reentered(self._client._scope(), name, terms["wait"], options)
         scope = self._client._acquiring()  # Until it has a block, the lease ends with this.
         acquired = (
             outer if outer else await scope.call(core.acquire(scope, name, terms["wait"], options))
@@ -288,6 +290,7 @@ class Namespace:
         lease._hold.hand_over(scope)
         return lease
 
+    @marks_its_caller
     async def acquire(
         self,
         name: Names,
@@ -299,6 +302,7 @@ class Namespace:
         """`cancel_on_loss` applies to an `async with` block of the lease."""
         return await self._lease(Lease, name, wait, cancel_on_loss, options)
 
+    @marks_its_caller
     async def try_acquire(
         self, name: Names, *, cancel_on_loss: bool = True, **options: Unpack[LockOptions]
     ) -> Lease | None:
@@ -307,6 +311,7 @@ class Namespace:
         except LockBusy:
             return None
 
+    @marks_its_caller
     async def resume(
         self, ticket: str, *, cancel_on_loss: bool = True, within_transaction: bool = False
     ) -> Lease:
@@ -320,6 +325,7 @@ class Namespace:
         lease._hold.hand_over(scope)
         return lease
 
+    @marks_its_caller
     async def elect(
         self,
         name: str,

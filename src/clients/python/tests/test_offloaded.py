@@ -1,12 +1,16 @@
 """A task that gives up waiting for a thread does not free the lock under that thread."""
 
 import asyncio
+import inspect
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
+from unittest import mock
 
 from fake_node import RivalTest, wait_for
+
+from holdfast import _offload
 
 
 async def in_group(work):
@@ -176,4 +180,81 @@ class Offloaded(RivalTest):
             await started
             self.assertTrue(is_free)
 
+        asyncio.run(main())
+
+    def test_a_task_of_a_chain_does_not_record_its_threads_for_all_earlier_ones(self):
+        async def page(left, locks):
+            if locks:
+                async with self.tasks.lock("a"):
+                    pass
+            await asyncio.to_thread(int)
+            if left:
+                return await asyncio.create_task(page(left - 1, locks))
+            return len(_offload.mark().lines())
+
+        async def main(locks):
+            async with self.tasks.lock("outer"):
+                return await asyncio.create_task(page(20, locks))
+
+        for locks in (False, True):
+            self.assertEqual(asyncio.run(main(locks)), 2)
+
+    def test_a_lease_that_a_child_task_has_acquired_covers_the_threads_of_its_caller(self):
+        async def holder(acquire):
+            (lease,) = await asyncio.gather(acquire())
+            with suppress(TimeoutError):
+                try:
+                    await self.time_out(asyncio.to_thread(self.work))
+                finally:
+                    await lease.release()
+
+        for acquire in (
+            partial(self.tasks.acquire, "a"),
+            partial(self.tasks.try_acquire, "a"),
+            partial(self.tasks.elect, "a", "me"),
+            lambda: self.tasks.resume(self.client.acquire("a", detachable=True).detach()),
+        ):
+            self.assert_kept_until_the_thread_ends(partial(holder, acquire))
+
+    def test_the_calls_that_acquire_are_coroutine_functions(self):
+        for client in (self.tasks, type(self.tasks)):
+            double = mock.create_autospec(client)
+            for name in ("acquire", "try_acquire", "elect", "resume"):
+                self.assertTrue(inspect.iscoroutinefunction(getattr(client, name)))
+                self.assertIsInstance(getattr(double, name), mock.AsyncMock)
+                self.assertRaises(TypeError, getattr(double, name))
+            asyncio.run(double.acquire("a"))
+            double.acquire.assert_awaited_once_with(name="a")
+        with mock.patch("holdfast.aio.Namespace.acquire", autospec=True) as acquire:
+            asyncio.run(self.tasks.acquire("a"))
+            acquire.assert_awaited_once_with(self.tasks, "a")
+        self.assertEqual(next(iter(inspect.signature(self.tasks.acquire).parameters)), "name")
+        self.assertEqual(self.tasks.acquire, self.tasks.acquire)
+
+    def test_after_one_ttl_only_the_threads_that_are_running_keep_the_lock(self):
+        async def poll(call, turn):
+            await turn.wait()
+            await asyncio.wrap_future(call)
+
+        async def main():
+            turns = [asyncio.Event(), asyncio.Event()]
+            turns[0].set()
+            with suppress(KeyError):
+                async with self.tasks.lock("a") as lease:
+                    pollers = asyncio.gather(*map(poll, calls, turns))
+                    await asyncio.sleep(0)
+                    raise KeyError
+            (remainder,) = self.client._core.remainders.by_key["a", "exclusive"]
+            remainder.began -= lease._hold.grant["ttl_ms"] / 1000
+            self.assertIs(remainder.running(), calls[0])
+            self.assertFalse(self.is_free())
+            turns[1].set()
+            await asyncio.sleep(0)
+            calls[0].set_result(None)
+            self.assertIsNone(remainder.running())
+            await asyncio.to_thread(wait_for, self.is_free)
+            calls[1].set_result(None)
+            await pollers
+
+        calls = [Future(), Future()]
         asyncio.run(main())
