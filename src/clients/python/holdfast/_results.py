@@ -25,7 +25,7 @@ _READERS: dict[type, Callable[[Any], Iterable[Any]]] = {
     list: list.__iter__,
     set: set.__iter__,
     frozenset: frozenset.__iter__,
-    dict: dict.values,
+    dict: lambda each: [*dict.keys(each), *dict.values(each)],
 }
 """The methods of a subclass are not used, because they may load or consume items."""
 _SCALARS = {type(None), bool, int, float, str, bytes}

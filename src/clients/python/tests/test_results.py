@@ -106,6 +106,7 @@ class Results(RivalTest):
             namedtuple("Job", "work"),
             lambda each: OrderedDict(work=each),
             lambda each: defaultdict(list, work=each),
+            lambda each: {each: "item"},
         ):
             self.assertRaises(TypeError, locked, pack(rows()))
             locked(pack(future := Future()))
