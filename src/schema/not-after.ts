@@ -22,11 +22,6 @@ export const FEATURE_LEVEL_NOT_AFTER = 11;
  */
 export const CHANGE_AHEAD_MS = 60_000;
 
-export const FEATURE_LEVEL_KEPT_CHANGES = 13;
-
-/** Without `not_after`, the result of such a change is kept this long if it changed anything. */
-export const CHANGE_KEPT_MS = 86_400_000;
-
 /** How far ahead of cluster time the `not_after` of a change may be. */
 export function changeAheadMs({ notAfterMsAhead }: Readonly<Settings>): number {
   return Math.max(notAfterMsAhead, CHANGE_AHEAD_MS);

@@ -245,11 +245,6 @@ const UNNAMED_KINDS = new Set<number>([
   CommandKind.TokensUsed,
   CommandKind.Sender,
 ]);
-const WIDENING = new Set<number>([
-  ...[CommandKind.PrincipalSet, CommandKind.RoleGrant, CommandKind.IssuerSet],
-  ...[CommandKind.BindingSet, CommandKind.AuthEnable, CommandKind.AuthDisable, CommandKind.Enable],
-  ...[CommandKind.QuotaSet, CommandKind.PolicySet, CommandKind.SettingsSet],
-]);
 const NOT_STORED_CODES = new Set<number>([
   OutcomeCode.RequestForgotten,
   OutcomeCode.RequestMismatch,
@@ -269,19 +264,12 @@ function executeNew(
   execute: Execute,
 ): { outcome: ModelOutcome; record: RequestRecord | null } {
   const record = newRequest(command);
-  const { revision } = machine;
   const outcome = execute(record);
   if (!isStored(outcome)) return { outcome, record: null };
   record.outcome = outcome;
   if (outcome.code !== OutcomeCode.Queued) {
     record.state = 'final';
     record.deadAt = freeResultDeadAt(machine, record);
-  }
-  const hasChanged = outcome.code === OutcomeCode.Ok && machine.revision > revision;
-  const mayComeLate = WIDENING.has(command.kind) && command.notAfter === undefined;
-  if (hasChanged && mayComeLate && machine.featureLevel >= 13) {
-    machine.note('a change is kept for a day');
-    record.deadAt = Math.max(record.deadAt, machine.now + 24 * 3_600_000);
   }
   return { outcome, record };
 }

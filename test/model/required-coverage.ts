@@ -280,7 +280,6 @@ const ACCESS_REFUSALS: Readonly<Record<string, readonly string[]>> = {
 
 /** What the logs with access commands must reach. */
 export const REQUIRED_FOR_ACCESS: readonly string[] = [
-  'a change is kept for a day',
   ...Object.entries(ACCESS_REFUSALS).flatMap(([command, fields]) => [
     ...['Ok', 'Ok replay', 'RequestMismatch', 'Limit request'].map((end) => `${command} ${end}`),
     ...fields.map((field) => `${command} BadRequest ${field}`),

@@ -94,7 +94,11 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   }
   const cluster = await stored.start('data');
   const flags = [...stored.loginFlags, ...(archive.isShard ? ['--shard', 'main'] : [])];
-  const read = await runInProcess(['audit', '--json', ...flags], cluster.endpointList);
+  const read = await runInProcess(
+    ['audit', '--json', '--timeout', '60s', ...flags],
+    cluster.endpointList,
+  );
+  t.equal(read.status, 0, read.err);
   // A read of the audit stream can itself be an event.
   matchExactly(
     t,

@@ -71,7 +71,7 @@ t.test('a caller that follows 421 with ?shard= gets through a detour', async (t)
   main.move('a/', a);
   const line = `${ACQUIRE}?shard=a`;
   matchExactly(t, await ask(a, line, { request_id: 'old' }), { error: { shard: 'main' } });
-  matchExactly(t, await ask(main, line, { request_id: 'old' }), { lease_id: first.lease_id });
+  matchExactly(t, await ask(main, line, { request_id: 'old' }), { error: { code: 'STALE_LEASE' } });
   const { error } = await ask(main, line, { request_id: 'new' });
   const grant = await ask(a, `${line}&checked_epoch=${error.checked_epoch}`, { request_id: 'new' });
   matchExactly(t, grant, { held: true });

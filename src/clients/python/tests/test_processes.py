@@ -113,6 +113,9 @@ class Processes(NodeTest):
         self.hold_back("acquire")
         child = self.start(INTERRUPTED)
         wait_for(lambda: self.node.saw("acquire"))
+        # Python misses a signal that comes just before a blocking call, until that call returns.
+        stat = Path(f"/proc/{child.pid}/stat")
+        wait_for(lambda: not stat.exists() or ") S " in stat.read_text())
         child.send_signal(signal.SIGINT)
         wait_for(lambda: self.node.saw("DELETE /v1/requests/"))
         self.assertEqual(child.communicate("went on\n")[0], "went on\n")

@@ -4,15 +4,9 @@
  */
 
 import { assert } from '../../../collections/assert.js';
-import { CommandKind, commandRow } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
 import { RequestKind } from '../../../schema/flat-fields.js';
-import {
-  CHANGE_KEPT_MS,
-  FEATURE_LEVEL_KEPT_CHANGES,
-  NOT_AFTER,
-} from '../../../schema/not-after.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storeResult } from '../dedup/requests.js';
 import type { LockEvent } from '../event.js';
@@ -41,21 +35,12 @@ export function once(rule: Handler, { needsOwner = false } = {}): Handler {
     if (answerKnown(state, command, outcome, expireLockIfDue)) return;
     if (needsOwner && redirectsCommand(state, command, outcome)) return;
     assert(command.notAfter < 0 || state.now < command.notAfter, 'I6: no expired change is made');
-    const { revision } = state;
     rule(state, command, outcome);
-    const hasChanged = outcome.code === OutcomeCode.Ok && state.revision > revision;
     if (outcome.code !== OutcomeCode.Ok) {
       namedEvent(state, command, EventKind.Refused).cause = outcome.code;
     }
-    const isKept = hasChanged && mayComeLate(state, command);
-    storeResult(state, command, outcome, isKept ? state.now + CHANGE_KEPT_MS : -1);
+    storeResult(state, command, outcome);
   };
-}
-
-/** True if a late copy could widen access again. That of a TokenAdd gives nobody its secret. */
-function mayComeLate({ featureLevel }: MachineState, { kind, notAfter }: Command): boolean {
-  if (featureLevel < FEATURE_LEVEL_KEPT_CHANGES || notAfter >= 0) return false;
-  return kind !== CommandKind.TokenAdd && commandRow(kind)?.fields.includes(NOT_AFTER) === true;
 }
 
 /** As `once`, for a change of the configuration that all shards share. */

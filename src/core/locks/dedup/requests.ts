@@ -194,19 +194,10 @@ function findStored(state: MachineState, command: Command): number {
   return results.findFree(principal, bytes, requestOffset, requestBytes);
 }
 
-/**
- * Stores `outcome` as the final result of a request that answerKnown called new. With `keptUntil`,
- * a free-form result is kept as if the request had that `not_after`.
- */
-export function storeResult(
-  state: MachineState,
-  command: Command,
-  outcome: Outcome,
-  keptUntil = -1,
-): void {
+/** Stores `outcome` as the final result of a request that answerKnown called new. */
+export function storeResult(state: MachineState, command: Command, outcome: Outcome): void {
   if (command.requestKind === RequestKind.None) return;
   const slot = createRecord(state, command);
-  if (keptUntil >= 0) state.results.notAfter[slot] = keptUntil;
   state.results.write(slot, outcome);
   becomeFinal(state, slot);
 }
