@@ -23,7 +23,7 @@ const guard = new RedisGuard((words) => redis.sendCommand(words));
 async function workOn(lease, shard) {
   const key = `position:${shard}`;
   const fence = fenceOf(lease);
-  const [found] = await guard.write(fence, { keys: [key], commands: [['GET', key]] });
+  const [found] = await guard.read(fence, { keys: [key], commands: [['GET', key]] });
   let position = Number(found ?? 0);
   for (let step = 0; step < 10 && lease.state === 'held'; step += 1) {
     position += 1;

@@ -61,11 +61,10 @@ export {
   WriteProxy,
   type WriteProxyOptions,
 } from './proxy/write-proxy.js';
-export type { RedisCall } from './redis/redis-call.js';
+export type { RedisCall, RedisWrite } from './redis/redis-call.js';
 export {
   RedisGuard,
   type RedisGuardOptions,
-  type RedisWrite,
 } from './redis/redis-guard.js';
 export { type Refusal, RefusalBatches, type RefusalReporter } from './refusals.js';
 export {

@@ -38,10 +38,12 @@ export async function commandCases(t: Test, { place }: Resource): Promise<void> 
       status: 0,
       out: /no token was seen yet/,
     });
-    const raised = await run(['raise', lock, '--token', '42', '--json', ...store]);
+    const raise = ['raise', lock, '--token', '42', ...store];
+    const noMark = /no mark was found in (table|key|object) .*--allow-new-mark/;
+    matchExactly(t, await run(raise), { status: 69, err: noMark });
+    const raised = await run([...raise, '--json', '--allow-new-mark']);
     t.equal(raised.status, 0, raised.err);
     matchExactly(t, JSON.parse(raised.out), { lock, fencing_token: 42, had_mark: false });
-    t.match(raised.err, /no mark was found in (table|key|object) /);
     const access = await openAccess(place, 'cli');
     t.ok(await refusalOf(access.write({ lock, token: 41 }, 'late')));
     await access.close();
@@ -103,7 +105,7 @@ export async function barrierCases(
   t.equal((await run(['raise', lock, ...words])).status, 64, 'nobody has held it');
   const client = await connect({ endpoints });
   const lease = await client.acquire(lock);
-  const held = await run(['raise', lock, ...words]);
+  const held = await run(['raise', lock, '--allow-new-mark', ...words]);
   t.equal(JSON.parse(held.out).fencing_token, lease.token, 'the holder passes');
   const { revision } = await lease.release();
   const free = await run(['raise', lock, ...words]);

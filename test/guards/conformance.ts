@@ -26,11 +26,15 @@ export async function refusalOf(writing: Promise<unknown>): Promise<StaleTokenEr
   }
 }
 
+type Traits = Pick<Resource, 'counts' | 'hasMarkForEachLock'>;
+type Open = (cell: string) => Promise<ResourceAccess>;
+
 /** What a case works on. */
 interface Stage {
   readonly access: ResourceAccess;
   readonly lock: string;
-  readonly resource: Resource;
+  readonly resource: Traits;
+  readonly open: Open;
 }
 
 type Case = (t: Test, stage: Stage) => Promise<void>;
@@ -162,11 +166,9 @@ async function untilDecided(write: () => Promise<void>, tries = TRIES_MAX): Prom
   }
 }
 
-async function ordersConcurrentWriters(t: Test, { lock, resource }: Stage): Promise<void> {
+async function ordersConcurrentWriters(t: Test, { lock, open }: Stage): Promise<void> {
   const cell = `concurrent ${lock}`;
-  const accesses = await Promise.all(
-    Array.from({ length: 6 }, () => openAccess(resource.place, cell)),
-  );
+  const accesses = await Promise.all(Array.from({ length: 6 }, () => open(cell)));
   const tokens = Array.from({ length: 12 }, (_, at) => 1 + ((at * 5) % 12));
   const writing = tokens.map((token, at) => {
     const mine = accesses[at % accesses.length] as ResourceAccess;
@@ -207,12 +209,16 @@ const CASES: readonly (readonly [string, Case])[] = [
 ];
 
 /** Runs every case as a subtest. */
-export async function conform(t: Test, resource: Resource): Promise<void> {
+export function conform(t: Test, resource: Resource): Promise<void> {
+  return conformThrough(t, resource, (cell) => openAccess(resource.place, cell));
+}
+
+export async function conformThrough(t: Test, resource: Traits, open: Open): Promise<void> {
   for (const [at, [name, run]] of CASES.entries()) {
     await t.test(name, async (t) => {
-      const access = await openAccess(resource.place, `case ${at}`);
+      const access = await open(`case ${at}`);
       t.teardown(() => access.close());
-      await run(t, { access, lock: `conformance/${at}`, resource });
+      await run(t, { access, lock: `conformance/${at}`, resource, open });
     });
   }
 }

@@ -22,11 +22,11 @@ import { connectRedis } from './servers/redis-server.js';
 type Fault = readonly [name: string, find: string, put: string];
 
 const IN_REDIS: readonly Fault[] = [
-  ['tokens compared as text', 'offered < tonumber(least)', 'ARGV[1] < least'],
-  ['shared tokens raise the mark', "ARGV[2] ~= 'shared' and", ''],
-  ['the mark is never raised', "redis.call('HSET', KEYS[1], 'token', ARGV[1])", ''],
-  ['the mark itself is refused', 'offered < tonumber(least)', 'offered <= tonumber(least)'],
-  ['writers ignore the shared mark', 'least = shared', ''],
+  ['tokens compared as text', 'offered < least', 'token < tostring(least)'],
+  ['shared tokens raise the mark', "and 'shared_token' or", "and 'token' or"],
+  ['the mark is never raised', 'if raises then', 'if false then'],
+  ['the mark itself is refused', 'offered < least', 'offered <= least'],
+  ['writers ignore the shared mark', "kind == 'exclusive' and highest or writers", 'writers'],
 ];
 const IN_POSTGRES: readonly Fault[] = [
   ['everything passes', 'is_accepted := p_token >= seen', 'is_accepted := true'],

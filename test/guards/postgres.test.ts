@@ -14,7 +14,7 @@ import { runGuard, runPatiently } from './run-guard.js';
 import { addressOf, PostgresServer } from './servers/postgres-server.js';
 
 const FENCE = { lock: 'jobs/7', token: 41 };
-const RAISE = ['raise', 'jobs/7', '--token', '42'];
+const RAISE = ['raise', 'jobs/7', '--token', '42', '--allow-new-mark'];
 
 const scratch = mkdtempSync(path.join(tmpdir(), 'holdfast-postgres-'));
 mkdirSync(path.join(scratch, 'server'));

@@ -37,7 +37,7 @@ t.test('a barrier reaches a mark with its own prefix and database', async (t) =>
   await write(41);
   const elsewhere = await runPatiently([...RAISE, '--redis', url]);
   const warning = /no mark was found in key holdfast:mark:jobs\/7 in database 0.*--redis-prefix/;
-  matchExactly(t, elsewhere, { status: 0, err: warning });
+  matchExactly(t, elsewhere, { status: 69, err: warning });
   for (const address of [`${url}?db=3`, `${url}/3`]) {
     const raised = await runPatiently([...RAISE, '--redis', address, '--redis-prefix', prefix]);
     matchExactly(t, raised, {
@@ -116,8 +116,8 @@ t.test('weaknesses name what can lose a mark, and nothing else', async (t) => {
 
 t.test('without CONFIG the mark is shown, with what could not be checked', async (t) => {
   const hidden = ['--rename-command', 'CONFIG', '', '--maxmemory-policy', 'allkeys-lru'];
-  const { url, write } = await start(t, hidden);
-  await write(41);
+  const { url, guard } = await start(t, hidden);
+  await guard.raise(LOCK, 41);
   const shown = JSON.parse((await runPatiently(['show', LOCK, '--redis', url, '--json'])).out);
   t.equal(shown.fencing_token, 41);
   matchExactly(t, shown.weaknesses, [/allkeys-lru/, /CONFIG GET is not available.*appendfsync/]);
@@ -133,7 +133,7 @@ t.test('the documented ACL is enough, and migrate fails with less', async (t) =>
     err: /INFO is not available/,
   });
   t.equal(await send('DBSIZE'), 0, 'the probe leaves no key');
-  const raised = await runPatiently([...RAISE, ...store]);
+  const raised = await runPatiently([...RAISE, '--allow-new-mark', ...store]);
   t.equal(raised.status, 0, raised.err);
   t.notMatch(raised.out + raised.err, 'secret');
   await send('ACL', 'SETUSER', 'app', '-hset');

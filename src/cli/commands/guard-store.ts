@@ -130,6 +130,15 @@ export function asGuardFailure(store: Store, error: unknown): unknown {
   return new CliError('GUARD_FAILED', `${store}: ${sentence}`, { store });
 }
 
+/** The error for a barrier where the lock has no mark: the program may keep its marks elsewhere. */
+export function noMark(store: Store, location: string): CliError {
+  const message =
+    `no mark was found in ${location}, so nothing was raised; check the lock's name and the ` +
+    `${PLACE_HINTS[store]}. If they are right, as after a restore or before the first write, ` +
+    'add --allow-new-mark';
+  return new CliError('GUARD_FAILED', message, { store });
+}
+
 /** The warning for a lock that had no mark: the program may keep its marks elsewhere. */
 export function noMarkWarning(store: Store, location: string): string {
   const advice = `if the program has written under this lock, check the ${PLACE_HINTS[store]}`;

@@ -18,7 +18,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, optional, repeated, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { noMarkWarning, readStore, STORE_OPTIONS, withDeadline, withGuard } from './guard-store.js';
+import { noMark, readStore, STORE_OPTIONS, withDeadline, withGuard } from './guard-store.js';
 
 const NAME_ARGUMENT = { name: 'NAME', summary: 'the lock', isRequired: true };
 
@@ -99,12 +99,12 @@ async function raise(input: CommandInput, deadline: Deadline): Promise<number> {
       : parseWhole('--token', given, 1, Number.MAX_SAFE_INTEGER);
   const finding = await withGuard(input, deadline, async (opened): Promise<Finding> => {
     const hadMark = highestMark(await opened.guard.mark(name)) > 0;
+    if (!hadMark && !input.flag('allow-new-mark')) throw noMark(store, opened.locate(name));
     const mark = await opened.guard.raise(name, token);
     return { mark, hadMark, location: opened.locate(name), weaknesses: await weaknessesOf(opened) };
   });
   printMark(input, finding);
-  const { mark, hadMark, location } = finding;
-  if (!hadMark) input.output.note(noMarkWarning(store, location));
+  const { mark } = finding;
   if (mark.token > token) input.output.note(`nothing was raised: ${token} is below ${mark.token}`);
   return ExitCode.Ok;
 }
@@ -155,11 +155,12 @@ export const guardCommands: readonly CommandSpec[] = [
       'Raises a barrier. Use it after a forced release, or after restoring the resource from a ' +
       'backup. Without --token, the cluster supplies the holder’s token, or for a free lock the ' +
       'revision of its last event; any later grant has a larger token. A mark is never lowered, ' +
-      'so repeat the command if it fails or times out. It prints the mark’s location, and warns ' +
-      'if there was no mark, because the program may keep its marks elsewhere.',
+      'so repeat the command if it fails or times out. It prints the mark’s location. It fails ' +
+      'if there is no mark, because the program may keep its marks elsewhere.',
     arguments: [NAME_ARGUMENT],
     options: [
       optional('token', anyText('NUMBER'), 'the barrier token'),
+      toggle('allow-new-mark', 'create a missing mark, although the address may then be wrong'),
       ...STORE_OPTIONS,
       ...CLUSTER_OPTIONS.filter(({ name }) => name !== 'timeout'),
     ],
@@ -185,7 +186,8 @@ export const guardCommands: readonly CommandSpec[] = [
     summary: 'create what a store needs to check fencing tokens, and check that it can',
     details:
       'Repeating it changes nothing. Redis and S3 need nothing created. It fails for a Redis ' +
-      'that refuses the script, and for an S3 store that does not enforce conditional writes.',
+      'that refuses the script or may evict marks, and for an S3 store that does not enforce ' +
+      'conditional writes or that expires objects.',
     arguments: [],
     options: [
       ...STORE_OPTIONS,

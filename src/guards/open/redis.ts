@@ -6,6 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { createClient, RedisClient } from '@redis/client';
 import { badRequest } from '../../client/errors.js';
+import { TIMEOUT_MS_MAX } from '../arguments.js';
 import { messageOf } from '../redis/redis-call.js';
 import { RedisGuard } from '../redis/redis-guard.js';
 import type { OpenGuard } from './opened.js';
@@ -106,24 +107,23 @@ class Router {
 }
 
 /** Runs the script and every command that it uses on a temporary mark, which is then deleted. */
-async function probe(guard: RedisGuard): Promise<void> {
+async function probe(guard: RedisGuard, router: Router): Promise<void> {
   const lock = `holdfast/probe/${randomUUID()}`;
-  const key = guard.keyOf(lock);
-  const remove = ['HDEL', key, 'token', 'refused'];
-  const commands = [remove, ['HSET', key, 'token', '1'], ['HINCRBY', key, 'refused', '1'], remove];
-  await guard.write({ lock, token: 1 }, { keys: [], commands });
+  await guard.read({ lock, token: 1 }, { keys: [], commands: [] });
+  await router.call(['HINCRBY', guard.keyOf(lock), 'refused', '1']);
+  await router.call(['HDEL', guard.keyOf(lock), 'token', 'refused']);
 }
 
 export function openRedis(address: string, prefix: string | undefined): OpenGuard {
   const settings = settingsOf(address);
   const router = new Router(settings);
-  const options = prefix === undefined ? {} : { prefix };
+  const options = { requestMsMax: TIMEOUT_MS_MAX, ...(prefix === undefined ? {} : { prefix }) };
   const guard = new RedisGuard((args) => router.call(args), options);
   return {
     guard,
     locate: (lock) =>
       `key ${guard.keyOf(lock)} in database ${settings.database ?? 0} at ${nameOf(router.target)}`,
-    migrate: () => probe(guard),
+    migrate: () => probe(guard, router),
     weaknesses: () => guard.weaknesses(),
     close: () => router.close(),
   };

@@ -4,6 +4,8 @@ import { describe } from '../arguments.js';
 import type { RedisCall } from './redis-call.js';
 
 export class DriverPrefix {
+  /** The prefix, once `find` has found it. */
+  known: string | undefined;
   #found: Promise<string> | undefined;
 
   constructor(private readonly call: RedisCall) {}
@@ -20,7 +22,8 @@ export class DriverPrefix {
   /** Before version 5.9, ioredis adds its prefix only if the command's name is in lower case. */
   async #ask(key: string): Promise<string> {
     const arrived = String(await this.call(['eval', 'return KEYS[1]', '1', key]));
-    return arrived.endsWith(key) ? arrived.slice(0, -key.length) : '';
+    this.known = arrived.endsWith(key) ? arrived.slice(0, -key.length) : '';
+    return this.known;
   }
 }
 

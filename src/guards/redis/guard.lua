@@ -1,25 +1,57 @@
--- One atomic step: compare the token with the mark, then carry out the commands or nothing.
--- KEYS[1] the mark, a hash; KEYS[2 …] the keys of the commands.
--- ARGV: token, kind (exclusive, shared, or barrier: raises and is never refused), number of commands, then for each its number of words and the words.
--- One more argument may give the key prefix of the caller's driver.
--- Answers {1, mark, refused, replies …}, {0, the mark that refuses, refused}, or, only with that
--- argument, {-1, the driver's prefix, a key that lacks it, 1 if it may be no key}.
+-- One atomic step: compare the token with the mark, then run the commands or nothing.
+-- KEYS[1] is the mark, a hash. The other keys are those of the commands.
+-- ARGV: the token; its kind (exclusive, shared, or barrier, which is never refused); the number of
+-- commands; for each, its number of words and the words. These may follow, and each may be empty:
+--   id, time  Identify a call that writes. The time is the caller's, in microseconds since 1970.
+--             Calls may share an id if they do not overlap and their times rise.
+--   floor     A token that this Redis has accepted for the lock, or 0. A lower mark was lost.
+--   prefix    The key prefix of the caller's driver.
+--   check     Checks the eviction policy. So does a call without a floor that finds no mark.
+-- Answers {1, the former mark, the count of refusals, replies …}, or an error that begins with a
+-- code. Only with a prefix: {-1, the prefix, a key that lacks it, 1 if it may be no key}.
+--
+-- Invariants:
+-- 1. An accepted token >= the mark, and a writer's also >= the shared mark. No mark decreases.
+-- 2. A call with an id runs at most once, whatever the clocks show. Its id is either stored, or
+--    (its token, its time) <= (forgotten_token, forgotten_time), the newest id that was removed.
+--
+-- The script defines no functions, because Lua would build them anew in every call.
+local ID_KEPT_US = 60e6
+local SWEEP_EVERY_US = 1e6
+local EXACT_MAX = 2 ^ 53 - 1
+local TIME_DIGITS = 16
+
+local ARGV, redis, tonumber, type = ARGV, redis, tonumber, type
+local mark, token, kind = KEYS[1], ARGV[1], ARGV[2]
 local commands = {}
-local at = 4
+local rest = 4
 for number = 1, tonumber(ARGV[3]) do
-  local words = {}
-  local count = tonumber(ARGV[at])
-  for offset = 1, count do
-    words[offset] = ARGV[at + offset]
+  local count = tonumber(ARGV[rest])
+  -- One unpack is faster than a loop, but its range takes two of the 7,999 places on the stack.
+  local words = {unpack(ARGV, rest + 1, rest + (count < 7000 and count or 7000))}
+  for at = 7001, count do
+    words[at] = ARGV[rest + at]
   end
   commands[number] = words
-  at = at + count + 1
+  rest = rest + count + 1
+end
+local id, time, floor, prefix, check = unpack(ARGV, rest, rest + 4)
+local offered = tonumber(token)
+local now = time and #time == TIME_DIGITS and tonumber(time)
+id = id ~= '' and id
+
+if not (offered and offered >= 1 and offered <= EXACT_MAX and offered % 1 == 0) then
+  return redis.error_reply('BAD_REQUEST the token must be a whole number from 1 to 2^53 - 1')
+elseif kind ~= 'exclusive' and kind ~= 'shared' and kind ~= 'barrier' then
+  return redis.error_reply('BAD_REQUEST the kind must be exclusive or shared')
+elseif id and not now then
+  return redis.error_reply('BAD_REQUEST an id needs the time, in microseconds since 1970')
 end
 
 -- A driver puts its prefix before KEYS, but not into the commands, which are plain arguments. With
 -- the prefix shop:, the key cursor arrives as shop:cursor, while SET cursor would write another key
 -- than the program reads. So nothing runs unless each key of each command has the prefix.
-local function key_without(prefix)
+if prefix and prefix ~= '' then
   local is_short = {}
   for number = 2, #KEYS do
     local key = KEYS[number]
@@ -36,67 +68,143 @@ local function key_without(prefix)
     if is_guess then
       -- An ACL may forbid the question. The first argument and each declared key then count.
       keys = {words[2]}
-      for number = 3, #words do
-        keys[#keys + 1] = is_short[words[number]] and words[number] or nil
+      for at = 3, #words do
+        keys[#keys + 1] = is_short[words[at]] and words[at] or nil
       end
     end
     for _, key in ipairs(keys) do
       if is_short[key] or key:sub(1, #prefix) ~= prefix then
-        return key, is_guess
+        return {-1, prefix, key, is_guess and 1 or 0}
       end
     end
   end
 end
 
-local prefix = ARGV[at] or ''
-if prefix ~= '' then
-  local key, is_guess = key_without(prefix)
-  if key then
-    return {-1, prefix, key, is_guess and 1 or 0}
+-- The field call:ID has the time and then the token of the last call with that id. The fields id:1
+-- to id:IDS list the ids, because the ACL may allow no scan. Without the field ids, there is one.
+local field = id and 'call:' .. id or 'absent'
+local held = redis.call('HMGET', mark, 'token', 'refused', 'shared_token', field, 'swept', 'id:1')
+local seen, shared, last_call, swept = held[1] or '0', held[3], held[4], held[5]
+local is_new_id = id and not last_call
+local ids = 0
+
+-- The id comes before the token: a call that has run must not be told that nothing was written.
+local is_repeat = last_call and now <= tonumber(last_call:sub(1, TIME_DIGITS))
+if is_new_id and held[6] then
+  local list = redis.call('HMGET', mark, 'ids', 'forgotten_token', 'forgotten_time')
+  ids = tonumber(list[1] or 1)
+  is_repeat = list[2] and offered <= tonumber(list[2]) and now <= tonumber(list[3])
+end
+if is_repeat then
+  return redis.error_reply('UNKNOWN_OUTCOME the call may have run before, and was not run again')
+end
+
+if check or not (floor or held[1] or shared or kind == 'barrier') then
+  local info = redis.pcall('INFO', 'memory')
+  local policy = type(info) == 'string' and info:match('maxmemory_policy:(allkeys%S*)')
+  if policy then
+    return redis.error_reply('BAD_REQUEST maxmemory-policy is ' .. policy .. ', so Redis may ' ..
+      'evict a mark and then accept a stale token; set it to noeviction or a volatile-* policy')
   end
 end
 
-local offered = tonumber(ARGV[1])
-local held = redis.call('HMGET', KEYS[1], 'token', 'refused', 'shared_token')
-local seen = held[1] or '0'
-local refused = held[2] or '0'
-local shared = held[3] or '0'
-
 -- An exclusive token must reach both marks, a shared token only the exclusive one.
-local least = seen
-if ARGV[2] == 'exclusive' and tonumber(shared) > tonumber(seen) then
-  least = shared
-end
+local writers, readers = tonumber(seen), shared and tonumber(shared) or 0
+local highest = readers > writers and readers or writers
+local least = kind == 'exclusive' and highest or writers
+local is_stale = kind ~= 'barrier' and offered < least
+local raises = kind == 'shared' and offered > readers or kind ~= 'shared' and offered > writers
 
 -- At maxmemory Redis refuses a script's first write if it can use memory, but lets a script that
--- has begun to write go on. HDEL uses none, and the field does not exist.
-local function allow_out_of_memory()
-  redis.pcall('HDEL', KEYS[1], 'absent')
+-- has begun to write go on. HDEL uses none, and the field does not exist. So refusals, barriers
+-- and readers work at maxmemory.
+if is_stale or (raises and kind ~= 'exclusive') then
+  redis.pcall('HDEL', mark, 'absent')
 end
-
-if ARGV[2] == 'barrier' then
-  allow_out_of_memory()
-elseif offered < tonumber(least) then
+if is_stale then
   -- The token is refused also when the refusal cannot be counted.
-  allow_out_of_memory()
-  local counted = redis.pcall('HINCRBY', KEYS[1], 'refused', 1)
-  redis.pcall('HSET', KEYS[1], 'refused_token', ARGV[1])
-  return {0, least, type(counted) == 'number' and counted or refused}
+  redis.pcall('HINCRBY', mark, 'refused', 1)
+  redis.pcall('HSET', mark, 'refused_token', token)
+  return redis.error_reply(string.format('STALE_TOKEN the mark is %.0f', least))
+elseif floor and floor ~= '0' and highest < (tonumber(floor) or 0) then
+  return redis.error_reply(string.format('LOST_MARK the mark is %.0f', highest))
 end
 
--- The text of the token is stored as it came: Lua would write a large number as 9.007e+15.
-if ARGV[2] ~= 'shared' and offered > tonumber(seen) then
-  redis.call('HSET', KEYS[1], 'token', ARGV[1])
+-- One command stores the id and the mark. The token is stored as the text that has come.
+local changes
+if not id then
+  changes = {}
+elseif not is_new_id then
+  changes = {field, time .. token}
+elseif ids == 0 then
+  changes = {field, time .. token, 'id:1', field}
+else
+  changes = {field, time .. token, 'id:' .. ids + 1, field, 'ids', ids + 1}
+end
+local is_stored = not id
+if raises then
+  redis.call('HSET', mark, kind == 'shared' and 'shared_token' or 'token', token, unpack(changes))
+  is_stored = true
+elseif id then
+  local reply = redis.pcall('HSET', mark, unpack(changes))
+  is_stored = type(reply) == 'number'
+  if not is_stored and not reply.err:find('OOM ') then
+    return reply
+  end
 end
 
-if ARGV[2] == 'shared' and offered > tonumber(shared) then
-  -- Redis serves reads at maxmemory, and a shared token comes with no writing command.
-  allow_out_of_memory()
-  redis.call('HSET', KEYS[1], 'shared_token', ARGV[1])
+-- Looks at the next few ids in turn, and removes those that have expired.
+if id and is_stored and (ids > 0 or swept and math.abs(now - swept) >= SWEEP_EVERY_US) then
+  local state = redis.call('HMGET', mark, 'ids', 'cursor', 'forgotten_token', 'forgotten_time')
+  local left, cursor = tonumber(state[1]), tonumber(state[2] or 0)
+  local newest_token, newest_time = tonumber(state[3] or 0), tonumber(state[4] or 0)
+  for _ = 1, math.min(is_new_id and 3 or 64, left) do
+    cursor = cursor > 1 and cursor - 1 or left
+    local names = redis.call('HMGET', mark, 'id:' .. cursor, 'id:' .. left)
+    local call = redis.call('HMGET', mark, names[1])[1]
+    local used, by = tonumber(call:sub(1, TIME_DIGITS)), tonumber(call:sub(TIME_DIGITS + 1))
+    if used + ID_KEPT_US < now then
+      if by > newest_token or (by == newest_token and used > newest_time) then
+        newest_token, newest_time = by, used
+      end
+      redis.call('HSET', mark, 'id:' .. cursor, names[2])
+      redis.call('HDEL', mark, names[1], 'id:' .. left)
+      left = left - 1
+    end
+  end
+  redis.call('HSET', mark, 'ids', left, 'cursor', cursor, 'swept', time,
+    'forgotten_token', newest_token, 'forgotten_time', newest_time)
 end
 
-local replies = {1, seen, refused}
-for number, words in ipairs(commands) do
-  replies[3 + number] = redis.call(unpack(words))
+local replies = {1, seen, held[2] or '0'}
+local failure
+for number = 1, #commands do
+  local words = commands[number]
+  local reply = redis.pcall(unpack(words))
+  -- Lua rounds an integer above 2^53, so a counter is read again as text.
+  if type(reply) == 'number' and math.abs(reply) > EXACT_MAX then
+    local name, key = words[1]:lower(), words[2]
+    local text = name == 'hincrby' and redis.pcall('HMGET', key, words[3])[1]
+      or (name:find('^incr') or name:find('^decr')) and redis.pcall('GET', key)
+    reply = type(text) == 'string' and text or nil
+  elseif type(reply) == 'table' and reply.err then
+    failure = reply
+    break
+  elseif type(reply) == 'table' and type(reply[1]) == 'number' then
+    for _, item in ipairs(reply) do
+      reply = (type(item) ~= 'number' or math.abs(item) <= EXACT_MAX) and reply or nil
+    end
+  end
+  if reply == nil then
+    failure = redis.error_reply('INEXACT all commands have run, but the reply to command ' ..
+      number .. ' has an integer above 2^53, which Lua would round')
+  end
+  replies[3 + number] = reply
 end
-return replies
+
+-- At maxmemory the id can be stored once a command has written, such as DEL. If none has, a repeat
+-- does no harm.
+if not is_stored then
+  redis.pcall('HSET', mark, unpack(changes))
+end
+return failure or replies

@@ -8,11 +8,25 @@
  * Sends one command and returns its reply.
  * With @redis/client: `(args) => client.sendCommand(args)`.
  * With ioredis: `([name, ...args]) => redis.call(name, ...args)`.
- * It must not send a command again after a broken connection. So give ioredis the options
- * `autoResendUnfulfilledCommands: false` and `commandTimeout`.
  * Neither driver puts its `keyPrefix` into a guard's commands, so write the full keys there.
  */
 export type RedisCall = (args: string[]) => Promise<unknown>;
+
+/** The commands to run if the token is accepted, and the keys that they touch. */
+export interface RedisWrite {
+  readonly keys: readonly string[];
+  readonly commands: readonly (readonly string[])[];
+}
+
+/** The same call, which rejects if it has no reply in time. Drivers wait without a limit. */
+export function withTimeout(call: RedisCall, timeoutMs: number): RedisCall {
+  return (args) =>
+    new Promise((resolve, reject) => {
+      const replied = Promise.resolve(call(args));
+      const timer = setTimeout(() => reject(new Error(`no reply in ${timeoutMs} ms`)), timeoutMs);
+      replied.then(resolve, reject).then(() => clearTimeout(timer));
+    });
+}
 
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

@@ -5,28 +5,28 @@
  * without a TTL, whose key is the prefix followed by the lock's name.
  */
 
-import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { brand } from '../../client/brand.js';
 import { badRequest } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
-import { checkFunction, checkObject, checkString, describe, wrongArgument } from '../arguments.js';
+import { AcceptedTokens, lostMark } from '../accepted-tokens.js';
 import {
-  checkFence,
-  checkMayWrite,
-  type Fence,
-  type FenceKind,
-  type Mark,
-  markOf,
-  mayWrite,
-} from '../fence.js';
+  checkFunction,
+  checkObject,
+  checkString,
+  checkTimeout,
+  describe,
+  wrongArgument,
+} from '../arguments.js';
+import { checkFence, checkMayWrite, type Fence, type Mark, markOf, mayWrite } from '../fence.js';
 import type { Guard } from '../guard.js';
 import { StaleTokenError, unknownWrite } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
+import { beginCall, endCall } from './call-ids.js';
 import { DriverPrefix, missingPrefix } from './driver-prefix.js';
-import { isReply, messageOf, type RedisCall } from './redis-call.js';
+import { isReply, type RedisCall, type RedisWrite, withTimeout } from './redis-call.js';
+import { GuardScript, refusalIn } from './script.js';
 import { findWeaknesses } from './weaknesses.js';
-import { WritingCommands } from './writing-commands.js';
+import { areKnownReads, WritingCommands } from './writing-commands.js';
 
 export interface RedisGuardOptions {
   readonly observer?: GuardObserver;
@@ -35,12 +35,8 @@ export interface RedisGuardOptions {
    * such as `{orders}:mark:`. Default `holdfast:mark:`.
    */
   readonly prefix?: string;
-}
-
-/** The commands to run if the token is accepted, and the keys that they touch. */
-export interface RedisWrite {
-  readonly keys: readonly string[];
-  readonly commands: readonly (readonly string[])[];
+  /** How long to wait for each reply, before the call fails with UNKNOWN_OUTCOME. Default 10 s. */
+  readonly requestMsMax?: number;
 }
 
 const RESOURCE = 'redis';
@@ -49,16 +45,9 @@ const PREFIX_DEFAULT = 'holdfast:mark:';
 const COMMAND_ARGS_MAX = 7_999;
 /** The script's verdict on a command whose key lacks the driver's prefix. */
 const LACKS_PREFIX = -1;
-
-interface Script {
-  readonly text: string;
-  readonly digest: string;
-}
-
-function readScript(): Script {
-  const text = readFileSync(new URL('./guard.lua', import.meta.url), 'utf8');
-  return { text, digest: createHash('sha1').update(text).digest('hex') };
-}
+const REQUEST_MS_DEFAULT = 10_000;
+/** The eviction policy can change while a program runs, as by a failover. */
+const EVICTION_CHECK_MS = 1_000;
 
 export class RedisGuard implements Guard {
   readonly tally: Tally;
@@ -66,14 +55,18 @@ export class RedisGuard implements Guard {
   readonly #prefix: string;
   readonly #writing: WritingCommands;
   readonly #driverPrefix: DriverPrefix;
-  readonly #script = readScript();
+  readonly #script: GuardScript;
+  readonly #accepted = new AcceptedTokens();
+  #nextEvictionCheckMs = 0;
 
   constructor(call: RedisCall, options: RedisGuardOptions = {}) {
     checkFunction('call', call);
     checkObject('options', options);
-    this.#call = call;
-    this.#driverPrefix = new DriverPrefix(call);
-    this.#writing = new WritingCommands(call);
+    const timeoutMs = checkTimeout('requestMsMax', options.requestMsMax ?? REQUEST_MS_DEFAULT);
+    this.#call = withTimeout(call, timeoutMs);
+    this.#script = new GuardScript(this.#call);
+    this.#driverPrefix = new DriverPrefix(this.#call);
+    this.#writing = new WritingCommands(this.#call);
     this.#prefix = checkString('prefix', options.prefix ?? PREFIX_DEFAULT);
     this.tally = new Tally(RESOURCE, options.observer);
   }
@@ -82,9 +75,10 @@ export class RedisGuard implements Guard {
    * Executes the commands atomically with the check, and returns their replies. As in any Redis
    * script, a failing command does not undo the earlier ones. Rejects with:
    * - StaleTokenError: nothing was executed.
-   * - UNKNOWN_OUTCOME: the connection broke.
-   * - BAD_REQUEST: a command has more than 7,999 elements, it writes and the fence is shared, or
-   *   its key lacks the prefix that the driver puts before `keys`.
+   * - UNKNOWN_OUTCOME: the reply was lost. The commands have run once, or not at all.
+   * - CONFLICT: Redis has lost the mark since it accepted this token. Acquire the lock anew.
+   * - BAD_REQUEST: a command has more than 7,999 elements, it writes and the fence is shared, its
+   *   key lacks the prefix that the driver puts before `keys`, or Redis may evict any key.
    *
    * @example
    * await guard.write(fenceOf(lease), { keys: ['cursor'], commands: [['SET', 'cursor', '700']] });
@@ -96,7 +90,8 @@ export class RedisGuard implements Guard {
       const writing = await this.#writing.find(batch.commands);
       if (writing !== null) checkMayWrite(checked, writing);
     }
-    return this.#execute(checked, batch);
+    const onlyReads = !mayWrite(checked.kind) || areKnownReads(batch.commands);
+    return this.#execute(checked, batch, onlyReads);
   }
 
   /**
@@ -111,26 +106,56 @@ export class RedisGuard implements Guard {
     const checked = checkFence(fence);
     const batch = checkWrite(read);
     const writing = await this.#writing.find(batch.commands);
-    if (writing === null) return this.#execute(checked, batch);
+    if (writing === null) return this.#execute(checked, batch, true);
     throw badRequest('commands', `${writing} writes: pass it to write(), with an exclusive fence`);
   }
 
-  async #execute(checked: Required<Fence>, batch: RedisWrite): Promise<unknown[]> {
-    const reply = await this.#run(checked, checked.kind, batch);
-    if (Number(reply[0]) === LACKS_PREFIX) throw missingPrefix(reply.map(String));
-    const [isAccepted, mark, , ...replies] = reply;
-    const seen = Number(mark);
-    if (Number(isAccepted) !== 1) {
-      this.tally.onRefused(checked, seen);
-      throw new StaleTokenError(RESOURCE, checked, seen);
+  async #execute(
+    fence: Required<Fence>,
+    batch: RedisWrite,
+    mayRepeat: boolean,
+  ): Promise<unknown[]> {
+    const callId = mayRepeat ? null : beginCall(fence.lock);
+    const floor = this.#accepted.floorOf(fence);
+    const startedMs = performance.now();
+    const checksEviction = startedMs >= this.#nextEvictionCheckMs;
+    let reply: unknown[];
+    try {
+      const mark = this.keyOf(fence.lock);
+      let prefix = batch.commands.length > 0 ? this.#driverPrefix.known : '';
+      prefix ??= await this.#driverPrefix.find(mark);
+      reply = await this.#script.run({ mark, fence, batch, callId, floor, checksEviction, prefix });
+    } catch (error) {
+      throw this.#failure(fence, floor, error);
+    } finally {
+      if (callId !== null) endCall(fence.lock, callId);
     }
-    this.tally.onAccepted(checked, seen);
-    return replies;
+    if (Number(reply[0]) === LACKS_PREFIX) throw missingPrefix(reply.map(String));
+    if (checksEviction) this.#nextEvictionCheckMs = startedMs + EVICTION_CHECK_MS;
+    this.#accepted.remember(fence);
+    this.tally.onAccepted(fence, Number(reply[1]));
+    return reply.slice(3);
+  }
+
+  /** The error for a call that has failed. A command's own error reply stays as it is. */
+  #failure(fence: Required<Fence>, floor: number, error: unknown): unknown {
+    const refusal = refusalIn(error);
+    if (refusal?.code === 'STALE_TOKEN') {
+      this.tally.onRefused(fence, refusal.mark);
+      return new StaleTokenError(RESOURCE, fence, refusal.mark);
+    }
+    if (refusal?.code === 'LOST_MARK') return lostMark(RESOURCE, fence, floor, refusal.mark);
+    if (refusal?.code === 'BAD_REQUEST') return badRequest('store', refusal.text);
+    if (refusal === null && isReply(error)) return error;
+    this.tally.onUnknown(fence);
+    return unknownWrite(RESOURCE, fence, error);
   }
 
   async raise(lock: string, token: number): Promise<Mark> {
     const fence = checkFence({ lock, token });
-    await this.#run(fence, 'barrier', { keys: [], commands: [] });
+    await this.#script.raise(this.keyOf(lock), token).catch((error: unknown) => {
+      throw this.#failure(fence, 0, error);
+    });
     const mark = await this.mark(lock);
     this.tally.onRaised(fence, mark.token);
     return mark;
@@ -155,43 +180,13 @@ export class RedisGuard implements Guard {
   weaknesses(): Promise<string[]> {
     return findWeaknesses(this.#call);
   }
-
-  async #run(
-    fence: Required<Fence>,
-    kind: FenceKind | 'barrier',
-    { keys, commands }: RedisWrite,
-  ): Promise<unknown[]> {
-    const args = [String(keys.length + 1), this.keyOf(fence.lock), ...keys];
-    args.push(String(fence.token), kind, String(commands.length));
-    for (const command of commands) args.push(String(command.length), ...command);
-    try {
-      if (commands.length > 0) args.push(await this.#driverPrefix.find(this.keyOf(fence.lock)));
-      const reply = await this.#evaluate(args);
-      if (Array.isArray(reply)) return reply;
-      throw new Error(`the call returned ${describe(reply)} instead of the script's reply`);
-    } catch (error) {
-      if (isReply(error)) throw error;
-      this.tally.onUnknown(fence);
-      throw unknownWrite(RESOURCE, fence, error);
-    }
-  }
-
-  async #evaluate(args: readonly string[]): Promise<unknown> {
-    const { text, digest } = this.#script;
-    try {
-      return await this.#call(['EVALSHA', digest, ...args]);
-    } catch (error) {
-      if (!/^NOSCRIPT/.test(messageOf(error))) throw error;
-      return await this.#call(['EVAL', text, ...args]);
-    }
-  }
 }
 brand(RedisGuard, 'RedisGuard');
 
 /** Keys or one command's arguments. Numbers and Buffers are accepted, as by the drivers. */
 function checkArgs(name: string, args: readonly string[]): string[] {
   if (!Array.isArray(args)) throw wrongArgument(name, args, 'an array of strings');
-  return Array.from(args, (arg: unknown) => {
+  return [...args].map((arg: unknown) => {
     if (typeof arg === 'string' || Buffer.isBuffer(arg)) return arg as string;
     if (Number.isFinite(arg)) return String(arg);
     throw badRequest(name, `${name} contains ${describe(arg)}, wanted strings`);
@@ -202,7 +197,7 @@ function checkWrite(write: RedisWrite): RedisWrite {
   checkObject('write', write);
   const { keys, commands } = write;
   if (!Array.isArray(commands)) throw wrongArgument('commands', commands, 'an array of commands');
-  const checked = Array.from(commands, (command) => checkArgs('commands', command));
+  const checked = [...commands].map((command) => checkArgs('commands', command));
   for (const { length } of checked) {
     if (length >= 1 && length <= COMMAND_ARGS_MAX) continue;
     const message = `a command has ${length} words, wanted 1 to ${COMMAND_ARGS_MAX}`;

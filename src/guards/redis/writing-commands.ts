@@ -29,6 +29,11 @@ const NAME = 0;
 const FLAGS = 2;
 const SUBCOMMANDS = 9;
 
+/** True if all commands are common reads. */
+export function areKnownReads(commands: readonly (readonly string[])[]): boolean {
+  return commands.every((command) => READS.has(lowerCase(command[0])));
+}
+
 export class WritingCommands {
   /** Entries of COMMAND INFO by name. Only commands that exist are kept. */
   readonly #entries = new Map<string, unknown[]>();

@@ -1,23 +1,35 @@
 /** Redis as a guarded resource: one key per cell, written by the guard's script. */
 import type { Fence } from '../../../src/guards/fence.js';
-import { RedisGuard } from '../../../src/guards/redis/redis-guard.js';
+import type { RedisCall } from '../../../src/guards/redis/redis-call.js';
+import { RedisGuard, type RedisGuardOptions } from '../../../src/guards/redis/redis-guard.js';
 import type { Place, Resource, ResourceAccess } from '../resource.js';
-import { connectRedis, type RedisConnection, RedisServer } from '../servers/redis-server.js';
+import { connectRedis, RedisServer } from '../servers/redis-server.js';
+
+/** A Redis Cluster needs one slot for the marks and the cells. */
+export const SLOT_TAG = '{orders}';
+
+export interface RedisDriver {
+  readonly call: RedisCall;
+  close(): unknown;
+}
 
 export class RedisAccess implements ResourceAccess {
   readonly guard: RedisGuard;
   private readonly key: string;
 
-  private constructor(
-    readonly client: RedisConnection,
+  constructor(
+    private readonly driver: RedisDriver,
     cell: string,
+    options: RedisGuardOptions = {},
   ) {
-    this.key = `cell:${cell}`;
-    this.guard = new RedisGuard((words) => client.sendCommand(words));
+    this.key = `${SLOT_TAG}:cell:${cell}`;
+    this.guard = new RedisGuard(driver.call, options);
   }
 
   static async open({ port }: Place, cell: string): Promise<RedisAccess> {
-    return new RedisAccess(await connectRedis(port), cell);
+    const client = await connectRedis(port);
+    const call: RedisCall = (words) => client.sendCommand(words);
+    return new RedisAccess({ call, close: () => client.isOpen && client.destroy() }, cell);
   }
 
   async write(fence: Fence, value: string): Promise<void> {
@@ -27,16 +39,16 @@ export class RedisAccess implements ResourceAccess {
 
   async claim(fence: Fence): Promise<string> {
     const commands = [['GET', this.key]];
-    const [value] = await this.guard.write(fence, { keys: [this.key], commands });
+    const [value] = await this.guard.read(fence, { keys: [this.key], commands });
     return String(value ?? '');
   }
 
   async read(): Promise<string> {
-    return (await this.client.get(this.key)) ?? '';
+    return String((await this.driver.call(['GET', this.key])) ?? '');
   }
 
   async close(): Promise<void> {
-    this.client.destroy();
+    await this.driver.close();
   }
 }
 

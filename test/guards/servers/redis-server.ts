@@ -1,4 +1,6 @@
 /** A real Redis with the settings that the guard requires. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { createClient } from '@redis/client';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
@@ -36,6 +38,25 @@ export class RedisServer {
     server.daemon.start(program, [...words, ...durable, ...extra]);
     server.version = await waitFor('Redis to answer', () => server.ask());
     return server;
+  }
+
+  /** A Sentinel for the primary `main`. Only a command makes it fail over. */
+  static async startSentinel(directory: string, primaryPort: number): Promise<RedisServer> {
+    const [port = 0] = await reservePorts(1);
+    const server = new RedisServer(port, new Daemon('sentinel', directory));
+    const file = path.join(directory, 'sentinel.conf');
+    const monitor = `sentinel monitor main 127.0.0.1 ${primaryPort} 1`;
+    const patience = 'sentinel down-after-milliseconds main 600000';
+    writeFileSync(file, [`port ${port}`, 'bind 127.0.0.1', monitor, patience, ''].join('\n'));
+    server.daemon.start(findProgram('redis-server', 'redis-server'), [file, '--sentinel']);
+    server.version = await waitFor('Sentinel to answer', () => server.ask());
+    return server;
+  }
+
+  /** Sends one command on a connection of its own. */
+  async send(...words: (string | number)[]): Promise<unknown> {
+    const client = await connectRedis(this.port);
+    return client.sendCommand(words.map(String)).finally(() => client.destroy());
   }
 
   close(): Promise<void> {

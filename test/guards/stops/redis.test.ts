@@ -1,4 +1,4 @@
-/** The guide's debit in Redis, with both drivers, is stopped at every message. */
+/** The guide's debit in Redis, with the defaults of both drivers, is stopped at every message. */
 import { mkdirSync, symlinkSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { Teardown } from '../../clients/teardown.js';
@@ -12,7 +12,7 @@ import { FRAMINGS } from './message-proxy.js';
 import { commandFor, startHolder } from './programs.js';
 
 const [forNodeRedis = '', forIoredis = '', debit = ''] = examplesIn('Redis', 'ts');
-const IOREDIS = `import { Redis } from 'ioredis'; ${forIoredis}`;
+const IOREDIS = `import { Redis } from 'ioredis'; const redis = new Redis(url); ${forIoredis}`;
 const NODE_REDIS = `import { createClient } from '@redis/client';
   const redis = await createClient({ url }).on('error', () => {}).connect();
   ${forNodeRedis.replace(/await guard.*/, '')}`;
@@ -70,8 +70,3 @@ for (const [name, driver] of Object.entries({ ioredis: IOREDIS, 'node-redis': NO
     t.match(await holder.debit(7), /^failed: UNKNOWN_OUTCOME/);
   });
 }
-
-t.test("with ioredis's defaults, a debit is stored twice", { timeout: 0 }, async (t) => {
-  const faults = await faultsOf(t, IOREDIS.replace(/\{ autoResend.*\}/, '{}'));
-  t.match(faults.join('\n'), /cut at message \d+ stores 2 debits: .*ok; the rival: none/);
-});

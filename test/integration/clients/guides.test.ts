@@ -144,7 +144,8 @@ t.test('the documented call of the Redis script refuses a stale token', async (t
   const shell = (line: string) =>
     run('sh', ['-c', line.replace('redis-cli', `redis-cli -p ${redis.port}`)]);
   t.equal(await shell(call), '1\n0\n0\nOK\n');
-  t.equal(await shell(call.replace(' 41 ', ' 40 ').replace('120', '7')), '0\n41\n1\n');
+  const stale = await shell(call.replace(' 41 ', ' 40 ').replace('120', '7'));
+  t.equal(stale.trim(), 'STALE_TOKEN the mark is 41');
   t.equal(await shell('redis-cli GET cursor'), '120\n');
 });
 

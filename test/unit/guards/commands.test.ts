@@ -14,19 +14,20 @@ import { useVirtualTime } from '../virtual-time.js';
 import { MockS3 } from './mock-s3.js';
 
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
-const RAISE = ['raise', 'jobs/7', '--token', '42'];
+const RAISE = ['raise', 'jobs/7', '--token', '42', '--allow-new-mark'];
 const COMMANDS = [RAISE, ['show', 'jobs/7'], ['migrate']];
 
-t.test('raise names the place of the mark, and warns when there was none', async (t) => {
+t.test('raise names the place of the mark, and creates one only if asked', async (t) => {
   const file = path.join(t.testdir(), 'marks.sqlite');
   const location = `table holdfast_marks in ${file}`;
   await runPatiently(['migrate', '--sqlite', file]);
+  for (const attempt of ['first', 'second']) {
+    const refused = await runPatiently(['raise', 'jobs/7', '--token', '42', '--sqlite', file]);
+    const err = containing(`no mark was found in ${location}`);
+    matchExactly(t, refused, { status: 69, out: /^$/, err }, attempt);
+  }
   const first = await runPatiently([...RAISE, '--sqlite', file]);
-  matchExactly(t, first, {
-    status: 0,
-    out: containing(location),
-    err: containing(`no mark was found in ${location}`),
-  });
+  matchExactly(t, first, { status: 0, out: containing(location), err: /^$/ });
   const second = await runPatiently([...RAISE, '--sqlite', file, '--json']);
   matchExactly(t, JSON.parse(second.out), { fencing_token: 42, location, had_mark: true });
   t.equal(second.err, '');
