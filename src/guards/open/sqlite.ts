@@ -1,11 +1,19 @@
 /**
  * Opens the SQLite guard of a `holdfast guard` command. SQLite blocks the event loop while it waits
  * for a lock, so no timer can end the wait; each statement gets the time that is left instead.
- * Opening creates the table of marks if the file has none.
+ *
+ * Only `migrate` and a barrier create the table of marks, because a write proxy starts on any file
+ * that has it. Only `migrate` refuses a network file system.
  */
 import path from 'node:path';
+import { checkName } from '../../client/options.js';
 import type { Deadline } from '../deadline.js';
-import { type SqliteDatabase, SqliteGuard } from '../sqlite/sqlite-guard.js';
+import { checkToken, markOf } from '../fence.js';
+import type { Guard } from '../guard.js';
+import type { SqliteDatabase } from '../sqlite/database.js';
+import { checkIsLocal, configure, weaknessesOf } from '../sqlite/durability.js';
+import { MarksTable } from '../sqlite/marks-table.js';
+import { Tally } from '../tally.js';
 import type { OpenGuard } from './opened.js';
 
 /** Wraps the database so that every lock wait ends at the deadline. */
@@ -21,18 +29,43 @@ export function locateMarks(file: string): string {
   return `table holdfast_marks in ${path.resolve(file)}`;
 }
 
+function guardOf(marks: MarksTable): Guard {
+  const tally = new Tally('sqlite');
+  return {
+    tally,
+    mark: async (lock) => {
+      checkName(lock);
+      return marks.exists() ? marks.read(lock) : markOf(lock, { token: 0 }, 0);
+    },
+    raise: async (lock, token) => {
+      checkName(lock);
+      checkToken(token);
+      marks.create();
+      marks.raise(lock, token);
+      const mark = marks.read(lock);
+      tally.onRaised({ lock, token }, mark.token);
+      return mark;
+    },
+  };
+}
+
 export function openSqlite(
   database: SqliteDatabase & { close(): void },
   file: string,
   deadline: Deadline,
 ): OpenGuard {
   try {
-    const guard = new SqliteGuard(boundedDatabase(database, deadline)); // creates its table
+    const bounded = boundedDatabase(database, deadline);
+    configure(bounded);
+    const marks = new MarksTable(bounded);
     return {
-      guard,
+      guard: guardOf(marks),
       locate: () => locateMarks(file),
-      migrate: async () => undefined,
-      weaknesses: () => guard.weaknesses(),
+      migrate: async () => {
+        checkIsLocal(bounded);
+        marks.create();
+      },
+      weaknesses: async () => weaknessesOf(bounded),
       close: () => database.close(),
     };
   } catch (error) {

@@ -5,38 +5,27 @@
 import { brand } from '../../client/brand.js';
 import { badRequest, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
-import {
-  checkBoolean,
-  checkFunction,
-  checkMethods,
-  checkObject,
-  checkTimeout,
-} from '../arguments.js';
+import { AcceptedTokens, lostMark } from '../accepted-tokens.js';
+import { checkBoolean, checkFunction, checkMethods, checkObject } from '../arguments.js';
 import {
   checkFence,
   checkToken,
   type Fence,
   type FenceVerdict,
+  highestMark,
   judgeFence,
   type Mark,
-  markOf,
   mayWrite,
 } from '../fence.js';
 import type { Guard } from '../guard.js';
 import { endedTransaction, StaleTokenError, warnOfEnd } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
+import { rollBack, type SqliteDatabase } from './database.js';
+import { checkIsLocal, configure, weaknessesOf } from './durability.js';
+import { MarksTable } from './marks-table.js';
+import { WorkView } from './work-view.js';
 
-/** A prepared statement of node:sqlite or better-sqlite3. */
-export interface SqliteStatement {
-  get(...values: (string | number)[]): unknown;
-  run(...values: (string | number)[]): unknown;
-}
-
-/** An open database: `DatabaseSync` of node:sqlite, or a compatible object. */
-export interface SqliteDatabase {
-  exec(text: string): unknown;
-  prepare(text: string): SqliteStatement;
-}
+export type { SqliteDatabase, SqliteStatement } from './database.js';
 
 export interface SqliteGuardOptions {
   readonly observer?: GuardObserver;
@@ -45,7 +34,10 @@ export interface SqliteGuardOptions {
    * `busy_timeout` if that is longer.
    */
   readonly busyMsMax?: number;
-  /** Runs the work of a shared fence with `PRAGMA query_only`, so writes fail. Default false. */
+  /**
+   * A write under a shared fence fails with BAD_REQUEST. Default true. With false, two readers can
+   * overwrite each other's writes.
+   */
   readonly refuseSharedWrites?: boolean;
 }
 
@@ -57,64 +49,47 @@ const DEFERRING = ['AsyncFunction', 'AsyncGeneratorFunction', 'GeneratorFunction
 const RESOURCE = 'sqlite';
 /** It ends with the guard's transaction, so after `COMMIT; BEGIN` in the work it is missing. */
 const SAVEPOINT = 'holdfast_admitted';
-const BUSY_MS_DEFAULT = 10_000;
-/** Values of `PRAGMA synchronous`, by their number. */
-const SYNCHRONOUS = ['OFF', 'NORMAL', 'FULL', 'EXTRA'];
-
-const TABLE = `CREATE TABLE IF NOT EXISTS holdfast_marks (
-  lock_name TEXT COLLATE BINARY PRIMARY KEY,
-  token INTEGER NOT NULL,
-  refused INTEGER NOT NULL DEFAULT 0
-) WITHOUT ROWID`;
-const READ = 'SELECT token, refused FROM holdfast_marks WHERE lock_name = ?';
-const RAISE = `INSERT INTO holdfast_marks (lock_name, token) VALUES (?, ?)
-  ON CONFLICT (lock_name) DO UPDATE SET token = max(token, excluded.token)`;
-const REFUSE = `INSERT INTO holdfast_marks (lock_name, token, refused) VALUES (?, 0, 1)
-  ON CONFLICT (lock_name) DO UPDATE SET refused = refused + 1`;
-
-/** The first reader creates this table, so that opening an existing file writes nothing. */
-const SHARED_TABLE = `CREATE TABLE IF NOT EXISTS holdfast_shared_marks (
-  lock_name TEXT COLLATE BINARY PRIMARY KEY,
-  token INTEGER NOT NULL
-) WITHOUT ROWID`;
-const FIND_SHARED_TABLE = "SELECT 1 FROM sqlite_master WHERE name = 'holdfast_shared_marks'";
-const READ_SHARED = 'SELECT token FROM holdfast_shared_marks WHERE lock_name = ?';
-const RAISE_SHARED = `INSERT INTO holdfast_shared_marks (lock_name, token) VALUES (?, ?)
-  ON CONFLICT (lock_name) DO UPDATE SET token = max(token, excluded.token)`;
+/** SQLite's message for a write under `PRAGMA query_only`. Drivers differ in their codes. */
+const READ_ONLY = 'attempt to write a readonly database';
 
 export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements Guard {
   readonly tally: Tally;
   readonly #database: D;
+  readonly #marks: MarksTable;
+  readonly #view: WorkView<D>;
+  readonly #accepted = new AcceptedTokens();
   readonly #refusesSharedWrites: boolean;
 
-  /** @param database an open database. Several processes may share its file. */
+  /**
+   * Creates the table of marks. Throws BAD_REQUEST for a file on NFS or SMB.
+   *
+   * @param database an open database. Several processes may share its file.
+   */
   constructor(database: D, options: SqliteGuardOptions = {}) {
     checkMethods('database', database, ['exec', 'prepare']);
     checkObject('options', options);
     this.#database = database;
-    const { refuseSharedWrites = false } = options;
+    const { refuseSharedWrites = true } = options;
     this.#refusesSharedWrites = checkBoolean('refuseSharedWrites', refuseSharedWrites);
     this.tally = new Tally(RESOURCE, options.observer);
-    const busyMs =
-      options.busyMsMax === undefined
-        ? Math.max(BUSY_MS_DEFAULT, Number(this.#pragma('busy_timeout', 'timeout') ?? 0))
-        : checkTimeout('busyMsMax', options.busyMsMax, 0);
-    database.exec(`PRAGMA busy_timeout = ${busyMs}`);
-    // The default journal commits by deleting a file, and only EXTRA, the highest level, syncs the
-    // directory after that. fullfsync makes macOS flush the drive's cache; others ignore it.
-    database.exec('PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON');
-    database.exec(TABLE);
+    configure(database, options.busyMsMax);
+    checkIsLocal(database);
+    this.#view = WorkView.of(database);
+    this.#marks = new MarksTable(database);
+    this.#marks.create();
   }
 
   /**
    * Runs `work` in a transaction that has passed the check, and commits. Throws StaleTokenError
    * before `work` is called, or the error of `work` after a rollback. A shared token stays recorded
    * after a rollback, because the caller may still use what it has read. Throws UNKNOWN_OUTCOME if
-   * `work` returns after it has ended the transaction.
+   * `work` returns after it has ended the transaction, and CONFLICT if the file has lost a mark that
+   * this guard stored for the fence.
    *
    * `work` must be synchronous, because the whole file is locked meanwhile. An `async` function is
    * rejected with BAD_REQUEST and not called. Another function that returns a promise gets
-   * BAD_REQUEST after a rollback, and its later writes are not fenced.
+   * BAD_REQUEST after a rollback. `work` gets a view of the database, which throws BAD_REQUEST
+   * outside a guarded transaction, as do its statements.
    *
    * @example
    * guard.transaction(fenceOf(lease), (database) => {
@@ -133,57 +108,28 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
       result = this.#runWork(checked, work);
       database.exec('COMMIT');
     } catch (error) {
-      this.#rollBack(error);
+      rollBack(this.#database, error);
       throw error;
     }
+    this.#accepted.remember(checked);
     this.tally.onAccepted(checked, seen);
     return result;
   }
 
   async raise(lock: string, token: number): Promise<Mark> {
-    this.#database.prepare(RAISE).run(checkName(lock), checkToken(token));
+    this.#marks.raise(checkName(lock), checkToken(token));
     const mark = await this.mark(lock);
     this.tally.onRaised({ lock, token }, mark.token);
     return mark;
   }
 
   async mark(lock: string): Promise<Mark> {
-    return this.#read(checkName(lock));
+    return this.#marks.read(checkName(lock));
   }
 
   /** The settings of this connection that could lose a mark, one sentence each. */
   async weaknesses(): Promise<string[]> {
-    if (this.#pragma('database_list', 'file') === '') {
-      return ['the database is in memory or temporary: marks are lost when it is closed'];
-    }
-    const found: string[] = [];
-    const journal = this.#pragma('journal_mode');
-    if (journal === 'off' || journal === 'memory') {
-      found.push(`journal_mode is ${journal}: a crash during a write can corrupt the marks`);
-    }
-    const level = Number(this.#pragma('synchronous'));
-    const wanted = journal === 'delete' ? 'EXTRA' : 'FULL';
-    if (level < SYNCHRONOUS.indexOf(wanted)) {
-      const setting = `synchronous is ${SYNCHRONOUS[level]}, not ${wanted}`;
-      found.push(`${setting}: the last marks can be lost in a power failure`);
-    }
-    return found;
-  }
-
-  #pragma(name: string, column: string = name): unknown {
-    return Reflect.get(Object(this.#database.prepare(`PRAGMA ${name}`).get()), column);
-  }
-
-  #read(lock: string): Mark {
-    const row = this.#database.prepare(READ).get(lock) as Mark | undefined;
-    const marks = { token: Number(row?.token ?? 0), sharedToken: this.#readShared(lock) };
-    return markOf(lock, marks, Number(row?.refused ?? 0));
-  }
-
-  #readShared(lock: string): number {
-    if (!this.#database.prepare(FIND_SHARED_TABLE).get()) return 0;
-    const row = this.#database.prepare(READ_SHARED).get(lock) as { token: number } | undefined;
-    return Number(row?.token ?? 0);
+    return weaknessesOf(this.#database);
   }
 
   /** Invariant: it returns only if the transaction that passed the check is still open. */
@@ -192,7 +138,7 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     this.#database.exec(`SAVEPOINT ${SAVEPOINT}`);
     let result: T;
     try {
-      result = isReadOnly ? this.#readOnly(work) : work(this.#database);
+      result = isReadOnly ? this.#readOnly(fence, work) : this.#view.run(work);
       if (isThenable(result)) throw refusalOfPromise(result);
     } catch (error) {
       // SQLite itself rolls back after some errors, such as a full disk, so the error is kept.
@@ -213,13 +159,16 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     }
   }
 
-  #readOnly<T>(work: (database: D) => T): T {
-    const former = Number(this.#pragma('query_only'));
+  /** `query_only` was off before, because BEGIN IMMEDIATE fails under it. */
+  #readOnly<T>(fence: Required<Fence>, work: (database: D) => T): T {
     this.#database.exec('PRAGMA query_only = 1');
     try {
-      return work(this.#database);
+      return this.#view.run(work);
+    } catch (error) {
+      const isWrite = String(Reflect.get(Object(error), 'message')).includes(READ_ONLY);
+      throw isWrite ? refusalOfSharedWrite(fence, error) : error;
     } finally {
-      this.#database.exec(`PRAGMA query_only = ${former}`);
+      this.#database.exec('PRAGMA query_only = 0');
     }
   }
 
@@ -234,10 +183,10 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
       const verdict = this.#check(fence);
       seen = verdict.seen;
       if (verdict.isAccepted) return seen;
-      this.#database.prepare(REFUSE).run(fence.lock);
+      this.#marks.countRefusal(fence.lock);
       this.#database.exec('COMMIT');
     } catch (error) {
-      this.#rollBack(error);
+      rollBack(this.#database, error);
       throw error;
     }
     this.tally.onRefused(fence, seen);
@@ -247,32 +196,32 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
   /** Judges the fence in the open transaction, and stores the marks that follow. */
   #check(fence: Required<Fence>): FenceVerdict {
     const database = this.#database;
-    const before = this.#read(fence.lock);
+    const before = this.#marks.read(fence.lock);
+    const floor = this.#accepted.floorOf(fence);
+    if (highestMark(before) < floor) throw lostMark(RESOURCE, fence, floor, highestMark(before));
     const verdict = judgeFence(before, fence.token, fence.kind);
     const { token, sharedToken } = verdict.marks;
-    if (token > before.token) database.prepare(RAISE).run(fence.lock, token);
+    if (token > before.token) this.#marks.raise(fence.lock, token);
     if (sharedToken === (before.sharedToken ?? 0)) return verdict;
-    database.exec(SHARED_TABLE);
-    database.prepare(RAISE_SHARED).run(fence.lock, sharedToken);
+    this.#marks.raiseShared(fence.lock, sharedToken);
     // The shared mark must outlast a rollback of the work. A newer writer may come in between the
     // two transactions, so the fence is judged again.
     database.exec('COMMIT');
+    this.#accepted.remember(fence);
     database.exec('BEGIN IMMEDIATE');
-    return judgeFence(this.#read(fence.lock), fence.token, fence.kind);
-  }
-
-  #rollBack(reason: unknown): void {
-    try {
-      this.#database.exec('ROLLBACK');
-    } catch (error) {
-      suppress(reason, error); // after some errors SQLite has already rolled back
-    }
+    return judgeFence(this.#marks.read(fence.lock), fence.token, fence.kind);
   }
 }
 brand(SqliteGuard, 'SqliteGuard');
 
+function refusalOfSharedWrite({ lock, token }: Fence, cause: unknown): Error {
+  const given = `a write needs an exclusive fence, but token ${token} of lock ${lock} is shared`;
+  const advice = 'upgrade the lease and take its fence again';
+  return Object.assign(badRequest('kind', `${given}; ${advice}`), { cause });
+}
+
 function refusalOfPromise(promise: unknown): Error {
-  const message = 'work must be synchronous, gave a promise: its later writes are not fenced';
+  const message = 'work must be synchronous, gave a promise: its transaction was rolled back';
   const refusal = badRequest('work', message);
   // Only for real promises: calling `then` on a query builder would start its query.
   if (promise instanceof Promise) promise.catch((error: unknown) => suppress(refusal, error));

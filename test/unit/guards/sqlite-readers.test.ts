@@ -4,6 +4,7 @@ import { DatabaseSync } from '@photostructure/sqlite';
 import t, { type Test } from 'tap';
 import type { Fence } from '../../../src/guards/fence.js';
 import { SqliteGuard, type SqliteGuardOptions } from '../../../src/guards/sqlite/sqlite-guard.js';
+import { NEEDS_EXCLUSIVE } from '../../guards/fences.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
 const writer = (token: number): Fence => ({ lock: 'l', token });
@@ -40,10 +41,10 @@ t.test('a reader whose work fails is recorded all the same', async (t) => {
   t.throws(() => add(writer(5)), { code: 'STALE_TOKEN', seen: 8 });
 });
 
-t.test('a shared fence may write unless refuseSharedWrites is set', async (t) => {
-  t.doesNotThrow(() => start(t).add(reader(8)));
-  const { database, read, add } = start(t, { refuseSharedWrites: true });
-  t.throws(() => add(reader(8)), /readonly/);
+t.test('a shared fence may not write unless refuseSharedWrites is false', async (t) => {
+  t.doesNotThrow(() => start(t, { refuseSharedWrites: false }).add(reader(8)));
+  const { database, read, add } = start(t);
+  t.throws(() => add(reader(8)), NEEDS_EXCLUSIVE);
   t.equal(read(reader(8)), 0);
   add(writer(9));
   t.equal(read(reader(9)), 1, 'the connection can write again');
