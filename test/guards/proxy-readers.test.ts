@@ -1,44 +1,11 @@
 /** Readers at the write proxy, in front of a real HTTP service. */
-import { createServer, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { DatabaseSync } from '@photostructure/sqlite';
-import t, { type Test } from 'tap';
-import type { Fence } from '../../src/guards/fence.js';
-import { WriteProxy, type WriteProxyOptions } from '../../src/guards/proxy/write-proxy.js';
+import t from 'tap';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { LOCK, reader, writer } from './fences.js';
+import { startProxied as start } from './proxied-service.js';
 import { releasedGuards } from './released-guards.js';
-
-/** The service keeps requests for /held unanswered, and answers others with its count of PUTs. */
-async function start(t: Test, options: Partial<WriteProxyOptions> = {}, Version = WriteProxy) {
-  const held: ServerResponse[] = [];
-  let puts = 0;
-  const service = createServer((request, response) => {
-    if (request.url === '/held') return void held.push(response);
-    if (request.method === 'PUT') puts += 1;
-    response.end(String(puts));
-  });
-  await new Promise<void>((resolve) => service.listen(0, '127.0.0.1', resolve));
-  const upstream = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
-  const all = { upstream, database: new DatabaseSync(':memory:'), upstreamMsMax: 600_000 };
-  const proxy = await Version.start({ ...all, ...options }, '127.0.0.1', 0);
-  t.teardown(async () => {
-    await proxy.close();
-    service.close().closeAllConnections();
-  });
-  const send = async (method: string, { lock, token, kind }: Fence, target = '/') => {
-    const headers: Record<string, string> = { 'holdfast-lock': lock, 'holdfast-token': `${token}` };
-    if (kind !== undefined) headers['holdfast-kind'] = kind;
-    const response = await fetch(`http://127.0.0.1:${proxy.port}${target}`, { method, headers });
-    return `${response.status} ${await response.text()}`;
-  };
-  const finishPut = (): void => {
-    puts += 1;
-    held[0]?.end();
-  };
-  return { proxy, held, send, finishPut };
-}
 
 t.test('a GET with a shared fence is checked and shuts out older writers', async (t) => {
   const { send } = await start(t);
@@ -47,9 +14,61 @@ t.test('a GET with a shared fence is checked and shuts out older writers', async
   t.match(await send('PUT', writer(5)), /^410 .*"seen":8/);
   t.equal(await send('GET', reader(7)), '200 1');
   t.match(await send('GET', reader(4)), /^410 .*"seen":5/);
-  t.equal(await send('GET', writer(4)), '200 1', 'an exclusive GET is not checked');
   t.match(await send('GET', { ...reader(8), kind: 'Shared' as 'shared' }), /^400 /);
   t.equal(await send('PUT', writer(9)), '200 2');
+});
+
+t.test('a read without a kind is checked as shared, and its holder can write', async (t) => {
+  const { send } = await start(t);
+  await send('PUT', writer(5));
+  for (const method of ['GET', 'HEAD', 'OPTIONS']) t.match(await send(method, writer(4)), /^410 /);
+  t.equal(await send('GET', writer(8)), '200 1');
+  t.match(await send('PUT', writer(5)), /^410 .*"seen":8/, 'the former holder');
+  t.equal(await send('GET', writer(7)), '200 1', 'an older reader');
+  t.equal(await send('PUT', writer(8)), '200 2');
+  t.equal(await send('GET', writer(8)), '200 2');
+});
+
+t.test('a read that says it is exclusive must reach both marks', async (t) => {
+  const { send } = await start(t);
+  await send('GET', reader(8));
+  t.match(await send('GET', { ...writer(7), kind: 'exclusive' }), /^410 .*"seen":8/);
+  t.equal(await send('GET', { ...writer(9), kind: 'exclusive' }), '200 0');
+  t.match(await send('GET', reader(8)), /^410 .*"seen":9/);
+  t.equal(await send('PUT', writer(9)), '200 1');
+});
+
+t.test('a read with a part of a fence is refused, and one without any passes', async (t) => {
+  const { proxy } = await start(t);
+  proxy.flights.quarantine(writer(5), 'PUT /', 'timeout');
+  const statusOf = async (headers: Record<string, string>): Promise<number> =>
+    (await fetch(`http://127.0.0.1:${proxy.port}/`, { headers })).status;
+  for (const headers of [
+    { 'holdfast-lock': LOCK },
+    { 'holdfast-token': '8' },
+    { 'holdfast-kind': 'exclusive' },
+    { 'holdfast-lock': '', 'holdfast-token': '' },
+    { 'holdfast-lock': LOCK, 'holdfast-token': 'undefined' },
+    { 'holdfast-lock': '%ff', 'holdfast-token': '8' },
+  ]) {
+    t.equal(await statusOf(headers), 400, JSON.stringify(headers));
+  }
+  t.equal(await statusOf({}), 200);
+});
+
+t.test('a read that a newer write overlaps is refused, and does not delay it', async (t) => {
+  const { proxy, held, send, finishPut } = await start(t);
+  const overlapped = send('GET', reader(8), '/held');
+  await waitFor('the read to reach the service', () => held.length === 1);
+  t.equal(await send('PUT', writer(9)), '200 1');
+  finishPut();
+  t.match(await overlapped, /^410 .*"seen":9/);
+  const beside = send('GET', reader(10), '/held');
+  await waitFor('the next read to reach the service', () => held.length === 2);
+  await send('GET', reader(11));
+  held[1]?.end('read');
+  t.equal(await beside, '200 read', 'a newer reader changes nothing');
+  matchExactly(t, proxy.tally, { accepted: 3, refused: 1 });
 });
 
 t.test('a reader waits for the write in flight', async (t) => {
@@ -79,9 +98,9 @@ t.test('a reader is refused while an unanswered write may still land', async (t)
   t.match(await send('GET', reader(8)), /^503 .*QUARANTINED/);
 });
 
-t.test('a write with a shared fence passes unless refuseSharedWrites is set', async (t) => {
-  t.equal(await (await start(t)).send('PUT', reader(8)), '200 1');
-  const { send } = await start(t, { refuseSharedWrites: true });
+t.test('a write with a shared fence is refused unless refuseSharedWrites is false', async (t) => {
+  t.equal(await (await start(t, { refuseSharedWrites: false })).send('PUT', reader(8)), '200 1');
+  const { send } = await start(t);
   t.match(await send('PUT', reader(8)), /^400 .*needs an exclusive fence/);
   t.equal(await send('GET', reader(8)), '200 0');
   t.equal(await send('PUT', writer(9)), '200 1');
@@ -95,6 +114,10 @@ t.test('the marks and quarantines of the released proxy open, and the reverse', 
   const now = await start(t, { database });
   t.match(await now.send('PUT', writer(4)), /^410 /);
   t.match(await now.send('PUT', writer(4, 'stuck')), /^503 /);
+  await now.send('PUT', writer(1, 'queued'), '/status/202');
+  t.match(await old.send('PUT', writer(2, 'queued')), /^503 .*status 202/);
+  old.proxy.flights.recover();
+  t.strictSame(now.proxy.flights.liftStatus(202), ['queued']);
   await now.send('GET', reader(8));
   t.match(await old.send('PUT', writer(6)), /^410 .*"seen":8/);
   matchExactly(t, await old.proxy.flights.mark(LOCK), { token: 5, sharedToken: 8 });

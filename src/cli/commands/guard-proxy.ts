@@ -7,6 +7,8 @@ import { type HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { Deadline } from '../../guards/deadline.js';
 import { highestMark } from '../../guards/fence.js';
 import { openDatabase } from '../../guards/open-guard.js';
+import { STATUS_GREATEST, STATUS_LEAST } from '../../guards/proxy/final-statuses.js';
+import type { FlightLog } from '../../guards/proxy/flight-log.js';
 import type { RefusalBatches } from '../../guards/refusals.js';
 import type { GuardObserver } from '../../guards/tally.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
@@ -19,23 +21,16 @@ import {
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { messageWithHint } from '../../ops/terminal/error-hints.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
-import { anyText, FILE, optional, TIME, toggle } from '../../ops/terminal/flag-rows.js';
+import { anyText, FILE, optional, repeated, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseEndpoint, parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
-import { giveTo, ownerFor } from '../../storage/ownership.js';
-import {
-  asGuardFailure,
-  noMarkWarning,
-  requireFile,
-  TIMEOUT_OPTION,
-  withDeadline,
-} from './guard-store.js';
+import { asGuardFailure, TIMEOUT_OPTION, withDeadline } from './guard-store.js';
 
 const MARKS_OPTION: OptionSpec = optional(
   'marks',
   FILE,
-  'the SQLite file for marks and quarantines; one per proxy',
+  'the SQLite file for marks and quarantines, from `guard migrate`; one per proxy',
 );
 const LISTEN_DEFAULT = '127.0.0.1:8081';
 const UPSTREAM_TIMEOUT_DEFAULT = '30s';
@@ -46,15 +41,31 @@ function marksFileOf(input: CommandInput): string {
   return file;
 }
 
+/** Never creates the file, because a proxy on a new one would forget marks and quarantines. */
 async function openMarks(file: string) {
+  const { NO_MARKS_ADVICE } = await import('../../guards/proxy/flight-log.js');
   try {
-    const owner = existsSync(file) ? null : ownerFor(file);
-    const database = await openDatabase(file);
-    giveTo(owner, file);
-    return database;
+    if (existsSync(file)) return await openDatabase(file);
   } catch (error) {
     throw new CliError('GUARD_FAILED', `${file}: ${(error as Error).message}`, { store: 'sqlite' });
   }
+  const message = `${file} is not there; ${NO_MARKS_ADVICE}`;
+  throw new CliError('GUARD_FAILED', message, { store: 'sqlite' });
+}
+
+function parseStatus(option: string, text: string): number {
+  return parseWhole(option, text, STATUS_LEAST, STATUS_GREATEST);
+}
+
+function finalStatusesOf(input: CommandInput): number[] {
+  const words = input.list('final-statuses').flatMap((text) => text.split(','));
+  return words.map((word) => parseStatus('--final-statuses', word.trim()));
+}
+
+function refusesSharedWrites(input: CommandInput): boolean {
+  if (!input.flag('no-refuse-shared-writes')) return true;
+  if (!input.flag('refuse-shared-writes')) return false;
+  throw new OptionError('--refuse-shared-writes', 'give it or its --no- form, not both');
 }
 
 function upstreamOf(input: CommandInput): string {
@@ -115,7 +126,7 @@ function observerOf(input: CommandInput, reporting: Reporting | null): GuardObse
       reporting?.refusals.onRefused(event);
     },
     onUnknown: ({ lock }) =>
-      input.output.note(`lock ${lock} is in quarantine: the upstream did not answer`),
+      input.output.note(`lock ${lock} is in quarantine: a write got no final answer`),
   };
 }
 
@@ -124,6 +135,10 @@ async function proxy(input: CommandInput): Promise<number> {
   const { host, port } = parseEndpoint('--listen', input.text('listen') ?? LISTEN_DEFAULT);
   const timeout = input.text('upstream-timeout') ?? UPSTREAM_TIMEOUT_DEFAULT;
   const upstreamMsMax = parseDuration('--upstream-timeout', timeout);
+  const rules = {
+    refuseSharedWrites: refusesSharedWrites(input),
+    finalStatuses: finalStatusesOf(input),
+  };
   const file = marksFileOf(input);
   const { WriteProxy } = await import('../../guards/proxy/write-proxy.js');
   const reporting = await openReporting(input);
@@ -131,9 +146,8 @@ async function proxy(input: CommandInput): Promise<number> {
   try {
     database = await openMarks(file);
     const stopped = untilStopped();
-    const refuseSharedWrites = input.flag('refuse-shared-writes');
     const observer = observerOf(input, reporting);
-    const options = { upstream, database, upstreamMsMax, refuseSharedWrites, observer };
+    const options = { upstream, database, upstreamMsMax, observer, ...rules };
     const running = await WriteProxy.start(options, host, port);
     const listen = `${host}:${running.port}`;
     const quarantined = running.flights.list().map(({ lock }) => lock);
@@ -149,25 +163,42 @@ async function proxy(input: CommandInput): Promise<number> {
   }
 }
 
-async function lift(input: CommandInput, deadline: Deadline): Promise<number> {
-  const name = input.args[0] ?? '';
+/** Runs `work` with the proxy's file, whose waits end at the deadline. */
+async function withFlights(
+  input: CommandInput,
+  deadline: Deadline,
+  work: (flights: FlightLog, location: string) => Promise<void>,
+): Promise<number> {
+  const file = marksFileOf(input);
+  const { FlightLog: Log } = await import('../../guards/proxy/flight-log.js');
+  const { boundedDatabase, locateMarks } = await import('../../guards/open/sqlite.js');
+  const database = await openMarks(file);
+  try {
+    await work(Log.open(boundedDatabase(database, deadline)), locateMarks(file));
+    return ExitCode.Ok;
+  } catch (error) {
+    throw asGuardFailure('sqlite', error);
+  } finally {
+    database.close();
+  }
+}
+
+function liftLock(input: CommandInput, deadline: Deadline, name: string): Promise<number> {
   const barrier = input.text('barrier');
   const token =
     barrier === undefined
       ? undefined
       : parseWhole('--barrier', barrier, 1, Number.MAX_SAFE_INTEGER);
-  const file = marksFileOf(input);
-  const { FlightLog } = await import('../../guards/proxy/flight-log.js');
-  const { boundedDatabase, locateMarks } = await import('../../guards/open/sqlite.js');
-  let database: Awaited<ReturnType<typeof openMarks>> | undefined;
-  try {
-    requireFile(file);
-    database = await openMarks(file);
-    const flights = new FlightLog(boundedDatabase(database, deadline));
+  return withFlights(input, deadline, async (flights, location) => {
     const hadMark = highestMark(await flights.mark(name)) > 0;
+    if (!hadMark && flights.find(name) === null) {
+      const message =
+        `lock ${name} has no mark and no quarantine in ${location}; check the name and --marks, ` +
+        'or create a mark with holdfast guard raise --allow-new-mark';
+      throw new CliError('GUARD_FAILED', message, { store: 'sqlite' });
+    }
     const lifted = await flights.lift(name, token);
     const mark = (await flights.mark(name)).token;
-    const location = locateMarks(file);
     const lines = [
       lifted === null
         ? `${name} is in no quarantine`
@@ -176,13 +207,29 @@ async function lift(input: CommandInput, deadline: Deadline): Promise<number> {
     if (token !== undefined) lines.push(`tokens below ${mark} are refused`, `mark  ${location}`);
     const json = { lock: name, lifted: lifted !== null, ...lifted };
     input.output.result({ ...json, fencing_token: mark, location, had_mark: hadMark }, lines);
-    if (!hadMark) input.output.note(noMarkWarning('sqlite', location));
-    return ExitCode.Ok;
-  } catch (error) {
-    throw asGuardFailure('sqlite', error);
-  } finally {
-    database?.close();
+  });
+}
+
+function liftStatus(input: CommandInput, deadline: Deadline, status: number): Promise<number> {
+  if (input.text('barrier') !== undefined) {
+    throw new OptionError('--barrier', 'give it with NAME, because a token belongs to one lock');
   }
+  return withFlights(input, deadline, async (flights, location) => {
+    const locks = flights.liftStatus(status);
+    const lines = locks.map((lock) => `${lock} is open again`);
+    if (locks.length === 0) lines.push(`no lock is in quarantine after status ${status}`);
+    input.output.result({ status, locks, location }, lines);
+  });
+}
+
+function lift(input: CommandInput, deadline: Deadline): Promise<number> {
+  const [name] = input.args;
+  const status = input.text('status');
+  if (status === undefined && name !== undefined) return liftLock(input, deadline, name);
+  if (status !== undefined && name === undefined) {
+    return liftStatus(input, deadline, parseStatus('--status', status));
+  }
+  throw new OptionError('NAME', 'give either the name of a lock or --status');
 }
 
 export const guardProxyCommands: readonly CommandSpec[] = [
@@ -192,10 +239,10 @@ export const guardProxyCommands: readonly CommandSpec[] = [
     summary: 'run a fencing proxy in front of an HTTP service, one write per lock at a time',
     details:
       'This is the weakest guard, because it checks only the requests that pass through it. A ' +
-      'write needs the headers holdfast-lock (percent-encoded) and holdfast-token. A ' +
-      'reader adds holdfast-kind: shared, and its GET is then checked too. If the ' +
-      'service does not answer a write, the lock is quarantined until `guard lift`. Runs until ' +
-      'SIGINT or SIGTERM.',
+      'write needs the headers holdfast-lock (percent-encoded) and holdfast-token, and a read ' +
+      'that has them is checked too. If the service does not answer a write, or gives a status ' +
+      'that is not final, such as 202, 502, 503 or 504, the lock is quarantined until ' +
+      '`guard lift`. Runs until SIGINT or SIGTERM.',
     arguments: [],
     options: [
       optional('upstream', anyText('URL'), 'the service, http://HOST:PORT'),
@@ -207,7 +254,20 @@ export const guardProxyCommands: readonly CommandSpec[] = [
         'how long the service may take to answer',
         UPSTREAM_TIMEOUT_DEFAULT,
       ),
-      toggle('refuse-shared-writes', 'answer 400 to a write that has holdfast-kind: shared'),
+      repeated(
+        'final-statuses',
+        anyText('LIST'),
+        'further statuses that end a write, such as 502,503; a write that takes effect ' +
+          'after one can overwrite a newer write',
+      ),
+      toggle(
+        'refuse-shared-writes',
+        'answer 400 to a write that has holdfast-kind: shared (default)',
+      ),
+      toggle(
+        'no-refuse-shared-writes',
+        'forward such a write, as for a POST that only reads; readers can then overwrite each other',
+      ),
       toggle(
         'report',
         'report refused writes to the cluster, for its audit stream, watches and metrics',
@@ -225,10 +285,12 @@ export const guardProxyCommands: readonly CommandSpec[] = [
   {
     path: ['guard', 'lift'],
     scope: 'local',
-    summary: 'end a lock’s quarantine at a write proxy, once the unanswered write cannot arrive',
-    arguments: [{ name: 'NAME', summary: 'the lock', isRequired: true }],
+    summary: 'end a lock’s quarantine at a write proxy, once its write can no longer take effect',
+    details: 'It fails for a lock that has neither a mark nor a quarantine in the file.',
+    arguments: [{ name: 'NAME', summary: 'the lock, unless you give --status', isRequired: false }],
     options: [
       MARKS_OPTION,
+      optional('status', anyText('STATUS'), 'end all quarantines that this HTTP status has caused'),
       optional('barrier', anyText('NUMBER'), 'raise the mark to this token first'),
       TIMEOUT_OPTION,
     ],
@@ -236,6 +298,10 @@ export const guardProxyCommands: readonly CommandSpec[] = [
       {
         args: 'guard lift jobs/7 --marks marks.sqlite --barrier 42',
         description: 'accept writes again, with tokens from 42 on',
+      },
+      {
+        args: 'guard lift --status 502 --marks marks.sqlite',
+        description: 'after a restart of the service behind a gateway',
       },
     ],
     run: (input) => withDeadline(input, (deadline) => lift(input, deadline)),

@@ -1,17 +1,18 @@
 /**
  * A durable record of the proxy's writes in flight, one row per lock.
  *
- * A row that remains after its deadline or a restart quarantines the lock. The write could still
- * arrive after a newer holder's, so writes are refused until an operator lifts the quarantine.
+ * A row that remains without a final answer quarantines the lock. The write could still arrive
+ * after a newer holder's, so writes are refused until an operator lifts the quarantine.
  */
+import { badRequest } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
-import { checkString } from '../arguments.js';
+import { checkMethods, checkString } from '../arguments.js';
 import { checkFence, type Fence, type Mark } from '../fence.js';
-import {
-  type SqliteDatabase,
-  SqliteGuard,
-  type SqliteGuardOptions,
-} from '../sqlite/sqlite-guard.js';
+import { rollBack, type SqliteDatabase } from '../sqlite/database.js';
+import { configure } from '../sqlite/durability.js';
+import { MarksTable } from '../sqlite/marks-table.js';
+import { SqliteGuard } from '../sqlite/sqlite-guard.js';
+import { checkStatus } from './final-statuses.js';
 
 /** A write whose outcome is unknown. */
 export interface Quarantine {
@@ -19,8 +20,10 @@ export interface Quarantine {
   readonly token: number;
   /** Method and path, for the operator. */
   readonly what: string;
-  /** `timeout`, `broken` or `restart`. */
+  /** `timeout`, `broken`, `restart`, or a status as in `status 502`. */
   readonly reason: string;
+  /** The upstream's status, if that has caused the quarantine. */
+  readonly status?: number;
 }
 
 const TABLE = `CREATE TABLE IF NOT EXISTS holdfast_flights (
@@ -32,17 +35,50 @@ const TABLE = `CREATE TABLE IF NOT EXISTS holdfast_flights (
 const START = 'INSERT INTO holdfast_flights (lock_name, token, what, reason) VALUES (?, ?, ?, ?)';
 const OVER = 'ON CONFLICT (lock_name) DO UPDATE SET reason = excluded.reason';
 const SELECT = 'SELECT lock_name AS lock, token, what, reason FROM holdfast_flights';
+const LOCKS_OF_REASON =
+  'SELECT json_group_array(lock_name) AS locks FROM holdfast_flights WHERE reason = ?';
 /** The `reason` of a write that is still in flight. */
 const UNDER_WAY = '';
+const LISTED_MAX = 1_000;
+
+/** What to do about a file without marks. */
+export const NO_MARKS_ADVICE =
+  'a proxy that has run before needs the file of that run; before the first run, create it with ' +
+  'holdfast guard migrate --sqlite FILE';
+
+/** The status is stored in the reason, so that every release reads and writes the same table. */
+export function reasonOfStatus(status: number): string {
+  return `status ${status}`;
+}
+
+function quarantineOf(row: unknown): Quarantine {
+  const stored = row as Quarantine;
+  const status = /^status (\d+)$/.exec(stored.reason)?.[1];
+  return status === undefined ? { ...stored } : { ...stored, status: Number(status) };
+}
 
 export class FlightLog {
   readonly guard: SqliteGuard;
   readonly #database: SqliteDatabase;
 
-  constructor(database: SqliteDatabase, options: SqliteGuardOptions = {}) {
-    this.guard = new SqliteGuard(database, options);
+  /** Creates the tables that the database lacks. */
+  constructor(database: SqliteDatabase) {
+    // Recording a reader's POST is a write to this file. The proxy decides whether it may be sent.
+    this.guard = new SqliteGuard(database, { refuseSharedWrites: false });
     this.#database = database;
     database.exec(TABLE);
+  }
+
+  /**
+   * Throws BAD_REQUEST `database` unless it has the table of marks. A new file may stand in for a
+   * lost one, as in a container without its volume, and would let every stale token through.
+   */
+  static open(database: SqliteDatabase): FlightLog {
+    checkMethods('database', database, ['exec', 'prepare']);
+    configure(database);
+    if (new MarksTable(database).exists()) return new FlightLog(database);
+    const given = 'the database has no table holdfast_marks';
+    throw badRequest('database', `${given}; ${NO_MARKS_ADVICE}, or with new SqliteGuard(database)`);
   }
 
   /** At startup, quarantines the writes that were in flight when the proxy last stopped. */
@@ -92,18 +128,18 @@ export class FlightLog {
 
   find(lock: string): Quarantine | null {
     const row = this.#database.prepare(`${SELECT} WHERE lock_name = ?`).get(checkName(lock));
-    return row === undefined ? null : { ...(row as Quarantine) };
+    return row === undefined ? null : quarantineOf(row);
   }
 
   /** Up to 1,000 quarantines and writes in flight, ordered by lock name. */
   list(): Quarantine[] {
     const found: Quarantine[] = [];
-    for (let after = ''; found.length < 1_000; after = found.at(-1)?.lock ?? '') {
+    for (let after = ''; found.length < LISTED_MAX; after = found.at(-1)?.lock ?? '') {
       const row = this.#database
         .prepare(`${SELECT} WHERE lock_name > ? ORDER BY lock_name LIMIT 1`)
         .get(after);
       if (row === undefined) break;
-      found.push({ ...(row as Quarantine) });
+      found.push(quarantineOf(row));
     }
     return found;
   }
@@ -117,6 +153,22 @@ export class FlightLog {
     if (barrierToken !== undefined) await this.guard.raise(lock, barrierToken);
     if (quarantine !== null) this.end(lock);
     return quarantine;
+  }
+
+  /** Ends every quarantine that this status has caused, and returns the names of their locks. */
+  liftStatus(status: number): string[] {
+    const reason = reasonOfStatus(checkStatus('status', status));
+    const database = this.#database;
+    database.exec('BEGIN IMMEDIATE');
+    try {
+      const { locks } = database.prepare(LOCKS_OF_REASON).get(reason) as { locks: string };
+      database.prepare('DELETE FROM holdfast_flights WHERE reason = ?').run(reason);
+      database.exec('COMMIT');
+      return JSON.parse(locks);
+    } catch (error) {
+      rollBack(database, error);
+      throw error;
+    }
   }
 
   mark(lock: string): Promise<Mark> {

@@ -6,6 +6,7 @@ import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:ht
 import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { badRequest } from '../../client/errors.js';
 import { wrongArgument } from '../arguments.js';
+import { STATUS_LEAST } from './final-statuses.js';
 
 export interface UpstreamAnswer {
   readonly status: number;
@@ -51,8 +52,6 @@ const READS = new Set(['GET', 'HEAD', 'OPTIONS']);
 /** With one of these headers, some services treat a read as a write. */
 const OVERRIDES = ['x-http-method-override', 'x-http-method', 'x-method-override'];
 const NOT_MODIFIED = 304;
-/** A lower status is informational or invalid, and not a final response. */
-const STATUS_LEAST = 200;
 /** Without keep-alive, so that no lingering connection can deliver a write late. */
 const SECURE_AGENT = new SecureAgent({ keepAlive: false });
 

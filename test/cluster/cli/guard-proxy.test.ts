@@ -2,14 +2,18 @@
  * `holdfast guard proxy` as a process before a small service: what it refuses is told to the
  * cluster, and what becomes of a write that is under way when the process is killed or ended.
  */
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
-import { KIND_HEADER, LOCK_HEADER, TOKEN_HEADER } from '../../../src/guards/proxy/write-proxy.js';
+import { KIND_HEADER, LOCK_HEADER, TOKEN_HEADER } from '../../../src/guards/proxy/fence-headers.js';
 import { startCluster } from '../../../src/testing/index.js';
 import { HoldingRelay } from '../../guards/holding-relay.js';
 import { PlainService } from '../../guards/resources/proxy-resource.js';
+import { runPatiently } from '../../guards/run-guard.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
@@ -28,7 +32,9 @@ async function startService(t: Test) {
     relay.close();
     await service.close();
   });
-  return { service, relay, marks: path.join(t.testdir({}), 'marks.sqlite') };
+  const marks = path.join(t.testdir({}), 'marks.sqlite');
+  await runPatiently(['migrate', '--sqlite', marks]);
+  return { service, relay, marks };
 }
 
 /** A running command, and what it said at its start. */
@@ -41,7 +47,7 @@ interface Running {
 
 async function startProxy(
   t: Test,
-  { relay, marks }: { relay: HoldingRelay; marks: string },
+  { relay, marks }: { relay: { readonly port: number }; marks: string },
   words: readonly string[] = [],
 ): Promise<Running> {
   const [port = 0] = await reservePorts(1);
@@ -97,14 +103,32 @@ t.test('with --report the cluster is told of every stale write, to the last', as
   );
 });
 
-t.test('with --refuse-shared-writes a reader can read but not write', async (t) => {
-  const { listen, put } = await startProxy(t, await startService(t), ['--refuse-shared-writes']);
+t.test('a reader can read but not write', async (t) => {
+  const { listen, put } = await startProxy(t, await startService(t));
   const headers = { [LOCK_HEADER]: 'a', [TOKEN_HEADER]: '8', [KIND_HEADER]: 'shared' };
   const send = (method: string) => fetch(`http://${listen}/value`, { method, headers });
   await put('a', 5, 'by the writer');
   t.equal((await send('PUT')).status, 400);
   t.equal(await (await send('GET')).text(), 'by the writer');
   matchExactly(t, await put('a', 5, 'late'), { status: 410, error: { seen: 8 } });
+});
+
+t.test('flags set whether a reader may write, and which statuses are final', async (t) => {
+  const headers = { [LOCK_HEADER]: 'a', [TOKEN_HEADER]: '8', [KIND_HEADER]: 'shared' };
+  const place = await startService(t);
+  const answering = createServer((_request, response) => response.writeHead(202).end());
+  await once(answering.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void answering.close());
+  const relay = answering.address() as AddressInfo;
+  const statusWith = async (...words: string[]): Promise<number> => {
+    const { cli, listen } = await startProxy(t, { ...place, relay }, words);
+    const { status } = await fetch(`http://${listen}/value`, { method: 'POST', headers });
+    cli.signal('SIGTERM');
+    await cli.ended;
+    return status;
+  };
+  t.equal(await statusWith('--refuse-shared-writes'), 400);
+  t.equal(await statusWith('--no-refuse-shared-writes', '--final-statuses', '503,202'), 202);
 });
 
 t.test('killed during a write, it starts with that lock in quarantine', async (t) => {

@@ -6,20 +6,17 @@ import { DatabaseSync } from '@photostructure/sqlite';
 import type { Fence } from '../../../src/guards/fence.js';
 import { checkFence } from '../../../src/guards/fence.js';
 import type { Guard } from '../../../src/guards/guard.js';
+import { KIND_HEADER, LOCK_HEADER, TOKEN_HEADER } from '../../../src/guards/proxy/fence-headers.js';
 import { FlightLog } from '../../../src/guards/proxy/flight-log.js';
 import { readBody } from '../../../src/guards/proxy/upstream.js';
-import {
-  KIND_HEADER,
-  LOCK_HEADER,
-  TOKEN_HEADER,
-  WriteProxy,
-} from '../../../src/guards/proxy/write-proxy.js';
+import { WriteProxy } from '../../../src/guards/proxy/write-proxy.js';
+import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
 import { StaleTokenError, unknownWrite } from '../../../src/guards/stale-token.js';
 import { type GuardObserver, Tally } from '../../../src/guards/tally.js';
 import type { Place, Resource, ResourceAccess } from '../resource.js';
 import { raceOn } from './sqlite-resource.js';
 
-/** An HTTP service that keeps what it is told: PUT and GET of any path; POST changes nothing. */
+/** An HTTP service that keeps what it is told: PUT and GET of any path. */
 export class PlainService {
   readonly values = new Map<string, string>();
   private readonly server: Server;
@@ -84,7 +81,7 @@ export class ProxyAccess implements ResourceAccess {
   }
 
   claim(fence: Fence): Promise<string> {
-    return this.send('POST', fence, '');
+    return this.send('GET', fence, null);
   }
 
   async read(): Promise<string> {
@@ -95,7 +92,7 @@ export class ProxyAccess implements ResourceAccess {
     // fetch keeps nothing that would hold a process
   }
 
-  private async send(method: string, fence: Fence, body: string): Promise<string> {
+  private async send(method: string, fence: Fence, body: string | null): Promise<string> {
     const { lock, token, kind } = checkFence(fence);
     const headers = {
       [LOCK_HEADER]: encodeURIComponent(lock),
@@ -120,7 +117,7 @@ export class ProxyAccess implements ResourceAccess {
     method: string,
     fence: Fence,
     headers: Record<string, string>,
-    body: string,
+    body: string | null,
   ): Promise<{ readonly status: number; readonly text: string }> {
     try {
       const response = await fetch(this.url, { method, headers, body });
@@ -136,6 +133,7 @@ export async function startProxy(directory: string): Promise<Resource> {
   await service.start();
   const database = new DatabaseSync(marksFileOf(directory));
   database.exec('PRAGMA journal_mode = WAL');
+  new SqliteGuard(database); // creates the table of marks
   const upstream = `http://127.0.0.1:${service.port}`;
   const proxy = await WriteProxy.start({ upstream, database }, '127.0.0.1', 0);
   const row = database.prepare('SELECT sqlite_version() AS version').get();

@@ -9,6 +9,7 @@ import t, { type Test } from 'tap';
 import { PROXY_REQUESTS_MAX } from '../../../src/guards/limits.js';
 import { BODY_BYTES_MAX } from '../../../src/guards/proxy/upstream.js';
 import { WriteProxy } from '../../../src/guards/proxy/write-proxy.js';
+import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { useVirtualTime } from '../virtual-time.js';
@@ -44,6 +45,7 @@ async function startServer(t: Test, reply: (socket: Socket) => string = () => OK
 async function startProxy(t: Test, upstreamPort: number, upstreamMsMax = 5_000) {
   useVirtualTime(t);
   const database = new DatabaseSync(':memory:');
+  new SqliteGuard(database); // creates the table of marks
   const upstream = `http://127.0.0.1:${upstreamPort}`;
   const options = { upstream, database, upstreamMsMax };
   const proxy = await WriteProxy.start(options, '127.0.0.1', 0);
@@ -250,7 +252,7 @@ t.test('a gateway error leaves the outcome of a write unknown', async (t) => {
   t.match(await ask(proxy.port, get('/value')), /^HTTP\/1\.1 504 .*no/s, 'a read gets it as it is');
   const text = await ask(proxy.port, get('/value', 'PUT', FENCE));
   matchExactly(t, bodyOf(text), { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
-  const row = { lock: 'a', token: 7, what: 'PUT /value', reason: 'timeout' };
+  const row = { lock: 'a', token: 7, what: 'PUT /value', reason: 'status 504', status: 504 };
   t.same(proxy.flights.list(), [row]);
   matchExactly(t, proxy.tally, { accepted: 0, unknown: 1 });
 });
@@ -284,6 +286,7 @@ t.test('a sent write whose end cannot be recorded has an unknown outcome', async
 
 t.test('an upstream is an origin, without path', async (t) => {
   const database = new DatabaseSync(':memory:');
+  new SqliteGuard(database); // creates the table of marks
   for (const upstream of ['http://h/x', 'http://h/?x', 'http://h/#x', 'ftp://h', 'h:80', '']) {
     const starting = WriteProxy.start({ upstream, database }, '127.0.0.1', 0);
     await t.rejects(starting, { code: 'BAD_REQUEST' }, upstream);
