@@ -266,7 +266,7 @@ export const guardProxyCommands: readonly CommandSpec[] = [
       ),
       toggle(
         'no-refuse-shared-writes',
-        'forward such a write, as for a POST that only reads; readers can then overwrite each other',
+        'forward such a write, as for a POST that only reads; readers can overwrite each other',
       ),
       toggle(
         'report',

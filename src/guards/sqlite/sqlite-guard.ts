@@ -83,8 +83,8 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
    * Runs `work` in a transaction that has passed the check, and commits. Throws StaleTokenError
    * before `work` is called, or the error of `work` after a rollback. A shared token stays recorded
    * after a rollback, because the caller may still use what it has read. Throws UNKNOWN_OUTCOME if
-   * `work` returns after it has ended the transaction, and CONFLICT if the file has lost a mark that
-   * this guard stored for the fence.
+   * `work` returns after it has ended the transaction, and CONFLICT if the file has lost a mark
+   * that this guard stored for the fence.
    *
    * `work` must be synchronous, because the whole file is locked meanwhile. An `async` function is
    * rejected with BAD_REQUEST and not called. Another function that returns a promise gets
