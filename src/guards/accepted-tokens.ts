@@ -35,13 +35,13 @@ export class AcceptedTokens {
 
   /** Call it once the store has committed the mark of this fence. */
   remember({ lock, token, kind }: Required<Fence>): void {
-    const isShared = kind === 'shared';
-    if (isShared && token < (this.#entryOf(lock)?.token ?? 0)) return;
+    // An older holder that passes after a loss must not hide it from the newer one.
+    if (token < (this.#entryOf(lock)?.token ?? 0)) return;
     if (this.#recent.size >= REMEMBERED_LOCKS_MAX / 2) {
       this.#earlier = this.#recent;
       this.#recent = new Map();
     }
-    this.#recent.set(lock, { token, isShared, floor: token });
+    this.#recent.set(lock, { token, isShared: kind === 'shared', floor: token });
   }
 
   #entryOf(lock: string): Entry | undefined {

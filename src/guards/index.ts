@@ -53,14 +53,9 @@ export {
   type PostgresTransactionOptions,
 } from './postgres/postgres-guard.js';
 export type { PostgresTimeouts } from './postgres/timeouts.js';
+export { KIND_HEADER, LOCK_HEADER, TOKEN_HEADER } from './proxy/fence-headers.js';
 export type { Quarantine } from './proxy/flight-log.js';
-export {
-  KIND_HEADER,
-  LOCK_HEADER,
-  TOKEN_HEADER,
-  WriteProxy,
-  type WriteProxyOptions,
-} from './proxy/write-proxy.js';
+export { WriteProxy, type WriteProxyOptions } from './proxy/write-proxy.js';
 export type { RedisCall, RedisWrite } from './redis/redis-call.js';
 export {
   RedisGuard,

@@ -109,18 +109,20 @@ async function sqliteFaults(t: Test): Promise<void> {
     const change = (text: string): string => {
       return text.includes(fault[1]) ? plant(text, fault) : text;
     };
-    const guard = new SqliteGuard({
-      exec: (text: string) => inner.exec(text),
-      prepare: (text: string) => inner.prepare(change(text)),
-    });
+    // A guard that remembered its tokens would report the fault itself, as a lost mark.
+    const newGuard = () =>
+      new SqliteGuard({
+        exec: (text: string) => inner.exec(text),
+        prepare: (text: string) => inner.prepare(change(text)),
+      });
     let present = '';
     const write = async (fence: Fence, value: string): Promise<void> => {
-      guard.transaction(fence, () => {
+      newGuard().transaction(fence, () => {
         present = value;
       });
     };
-    const check = (fence: Fence) => guard.transaction(fence, () => undefined);
-    const access = accessOf(guard, write, async () => present, check);
+    const check = (fence: Fence) => newGuard().transaction(fence, () => undefined);
+    const access = accessOf(newGuard(), write, async () => present, check);
     t.not((await differencesFromTheRule(access, 'planted')).length, 0, `sqlite: ${fault[0]}`);
     inner.close();
   }

@@ -181,7 +181,8 @@ t.test('an integer above 2^53 is exact, or an error', async (t) => {
 t.test('a lease whose mark was lost is refused, and a new one passes', async (t) => {
   const guard = newGuard();
   await guard.read(fence(5), batch('GET n'));
-  await send('HSET', MARK, 'token', 4);
+  await send('DEL', MARK);
+  await guard.read(fence(4), batch('GET n'));
   await t.rejects(guard.write(fence(5), INCREMENT), LOST);
   await t.rejects(guard.read(fence(5), batch('GET n')), LOST);
   await guard.read({ ...fence(6), kind: 'shared' }, batch('GET n'));

@@ -7,8 +7,9 @@ import type { Test } from 'tap';
 import { ObjectGuard } from '../../src/guards/object-store/object-guard.js';
 import { S3Store } from '../../src/guards/object-store/s3-store.js';
 import { PostgresGuard } from '../../src/guards/postgres/postgres-guard.js';
+import { LOCK_HEADER, TOKEN_HEADER } from '../../src/guards/proxy/fence-headers.js';
 import { FlightLog } from '../../src/guards/proxy/flight-log.js';
-import { LOCK_HEADER, TOKEN_HEADER, WriteProxy } from '../../src/guards/proxy/write-proxy.js';
+import { WriteProxy } from '../../src/guards/proxy/write-proxy.js';
 import { RedisGuard } from '../../src/guards/redis/redis-guard.js';
 import { SqliteGuard } from '../../src/guards/sqlite/sqlite-guard.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
@@ -342,6 +343,7 @@ async function startSlowProxy(t: Test, directory: string) {
   await service.start();
   const relay = await HoldingRelay.start(service.port);
   const database = new DatabaseSync(path.join(directory, 'slow.sqlite'));
+  new SqliteGuard(database);
   const upstream = `http://127.0.0.1:${relay.port}`;
   const options = { upstream, database, upstreamMsMax: UPSTREAM_MS };
   const proxy = await WriteProxy.start(options, '127.0.0.1', 0);
@@ -410,6 +412,7 @@ async function proxyCases(t: Test, { place }: Resource): Promise<void> {
 
   await t.test('what was never sent is no quarantine; what is no write is refused', async (t) => {
     const database = new DatabaseSync(path.join(place.directory, 'nowhere.sqlite'));
+    new SqliteGuard(database);
     t.teardown(() => database.close());
     const upstream = 'http://127.0.0.1:9';
     const proxy = await WriteProxy.start({ upstream, database }, '127.0.0.1', 0);

@@ -138,9 +138,3 @@ export function noMark(store: Store, location: string): CliError {
     'add --allow-new-mark';
   return new CliError('GUARD_FAILED', message, { store });
 }
-
-/** The warning for a lock that had no mark: the program may keep its marks elsewhere. */
-export function noMarkWarning(store: Store, location: string): string {
-  const advice = `if the program has written under this lock, check the ${PLACE_HINTS[store]}`;
-  return `warning: no mark was found in ${location}; ${advice}`;
-}

@@ -3,7 +3,7 @@
  * for a lock, so no timer can end the wait; each statement gets the time that is left instead.
  *
  * Only `migrate` and a barrier create the table of marks, because a write proxy starts on any file
- * that has it. Only `migrate` refuses a network file system.
+ * that has it.
  */
 import path from 'node:path';
 import { checkName } from '../../client/options.js';
@@ -11,7 +11,7 @@ import type { Deadline } from '../deadline.js';
 import { checkToken, markOf } from '../fence.js';
 import type { Guard } from '../guard.js';
 import type { SqliteDatabase } from '../sqlite/database.js';
-import { checkIsLocal, configure, weaknessesOf } from '../sqlite/durability.js';
+import { configure, weaknessesOf } from '../sqlite/durability.js';
 import { MarksTable } from '../sqlite/marks-table.js';
 import { Tally } from '../tally.js';
 import type { OpenGuard } from './opened.js';
@@ -61,10 +61,7 @@ export function openSqlite(
     return {
       guard: guardOf(marks),
       locate: () => locateMarks(file),
-      migrate: async () => {
-        checkIsLocal(bounded);
-        marks.create();
-      },
+      migrate: async () => marks.create(),
       weaknesses: async () => weaknessesOf(bounded),
       close: () => database.close(),
     };

@@ -1,6 +1,5 @@
 /** The settings of a SQLite connection, and the place of its file, on which its marks depend. */
 import fs from 'node:fs';
-import { badRequest } from '../../client/errors.js';
 import { checkTimeout } from '../arguments.js';
 import type { SqliteDatabase } from './database.js';
 
@@ -43,12 +42,6 @@ function networkWeakness(database: SqliteDatabase): string | undefined {
   const name = NETWORK_FILE_SYSTEMS.get(type);
   if (name === undefined) return undefined;
   return `${file} is on ${name}, where SQLite's locks may let two writers in`;
-}
-
-/** Throws BAD_REQUEST `database` if the file is on a network file system. */
-export function checkIsLocal(database: SqliteDatabase): void {
-  const weakness = networkWeakness(database);
-  if (weakness !== undefined) throw badRequest('database', `${weakness}; move it to a local disk`);
 }
 
 /** What could lose a mark of this connection, one sentence each. */

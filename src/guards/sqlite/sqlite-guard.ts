@@ -21,7 +21,7 @@ import type { Guard } from '../guard.js';
 import { endedTransaction, StaleTokenError, warnOfEnd } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
 import { rollBack, type SqliteDatabase } from './database.js';
-import { checkIsLocal, configure, weaknessesOf } from './durability.js';
+import { configure, weaknessesOf } from './durability.js';
 import { MarksTable } from './marks-table.js';
 import { WorkView } from './work-view.js';
 
@@ -61,7 +61,7 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
   readonly #refusesSharedWrites: boolean;
 
   /**
-   * Creates the table of marks. Throws BAD_REQUEST for a file on NFS or SMB.
+   * Creates the table of marks.
    *
    * @param database an open database. Several processes may share its file.
    */
@@ -73,7 +73,6 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     this.#refusesSharedWrites = checkBoolean('refuseSharedWrites', refuseSharedWrites);
     this.tally = new Tally(RESOURCE, options.observer);
     configure(database, options.busyMsMax);
-    checkIsLocal(database);
     this.#view = WorkView.of(database);
     this.#marks = new MarksTable(database);
     this.#marks.create();

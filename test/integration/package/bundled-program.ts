@@ -37,6 +37,7 @@ export function programUsing(services: Services): string {
   await new Promise((resolve) => upstream.listen(0, '127.0.0.1', resolve));
   const origin = 'http://127.0.0.1:' + upstream.address().port;
   const database = new DatabaseSync(':memory:');
+  new guards.SqliteGuard(database);
   const proxy = await guards.WriteProxy.start({ upstream: origin, database }, '127.0.0.1', 0);
   const writes = {
     postgres: (fence) => postgres.transaction(fence, (db) => db.query("INSERT INTO t VALUES (1)")),

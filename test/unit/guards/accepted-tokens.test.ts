@@ -9,6 +9,7 @@ const reader = (token: number) => ({ lock: 'a', token, kind: 'shared' as const }
 t.test('only the accepted token relies on its mark, also after a downgrade', async (t) => {
   const accepted = new AcceptedTokens();
   accepted.remember(writer(5));
+  accepted.remember(writer(4));
   const fences = [writer(5), reader(5), writer(4), writer(6), reader(6), writer(5, 'b')];
   t.strictSame(
     fences.map((fence) => accepted.floorOf(fence)),

@@ -31,8 +31,6 @@ t.test('raise names the place of the mark, and creates one only if asked', async
   const second = await runPatiently([...RAISE, '--sqlite', file, '--json']);
   matchExactly(t, JSON.parse(second.out), { fencing_token: 42, location, had_mark: true });
   t.equal(second.err, '');
-  const lift = await runPatiently(['lift', 'other', '--marks', file, '--barrier', '42']);
-  matchExactly(t, lift, { status: 0, out: containing(location), err: /no mark was found/ });
 });
 
 t.test('lift creates no file for a mistyped name', async (t) => {

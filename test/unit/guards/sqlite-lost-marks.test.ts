@@ -3,7 +3,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { DatabaseSync } from '@photostructure/sqlite';
 import t from 'tap';
-import { WriteProxy } from '../../../src/guards/proxy/write-proxy.js';
 import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
 import { LOCK, reader, writer } from '../../guards/fences.js';
 import { runPatiently } from '../../guards/run-guard.js';
@@ -34,22 +33,16 @@ t.test('a mark that was rolled back with its work is not lost', async (t) => {
   t.doesNotThrow(() => guard.transaction(writer(7), () => undefined));
 });
 
-t.test('a file on NFS or SMB is refused, except by guard show and guard raise', async (t) => {
+t.test('a file on a network file system is reported', async (t) => {
   const file = path.join(t.testdir(), 'marks.sqlite');
   const database = new DatabaseSync(file);
   t.teardown(() => database.close());
-  await new SqliteGuard(database).raise(LOCK, 1);
+  const guard = new SqliteGuard(database);
   let type = 0;
   t.capture(fs, 'statfsSync', () => ({ type }));
   for (type of [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42]) {
-    const refusal = { code: 'BAD_REQUEST', message: /is on (NFS|SMB).*local disk/ };
-    t.throws(() => new SqliteGuard(database), refusal);
-    const options = { upstream: 'http://127.0.0.1:1', database };
-    await t.rejects(async () => (await WriteProxy.start(options, '127.0.0.1', 0)).close(), refusal);
+    matchExactly(t, await guard.weaknesses(), [/is on (NFS|SMB)/]);
   }
-  matchExactly(t, await runPatiently(['migrate', '--sqlite', file]), { status: 64, err: /SMB/ });
-  for (const words of [['show'], ['raise', '--token', '7']]) {
-    const ran = await runPatiently([...words, LOCK, '--sqlite', file]);
-    matchExactly(t, ran, { status: 0, err: /is on SMB/ });
-  }
+  const migrated = await runPatiently(['migrate', '--sqlite', file]);
+  matchExactly(t, migrated, { status: 0, err: /is on SMB/ });
 });
