@@ -1,7 +1,7 @@
 /**
  * Updates one object in an S3-compatible store.
  *
- * It claims and reads the object, changes it, and writes it back. After the claim, no earlier
+ * It reads the object, changes it, and writes it back. After the guarded read, no earlier
  * holder of the lock can replace the object.
  *
  *     HOLDFAST_ENDPOINTS=… S3_URL=… S3_BUCKET=… AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… \
@@ -25,7 +25,7 @@ const client = await connect({ endpoints });
 try {
   await client.withLock('reports/summary', { ttlMs: 10_000 }, async (lease) => {
     const fence = fenceOf(lease);
-    const found = await guard.claim(fence);
+    const found = await guard.read(fence);
     const summary = found === null ? { runs: 0 } : JSON.parse(new TextDecoder().decode(found.body));
     summary.runs += 1;
     const body = new TextEncoder().encode(JSON.stringify(summary));

@@ -31,7 +31,7 @@ export async function objectReaderCases(t: Test, store: today.ObjectStore): Prom
       await t.rejects(guard.write(fence, Buffer.from('by a reader')), NEEDS_EXCLUSIVE);
       await t.rejects(guard.remove(fence), NEEDS_EXCLUSIVE);
     }
-    t.equal(textOf(await guard.read()), 'first');
+    t.equal(textOf(await guard.peek()), 'first');
   });
   await t.test('a write in flight fails once a newer reader has read', async (t) => {
     for (const key of ['absent', 'present']) {
@@ -48,7 +48,7 @@ export async function objectReaderCases(t: Test, store: today.ObjectStore): Prom
       };
       const late = new today.ObjectGuard(delaying, key).write(writer(5), Buffer.from('late'));
       await t.rejects(late, staleBelow(8), key);
-      t.equal(textOf(await guard.read()), seen);
+      t.equal(textOf(await guard.peek()), seen);
     }
   });
   await t.test('a reader at or below the shared mark replaces no head', async (t) => {

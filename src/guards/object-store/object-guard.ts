@@ -4,19 +4,23 @@
  * A write stores immutable data under a new key, then replaces the head on the condition that it is
  * still the one whose token was checked. The store therefore also refuses a write that was delayed
  * in the network.
+ *
+ * Invariant: no access under a fence succeeds if a reply to it says that the head or the data will
+ * expire, or if the head has lost a mark that this guard stored for that fence.
  */
 
-import { randomBytes } from 'node:crypto';
 import { brand } from '../../client/brand.js';
-import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
+import { badRequest, ErrorCode, HoldfastError } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import type { ErrorOutcome } from '../../schema/errors.js';
+import { AcceptedTokens, lostMark } from '../accepted-tokens.js';
 import { checkBoolean, checkMethods, checkObject, checkString } from '../arguments.js';
 import {
   checkFence,
   checkMayWrite,
   checkToken,
   type Fence,
+  highestMark,
   judgeFence,
   type Mark,
   type Marks,
@@ -26,11 +30,14 @@ import {
 import type { Guard } from '../guard.js';
 import { otherLock, StaleTokenError, unknownWrite } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
-import { decodeHead, encodeHead, type Head } from './head.js';
-import { checkBody, checkHeaderValue, DOT_SEGMENT, type ObjectStore } from './object-store.js';
-import { NEVER_REPLACES, type ProbeResult, probeConditions } from './probe.js';
-import { backOff, withRetries } from './retry.js';
-import { failedWrite, isPermanent, isTimeout, ObjectStoreError } from './store-error.js';
+import { expiryWeakness, refuseExpiry } from './expiry.js';
+import type { Head } from './head.js';
+import { HeadUpdate } from './head-update.js';
+import { type Found, type NextHead, newNonce, ObjectKeys, SUFFIX_BYTES } from './object-keys.js';
+import { checkBody, checkHeaderValue, type ObjectStore } from './object-store.js';
+import { probeOnce, whyRefused } from './probe.js';
+import { backOff, HEAD_ATTEMPTS_MAX, HEAD_PAUSE_MS, withRetries } from './retry.js';
+import { failedWrite } from './store-error.js';
 
 export interface ObjectGuardOptions {
   readonly observer?: GuardObserver;
@@ -49,41 +56,17 @@ export interface GuardedObject {
   readonly token: number;
 }
 
-/** The head that was read, and the ETag on which replacing it is conditional. */
-interface Found {
-  readonly head: Head | null;
-  readonly etag: string | null;
-}
-
-/** The fields of the head that a write changes. Without `data`, the content is kept. */
-interface NextHead {
-  readonly nonce: string;
-  readonly data?: string | null;
-  readonly contentType?: string;
-}
-
 const RESOURCE = 's3';
-const ATTEMPTS_MAX = 24;
-/** How many attempts to replace the head may time out. */
-const TIMEOUTS_MAX = 3;
-const FIRST_PAUSE_MS = 5;
-const NONCE_BYTES = 12;
-const TOKEN_DIGITS = 16;
-/** What a data key adds to the guarded key: a dot, the token, a dash and the nonce. */
-const SUFFIX_BYTES = 2 + TOKEN_DIGITS + 2 * NONCE_BYTES;
 const NO_MARKS: Marks = { token: 0 };
 const TYPE_DEFAULT = 'application/octet-stream';
-
-/** A store is probed once, however many guards use it. */
-const probes = new WeakMap<ObjectStore, Promise<ProbeResult>>();
 
 export class ObjectGuard implements Guard {
   readonly tally: Tally;
   /** Failed deletions of unreferenced data. Leftover data only costs space. */
   cleanupErrors = 0;
-  readonly #store: ObjectStore;
-  readonly #key: string;
+  readonly #keys: ObjectKeys;
   readonly #probesFirst: boolean;
+  readonly #accepted = new AcceptedTokens();
 
   /** @param key of the guarded object. Nothing else may write it or keys that begin `key + '.'`. */
   constructor(store: ObjectStore, key: string, options: ObjectGuardOptions = {}) {
@@ -92,17 +75,18 @@ export class ObjectGuard implements Guard {
     if (checkString('key', key) === '') throw badRequest('key', 'key is empty');
     store.checkKey?.(key, SUFFIX_BYTES);
     this.#probesFirst = checkBoolean('probe', options.probe ?? true);
-    this.#store = store;
-    this.#key = key;
+    this.#keys = new ObjectKeys(store, key, () => {
+      this.cleanupErrors += 1;
+    });
     this.tally = new Tally(RESOURCE, options.observer);
   }
 
   /**
    * Replaces the object. Rejects with:
    * - StaleTokenError: the object is unchanged.
-   * - CONFLICT: another lock guards the object.
-   * - UNKNOWN_OUTCOME: the store gave no definite answer. Retrying is safe.
-   * - BAD_REQUEST `store`: the store does not enforce conditional writes.
+   * - CONFLICT: another lock guards the object, or the store has lost this fence's mark.
+   * - UNKNOWN_OUTCOME or OVERLOADED: the store gave no definite answer. Retrying is safe.
+   * - BAD_REQUEST `store`: the store ignores conditions, or a lifecycle rule expires the object.
    * - BAD_REQUEST `kind`: the fence is shared.
    */
   async write(fence: Fence, body: Uint8Array, contentType: string = TYPE_DEFAULT): Promise<void> {
@@ -110,281 +94,168 @@ export class ObjectGuard implements Guard {
     checkMayWrite(checked, 'write');
     const bytes = checkBody(body);
     checkHeaderValue('contentType', contentType);
-    const found = await this.#find();
-    // Check before the upload too, so that a stale writer fails early.
-    this.#judge(checked, found.head, 'none');
-    await this.#requireSafeStore(checked);
-    await this.#replace(checked, found, await this.#upload(checked, bytes, contentType));
+    await this.#update(checked, () => this.#keys.upload(checked, bytes, contentType));
   }
 
   /**
-   * Records the token and returns the object; call it before the first write. Older writers are
-   * then refused, so only this holder or a newer one can replace what was read. With a shared fence
-   * this is the guarded read, and older readers still pass. Otherwise it rejects as `write` does.
+   * Records the token and returns the object, or null if there is none. Older writers are then
+   * refused, so only this holder or a newer one can replace what was read. Older readers still pass
+   * a shared fence. Rejects as `write` does, and with CONFLICT if the data has been deleted.
    */
-  async claim(fence: Fence): Promise<GuardedObject | null> {
+  async read(fence: Fence): Promise<GuardedObject | null> {
+    if (fence === undefined) {
+      const guarded = 'write read(fenceOf(lease)) to read under a lock';
+      throw badRequest('fence', `read has no fence; ${guarded}, or peek() for an unguarded read`);
+    }
     const checked = checkFence(fence);
-    const found = await this.#find();
-    await this.#requireSafeStore(checked);
-    await this.#replace(checked, found, { nonce: newNonce() });
-    return this.read();
+    await this.#update(checked, async () => ({ nonce: newNonce() }));
+    return this.#load(checked);
+  }
+
+  /** The same as `read`. */
+  claim(fence: Fence): Promise<GuardedObject | null> {
+    return this.read(fence);
+  }
+
+  /**
+   * The current object, or null if there is none. It protects nothing, so do not base a write on
+   * it. Rejects with CONFLICT if the data has been deleted.
+   */
+  peek(): Promise<GuardedObject | null> {
+    return this.#load(null);
   }
 
   /** Removes the object, but keeps the head with the mark. Rejects as `write` does. */
   async remove(fence: Fence): Promise<void> {
     const checked = checkFence(fence);
     checkMayWrite(checked, 'remove');
-    const found = await this.#find();
-    await this.#requireSafeStore(checked);
-    await this.#replace(checked, found, { nonce: newNonce(), data: null, contentType: '' });
-  }
-
-  /** The current object, or null if there is none. Needs no token. */
-  async read(): Promise<GuardedObject | null> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      const { head } = await this.#find();
-      if (head === null || head.data === null) return null;
-      const stored = await this.#store.get(head.data);
-      const { contentType, token } = head;
-      if (stored !== null) return { body: stored.body, contentType, token };
-      await backOff(attempt, FIRST_PAUSE_MS); // it was replaced between the two reads
-    }
-    throw new Error(`${this.#key} was replaced ${ATTEMPTS_MAX} times while it was read`);
+    await this.#update(checked, async () => ({ nonce: newNonce(), data: null, contentType: '' }));
   }
 
   async raise(lock: string, token: number): Promise<Mark> {
     const fence = checkFence({ lock, token: checkToken(token) });
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      const { head, etag } = await this.#find();
-      this.#checkLock(fence, head);
-      await this.#requireSafeStore(fence);
+    const keys = this.#keys;
+    for (let attempt = 0; attempt < HEAD_ATTEMPTS_MAX; attempt += 1) {
+      const { head, etag } = await keys.find();
+      this.#checkLock(lock, head);
+      await this.#requireConditions(fence);
       if (head !== null && head.token >= token) break;
       const { data, contentType } = head ?? { data: null, contentType: '' };
       const marks = marksAfterBarrier(head ?? NO_MARKS, token);
-      const bytes = encodeHead({ lock, ...marks, nonce: newNonce(), data, contentType });
+      const raised = { lock, ...marks, nonce: newNonce(), data, contentType };
       // If an unanswered PUT was applied, its retry fails the condition and the next read sees it.
-      if (await withRetries(() => this.#store.put(this.#key, bytes, { condition: etag }))) break;
-      await backOff(attempt, FIRST_PAUSE_MS);
+      if ((await withRetries(() => keys.putHead(raised, etag))).isDone) break;
+      await backOff(attempt, HEAD_PAUSE_MS);
     }
     const mark = await this.mark(lock);
-    if (mark.token < token) throw unknownWrite(RESOURCE, fence, await this.#whyRefused());
+    if (mark.token < token) throw unknownWrite(RESOURCE, fence, await whyRefused(keys.store));
     this.tally.onRaised(fence, mark.token);
     return mark;
   }
 
   async mark(lock: string): Promise<Mark> {
     checkName(lock);
-    const { head } = await this.#find();
-    if (head !== null && head.lock !== lock) throw this.#otherLock(head);
+    const { head } = await this.#keys.find();
+    this.#checkLock(lock, head);
     return markOf(lock, head ?? NO_MARKS, null);
   }
 
   /**
-   * Probes whether the store enforces If-None-Match and If-Match, with a temporary object below
-   * `key + '.'`. Returns one sentence per weakness. Rejects when the store refuses the probe.
+   * Probes whether the store enforces If-None-Match and If-Match, and whether a lifecycle rule
+   * expires the object, with temporary objects below `key + '.'`. Returns one sentence per
+   * weakness. Rejects when the store refuses the probe.
    */
   async weaknesses(): Promise<string[]> {
-    return [...(await this.#probe()).weaknesses];
+    const { weaknesses } = await probeOnce(this.#keys);
+    const rule = await this.#keys.findExpiryRule();
+    return [...weaknesses, ...(rule === undefined ? [] : [expiryWeakness(this.#keys.key, rule)])];
   }
 
-  /** Caches the result per store object. A failed probe is not cached. */
-  #probe(): Promise<ProbeResult> {
-    const store = this.#store;
-    const known = probes.get(store);
-    if (known !== undefined) {
-      // The store may have refused another guard's probe because of that guard's key.
-      return known.catch((error) => (isPermanent(error) ? this.#probe() : Promise.reject(error)));
+  /** Checks the fence, and stores its mark together with the changes that `prepare` returns. */
+  async #update(fence: Required<Fence>, prepare: () => Promise<NextHead>): Promise<void> {
+    const keys = this.#keys;
+    // The floor is taken first, since a concurrent call may store a mark after our head was read.
+    const floor = this.#accepted.floorOf(fence);
+    const judge = (found: Found, outcome: ErrorOutcome): Required<Marks> => {
+      this.#checkHead(fence, floor, found, outcome);
+      return this.#judge(fence, found.head, outcome);
+    };
+    const first = await keys.find();
+    judge(first, 'none'); // A stale writer fails before its upload.
+    await this.#requireConditions(fence);
+    const next = await prepare();
+    const update = new HeadUpdate({ keys, tally: this.tally, judge }, fence, next);
+    const { former, expiryRule } = await update.run(first);
+    this.#accepted.remember(fence);
+    this.tally.onAccepted(fence, former?.token ?? 0);
+    const isWrite = next.data !== undefined;
+    if (isWrite) await keys.clean(former?.data ?? null);
+    // A rule that spares the data, as by its size, shows only once there is a head.
+    refuseExpiry(keys.key, expiryRule, isWrite ? 'applied' : 'none');
+  }
+
+  /** Follows the head to its data. `fence` has just been accepted, or is null for `peek`. */
+  async #load(fence: Required<Fence> | null): Promise<GuardedObject | null> {
+    const { store, key } = this.#keys;
+    let missing: string | null = null;
+    for (let attempt = 0; attempt < HEAD_ATTEMPTS_MAX; attempt += 1) {
+      const found = await this.#keys.find();
+      if (fence !== null) this.#checkHead(fence, fence.token, found, 'none');
+      if (found.head === null || found.head.data === null) return null;
+      const { data, contentType, token } = found.head;
+      // A writer deletes data only after it has replaced the head, so this is no race.
+      if (data === missing) throw lostData(key, data);
+      const stored = await store.get(data);
+      if (fence !== null) refuseExpiry(key, stored?.expiryRule);
+      if (stored !== null) return { body: stored.body, contentType, token };
+      missing = data;
+      await backOff(attempt, HEAD_PAUSE_MS);
     }
-    const probing = withRetries(async () => {
-      const key = `${this.#key}.probe-${newNonce()}`;
-      try {
-        return await probeConditions(store, key);
-      } finally {
-        await this.#clean(key);
-      }
-    }).catch((error: unknown) => {
-      probes.delete(store);
-      throw error;
-    });
-    probes.set(store, probing);
-    return probing;
+    const message = `${key} was replaced ${HEAD_ATTEMPTS_MAX} times while it was read; try again`;
+    throw new HoldfastError(ErrorCode.Overloaded, { message, outcome: 'none' });
   }
 
-  async #requireSafeStore(fence: Fence): Promise<void> {
+  async #requireConditions(fence: Fence): Promise<void> {
     if (!this.#probesFirst) return;
-    const { isSafe, weaknesses } = await this.#probe().catch((error: unknown) => {
+    const { isSafe, weaknesses } = await probeOnce(this.#keys).catch((error: unknown) => {
       throw failedWrite(fence, error);
     });
     if (isSafe) return;
     throw badRequest('store', `${RESOURCE} cannot check fencing tokens: ${weaknesses.join('; ')}`);
   }
 
-  /** The reason why every attempt at the head failed its condition. */
-  async #whyRefused(): Promise<Error> {
-    const probed = await probes.get(this.#store)?.catch(() => undefined);
-    const hint = probed?.weaknesses.includes(NEVER_REPLACES) ? `, or ${NEVER_REPLACES}` : '';
-    return new Error(`other writers came first each time${hint}`);
+  /** Throws unless the head belongs to the fence's lock, will stay, and has a mark >= `floor`. */
+  #checkHead(fence: Fence, floor: number, found: Found, outcome: ErrorOutcome): void {
+    this.#checkLock(fence.lock, found.head);
+    refuseExpiry(this.#keys.key, found.expiryRule, outcome);
+    const highest = highestMark(found.head ?? NO_MARKS);
+    if (highest >= floor) return;
+    if (outcome === 'none') throw lostMark(RESOURCE, fence, floor, highest);
+    this.tally.onUnknown(fence);
+    const message =
+      `${RESOURCE} has lost the mark of lock ${fence.lock} during a write that may have taken ` +
+      'effect; acquire the lock anew and read again';
+    throw new HoldfastError(ErrorCode.Conflict, { message, outcome });
   }
 
-  async #find(): Promise<Found> {
-    const stored = await this.#store.get(this.#key);
-    if (stored === null) return { head: null, etag: null };
-    const head = decodeHead(stored.body);
-    if (head !== null) return { head: this.#withResolvedData(head), etag: stored.etag };
-    const message = `${this.#key} is not a guarded object: it was copied or written directly`;
-    throw new HoldfastError(ErrorCode.Conflict, { message, outcome: 'none' });
-  }
-
-  /**
-   * Earlier versions stored the key `./a` as `a`, but wrote `./a.…` as its data key in the head.
-   */
-  #withResolvedData(head: Head): Head {
-    if (head.data === null || !DOT_SEGMENT.test(head.data)) return head;
-    return { ...head, data: this.#key + head.data.slice(-SUFFIX_BYTES) };
-  }
-
-  /** Returns the new marks. Throws StaleTokenError, or CONFLICT for another lock. */
+  /** Returns the new marks, or throws StaleTokenError. */
   #judge(fence: Required<Fence>, head: Head | null, outcome: ErrorOutcome): Required<Marks> {
-    this.#checkLock(fence, head);
     const { isAccepted, seen, marks } = judgeFence(head ?? NO_MARKS, fence.token, fence.kind);
     if (isAccepted) return marks;
     this.tally.onRefused(fence, seen);
     throw new StaleTokenError(RESOURCE, fence, seen, outcome);
   }
 
-  #checkLock(fence: Fence, head: Head | null): void {
-    if (head !== null && head.lock !== fence.lock) throw this.#otherLock(head);
-  }
-
-  #otherLock(head: Head): HoldfastError {
-    return otherLock(RESOURCE, `object ${this.#key}`, head.lock);
-  }
-
-  /** Stores the data. Each attempt takes a new key, since a failed one may still arrive. */
-  async #upload(fence: Fence, body: Uint8Array, contentType: string): Promise<NextHead> {
-    const attempt = async (): Promise<NextHead> => {
-      const nonce = newNonce();
-      const data = `${this.#key}.${String(fence.token).padStart(TOKEN_DIGITS, '0')}-${nonce}`;
-      try {
-        const isDone = await this.#store.put(data, body, { condition: null, contentType });
-        if (isDone) return { nonce, data, contentType };
-        // A store may refuse even a new key (409, 404). The head must not refer to it then.
-        throw new ObjectStoreError(0, `the store refused to create ${data}`);
-      } catch (error) {
-        if (!isPermanent(error)) await this.#clean(data);
-        throw error;
-      }
-    };
-    return withRetries(attempt).catch((error: unknown) => {
-      throw failedWrite(fence, error); // no head refers to the data, so the object is unchanged
-    });
-  }
-
-  /** Replaces the head with a conditional PUT. After a conflict, checks the token again. */
-  async #replace(fence: Required<Fence>, first: Found, next: NextHead): Promise<void> {
-    const { data = null } = next;
-    let found = first;
-    let cause: unknown;
-    let timeouts = 0;
-    let outcome: ErrorOutcome = 'none';
-    let isOvertaken = false;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX && timeouts < TIMEOUTS_MAX; attempt += 1) {
-      const seen = found.head?.token ?? 0;
-      const marks = await this.#judgeOrClean(fence, found.head, data, outcome);
-      // A reader that the shared mark already covers stores nothing, so readers do not contend.
-      const isCovered = fence.kind === 'shared' && marks.sharedToken === found.head?.sharedToken;
-      if (isCovered) return this.tally.onAccepted(fence, seen);
-      if (isOvertaken && data !== null) {
-        // Our head may have been stored and then replaced by a writer that deleted its data, so no
-        // head may refer to that data again.
-        await this.#clean(data);
-        break;
-      }
-      const kept = found.head ?? { data: null, contentType: '' };
-      const { data: keptData, contentType } = kept;
-      const bytes = encodeHead({
-        lock: fence.lock,
-        ...marks,
-        data: keptData,
-        contentType,
-        ...next,
-      });
-      try {
-        const isDone = await this.#store.put(this.#key, bytes, { condition: found.etag });
-        if (isDone) return await this.#onReplaced(fence, seen, found.head, next);
-      } catch (error) {
-        cause = error;
-        if (isPermanent(error)) break;
-        if (isTimeout(error)) timeouts += 1;
-        // The next read shows whether the PUT was applied, unless a newer write replaced it.
-        if (!(error instanceof ObjectStoreError) || error.outcome !== 'none') outcome = 'unknown';
-      }
-      await backOff(attempt, FIRST_PAUSE_MS);
-      const { head, etag } = found;
-      try {
-        found = await this.#find();
-      } catch (error) {
-        if (cause !== undefined) suppress(error, cause);
-        cause = error;
-        // A gateway that repeats requests can report a failed condition for a PUT that was applied.
-        outcome = 'unknown';
-        break;
-      }
-      if (isHeadOf(found.head, next)) return await this.#onReplaced(fence, seen, head, next);
-      isOvertaken = outcome === 'unknown' && found.etag !== etag;
-    }
-    cause ??= await this.#whyRefused();
-    if (outcome === 'none') {
-      await this.#clean(data);
-      throw failedWrite(fence, cause);
-    }
-    this.tally.onUnknown(fence);
-    throw unknownWrite(RESOURCE, fence, cause);
-  }
-
-  async #judgeOrClean(
-    fence: Required<Fence>,
-    head: Head | null,
-    data: string | null,
-    outcome: ErrorOutcome,
-  ): Promise<Required<Marks>> {
-    try {
-      return this.#judge(fence, head, outcome);
-    } catch (error) {
-      await this.#clean(data);
-      throw error;
-    }
-  }
-
-  async #onReplaced(
-    fence: Required<Fence>,
-    seen: number,
-    replaced: Head | null,
-    next: NextHead,
-  ): Promise<void> {
-    this.tally.onAccepted(fence, seen);
-    if (replaced !== null && next.data !== undefined) await this.#clean(replaced.data);
-  }
-
-  async #clean(data: string | null): Promise<void> {
-    if (data === null) return;
-    try {
-      await this.#store.delete(data);
-    } catch {
-      this.cleanupErrors += 1; // the write is decided; only space is lost
-    }
+  #checkLock(lock: string, head: Head | null): void {
+    if (head === null || head.lock === lock) return;
+    throw otherLock(RESOURCE, `object ${this.#keys.key}`, head.lock);
   }
 }
 brand(ObjectGuard, 'ObjectGuard');
 
-/**
- * True when `head` is the one that was sent, or a later claim or barrier that kept its data. The
- * data key is unique to this write, so the write was applied and its data is in use.
- */
-function isHeadOf(head: Head | null, { nonce, data = null }: NextHead): boolean {
-  return head !== null && (head.nonce === nonce || (data !== null && head.data === data));
-}
-
-function newNonce(): string {
-  return randomBytes(NONCE_BYTES).toString('hex');
+function lostData(key: string, data: string): HoldfastError {
+  const message =
+    `the data of ${key} is gone, as after a lifecycle rule or a restore of the head: restore ` +
+    `${data}, or under the lock replace the object with write() or empty it with remove()`;
+  return new HoldfastError(ErrorCode.Conflict, { message, outcome: 'none' });
 }

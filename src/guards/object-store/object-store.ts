@@ -10,6 +10,8 @@ export interface StoredObject {
   readonly body: Uint8Array;
   /** Opaque: compared as text, and passed back unchanged as a condition. */
   readonly etag: string;
+  /** The name of the lifecycle rule that will delete this object, if there is one. */
+  readonly expiryRule?: string;
 }
 
 /** The ETag that the object must have, or null if the object must not exist. */
@@ -32,6 +34,8 @@ export interface ObjectStore {
 export interface PutOptions {
   readonly condition: WriteCondition;
   readonly contentType?: string;
+  /** The store calls it before `put` resolves, if a lifecycle rule will delete the new object. */
+  readonly onExpiryRule?: (rule: string) => void;
 }
 
 /** Matches a key with a path segment `.` or `..`. */

@@ -6,6 +6,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { isTimeout, ObjectStoreError } from './store-error.js';
 
+/** Attempts to read or replace a head that others replace too, and the first pause between them. */
+export const HEAD_ATTEMPTS_MAX = 24;
+export const HEAD_PAUSE_MS = 5;
 const TRIES_MAX = 6;
 const FIRST_PAUSE_MS = 40;
 const PAUSE_MS_MAX = 500;

@@ -108,9 +108,13 @@ export class S3Store implements ObjectStore {
   async get(key: string): Promise<StoredObject | null> {
     const answer = await this.#request({ method: 'GET', url: this.#urlOf(key) }, [200, 404]);
     if (answer.status === 404) return null;
-    const etag = answer.headers.get('etag');
-    if (etag !== null) return { body: answer.body, etag };
-    throw new ObjectStoreError(200, `GET ${key} came without an ETag`, { isHarmless: true });
+    const { body, headers } = answer;
+    const etag = headers.get('etag');
+    if (etag === null) {
+      throw new ObjectStoreError(200, `GET ${key} came without an ETag`, { isHarmless: true });
+    }
+    const expiryRule = expiryRuleOf(headers);
+    return expiryRule === undefined ? { body, etag } : { body, etag, expiryRule };
   }
 
   async put(key: string, body: Uint8Array, options: PutOptions): Promise<boolean> {
@@ -124,7 +128,11 @@ export class S3Store implements ObjectStore {
     const request = { url: this.#urlOf(key), headers, body: checkBody(body) };
     // 404: If-Match on an object that is gone.
     const expected = [200, 404, ...CONDITION_FAILED];
-    return (await this.#request({ method: 'PUT', ...request }, expected)).status === 200;
+    const answer = await this.#request({ method: 'PUT', ...request }, expected);
+    if (answer.status !== 200) return false;
+    const expiryRule = expiryRuleOf(answer.headers);
+    if (expiryRule !== undefined) options.onExpiryRule?.(expiryRule);
+    return true;
   }
 
   async delete(key: string): Promise<void> {
@@ -167,6 +175,16 @@ export class S3Store implements ObjectStore {
   }
 }
 brand(S3Store, 'S3Store');
+
+/**
+ * The lifecycle rule that will delete the object of a reply. S3 names no rule for noncurrent
+ * versions in this header, and a directory bucket answers `NotImplemented`.
+ */
+function expiryRuleOf(headers: Headers): string | undefined {
+  const expiration = headers.get('x-amz-expiration') ?? '';
+  if (!expiration.includes('expiry-date=')) return undefined;
+  return /rule-id="([^"]*)"/.exec(expiration)?.[1] ?? '';
+}
 
 function providerOf(options: S3StoreOptions | S3ProviderOptions): S3CredentialsProvider {
   const { credentials, accessKeyId } = options as Partial<S3StoreOptions & S3ProviderOptions>;

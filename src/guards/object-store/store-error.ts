@@ -85,6 +85,6 @@ export function isTimeout(error: unknown): boolean {
 export function failedWrite({ lock }: Fence, cause: unknown): HoldfastError {
   const why = cause instanceof Error ? cause.message : String(cause);
   const message = `s3 did not take a write under ${lock}: ${why}`;
-  const number = isPermanent(cause) ? NUMBERS[cause.code] : ErrorCode.UnknownOutcome;
+  const number = cause instanceof ObjectStoreError ? NUMBERS[cause.code] : ErrorCode.UnknownOutcome;
   return new HoldfastError(number, { message, outcome: 'none', cause });
 }

@@ -28,13 +28,13 @@ export class S3Access implements ResourceAccess {
   }
 
   async claim(fence: Fence): Promise<string> {
-    return textOf((await this.guard.claim(fence))?.body);
+    return textOf((await this.guard.read(fence))?.body);
   }
 
   async read(): Promise<string> {
     // Probes now, so that the first If-Match that a relay holds later is that of a write.
     await this.guard.weaknesses();
-    return textOf((await this.guard.read())?.body);
+    return textOf((await this.guard.peek())?.body);
   }
 
   async close(): Promise<void> {

@@ -32,6 +32,8 @@ export class MockS3 {
   comparesBareTags = false;
   /** Conditional headers that have no effect. */
   ignored: readonly string[] = [];
+  /** Further headers of a successful answer. */
+  headersOf: (request: MockRequest) => Record<string, string> = () => ({});
   faultOf: (request: MockRequest) => Fault | undefined = () => undefined;
 
   static async start(t: Test): Promise<MockS3> {
@@ -84,8 +86,9 @@ export class MockS3 {
       const code = fault?.code ?? (status === 404 ? 'NoSuchKey' : 'PreconditionFailed');
       response.writeHead(status, fault?.headers).end(`<Error><Code>${code}</Code></Error>`);
     } else if (method === 'GET') {
-      response.writeHead(status, { etag: this.tagOf(path) ?? '' }).end(this.objects.get(path));
-    } else response.writeHead(status).end();
+      const headers = { ...this.headersOf(request), etag: this.tagOf(path) ?? '' };
+      response.writeHead(status, headers).end(this.objects.get(path));
+    } else response.writeHead(status, this.headersOf(request)).end();
   }
 
   private apply({ method, path, headers, body }: MockRequest): number {

@@ -13,7 +13,7 @@ function bytes(text: string): Uint8Array {
 }
 
 async function textOf(guard: ObjectGuard): Promise<string> {
-  const found = await guard.read();
+  const found = await guard.peek();
   return found === null ? '' : new TextDecoder().decode(found.body);
 }
 
@@ -132,7 +132,7 @@ t.test('a removed object keeps its mark', async (t) => {
   const guard = new ObjectGuard(store, KEY);
   await guard.write({ lock: 'l', token: 5 }, bytes('five'));
   await guard.remove({ lock: 'l', token: 6 });
-  t.equal(await guard.read(), null);
+  t.equal(await guard.peek(), null);
   await t.rejects(guard.write({ lock: 'l', token: 5 }, bytes('back')), { code: 'STALE_TOKEN' });
   t.same([...store.objects.keys()], [KEY], 'the data are gone, the head is not');
 });

@@ -28,7 +28,7 @@ async function start(t: Test) {
 }
 
 async function textOf(guard: ObjectGuard): Promise<string> {
-  return new TextDecoder().decode((await guard.read())?.body);
+  return new TextDecoder().decode((await guard.peek())?.body);
 }
 
 t.test('nothing is written to a store that ignores a condition', async (t) => {
@@ -38,7 +38,7 @@ t.test('nothing is written to a store that ignores a condition', async (t) => {
     const message = new RegExp(`ignores ${header} `);
     const refusal = { code: 'BAD_REQUEST', outcome: 'none', message };
     await t.rejects(guard.write(FENCE, BODY), refusal);
-    await t.rejects(guard.claim(FENCE), refusal);
+    await t.rejects(guard.read(FENCE), refusal);
     await t.rejects(guard.remove(FENCE), refusal);
     await t.rejects(guard.raise('l', 42), refusal);
     t.equal(mock.objects.size, 0);
@@ -120,11 +120,24 @@ t.test('a store that keeps throttling gives an error with a code and an outcome'
   t.equal(mock.requests.length, 6);
 });
 
+t.test('a write whose probe or data is throttled for good is OVERLOADED', async (t) => {
+  const steps = ['probe PUT', 'data PUT'] as const;
+  const checks = steps.map(async (step) => {
+    const { mock, guard } = await start(t);
+    const slowDown = { status: 503, code: 'SlowDown' };
+    mock.faultOf = (request) => (STEPS[step](request) ? slowDown : undefined);
+    const error = { code: 'OVERLOADED', outcome: 'none', retryable: true };
+    await t.rejects(guard.write(FENCE, BODY), error, step);
+    t.equal(mock.objects.size, 0);
+  });
+  await Promise.all(checks);
+});
+
 t.test('a redirect is not followed, and names the region', async (t) => {
   const { mock, guard } = await start(t);
   const headers = { location: `${mock.endpoint}/other`, 'x-amz-bucket-region': 'eu-west-1' };
   mock.faultOf = () => ({ status: 301, code: 'PermanentRedirect', headers });
-  await t.rejects(guard.read(), { status: 301, retryable: false, message: /eu-west-1/ });
+  await t.rejects(guard.peek(), { status: 301, retryable: false, message: /eu-west-1/ });
   t.equal(mock.requests.length, 1);
 });
 

@@ -34,7 +34,7 @@ t.test('by default a condition has the quoted ETag, and the write succeeds', asy
     { path: `/guarded/${KEY}`, match: first, noneMatch: undefined, status: 200 },
   ]);
   t.match(first, /^"[0-9a-f]{32}"$/);
-  t.equal(new TextDecoder().decode((await guard.read())?.body), 'by B');
+  t.equal(new TextDecoder().decode((await guard.peek())?.body), 'by B');
   const late = guard.write({ lock: 'l', token: 41 }, bytes('by A'));
   await t.rejects(late, { code: 'STALE_TOKEN', seen: 42 });
   t.equal(await store.put(KEY, bytes('x'), { condition: first }), false, 'an older tag');
@@ -47,7 +47,7 @@ t.test('with quotesEtags: false a condition has the unquoted ETag', async (t) =>
   const first = bucket.tagOf(`/guarded/${KEY}`) ?? '';
   await guard.write({ lock: 'l', token: 42 }, bytes('by B'));
   matchExactly(t, heads().at(-1), { match: first.replaceAll('"', ''), status: 200 });
-  t.equal(new TextDecoder().decode((await guard.read())?.body), 'by B');
+  t.equal(new TextDecoder().decode((await guard.peek())?.body), 'by B');
 });
 
 t.test('a condition with the wrong ETag form replaces nothing', async (t) => {
@@ -59,5 +59,5 @@ t.test('a condition with the wrong ETag form replaces nothing', async (t) => {
     outcome: 'none',
     message: /other writers came first each time.*quotesEtags/,
   });
-  t.equal(new TextDecoder().decode((await guard.read())?.body), 'by A');
+  t.equal(new TextDecoder().decode((await guard.peek())?.body), 'by A');
 });
