@@ -2,9 +2,10 @@
 -- Run it with the command-line client, in the database that has your data. Running it again keeps
 -- the marks and the grants.
 --
--- The script only adds, because MySQL cannot replace a procedure without a gap and the loss of its
--- grants. So never edit a released procedure: add one with a new name, and a row to
--- holdfast_versions.
+-- MySQL cannot replace a procedure without a gap and the loss of its grants. So never edit a
+-- released procedure: add one with a new name, and a row to holdfast_versions. Only an internal
+-- procedure may be replaced, since it has no grants and its callers fail while it is missing.
+-- Replace one that all earlier scripts create with IF NOT EXISTS, so that they cannot undo it.
 --
 --     CALL holdfast_guard('lock name', 41);         -- a writer, first in its transaction
 --     CALL holdfast_guard_shared('lock name', 42);  -- a reader, first in its transaction
@@ -16,6 +17,8 @@
 -- 2. An admitted transaction locks the mark until it ends: a writer alone, readers together.
 -- 3. Its snapshot contains the work of every writer that was admitted before it.
 -- 4. A transaction that the guard refuses cannot write until it ends, also by an implicit commit.
+-- 5. The trigger passes only the session that was the last to be admitted for its lock, and only
+--    if it was admitted as a writer.
 
 -- A procedure runs with the sql_mode of its creation, whatever the caller's is.
 SET @holdfast_sql_mode = @@sql_mode, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION';
@@ -31,8 +34,10 @@ CREATE TABLE IF NOT EXISTS holdfast_marks (
   lock_name VARBINARY(512) NOT NULL,
   slot TINYINT UNSIGNED NOT NULL,
   token BIGINT NOT NULL,
-  -- Only in the end row: the number of admitted writers, and the last one's connection and token.
+  -- Slot 0: the writers' admissions so far. Slots 1 to 64: that number when the reader came.
+  -- Slot 255: the writers' admissions, and the writes that the trigger has passed.
   writes BIGINT NOT NULL DEFAULT 0,
+  -- Of the last writer. Slot 0: its @holdfast_session. Slot 255: its connection id and its token.
   writer_connection BIGINT UNSIGNED,
   writer_token BIGINT,
   PRIMARY KEY (lock_name, slot)
@@ -75,13 +80,23 @@ CREATE PROCEDURE IF NOT EXISTS holdfast_validate(
   SET o_lock = p_lock, o_token = v_number;
 END//
 
--- Internal: raises HF001 if a newer token was seen. The rows of the lock must exist.
-CREATE PROCEDURE IF NOT EXISTS holdfast_refuse_stale(
+-- Internal: raises HF001.
+CREATE PROCEDURE IF NOT EXISTS holdfast_signal_stale(
+  p_lock VARBINARY(512), p_token BIGINT, p_seen BIGINT
+) SQL SECURITY INVOKER BEGIN
+  -- A message has at most 128 characters, none of four bytes, so the name is last and in ASCII.
+  DECLARE v_message VARCHAR(128) CHARSET utf8mb4;
+  SET v_message = LEFT(CONCAT('STALE_TOKEN: token ', p_token, ' is stale, ', p_seen,
+    ' was seen for lock ', REGEXP_REPLACE(CONVERT(p_lock USING utf8mb4), '[^ -~]', '?')), 128);
+  SIGNAL SQLSTATE 'HF001' SET MESSAGE_TEXT = v_message;
+END//
+
+-- Internal: applies the rule, and stores the token or raises HF001. The rows of the lock exist.
+CREATE PROCEDURE IF NOT EXISTS holdfast_judge(
   p_lock VARBINARY(512), p_token BIGINT, p_is_writer BOOLEAN
 ) SQL SECURITY INVOKER BEGIN
-  DECLARE v_seen BIGINT;
-  DECLARE v_message VARCHAR(128) CHARSET utf8mb4;
-  SELECT token INTO v_seen FROM holdfast_marks
+  DECLARE v_seen, v_admissions BIGINT;
+  SELECT token, writes INTO v_seen, v_admissions FROM holdfast_marks
     WHERE lock_name = p_lock AND slot = 0 LOCK IN SHARE MODE;
   IF p_is_writer AND v_seen <= p_token THEN
     SELECT IF(slot = 255, 0, token) INTO v_seen FROM holdfast_marks FORCE INDEX (PRIMARY)
@@ -89,15 +104,51 @@ CREATE PROCEDURE IF NOT EXISTS holdfast_refuse_stale(
       ORDER BY slot LIMIT 1 LOCK IN SHARE MODE;
   END IF;
   IF v_seen > p_token THEN
-    -- A message has at most 128 characters, none of four bytes, so the name is last and in ASCII.
-    SET v_message = LEFT(CONCAT('STALE_TOKEN: token ', p_token, ' is stale, ', v_seen,
-      ' was seen for lock ', REGEXP_REPLACE(CONVERT(p_lock USING utf8mb4), '[^ -~]', '?')), 128);
-    SIGNAL SQLSTATE 'HF001' SET MESSAGE_TEXT = v_message;
+    CALL holdfast_signal_stale(p_lock, p_token, v_seen);
+  ELSEIF p_is_writer THEN
+    -- A connection id recurs after a restart, on a replica and in a restored database, and it
+    -- outlasts a reset by a pool. These 60 bits do neither.
+    IF @holdfast_session IS NULL THEN
+      SET @holdfast_session = CAST(CONV(LEFT(SHA2(UUID(), 256), 15), 16, 10) AS UNSIGNED);
+    END IF;
+    UPDATE holdfast_marks
+      SET token = p_token, writes = writes + 1, writer_connection = @holdfast_session
+      WHERE lock_name = p_lock AND slot = 0;
+  ELSE
+    INSERT INTO holdfast_marks (lock_name, slot, token, writes)
+      VALUES (p_lock, 1 + CONNECTION_ID() % 64, p_token, v_admissions)
+      ON DUPLICATE KEY UPDATE token = GREATEST(token, p_token), writes = v_admissions;
+  END IF;
+END//
+
+-- Internal: invariant 5, for a connection that has the last writer's id. Raises HF002, or HF001 if
+-- that writer's token is stale.
+CREATE PROCEDURE IF NOT EXISTS holdfast_check_write(p_lock VARBINARY(512), p_token BIGINT)
+SQL SECURITY INVOKER BEGIN
+  DECLARE v_mark, v_admissions, v_session, v_slot, v_reader_token BIGINT;
+  SELECT token, writes, writer_connection INTO v_mark, v_admissions, v_session FROM holdfast_marks
+    WHERE lock_name = p_lock AND slot = 0 LOCK IN SHARE MODE;
+  IF (v_session = @holdfast_session) IS NOT TRUE THEN
+    SIGNAL SQLSTATE 'HF002' SET MESSAGE_TEXT =
+      'holdfast: write without holdfast_guard, or after the guarded transaction has ended';
+  ELSEIF v_mark > p_token THEN
+    CALL holdfast_signal_stale(p_lock, p_token, v_mark);
+  END IF;
+  -- Finds a reader that came after the writer, or else the end row.
+  SELECT slot, token INTO v_slot, v_reader_token FROM holdfast_marks FORCE INDEX (PRIMARY)
+    WHERE lock_name = p_lock AND slot > 0 AND (token > p_token OR writes = v_admissions)
+    ORDER BY slot LIMIT 1 LOCK IN SHARE MODE;
+  IF v_slot < 255 THEN
+    IF v_reader_token > p_token AND v_slot <> 1 + CONNECTION_ID() % 64 THEN
+      CALL holdfast_signal_stale(p_lock, p_token, v_reader_token);
+    END IF;
+    SIGNAL SQLSTATE 'HF002' SET MESSAGE_TEXT =
+      'holdfast: write after holdfast_guard_shared; upgrade the lease, and call holdfast_guard';
   END IF;
 END//
 
 -- Internal: the whole rule for writers and readers.
-CREATE PROCEDURE IF NOT EXISTS holdfast_admit(
+CREATE PROCEDURE IF NOT EXISTS holdfast_admit_session(
   p_lock LONGBLOB, p_token LONGBLOB, p_is_writer BOOLEAN
 ) SQL SECURITY INVOKER BEGIN
   DECLARE v_lock VARBINARY(512);
@@ -130,10 +181,7 @@ CREATE PROCEDURE IF NOT EXISTS holdfast_admit(
         INSERT IGNORE INTO holdfast_marks (lock_name, slot, token)
           VALUES (v_lock, 0, 0), (v_lock, 255, 1 << 53);
       END IF;
-      CALL holdfast_refuse_stale(v_lock, v_token, p_is_writer);
-      INSERT INTO holdfast_marks (lock_name, slot, token)
-        VALUES (v_lock, IF(p_is_writer, 0, 1 + CONNECTION_ID() % 64), v_token)
-        ON DUPLICATE KEY UPDATE token = GREATEST(token, v_token);
+      CALL holdfast_judge(v_lock, v_token, p_is_writer);
       SELECT writes INTO v_writes FROM holdfast_marks
         WHERE lock_name = v_lock AND slot = 255 LOCK IN SHARE MODE;
     END;
@@ -156,6 +204,16 @@ CREATE PROCEDURE IF NOT EXISTS holdfast_admit(
     END IF;
   END;
 END//
+
+-- Internal: the procedures below have grants, so version 2 takes effect through these two, which
+-- they call. The order matters: version 1's holdfast_admit also calls holdfast_refuse_stale.
+DROP PROCEDURE IF EXISTS holdfast_admit//
+CREATE PROCEDURE holdfast_admit(p_lock LONGBLOB, p_token LONGBLOB, p_is_writer BOOLEAN)
+SQL SECURITY INVOKER CALL holdfast_admit_session(p_lock, p_token, p_is_writer)//
+
+DROP PROCEDURE IF EXISTS holdfast_refuse_stale//
+CREATE PROCEDURE holdfast_refuse_stale(p_lock VARBINARY(512), p_token BIGINT, p_is_writer BOOLEAN)
+SQL SECURITY INVOKER CALL holdfast_check_write(p_lock, p_token)//
 
 -- Admits a writer and raises the mark.
 CREATE PROCEDURE IF NOT EXISTS holdfast_guard(p_lock LONGBLOB, p_token LONGBLOB)
@@ -201,5 +259,5 @@ CREATE TABLE IF NOT EXISTS holdfast_versions (
   version INT NOT NULL,
   PRIMARY KEY (version)
 ) ENGINE = InnoDB;
-INSERT IGNORE INTO holdfast_versions VALUES (1);
+INSERT IGNORE INTO holdfast_versions VALUES (1), (2);
 SET sql_mode = @holdfast_sql_mode;

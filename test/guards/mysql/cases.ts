@@ -3,29 +3,36 @@ import type { Test } from 'tap';
 import { Prng } from '../../../src/collections/prng.js';
 import { judgeFence } from '../../../src/guards/fence.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { readPage } from '../../docs/markdown.js';
-import { fileAt, LAST_RELEASE_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import { testWithOldBuild } from '../../model/older-build.js';
 import type { Flavor, MysqlServer } from '../servers/mysql-server.js';
 import { storedMysqlCases } from '../stored/mysql-cases.js';
-import { Connection, example, install, runScript, SCRIPT, startDatabase } from './database.js';
+import { observeBehaviour } from './behaviour.js';
+import {
+  barrier,
+  commit,
+  DEPOSIT,
+  DROP_TRIGGER,
+  MARKS,
+  READ,
+  RESET,
+  reader,
+  TRIGGER,
+  writer,
+} from './calls.js';
+import {
+  type Connection,
+  connectTo,
+  example,
+  install,
+  runScript,
+  startDatabase,
+} from './database.js';
+import { checkReusedId, depositWithId } from './reused-id.js';
+import { upgradeFromRelease } from './upgrade.js';
 
 const GREATEST = Number.MAX_SAFE_INTEGER;
 const LEVELS = ['READ UNCOMMITTED', 'READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'];
-const READ = 'SELECT balance FROM accounts WHERE id = 7';
-const DEPOSIT = 'UPDATE accounts SET balance = balance + 10 WHERE id = 7';
-const RESET = 'TRUNCATE holdfast_marks; UPDATE accounts SET balance = 100';
-const MARKS = example('AS shared_mark');
-
-const callOf =
-  (procedure: string) =>
-  (token: number | string, lock = "'accounts/7'") =>
-    `CALL holdfast_${procedure}(${lock}, ${token})`;
-const writer = callOf('guard');
-const reader = callOf('guard_shared');
-const barrier = callOf('raise_mark');
 const isolation = (level: string) => `SET SESSION TRANSACTION ISOLATION LEVEL ${level}`;
-const commit = (on: Connection, ...statements: string[]) =>
-  on.run('BEGIN', ...statements, 'COMMIT');
 
 /** There are no marks, and the balance is 100. All but `root` use the application's account. */
 interface Stage extends Record<'root' | 'a' | 'b' | 'c', Connection> {
@@ -221,7 +228,7 @@ cases.set('a first use that rolls back costs at most a retry', async (t, { root,
 });
 
 cases.set('the trigger protects writes after an implicit commit', async (t, { root, a, b }) => {
-  t.equal(await root.run(example('CREATE TRIGGER')), '');
+  t.equal(await root.run(TRIGGER), '');
   t.equal(await a.run(DEPOSIT), 'HF002');
   t.equal(await commit(a, 'SAVEPOINT s', writer(1), 'ROLLBACK TO s', DEPOSIT), 'HF002');
   t.equal(await root.run('BEGIN', writer(1), READ, 'DROP TABLE IF EXISTS missing'), '100');
@@ -237,16 +244,37 @@ cases.set('the trigger protects writes after an implicit commit', async (t, { ro
   t.equal(await b.run(DEPOSIT, READ), 'HF001 120');
 });
 
-cases.set("the guide's init_file forgets the id of the last writer", async (t, { root, a, b }) => {
-  await root.run(example('CREATE TRIGGER'));
-  t.equal(await commit(a, writer(1)), '');
-  // After a restart, a new connection can get that id.
-  const id = await b.run('SELECT CONNECTION_ID()');
-  await root.run(`UPDATE holdfast_marks SET writer_connection = ${id} WHERE slot = 255`);
-  t.equal(await b.run(DEPOSIT), '');
-  t.equal(await root.run(example('writer_connection = NULL')), '');
-  t.equal(await b.run(DEPOSIT), 'HF002');
-  t.equal(await commit(b, writer(1), DEPOSIT), '');
+cases.set("the trigger refuses a reader's write, also after a downgrade", async (t, stage) => {
+  const { root, a, b } = stage;
+  await root.run(TRIGGER);
+  t.equal(await commit(a, writer(1), DEPOSIT), '');
+  t.equal(await commit(a, reader(1), DEPOSIT), 'HF002');
+  t.equal(await a.run(DEPOSIT), 'HF002', 'after its transaction');
+  t.equal(await commit(a, writer(1), reader(1), DEPOSIT), 'HF002', 'in one transaction');
+  t.equal(await commit(a, reader(1), writer(1), DEPOSIT), '', 'the last call counts');
+  t.equal(await commit(a, writer(1), reader(1, "'x'"), DEPOSIT), '', 'a reader of another lock');
+  t.equal(await commit(b, reader(2), DEPOSIT), 'HF002');
+  t.equal(await commit(a, reader(3), DEPOSIT), 'HF002');
+  t.equal(await commit(a, writer(4), DEPOSIT, READ), '140', 'after an upgrade');
+});
+
+cases.set("the trigger refuses the last writer's id after a restart", async (t, { server }) => {
+  runScript(server, `USE app; ${TRIGGER}`);
+  await server.restart();
+  const id = await depositWithId(t, server, 20);
+  await server.restart();
+  await checkReusedId(t, server, id);
+});
+
+cases.set('the six scenes end as the reference says', async (t, { server }) => {
+  t.strictSame(await observeBehaviour(server), {
+    staleWrite: 'HF001',
+    staleRead: 'HF001',
+    readersWrite: 'HF002',
+    repeatedCall: 'accepted',
+    lostMark: 'accepted',
+    pausedHolder: 'HY000',
+  });
 });
 
 cases.set('an idle limit ends the transaction of a paused holder', async (t, { server, a, b }) => {
@@ -279,40 +307,17 @@ cases.set("the guide's query finds settings that can lose a mark", async (t, { r
   t.equal(await root.run(`${flush} = 1`, 'DROP TABLE m', query), '');
 });
 
-async function upgradeFromRelease(t: Test, server: MysqlServer): Promise<void> {
-  const root = new Connection(server, 'root');
-  t.teardown(() => root.close());
-  t.equal(await root.run('CREATE DATABASE released', 'USE released'), '');
-  install(server, 'released', LAST_RELEASE_COMMIT);
-  t.equal(await commit(root, writer(41)), '');
-  t.equal(await commit(root, reader(43)), '');
-  install(server, 'released');
-  t.equal(await root.run('SELECT MAX(version) FROM holdfast_versions'), '1');
-  const procedures = fileAt(LAST_RELEASE_COMMIT, SCRIPT).match(/^CREATE PROCEDURE.*?\/\/$/gms)!;
-  const edited = procedures.filter((each) => !readPage(SCRIPT).includes(each));
-  t.strictSame(edited, [], 'the script would not install a change of a released procedure');
-  t.equal(await root.run(MARKS), '41 43');
-  t.equal(await commit(root, reader(40)), 'HF001');
-  t.equal(await commit(root, writer(42)), 'HF001');
-  t.equal(await commit(root, writer(44), "CALL holdfast_require_guard('accounts/7')"), '');
-  t.equal(await root.run(barrier(45), MARKS), '45 43');
-}
-
 /** Runs every case as a subtest, on one server. */
 export async function testProcedures(t: Test, flavor: Flavor): Promise<void> {
   const server = await startDatabase(t, flavor);
   for (const [name, run] of cases) {
     await t.test(name, async (t) => {
-      runScript(server, `USE app; DROP TRIGGER IF EXISTS accounts_guard_update; ${RESET}`);
-      const open = (user = 'app') => {
-        const connection = new Connection(server, user);
-        t.teardown(() => connection.close());
-        return connection;
-      };
+      runScript(server, `USE app; ${DROP_TRIGGER}; ${RESET}`);
+      const open = (user = 'app') => connectTo(t, server, user);
       await run(t, { server, open, root: open('root'), a: open(), b: open(), c: open() });
     });
   }
   await t.test('stored marks open', (t) => storedMysqlCases(t, server));
-  const name = "the script keeps the marks that the last release's procedures have stored";
+  const name = "the script upgrades the last release's guard while it is in use";
   testWithOldBuild(t, name, (t) => upgradeFromRelease(t, server));
 }

@@ -28,8 +28,12 @@ export function install(server: MysqlServer, database = 'app', commit?: string):
 }
 
 /** Starts a server with the database `app`, and an account `app` with the least privileges. */
-export async function startDatabase(t: Test, flavor: Flavor): Promise<MysqlServer> {
-  const server = await startMysql(t, flavor);
+export async function startDatabase(
+  t: Test,
+  flavor: Flavor,
+  flags: readonly string[] = [],
+): Promise<MysqlServer> {
+  const server = await startMysql(t, flavor, flags);
   runScript(server, 'CREATE DATABASE app; CREATE USER app');
   install(server);
   const grants = `${example('GRANT')} GRANT SELECT, UPDATE ON accounts TO app;
@@ -43,8 +47,8 @@ export class Connection {
   private readonly child: ChildProcessWithoutNullStreams;
   private readonly lines: AsyncIterator<string>;
 
-  constructor(server: MysqlServer, user: string) {
-    const flags = [...server.clientFlags, `--user=${user}`, '--database=app'];
+  constructor(server: MysqlServer, user: string, database = 'app') {
+    const flags = [...server.clientFlags, `--user=${user}`, `--database=${database}`];
     flags.push('--force', '--unbuffered', '--skip-reconnect');
     // One pipe keeps rows and errors in order.
     this.child = spawn('sh', ['-c', 'exec "$@" 2>&1', 'sh', server.client, ...flags]);
@@ -79,4 +83,16 @@ export class Connection {
   close(): void {
     this.child.kill('SIGKILL');
   }
+}
+
+/** A connection that is closed after the test. */
+export function connectTo(
+  t: Test,
+  server: MysqlServer,
+  user: string,
+  database?: string,
+): Connection {
+  const connection = new Connection(server, user, database);
+  t.teardown(() => connection.close());
+  return connection;
 }

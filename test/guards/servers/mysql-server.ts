@@ -17,12 +17,15 @@ export interface MysqlServer {
   /** MariaDB's command-line client, which works with both servers. */
   readonly client: string;
   readonly clientFlags: readonly string[];
+  /** Kills the server, and starts it again with its data. */
+  restart(): Promise<void>;
 }
 
 /** Starts a server, which is ended and removed after the test. */
 export async function startMysql(
   t: Pick<HarnessTest, 'teardown'>,
   flavor: Flavor,
+  moreFlags: readonly string[] = [],
 ): Promise<MysqlServer> {
   const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-mysql-'));
   const daemon = new Daemon(flavor, directory);
@@ -37,23 +40,32 @@ export async function startMysql(
   flags.push(`--user=${userInfo().username}`, `--pid-file=${directory}/pid`);
   // No wait for a row lock ends by itself, however slow the machine is.
   flags.push('--innodb-lock-wait-timeout=86400');
+  const command = [...(await initialize(flavor, storage, flags)), ...moreFlags];
+  const client = findProgram('mariadb', 'mariadb-client-core');
+  const clientFlags = ['--no-defaults', '--host=127.0.0.1', `--port=${port}`, '--user=root'];
+  clientFlags.push('--default-character-set=utf8mb4', '--batch', '--skip-column-names');
+  const restart = async (): Promise<void> => {
+    await daemon.end();
+    daemon.start(command[0]!, command.slice(1));
+    await waitFor(`${flavor} to answer`, () => {
+      daemon.checkAlive();
+      return runTool(client, [...clientFlags, '--execute=SELECT 1']);
+    });
+  };
+  await restart();
+  return { flavor, port, client, clientFlags, restart };
+}
+
+/** Creates the data directory, and returns the command that starts the server. */
+async function initialize(flavor: Flavor, storage: string[], flags: string[]): Promise<string[]> {
   if (flavor === 'MariaDB') {
     const log = '--innodb-log-file-size=8M';
     const accounts = ['--auth-root-authentication-method=normal', '--skip-test-db'];
     const install = findProgram('mariadb-install-db', 'mariadb-server-core');
     await runTool(install, [...storage, ...accounts, '--force', log]);
-    daemon.start(findProgram('mariadbd', 'mariadb-server-core'), [...flags, log]);
-  } else {
-    const program = realpathSync(toolPath('mysql-server'));
-    await runTool(program, [...flags, '--initialize-insecure']);
-    daemon.start(program, [...flags, '--mysqlx=OFF']);
+    return [findProgram('mariadbd', 'mariadb-server-core'), ...flags, log];
   }
-  const client = findProgram('mariadb', 'mariadb-client-core');
-  const clientFlags = ['--no-defaults', '--host=127.0.0.1', `--port=${port}`, '--user=root'];
-  clientFlags.push('--default-character-set=utf8mb4', '--batch', '--skip-column-names');
-  await waitFor(`${flavor} to answer`, () => {
-    daemon.checkAlive();
-    return runTool(client, [...clientFlags, '--execute=SELECT 1']);
-  });
-  return { flavor, port, client, clientFlags };
+  const program = realpathSync(toolPath('mysql-server'));
+  await runTool(program, [...flags, '--initialize-insecure']);
+  return [program, ...flags, '--mysqlx=OFF'];
 }
