@@ -28,7 +28,8 @@ for (const flavor of FLAVORS) {
       flavor === 'MySQL'
         ? ['REPLICATION SOURCE', 'SOURCE', 'REPLICA']
         : ['MASTER', 'MASTER', 'SLAVE'];
-    const source = `${word}_HOST = '127.0.0.1', ${word}_PORT = ${primary.port}, ${word}_USER = 'root'`;
+    const settings = ["HOST = '127.0.0.1'", `PORT = ${primary.port}`, "USER = 'root'"];
+    const source = settings.map((each) => `${word}_${each}`).join(', ');
     const root = connectTo(t, replica, 'root', 'mysql');
     t.equal(await root.run(`CHANGE ${change} TO ${source}`, `START ${thread}`), '');
     const balance = `${110 + 20 * formats.length}`;
