@@ -17,12 +17,14 @@ export async function objectReaderCases(t: Test, store: today.ObjectStore): Prom
   });
   await t.test('each version reads the objects of the other', async (t) => {
     const [old, now] = [new released.ObjectGuard(store, 'o'), new today.ObjectGuard(store, 'o')];
+    // The released guard's read takes no fence.
+    const peekOld = () => old.read(undefined as never);
     await old.write(writer(5), Buffer.from('old'), 'text/csv');
-    const stored = await old.read();
+    const stored = await peekOld();
     t.strictSame(await now.claim(reader(8)), stored);
-    t.strictSame(await old.read(), stored);
+    t.strictSame(await peekOld(), stored);
     await now.write(writer(9), Buffer.from('new'));
-    t.equal(textOf(await old.read()), 'new');
+    t.equal(textOf(await peekOld()), 'new');
   });
   await t.test('a shared fence neither writes nor removes', async (t) => {
     const guard = new today.ObjectGuard(store, 'kept');

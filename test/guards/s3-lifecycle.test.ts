@@ -51,7 +51,8 @@ for (const [at, [prefix, action, isRefused]] of RULES.entries()) {
     const rules = `<LifecycleConfiguration><Rule>${rule}${action}</Rule></LifecycleConfiguration>`;
     await put(`${bucket}?lifecycle`, rules);
     matchExactly(t, await guard.weaknesses(), isRefused ? [/rule "old" expires/] : []);
-    for (const call of [() => guard.read(writer(2)), () => guard.write(writer(2), BODY)]) {
+    const read = (): Promise<unknown> => guard.read(writer(2));
+    for (const call of [read, () => guard.write(writer(2), BODY)]) {
       if (isRefused) await t.rejects(call, { code: 'BAD_REQUEST', outcome: 'none' });
       else await t.resolves(call);
     }

@@ -81,7 +81,7 @@ export class ObjectKeys {
     return { nonce, data, contentType };
   }
 
-  /** The lifecycle rule that expires the head, or else a temporary object with a key like data's. */
+  /** The lifecycle rule that expires the head, or else a temporary object with a data key. */
   async findExpiryRule(): Promise<string | undefined> {
     const ofHead = (await this.store.get(this.key))?.expiryRule;
     if (ofHead !== undefined) return ofHead;
