@@ -17,12 +17,14 @@ export async function objectReaderCases(t: Test, store: today.ObjectStore): Prom
   });
   await t.test('each version reads the objects of the other', async (t) => {
     const [old, now] = [new released.ObjectGuard(store, 'o'), new today.ObjectGuard(store, 'o')];
+    // The released guard's read takes no fence.
+    const peekOld = () => old.read(undefined as never);
     await old.write(writer(5), Buffer.from('old'), 'text/csv');
-    const stored = await old.read();
+    const stored = await peekOld();
     t.strictSame(await now.claim(reader(8)), stored);
-    t.strictSame(await old.read(), stored);
+    t.strictSame(await peekOld(), stored);
     await now.write(writer(9), Buffer.from('new'));
-    t.equal(textOf(await old.read()), 'new');
+    t.equal(textOf(await peekOld()), 'new');
   });
   await t.test('a shared fence neither writes nor removes', async (t) => {
     const guard = new today.ObjectGuard(store, 'kept');
@@ -31,7 +33,7 @@ export async function objectReaderCases(t: Test, store: today.ObjectStore): Prom
       await t.rejects(guard.write(fence, Buffer.from('by a reader')), NEEDS_EXCLUSIVE);
       await t.rejects(guard.remove(fence), NEEDS_EXCLUSIVE);
     }
-    t.equal(textOf(await guard.read()), 'first');
+    t.equal(textOf(await guard.peek()), 'first');
   });
   await t.test('a write in flight fails once a newer reader has read', async (t) => {
     for (const key of ['absent', 'present']) {
@@ -48,7 +50,7 @@ export async function objectReaderCases(t: Test, store: today.ObjectStore): Prom
       };
       const late = new today.ObjectGuard(delaying, key).write(writer(5), Buffer.from('late'));
       await t.rejects(late, staleBelow(8), key);
-      t.equal(textOf(await guard.read()), seen);
+      t.equal(textOf(await guard.peek()), seen);
     }
   });
   await t.test('a reader at or below the shared mark replaces no head', async (t) => {
