@@ -122,7 +122,9 @@ export function documentedBehaviour(column: string): Record<string, string> {
   const table = /^## Behaviour\n.*?(^\|.*?)\n\n/ms.exec(page)?.[1] ?? '';
   const [headings = [], , ...rows] = table.split('\n').map((line) => line.split(/ ?\| ?/));
   const at = headings.indexOf(column);
-  return Object.fromEntries(rows.map((row) => [row[1], row[at]?.split(',')[0]]));
+  return Object.fromEntries(
+    rows.map((row) => [row[1], row[at]?.replaceAll('*', '').split(',')[0]]),
+  );
 }
 
 export async function checkBehaviour(t: Test, subject: Subject): Promise<void> {

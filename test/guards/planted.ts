@@ -153,7 +153,7 @@ async function s3Faults(t: Test, { place }: Resource): Promise<void> {
   await t.rejects(writing, { code: 'BAD_REQUEST', message: /ignores If-Match/ }, 's3: probed');
   const unprobed = new ObjectGuard(store, key, { probe: false });
   const refusal = await refusalOf(unprobed.write({ lock: 'l', token: 41 }, bytes('by A')));
-  const value = new TextDecoder().decode((await newer.read())?.body);
+  const value = new TextDecoder().decode((await newer.peek())?.body);
   t.ok(refusal === null && value === 'by A', 's3: without the probe, A wins, and it shows');
 }
 

@@ -483,11 +483,11 @@ async function s3Cases(t: Test, { place }: Resource): Promise<void> {
     const keys = { accessKeyId: S3_ACCESS, secretAccessKey: S3_SECRET };
     const guard = new ObjectGuard(new S3Store({ endpoint, bucket: 'nowhere', ...keys }), 'x');
     const missing = { name: 'ObjectStoreError', status: 404 };
-    await t.rejects(guard.read(), missing);
+    await t.rejects(guard.peek(), missing);
     await t.rejects(guard.write({ lock: 'x', token: 1 }, new Uint8Array(1)), missing);
     const wrong = { ...keys, secretAccessKey: 'wrong' };
     const denied = new ObjectGuard(new S3Store({ endpoint, bucket: 'guarded', ...wrong }), 'x');
-    await t.rejects(denied.read(), { name: 'ObjectStoreError', status: 403 });
+    await t.rejects(denied.peek(), { name: 'ObjectStoreError', status: 403 });
   });
 }
 

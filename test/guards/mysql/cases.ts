@@ -4,6 +4,7 @@ import { Prng } from '../../../src/collections/prng.js';
 import { judgeFence } from '../../../src/guards/fence.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { testWithOldBuild } from '../../model/older-build.js';
+import { documentedBehaviour } from '../behaviour.js';
 import type { Flavor, MysqlServer } from '../servers/mysql-server.js';
 import { storedMysqlCases } from '../stored/mysql-cases.js';
 import { observeBehaviour } from './behaviour.js';
@@ -267,14 +268,7 @@ cases.set("the trigger refuses the last writer's id after a restart", async (t, 
 });
 
 cases.set('the six scenes end as the reference says', async (t, { server }) => {
-  t.strictSame(await observeBehaviour(server), {
-    staleWrite: 'HF001',
-    staleRead: 'HF001',
-    readersWrite: 'HF002',
-    repeatedCall: 'accepted',
-    lostMark: 'accepted',
-    pausedHolder: 'HY000',
-  });
+  t.strictSame(await observeBehaviour(server), documentedBehaviour('MySQL'));
 });
 
 cases.set('an idle limit ends the transaction of a paused holder', async (t, { server, a, b }) => {

@@ -17,13 +17,10 @@ import { example, runScript, startDatabase } from './database.js';
 
 const DRIVER = 'mysql2@3.27.0';
 const PROGRAM = example('mysql2/promise');
-const BEGIN = 'await database.beginTransaction();';
-/** The guide's limit lets the second holder reach its pause while the first is still stopped. */
-const LIMIT = "await database.query('SET SESSION wait_timeout = 10');";
 const FILES = {
   'package.json': '{}',
-  'guarded.mjs': PROGRAM.replace(BEGIN, LIMIT + BEGIN),
-  'unguarded.mjs': PROGRAM.replace(/.*holdfast_guard.*\n/, ''),
+  'guarded.mjs': PROGRAM,
+  'unguarded.mjs': PROGRAM.replace(/.*(holdfast_guard|wait_timeout).*\n/g, ''),
   // Stops the process before the statement that matches PAUSE_BEFORE.
   'pause.mjs': `import mysql from 'mysql2/promise';
     const { prototype } = mysql.PromiseConnection;
@@ -89,7 +86,7 @@ function afterFirst(server: MysqlServer): Promise<boolean> {
   });
 }
 
-/** The example's function, with a short TTL and without the trigger, which could hide a fault. */
+/** The example's function, with short limits and without the trigger, which could hide a fault. */
 function faultsOf(t: Test, server: MysqlServer): Promise<string[]> {
   const ids = Array.from({ length: LAST_ACCOUNT - FIRST_ACCOUNT }, (_, at) => FIRST_ACCOUNT + at);
   runScript(
@@ -100,13 +97,13 @@ function faultsOf(t: Test, server: MysqlServer): Promise<string[]> {
   const source = (role: string, port: number) => `
     process.env.HOLDFAST_ENDPOINTS = '${cluster.endpointList}';
     process.env.DATABASE_URL = 'mysql://app@127.0.0.1:${port}/app';
-    ${PROGRAM.split('\ntry {')[0]!.replace('10_000', `${SHORT_TTL_MS}`)}
+    ${PROGRAM.split('\ntry {')[0]!.replace('10_000', `${SHORT_TTL_MS}`).replace('= 10', '= 2')}
     export const debit = (id) => deposit(id, '${role}' + id);`;
   return stopEverywhere(t, {
     cluster,
     port: server.port,
     framing: FRAMINGS.mysql,
-    begin: 'START TRANSACTION',
+    begin: 'wait_timeout = 2',
     start: (role, port) => startHolder(t, commandFor(cwd, source(role, port))),
     stored: async (id) =>
       Number(runScript(server, `SELECT balance FROM app.accounts WHERE id = ${id}`)) / 10,

@@ -107,7 +107,7 @@ export class ProxyAccess implements ResourceAccess {
     }
     const { error } = JSON.parse(text) as { error: { code: string; seen?: number } };
     if (error.code === 'UNKNOWN_OUTCOME') throw unknownWrite('proxy', fence, new Error(text));
-    if (error.code !== 'STALE_TOKEN') throw new Error(text);
+    if (error.code !== 'STALE_TOKEN') throw Object.assign(new Error(text), { code: error.code });
     tally.onRefused(fence, error.seen ?? 0);
     throw new StaleTokenError('proxy', fence, error.seen ?? 0);
   }

@@ -165,7 +165,7 @@ t.test('an object store', (t) =>
     const store = new MemoryStore();
     for (const [key, text] of JSON.parse(`${bytes}`)) store.objects.set(key, Buffer.from(text));
     const guard = new ObjectGuard(store, 'report');
-    const found = await guard.read();
+    const found = await guard.peek();
     t.strictSame([`${Buffer.from(found!.body)}`, found!.contentType], ['a,b', 'text/csv']);
     await checkLock(t, release, guard, (fence) => guard.claim(fence), null);
     await checkBarrier(t, (fence) => new ObjectGuard(store, 'raised').claim(fence));

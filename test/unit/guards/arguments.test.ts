@@ -78,6 +78,7 @@ const CALLS: readonly Call[] = [
   ['object fence', (v) => object.write(v, BODY)],
   ['object body', (v) => object.write(FENCE, v)],
   ['object contentType', (v) => object.write(FENCE, BODY, v ?? 'a\nb')],
+  ['object read', (v) => object.read(v)],
   ['object claim', (v) => object.claim(v)],
   ['object remove', (v) => object.remove(v)],
   ['s3 options', (v) => new guards.S3Store(v)],
