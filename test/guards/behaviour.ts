@@ -82,10 +82,8 @@ const SCENES: Readonly<Record<string, Scene>> = {
     t.equal(await other.read(), 'repeated');
     await other.write(writer(5, name), 'between');
     request.repeat();
-    await outcome;
-    if ((await other.read()) === 'repeated') return 'runs twice';
-    t.not(await outcome, 'passes', 'the caller learns of the doubt');
-    return 'runs once';
+    t.match(await outcome, /^(passes|UNKNOWN_OUTCOME|Error: Connection terminated)/);
+    return (await other.read()) === 'between' ? 'runs once' : 'runs twice';
   },
   'a lost mark': async (t, subject, name) => {
     const [former, access] = [await open(t, subject, name), await open(t, subject, name)];

@@ -4,13 +4,14 @@
  * Invariants:
  * 1. Each PUT is conditional on the head against which the token was last checked.
  * 2. Uploaded data is deleted only if no head names it, and no PUT that is under way still can.
+ * 3. A write is sent on top of a new head only if that head cannot descend from this same write.
  */
 import { suppress } from '../../client/errors.js';
 import type { ErrorOutcome } from '../../schema/errors.js';
 import type { Fence, Marks } from '../fence.js';
 import { unknownWrite } from '../stale-token.js';
 import type { Tally } from '../tally.js';
-import type { Head } from './head.js';
+import { type Head, tagOf, writesAfter, writesOf } from './head.js';
 import type { Found, NextHead, ObjectKeys } from './object-keys.js';
 import { whyRefused } from './probe.js';
 import { backOff, HEAD_ATTEMPTS_MAX, HEAD_PAUSE_MS } from './retry.js';
@@ -36,6 +37,8 @@ export interface Updated {
 
 export class HeadUpdate {
   readonly #data: string | null;
+  /** Null for a read. */
+  readonly #tag: string | null;
   #outcome: ErrorOutcome = 'none';
   #cause: unknown;
   #timeouts = 0;
@@ -48,6 +51,7 @@ export class HeadUpdate {
     private readonly next: NextHead,
   ) {
     this.#data = next.data ?? null;
+    this.#tag = next.data === undefined ? null : tagOf(next.data ?? next.nonce);
   }
 
   /** @param first the head as it was last read. */
@@ -60,7 +64,7 @@ export class HeadUpdate {
       // A reader that the shared mark already covers stores nothing, so readers do not contend.
       const isCovered = this.fence.kind === 'shared' && marks.sharedToken === former?.sharedToken;
       if (isCovered) return { former };
-      if (isOvertaken && this.#data !== null) {
+      if (isOvertaken && this.#tag !== null) {
         // Our head may have been stored and then replaced by a writer that deleted its data, so no
         // head may refer to that data again.
         await this.context.keys.clean(this.#data);
@@ -72,12 +76,26 @@ export class HeadUpdate {
       await backOff(attempt, HEAD_PAUSE_MS);
       const again = await this.#findAgain();
       if (again === null) break;
-      if (isHeadOf(again.head, this.next)) return { former, expiryRule: again.expiryRule };
+      const isApplied = isHeadOf(again.head, this.next) || this.#wasRepeated(former, again.head);
+      if (isApplied) return { former, expiryRule: again.expiryRule };
       if (this.#timeouts >= TIMEOUTS_MAX) break;
       isOvertaken = this.#outcome === 'unknown' && again.etag !== etag;
       found = again;
     }
     throw await this.#giveUp();
+  }
+
+  /**
+   * A gateway that repeats a PUT reports a failed condition although the first was applied. If the
+   * later head does not show whether that happened, the outcome becomes unknown.
+   */
+  #wasRepeated(former: Head | null, later: Head | null): boolean {
+    if (this.#tag === null || this.#outcome !== 'none') return false;
+    if (later === null || later.token < this.fence.token) return false;
+    const writes = writesOf(later);
+    if (writes.includes(this.#tag)) return true;
+    if (!writes.includes(writesOf(former)[0] as string)) this.#outcome = 'unknown';
+    return false;
   }
 
   async #judgeOrClean(found: Found): Promise<Required<Marks>> {
@@ -95,7 +113,8 @@ export class HeadUpdate {
   /** Null if the condition or the request failed. */
   async #put({ head: former, etag }: Found, marks: Required<Marks>): Promise<Updated | null> {
     const { data, contentType } = former ?? { data: null, contentType: '' };
-    const head = { lock: this.fence.lock, ...marks, data, contentType, ...this.next };
+    const writes = this.#tag === null ? writesOf(former) : writesAfter(former, this.#tag);
+    const head = { lock: this.fence.lock, ...marks, data, contentType, writes, ...this.next };
     this.#awaitedEtag = etag;
     try {
       const { isDone, expiryRule } = await this.context.keys.putHead(head, etag);

@@ -7,6 +7,8 @@
 import { assert } from '../../collections/assert.js';
 
 const VERSION = 1;
+const TAG_LENGTH = 12;
+const WRITES_KEPT = 32;
 
 export interface Head {
   readonly lock: string;
@@ -18,6 +20,23 @@ export interface Head {
   /** The key of the data object; null before the first write and after a removal. */
   readonly data: string | null;
   readonly contentType: string;
+  /** The tags of the last writes and removals, newest first. Earlier versions drop it. */
+  readonly writes?: readonly string[];
+}
+
+/** The tag of a write, from its data key, or of a removal, from its nonce. Both end at random. */
+export function tagOf(text: string): string {
+  return text.slice(-TAG_LENGTH);
+}
+
+/** The tags of the writes that led to this head, as far as they are known. Never empty. */
+export function writesOf(head: Head | null): readonly string[] {
+  return head?.writes ?? [tagOf(head?.data ?? 'none')];
+}
+
+/** The same after one more write. */
+export function writesAfter(head: Head | null, tag: string): readonly string[] {
+  return [tag, ...writesOf(head)].slice(0, WRITES_KEPT);
 }
 
 export function encodeHead(head: Head): Uint8Array {
@@ -38,7 +57,7 @@ export function decodeHead(body: Uint8Array): Head | null {
   }
   if (typeof value !== 'object' || value === null) return null;
   const fields = value as Record<string, unknown>;
-  const { holdfast, lock, token, sharedToken = 0, nonce, data, contentType } = fields;
+  const { holdfast, lock, token, sharedToken = 0, nonce, data, contentType, writes } = fields;
   const isHead =
     holdfast === VERSION &&
     typeof lock === 'string' &&
@@ -48,6 +67,7 @@ export function decodeHead(body: Uint8Array): Head | null {
     (data === null || typeof data === 'string') &&
     typeof contentType === 'string';
   if (!isHead) return null;
-  const head = { lock, token: token as number, nonce, data, contentType };
+  const known = Array.isArray(writes) && writes.length > 0 ? { writes } : {};
+  const head = { lock, token: token as number, nonce, data, contentType, ...known };
   return sharedToken === 0 ? head : { ...head, sharedToken: sharedToken as number };
 }

@@ -31,7 +31,7 @@ import type { Guard } from '../guard.js';
 import { otherLock, StaleTokenError, unknownWrite } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
 import { expiryWeakness, refuseExpiry } from './expiry.js';
-import type { Head } from './head.js';
+import { type Head, writesOf } from './head.js';
 import { HeadUpdate } from './head-update.js';
 import { type Found, type NextHead, newNonce, ObjectKeys, SUFFIX_BYTES } from './object-keys.js';
 import { checkBody, checkHeaderValue, type ObjectStore } from './object-store.js';
@@ -142,7 +142,14 @@ export class ObjectGuard implements Guard {
       if (head !== null && head.token >= token) break;
       const { data, contentType } = head ?? { data: null, contentType: '' };
       const marks = marksAfterBarrier(head ?? NO_MARKS, token);
-      const raised = { lock, ...marks, nonce: newNonce(), data, contentType };
+      const raised = {
+        lock,
+        ...marks,
+        nonce: newNonce(),
+        data,
+        contentType,
+        writes: writesOf(head),
+      };
       // If an unanswered PUT was applied, its retry fails the condition and the next read sees it.
       if ((await withRetries(() => keys.putHead(raised, etag))).isDone) break;
       await backOff(attempt, HEAD_PAUSE_MS);
