@@ -174,17 +174,18 @@ t.test('a transaction can become READ ONLY after the check, not before', async (
   await t.rejects(add(guard, writer(5)), staleBelow(8));
 });
 
-t.test('work under a shared fence may write unless refuseSharedWrites is set', async (t) => {
+t.test('work under a shared fence may write only with refuseSharedWrites: false', async (t) => {
   const { pool, guard } = await start(t);
-  await t.resolves(add(guard, reader(8)));
-  const strict = new PostgresGuard(pool, { ...PATIENT, refuseSharedWrites: true });
-  await t.rejects(add(strict, reader(8)), { code: '25006' });
-  t.strictSame((await read(strict, reader(8))).rows, [{ n: 2 }]);
-  await t.resolves(add(strict, writer(9)));
+  await t.rejects(add(guard, reader(8)), { code: '25006', message: /needs an exclusive fence/ });
+  const lax = new PostgresGuard(pool, { ...PATIENT, refuseSharedWrites: false });
+  await t.resolves(add(lax, reader(8)));
+  t.strictSame((await read(guard, reader(8))).rows, [{ n: 2 }]);
+  await t.resolves(add(guard, writer(9)));
 });
 
-t.test('the trigger refuses a shared fence by option, also in partitions', async (t) => {
-  const { pool, guard } = await start(t);
+t.test('the trigger refuses a shared fence by default, also in partitions', async (t) => {
+  const { pool } = await start(t);
+  const guard = new PostgresGuard(pool, { ...PATIENT, refuseSharedWrites: false });
   const protect = (rest: string) =>
     pool.query(`SELECT holdfast.protect('orders', '${LOCK}'${rest})`);
   const insert = (fence: Fence, table: string, id: number) =>
@@ -192,10 +193,7 @@ t.test('the trigger refuses a shared fence by option, also in partitions', async
   await pool.query(`CREATE TABLE orders (id int) PARTITION BY LIST (id);
     CREATE TABLE orders_1 PARTITION OF orders FOR VALUES IN (1)`);
   await protect('');
-  await t.resolves(insert(reader(9), 'orders', 1));
-  await protect(', refuse_shared => true');
   await pool.query('CREATE TABLE orders_2 PARTITION OF orders FOR VALUES IN (2)');
-  await protect('');
   const targets = [
     ['orders', 1],
     ['orders_1', 1],
@@ -207,6 +205,19 @@ t.test('the trigger refuses a shared fence by option, also in partitions', async
   }
   await protect(', refuse_shared => false');
   await t.resolves(insert(reader(9), 'orders_2', 2));
+  matchExactly(t, await guard.weaknesses(), [/fsync/], 'that was asked for');
+  await protect(', refuse_shared => true');
+  await t.rejects(insert(reader(9), 'orders_2', 2), { code: 'HF002' });
+});
+
+t.test('a transaction may read under one lock and write under another', async (t) => {
+  const { pool, begin, guard } = await start(t);
+  await pool.query("SELECT holdfast.protect('counter', $1)", [LOCK]);
+  const client = await begin();
+  await check(client, reader(8, 'other'));
+  await guard.admit(client, reader(8, 'third'));
+  await check(client, writer(5));
+  matchExactly(t, await client.query(ADD), { rowCount: 1 });
 });
 
 t.test('a writer that the shared mark refuses does not satisfy the trigger', async (t) => {

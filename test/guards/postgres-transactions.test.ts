@@ -81,12 +81,11 @@ const DRIVERS = {
 
 function testWithEachDriver(
   name: string,
-  body: (t: Test, own: PostgresGuard<pg.PoolClient>, isWrapped: boolean) => Promise<void>,
+  body: (t: Test, own: PostgresGuard<pg.PoolClient>) => Promise<void>,
 ) {
+  const options = { ...PATIENT, refuseSharedWrites: false }; // both kinds of fence write here
   for (const [driver, source] of Object.entries(DRIVERS)) {
-    t.test(`${name}, with ${driver}`, (t) =>
-      body(t, new PostgresGuard(source, PATIENT), source !== pool),
-    );
+    t.test(`${name}, with ${driver}`, (t) => body(t, new PostgresGuard(source, options)));
   }
 }
 
@@ -218,23 +217,25 @@ testWithEachDriver('savepoints and failed statements do not count as an end', as
 
 testWithEachDriver(
   'unawaited work that ends the transaction causes no false result',
-  async (t, own, isWrapped) => {
+  async (t, own) => {
     await pool.query('DROP TABLE IF EXISTS raced; CREATE TABLE raced (late text)');
     for (const late of ['ROLLBACK', 'COMMIT']) {
       let unawaited: Promise<unknown> | undefined;
       const call = own.transaction({ lock: 'raced', token: 1 }, async (client) => {
         await client.query('INSERT INTO raced VALUES ($1)', [late]);
-        unawaited = client.query('BEGIN').then(() => client.query(late));
+        unawaited = client
+          .query('BEGIN')
+          .then(() => client.query(late))
+          .catch((error) => error.code);
         if (late === 'COMMIT') throw new Error('of the work');
       });
       const told = await call.then(
         () => 'committed',
         (error) => error.code ?? 'rolled back',
       );
-      await unawaited;
+      t.equal(await unawaited, 'BAD_REQUEST');
       const { rowCount } = await pool.query('SELECT FROM raced WHERE late = $1', [late]);
-      const fate = rowCount === 1 ? 'committed' : 'rolled back';
-      t.equal(told, isWrapped ? 'UNKNOWN_OUTCOME' : fate, `a late ${late}`);
+      t.strictSame([told, rowCount], [late === 'COMMIT' ? 'rolled back' : 'BAD_REQUEST', 0], late);
     }
   },
 );

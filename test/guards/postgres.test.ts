@@ -138,7 +138,11 @@ t.test('the trigger covers partitions and child tables', async (t) => {
     CREATE TABLE parent (id int); CREATE TABLE child () INHERITS (parent);
     CREATE TRIGGER guarded BEFORE INSERT ON orders
       FOR EACH STATEMENT EXECUTE FUNCTION holdfast.require_guard('jobs/7')`);
-  matchExactly(t, await guard.weaknesses(), [/fsync/, /trigger on orders is incomplete/]);
+  matchExactly(t, await guard.weaknesses(), [
+    /fsync/,
+    /trigger on orders is incomplete/,
+    /orders accepts a reader's write/,
+  ]);
   for (const table of ['orders', 'orders', 'parent']) {
     await pool.query("SELECT holdfast.protect($1, 'jobs/7')", [table]);
   }

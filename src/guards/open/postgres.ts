@@ -5,10 +5,11 @@
  */
 import { Socket } from 'node:net';
 import pg from 'pg';
-import { badRequest } from '../../client/errors.js';
+import { badRequest, ErrorCode, HoldfastError } from '../../client/errors.js';
 import type { Deadline } from '../deadline.js';
 import { stateOf } from '../postgres/connection.js';
 import { PostgresGuard } from '../postgres/postgres-guard.js';
+import { schemaState } from '../postgres/schema.js';
 import type { OpenGuard } from './opened.js';
 
 /** The server gives up a lock wait before the deadline, so that its definite answer arrives. */
@@ -52,7 +53,15 @@ export function openPostgres(address: string, deadline: Deadline): OpenGuard {
   return {
     guard,
     locate: () => `table holdfast.marks in database ${database} at ${host}:${port}`,
-    migrate: (roles) => guard.migrate({ grantTo: roles }),
+    migrate: async (roles) => {
+      await guard.migrate({ grantTo: roles });
+      // A program may start on an earlier schema, but this command is run to update it.
+      if ((await schemaState(client)) === 'current') return;
+      const message =
+        `the schema holdfast needs an update, which role ${client.user} may not make; ` +
+        'run holdfast guard migrate as the owner of holdfast.marks';
+      throw new HoldfastError(ErrorCode.Forbidden, { message, outcome: 'none' });
+    },
     weaknesses: () => guard.weaknesses(),
     close: () => {
       client.end().catch(() => undefined);

@@ -84,14 +84,14 @@ export class AdmittedTransaction {
    * privilege on plpgsql. Two statements take no parameters; the id is a number from the server.
    */
   private endInOneQuery(command: End): Promise<unknown> {
-    return this.loan.client.query(`SELECT (CASE WHEN txid_current_if_assigned() = ${this.id}
+    return this.loan.query(`SELECT (CASE WHEN txid_current_if_assigned() = ${this.id}
       THEN '0' ELSE '${ENDED}' END)::int; ${command}`);
   }
 
   private async endInSteps(command: End): Promise<void> {
-    const { rows } = await this.loan.client.query(CURRENT_ID);
+    const { rows } = await this.loan.query(CURRENT_ID);
     if ((rows[0] as { id: string | null }).id !== this.id) throw new EndedByWork();
-    await this.loan.client.query(command);
+    await this.loan.query(command);
     const wasCommitted = await this.wasCommitted();
     if (wasCommitted === undefined) throw new Error(`${command} was sent but not confirmed`);
     if (wasCommitted !== (command === 'COMMIT')) throw new EndedByWork();
@@ -108,7 +108,7 @@ export class AdmittedTransaction {
   /** Undefined if the server does not say. */
   private async wasCommitted(): Promise<boolean | undefined> {
     try {
-      const { rows } = await this.loan.client.query(STATUS, [this.id]);
+      const { rows } = await this.loan.query(STATUS, [this.id]);
       return (rows[0] as { status: string }).status === 'committed';
     } catch {
       this.loan.isBroken = true;

@@ -5,6 +5,9 @@
  */
 import { EventEmitter } from 'node:events';
 import { badRequest, suppress } from '../../client/errors.js';
+import { answeredWithin, Silence } from './silence.js';
+
+const NO_CONNECTION = 'the pool gave no connection to postgres';
 
 /** The subset of a `pg` query result that the guard uses. */
 export interface PostgresResult {
@@ -20,6 +23,9 @@ export interface PostgresClient {
   off(event: 'error', onError: (error: Error) => void): unknown;
 }
 
+/** What runs the guard's own statements. */
+export type Queries = Pick<PostgresClient, 'query'>;
+
 /** A connection pool, such as a `pg.Pool`. */
 export interface PostgresPool<C extends PostgresClient = PostgresClient> {
   connect(): Promise<C & { release(destroy?: boolean): void }>;
@@ -32,14 +38,37 @@ export interface PostgresPool<C extends PostgresClient = PostgresClient> {
 export class Loan<C extends PostgresClient> {
   isBroken = false;
   error: Error | undefined;
+  #silence: Silence | undefined;
 
   readonly onError = (error: Error): void => {
     this.isBroken = true;
     this.error ??= error;
   };
 
-  constructor(readonly client: C) {
+  constructor(
+    readonly client: C,
+    readonly answerMsMax: number,
+  ) {
     client.on('error', this.onError);
+  }
+
+  /** Runs one of the guard's own statements. After a Silence, nothing more is sent. */
+  async query(text: string, values?: unknown[]): Promise<PostgresResult> {
+    if (this.#silence !== undefined) throw this.#silence;
+    return this.answerOf(this.client.query(text, values));
+  }
+
+  /** Waits for something that the server must answer. Rejects with Silence if it does not. */
+  async answerOf<T>(answer: Promise<T>, what?: string): Promise<T> {
+    try {
+      return await answeredWithin(this.answerMsMax, answer, what);
+    } catch (error) {
+      if (error instanceof Silence) {
+        this.isBroken = true;
+        this.#silence = error;
+      }
+      throw error;
+    }
   }
 
   /**
@@ -47,10 +76,10 @@ export class Loan<C extends PostgresClient> {
    */
   async rollBack(reason: unknown): Promise<void> {
     try {
-      await this.client.query('ROLLBACK');
+      await this.query('ROLLBACK');
     } catch (error) {
       this.isBroken = true; // the server rolls back when the connection is destroyed
-      suppress(reason, error);
+      if (error !== reason) suppress(reason, error);
     }
   }
 }
@@ -58,13 +87,18 @@ export class Loan<C extends PostgresClient> {
 /** Runs `use` with a pooled connection, and releases the connection afterwards. */
 export async function withLoan<C extends PostgresClient, T>(
   pool: PostgresPool<C>,
+  answerMsMax: number,
   use: (loan: Loan<C>) => Promise<T>,
 ): Promise<T> {
-  const client = await pool.connect();
+  const connecting = Promise.resolve(pool.connect());
+  const client = await answeredWithin(answerMsMax, connecting, NO_CONNECTION).catch((error) => {
+    connecting.then((late) => late.release()).catch(ignore); // the caller has its error by then
+    throw error;
+  });
   if (typeof client?.release !== 'function') {
     throw badRequest('pool', 'pool.connect() gave no connection with release(): pass a pg.Pool');
   }
-  const loan = new Loan<C>(client);
+  const loan = new Loan<C>(client, answerMsMax);
   try {
     return await use(loan);
   } finally {
@@ -75,11 +109,12 @@ export async function withLoan<C extends PostgresClient, T>(
 
 /**
  * `pg.Pool` emits 'error' when an idle connection breaks, which ends the process if nobody listens.
- * The pool has dropped that connection by then, so there is nothing else to do.
+ * The pool has dropped that connection by then, so there is nothing else to do. A connection does
+ * the same, and then rejects its next query.
  */
-export function ignoreIdleErrors(pool: object): void {
-  if (!(pool instanceof EventEmitter) || pool.listeners('error').includes(ignore)) return;
-  pool.on('error', ignore);
+export function ignoreIdleErrors(source: object): void {
+  if (!(source instanceof EventEmitter) || source.listeners('error').includes(ignore)) return;
+  source.on('error', ignore);
 }
 
 function ignore(): void {
@@ -99,4 +134,8 @@ export function isPlainPg(client: PostgresClient): boolean {
 /** The SQLSTATE of a driver's error. */
 export function stateOf(error: unknown): unknown {
   return Reflect.get(Object(error), 'code');
+}
+
+export async function hasRows(client: Queries, text: string): Promise<boolean> {
+  return (await client.query(text)).rows.length > 0;
 }

@@ -7,14 +7,19 @@
 -- and raises SQLSTATE HF001 when a newer one was seen. A shared lease says so, and commits:
 --     SELECT holdfast.guard('lock name', 41, 'shared');
 --
--- A role other than the owner needs:
+-- A role other than the owner needs these, and what this script grants to PUBLIC:
 --     GRANT USAGE ON SCHEMA holdfast TO app;
 --     GRANT SELECT, INSERT, UPDATE ON holdfast.marks TO app;
 BEGIN;
 -- Two programs that migrate at once would trip over each other's half.
 SELECT pg_advisory_xact_lock(5210838291736);
 
-CREATE SCHEMA IF NOT EXISTS holdfast;
+-- IF NOT EXISTS would demand CREATE on the database even from the owner of the schema.
+DO $do$ BEGIN
+  IF to_regnamespace('holdfast') IS NULL THEN
+    CREATE SCHEMA holdfast;
+  END IF;
+END $do$;
 
 CREATE TABLE IF NOT EXISTS holdfast.marks (
   -- Names are compared bytewise, whatever the collation of the database is.
@@ -51,9 +56,8 @@ CREATE OR REPLACE VIEW holdfast.shared_marks AS
 
 -- Locks the mark until the transaction ends and judges the token by the exclusive mark alone.
 --
--- Do not edit the bodies of admit_mark, guard, raise_mark, require_guard and the protect with two
--- arguments. Earlier versions look for each of them, under any name, and run their own script if
--- one is missing.
+-- Do not edit the body of a function that was released. Earlier versions look for each of theirs,
+-- under any name, and run their own script if one is missing.
 CREATE OR REPLACE FUNCTION holdfast.admit_mark(
   p_lock text, p_token bigint, p_kind text DEFAULT 'exclusive',
   OUT is_accepted boolean, OUT seen bigint
@@ -276,34 +280,6 @@ BEGIN
   RETURN NEW;
 END $$;
 
--- Installs that trigger on a table and on all its partitions and child tables:
---     SELECT holdfast.protect('accounts', 'lock name');
--- A statement trigger fires only for the table that the statement names, so each gets its own.
--- Partitions that are added later inherit the row trigger, which covers all but TRUNCATE.
-CREATE OR REPLACE FUNCTION holdfast.protect(p_table regclass, p_lock text)
-RETURNS void LANGUAGE plpgsql AS $$
-DECLARE
-  member regclass;
-BEGIN
-  IF p_table IS NULL OR p_lock IS NULL THEN
-    RAISE EXCEPTION 'holdfast: give a table and a lock' USING ERRCODE = '22023';
-  END IF;
-  FOR member IN
-    WITH RECURSIVE tree (id) AS (
-      SELECT p_table::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id
-    ) SELECT id FROM tree
-  LOOP
-    EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard ON %s', member);
-    EXECUTE format('CREATE TRIGGER holdfast_guard BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE'
-      ' ON %s FOR EACH STATEMENT EXECUTE FUNCTION holdfast.require_guard(%L)', member, p_lock);
-  END LOOP;
-  IF (SELECT relkind FROM pg_class WHERE oid = p_table) = 'p' THEN
-    EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard_rows ON %s', p_table);
-    EXECUTE format('CREATE TRIGGER holdfast_guard_rows AFTER INSERT OR UPDATE OR DELETE'
-      ' ON %s FOR EACH ROW EXECUTE FUNCTION holdfast.require_guard(%L)', p_table, p_lock);
-  END IF;
-END $$;
-
 -- As a trigger it refuses writes that came without an exclusive token.
 CREATE OR REPLACE FUNCTION holdfast.require_exclusive() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
@@ -318,8 +294,8 @@ BEGIN
   RETURN NEW;
 END $$;
 
--- Protects a table as above, and installs or removes that trigger too:
---     SELECT holdfast.protect('accounts', 'lock name', refuse_shared => true);
+-- Protects a table as the protect with two arguments does, but can let readers write too:
+--     SELECT holdfast.protect('accounts', 'lock name', refuse_shared => false);
 CREATE OR REPLACE FUNCTION holdfast.protect(p_table regclass, p_lock text, refuse_shared boolean)
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -358,7 +334,116 @@ GRANT SELECT, USAGE ON SEQUENCE holdfast.last_slot TO PUBLIC;
 GRANT EXECUTE ON FUNCTION holdfast.admit_mark, holdfast.admit_fence, holdfast.record_admission,
   holdfast.require_fresh_snapshot, holdfast.shared_mark_of TO PUBLIC;
 
--- Locks on rows. A schema that has everything above needs only the rest of this script.
+-- Second part. A schema that has everything above needs only the rest of this script.
+
+-- Installs require_guard on a table and on all its partitions and child tables.
+-- A statement trigger fires only for the table that the statement names, so each gets its own.
+-- Partitions that are added later inherit the row trigger, which covers all but TRUNCATE.
+CREATE OR REPLACE FUNCTION holdfast.attach_require_guard(p_table regclass, p_lock text)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  member regclass;
+BEGIN
+  IF p_table IS NULL OR p_lock IS NULL THEN
+    RAISE EXCEPTION 'holdfast: give a table and a lock' USING ERRCODE = '22023';
+  END IF;
+  FOR member IN
+    WITH RECURSIVE tree (id) AS (
+      SELECT p_table::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id
+    ) SELECT id FROM tree
+  LOOP
+    EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard ON %s', member);
+    EXECUTE format('CREATE TRIGGER holdfast_guard BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE'
+      ' ON %s FOR EACH STATEMENT EXECUTE FUNCTION holdfast.require_guard(%L)', member, p_lock);
+  END LOOP;
+  IF (SELECT relkind FROM pg_class WHERE oid = p_table) = 'p' THEN
+    EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard_rows ON %s', p_table);
+    EXECUTE format('CREATE TRIGGER holdfast_guard_rows AFTER INSERT OR UPDATE OR DELETE'
+      ' ON %s FOR EACH ROW EXECUTE FUNCTION holdfast.require_guard(%L)', p_table, p_lock);
+  END IF;
+END $$;
+
+GRANT EXECUTE ON FUNCTION holdfast.attach_require_guard TO PUBLIC;
+
+-- Makes a table, its partitions and its child tables refuse writes without an exclusive token:
+--     SELECT holdfast.protect('accounts', 'lock name');
+-- The comment tells a table whose exclusive trigger was removed from one that never had it.
+CREATE OR REPLACE FUNCTION holdfast.protect(p_table regclass, p_lock text)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  member regclass;
+BEGIN
+  PERFORM holdfast.attach_require_guard(p_table, p_lock);
+  FOR member IN
+    WITH RECURSIVE tree (id) AS (
+      SELECT p_table::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id
+    ) SELECT id FROM tree
+  LOOP
+    EXECUTE format('COMMENT ON TRIGGER holdfast_guard ON %s IS %L', member,
+      'Readers may write only after holdfast.protect with refuse_shared => false.');
+    EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard_exclusive ON %s', member);
+    EXECUTE format('CREATE TRIGGER holdfast_guard_exclusive'
+      ' BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %s'
+      ' FOR EACH STATEMENT EXECUTE FUNCTION holdfast.require_exclusive(%L)', member, p_lock);
+  END LOOP;
+  IF (SELECT relkind FROM pg_class WHERE oid = p_table) = 'p' THEN
+    EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard_rows_exclusive ON %s', p_table);
+    EXECUTE format('CREATE TRIGGER holdfast_guard_rows_exclusive AFTER INSERT OR UPDATE OR DELETE'
+      ' ON %s FOR EACH ROW EXECUTE FUNCTION holdfast.require_exclusive(%L)', p_table, p_lock);
+  END IF;
+END $$;
+
+-- Keeps last_slot >= every slot when rows are copied without the sequence, as logical replication
+-- does. A check would otherwise miss the readers in higher slots.
+--
+-- The row trigger follows each copied row. If the copy ran no triggers, the sequence is still
+-- unused. Every statement that reads it for a check inserts slots, so the statement trigger comes
+-- first, and sets it to the highest slot in one step.
+CREATE OR REPLACE FUNCTION holdfast.cover_slots() RETURNS trigger LANGUAGE plpgsql
+SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  highest integer;
+BEGIN
+  IF TG_LEVEL = 'ROW' THEN
+    WHILE NEW.slot > (SELECT last_value FROM holdfast.last_slot) LOOP
+      PERFORM nextval('holdfast.last_slot');
+    END LOOP;
+  ELSIF (SELECT last_value FROM holdfast.last_slot) = 0 THEN
+    SELECT max(slot) INTO highest FROM holdfast.admission_slots;
+  END IF;
+  IF highest IS NULL THEN
+    RETURN NULL;
+  END IF;
+  BEGIN
+    -- Without this lock, a late setval could lower the sequence. The error gives the lock back.
+    PERFORM pg_advisory_xact_lock(1213160532, 0);
+    PERFORM setval('holdfast.last_slot', highest) FROM holdfast.last_slot WHERE last_value = 0;
+    RAISE SQLSTATE 'HF003';
+  EXCEPTION WHEN SQLSTATE 'HF003' THEN
+    RETURN NULL;
+  END;
+END $$;
+GRANT EXECUTE ON FUNCTION holdfast.cover_slots TO PUBLIC;
+
+DO $do$ BEGIN
+  IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgfoid = 'holdfast.cover_slots'::regproc) THEN
+    CREATE TRIGGER cover_copied_slots BEFORE INSERT ON holdfast.admission_slots
+      FOR EACH STATEMENT EXECUTE FUNCTION holdfast.cover_slots();
+    CREATE TRIGGER cover_slot AFTER INSERT ON holdfast.admission_slots
+      FOR EACH ROW WHEN (NEW.token > 0) EXECUTE FUNCTION holdfast.cover_slots();
+    -- A subscription runs only such triggers.
+    ALTER TABLE holdfast.admission_slots ENABLE ALWAYS TRIGGER cover_slot;
+  END IF;
+END $do$;
+
+-- Repairs a copy that was used before it had those triggers. The first nextval returns 0.
+DO $do$ BEGIN
+  PERFORM nextval('holdfast.last_slot')
+    FROM holdfast.last_slot, (SELECT max(slot) AS highest FROM holdfast.admission_slots) AS slots,
+      generate_series(last_value, highest) WHERE last_value < highest;
+END $do$;
+
+-- Locks on rows.
 --
 -- Invariant: a write passes only in the transaction that holds the mark of its lock for a writer.
 -- admit_fence lists those locks in a setting that ends with the transaction, as the mark's row lock

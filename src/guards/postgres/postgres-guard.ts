@@ -6,8 +6,9 @@
 
 import { randomUUID } from 'node:crypto';
 import { brand } from '../../client/brand.js';
-import { badRequest, suppress } from '../../client/errors.js';
+import { suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
+import { AcceptedTokens } from '../accepted-tokens.js';
 import {
   checkBoolean,
   checkFunction,
@@ -15,30 +16,37 @@ import {
   checkObject,
   wrongArgument,
 } from '../arguments.js';
-import { checkFence, checkToken, type Fence, type Mark, markOf, mayWrite } from '../fence.js';
+import { checkFence, checkToken, type Fence, type Mark, mayWrite } from '../fence.js';
 import type { Guard } from '../guard.js';
 import { StaleTokenError } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
 import { AdmittedTransaction } from './admitted-transaction.js';
+import { type Admission, type Check, checkMark, readMark, setLimits } from './check.js';
 import {
   ignoreIdleErrors,
   type Loan,
   type PostgresClient,
   type PostgresPool,
-  type PostgresResult,
+  type Queries,
   stateOf,
   withLoan,
 } from './connection.js';
-import { explainSetupError, grantsSql, MIGRATE_ALONE, marksSql, updateSchema } from './schema.js';
+import { checkInOwnTransaction } from './own-transaction.js';
+import { grantsSql, MIGRATE_ALONE, marksSql, updateSchema } from './schema.js';
+import { Silence } from './silence.js';
 import { BOUND, type PostgresTimeouts, Timeouts } from './timeouts.js';
 import { findWeaknesses } from './weaknesses.js';
+import { WorkView } from './work-view.js';
 import { refusingMark } from './wrapped-errors.js';
 
 export { marksSql };
 
 export interface PostgresGuardOptions extends PostgresTimeouts {
   readonly observer?: GuardObserver;
-  /** Makes `transaction` READ ONLY for a shared fence, so writes fail with 25006. Default false. */
+  /**
+   * Makes `transaction` READ ONLY for a shared fence, so writes fail with 25006. Default true.
+   * With false, two readers can overwrite each other's changes.
+   */
   readonly refuseSharedWrites?: boolean;
 }
 
@@ -53,55 +61,28 @@ export interface PostgresMigrateOptions {
 }
 
 const RESOURCE = 'postgres';
-const NO_TRANSACTION_STATE = '25P01';
-const PG_CLIENT = 'a connection with the query() of pg; with an ORM, use guardTransaction';
+const READ_ONLY_STATE = '25006';
+const READ_COMMITTED = 'BEGIN ISOLATION LEVEL READ COMMITTED';
 const ISOLATIONS: readonly unknown[] = ['read committed', 'repeatable read', 'serializable'];
 
-/** False for a schema from before the shared mark, on which the guard works without it. */
-const HAS_SHARED_MARKS = "to_regproc('holdfast.admit_fence') IS NOT NULL AS has_shared_marks";
-const BOUND_AND_INSPECT = `SELECT former, ${HAS_SHARED_MARKS} FROM (${BOUND}) AS bounds`;
-/** Restores the caller's lock_timeout after the check. */
-const ADMIT_FROM = `SELECT is_accepted, seen, txid_current()::text AS id,
-  set_config('lock_timeout', $4, true) FROM`;
-const STATEMENTS = {
-  admit: `${ADMIT_FROM} holdfast.admit_fence($1, $2, $3, false)`,
-  guard: 'SELECT seen FROM holdfast.admit_fence($1, $2, $3, true)',
-  mark: `SELECT m.token, refused, (SELECT token FROM holdfast.shared_marks WHERE lock_name = $1)
-    AS shared_token FROM (SELECT) AS one LEFT JOIN holdfast.marks m ON lock_name = $1`,
-};
-const STATEMENTS_WITHOUT_SHARED_MARKS: typeof STATEMENTS = {
-  admit: `${ADMIT_FROM} holdfast.admit($1, $2, $3)`,
-  guard: 'SELECT holdfast.guard($1, $2, $3) AS seen',
-  mark: 'SELECT token, refused FROM holdfast.marks WHERE lock_name = $1',
-};
-
-/** Fails outside a transaction block. Its lock is the one that every SELECT takes. */
-const REQUIRE_TRANSACTION = 'LOCK TABLE holdfast.marks IN ACCESS SHARE MODE';
 /** Makes a barrier survive a crash even when synchronous_commit is off. */
 const COMMIT_DURABLY = `SELECT set_config('synchronous_commit', 'on', true)
   WHERE current_setting('synchronous_commit') = 'off'`;
 const RAISE = 'SELECT holdfast.raise_mark($1, $2)';
-
-interface Admission {
-  readonly is_accepted: boolean;
-  /** bigint comes as text. */
-  readonly seen: string;
-  /** Of the transaction. */
-  readonly id: string;
-}
 
 export class PostgresGuard<C extends PostgresClient = PostgresClient> implements Guard {
   readonly tally: Tally;
   readonly #pool: PostgresPool<C>;
   readonly #timeouts: Timeouts;
   readonly #refusesSharedWrites: boolean;
+  readonly #accepted = new AcceptedTokens();
 
   /** @param pool connects to a database that has the schema of marks.sql. */
   constructor(pool: PostgresPool<C>, options: PostgresGuardOptions = {}) {
     checkMethods('pool', pool, ['connect']);
     this.#pool = pool;
     this.#timeouts = new Timeouts(options);
-    const { refuseSharedWrites = false } = options;
+    const { refuseSharedWrites = true } = options;
     this.#refusesSharedWrites = checkBoolean('refuseSharedWrites', refuseSharedWrites);
     this.tally = new Tally(RESOURCE, options.observer);
     ignoreIdleErrors(pool);
@@ -115,22 +96,27 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
   async migrate(options: PostgresMigrateOptions = {}): Promise<void> {
     checkObject('options', options);
     const grants = grantsSql(options.grantTo ?? []);
-    await this.#bounded('the schema holdfast', async (client) => {
-      await updateSchema(client);
-      if (grants !== '') await client.query(`${MIGRATE_ALONE}; ${grants}`);
+    const migrate = async (client: Queries): Promise<void> => {
+      // An outdated schema may lack objects that the grants name.
+      const isOutdated = (await updateSchema(client)) === 'outdated';
+      if (grants !== '' && !isOutdated) await client.query(`${MIGRATE_ALONE}; ${grants}`);
       await client.query('SAVEPOINT probe');
       await client.query('SELECT holdfast.guard($1, 1)', [`holdfast/probe/${randomUUID()}`]);
       await client.query('ROLLBACK TO probe');
-    });
+    };
+    await this.#bounded('the schema holdfast', migrate, 'writes');
   }
 
   /**
    * Runs `work` in a transaction that has passed the check, and commits. `work` must write only
-   * through the client that it is given. Rejects with:
+   * through the client that it is given, which refuses queries once `work` has ended. Under a
+   * shared fence the transaction is READ ONLY. Rejects with:
    * - StaleTokenError, before `work` is called.
-   * - OVERLOADED, before `work` is called, if the mark stays locked for `waitMsMax`.
-   * - the error of `work`, after a rollback.
-   * - UNKNOWN_OUTCOME, if the connection broke during the commit, or `work` ended the transaction.
+   * - CONFLICT, before `work` is called, if the database has lost the mark of this lease.
+   * - OVERLOADED, before `work` is called, if the mark stays locked for `waitMsMax`, or if the pool
+   *   or the server is silent for 10 s more.
+   * - the error of `work`, or of a query that it did not await, after a rollback.
+   * - UNKNOWN_OUTCOME, if COMMIT got no answer, or `work` ended the transaction.
    *
    * @example
    * await guard.transaction(fenceOf(lease), async (client) => {
@@ -145,50 +131,44 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     const checked = checkFence(fence);
     checkFunction('work', work);
     const begin = beginOf(options);
-    return withLoan(this.#pool, async (loan) => {
-      if (checked.kind === 'shared') await this.#recordReader(loan, checked);
-      await loan.client.query(begin);
-      const { seen, id } = await this.#admit(loan, checked);
+    const isReader = !mayWrite(checked.kind);
+    const isReadOnly = isReader && this.#refusesSharedWrites;
+    return withLoan(this.#pool, this.#timeouts.answerMsMax, async (loan) => {
+      if (isReader) await this.#recordReader(loan, checked);
+      const floor = isReader ? 0 : this.#accepted.floorOf(checked);
+      const { seen, id } = await this.#begin(loan, begin, { fence: checked, floor, isReadOnly });
       const admitted = new AdmittedTransaction(loan, id, checked, this.tally);
       let result: T;
       try {
-        const isReadOnly = this.#refusesSharedWrites && !mayWrite(checked.kind);
-        if (isReadOnly) await loan.client.query('SET TRANSACTION READ ONLY');
-        result = await work(loan.client);
+        result = await new WorkView(loan).run(work);
       } catch (error) {
-        throw await admitted.rollBack(error);
+        throw await admitted.rollBack(isReadOnly ? explainReadOnly(error, checked) : error);
       }
       await admitted.commit();
-      this.tally.onAccepted(checked, Number(seen));
+      if (!isReader) this.#accepted.remember(checked);
+      this.tally.onAccepted(checked, seen);
       return result;
     });
   }
 
   /**
-   * Runs only the check, in a transaction that the caller manages. Call it before the first write.
-   * Rejects with StaleTokenError; the caller must then roll back, which also undoes the table's
-   * count of the refusal. Rejects with BAD_REQUEST outside a transaction, where the check would not
-   * hold until the write. A reader must commit, since a rollback also undoes its shared mark.
+   * Runs only the check, in a transaction that the caller manages, and sets the same limits as
+   * `transaction`. Call it before the first write. A reader must commit, since a rollback also
+   * undoes its shared mark. After any error, roll back. Rejects with:
+   * - StaleTokenError. The rollback also undoes the table's count of the refusal.
+   * - CONFLICT, if the database has lost a mark that `transaction` had committed for this lease.
+   * - OVERLOADED, as `transaction` does. A connection that does not answer is closed.
+   * - BAD_REQUEST outside a transaction, where the check would not hold until the write.
    */
   async admit(client: PostgresClient, fence: Fence): Promise<void> {
     const checked = checkFence(fence);
-    if (typeof client?.query !== 'function') throw wrongArgument('client', client, PG_CLIENT);
-    // After `pool.query('BEGIN')`, a pool would pass the check of the transaction by chance.
-    if ('idleCount' in client) {
-      throw badRequest('client', 'admit needs a transaction: send BEGIN on one client of the pool');
-    }
-    const values = [checked.lock, checked.token, checked.kind];
+    const check = { fence: checked, floor: this.#accepted.floorOf(checked) };
     try {
-      const result = await client.query(REQUIRE_TRANSACTION);
-      if (!Array.isArray(result?.rows)) throw wrongArgument('client', client, PG_CLIENT);
-      const { rows } = await client.query((await findStatements(client)).guard, values);
-      this.tally.onAccepted(checked, Number((rows[0] as { seen: string }).seen));
+      const { seen } = await checkInOwnTransaction(client, this.#timeouts, check);
+      this.tally.onAccepted(checked, seen);
     } catch (error) {
-      if (stateOf(error) === NO_TRANSACTION_STATE) {
-        throw badRequest('client', 'admit needs a transaction: send BEGIN on this client first');
-      }
       const seen = refusingMark(error, checked);
-      if (seen === undefined) throw explainSetupError(error);
+      if (seen === undefined) throw this.#timeouts.explain(error, `the mark of ${checked.lock}`);
       this.tally.onRefused(checked, seen);
       throw new StaleTokenError(RESOURCE, checked, seen);
     }
@@ -197,11 +177,12 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
   /** Rejects OVERLOADED, and raises nothing, when the mark stays locked for `waitMsMax`. */
   async raise(lock: string, token: number): Promise<Mark> {
     const values = [checkName(lock), checkToken(token)];
-    const mark = await this.#bounded(`the mark of ${lock}`, async (client) => {
+    const raise = async (client: Queries): Promise<Mark> => {
       await client.query(COMMIT_DURABLY);
       await client.query(RAISE, values);
       return readMark(client, lock);
-    });
+    };
+    const mark = await this.#bounded(`the mark of ${lock}`, raise, 'writes');
     this.tally.onRaised({ lock, token }, mark.token);
     return mark;
   }
@@ -217,17 +198,23 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
   }
 
   /** Runs the guard's own statements in a transaction whose waits for `subject` are bounded. */
-  #bounded<T>(subject: string, use: (client: C) => Promise<T>): Promise<T> {
-    return withLoan(this.#pool, async (loan) => {
-      const { client } = loan;
+  #bounded<T>(
+    subject: string,
+    use: (client: Queries) => Promise<T>,
+    effect: 'reads' | 'writes' = 'reads',
+  ): Promise<T> {
+    return withLoan(this.#pool, this.#timeouts.answerMsMax, async (loan) => {
+      let mayHaveCommitted = false;
       try {
-        await client.query('BEGIN ISOLATION LEVEL READ COMMITTED');
-        await client.query(BOUND, this.#timeouts.values);
-        const result = await use(client);
-        await client.query('COMMIT');
+        await loan.query(READ_COMMITTED);
+        await loan.query(BOUND, this.#timeouts.values);
+        const result = await use(loan);
+        mayHaveCommitted = effect === 'writes';
+        await loan.query('COMMIT');
         return result;
       } catch (error) {
         await loan.rollBack(error);
+        if (mayHaveCommitted && error instanceof Silence) throw error.atCommitOf(subject);
         throw this.#timeouts.explain(error, subject);
       }
     });
@@ -239,32 +226,31 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
    * for the work to end before they can see the mark's row.
    */
   async #recordReader(loan: Loan<C>, fence: Required<Fence>): Promise<void> {
-    await loan.client.query('BEGIN ISOLATION LEVEL READ COMMITTED');
-    await this.#admit(loan, fence);
-    await loan.client.query('COMMIT').catch((error: unknown) => {
+    const floor = this.#accepted.floorOf(fence);
+    const { hasSharedMarks } = await this.#begin(loan, READ_COMMITTED, { fence, floor });
+    await loan.query('COMMIT').catch((error: unknown) => {
       loan.isBroken = true;
       throw error;
     });
+    if (hasSharedMarks) this.#accepted.remember(fence);
   }
 
-  async #admit(loan: Loan<C>, fence: Required<Fence>): Promise<Admission> {
-    const { client } = loan;
+  /** Begins a transaction and checks the token. It stays open only if this resolves. */
+  async #begin(loan: Loan<C>, begin: string, check: Check): Promise<Admission> {
+    const { fence } = check;
     let admission: Admission;
     try {
-      const bounds = await client.query(BOUND_AND_INSPECT, this.#timeouts.values);
-      const { former } = bounds.rows[0] as { former: string };
-      const { admit } = statementsOf(bounds);
-      const { rows } = await client.query(admit, [fence.lock, fence.token, fence.kind, former]);
-      admission = rows[0] as Admission;
+      await loan.query(begin);
+      admission = await checkMark(loan, await setLimits(loan, this.#timeouts), check);
     } catch (error) {
       await loan.rollBack(error);
       throw this.#timeouts.explain(error, `the mark of ${fence.lock}`);
     }
-    if (admission.is_accepted) return admission;
-    const seen = Number(admission.seen);
+    if (admission.isAccepted) return admission;
+    const { seen } = admission;
     const refusal = new StaleTokenError(RESOURCE, fence, seen);
     // This commits only the refusal count. The token is stale even if the commit fails.
-    await client.query('COMMIT').catch((error: unknown) => {
+    await loan.query('COMMIT').catch((error: unknown) => {
       loan.isBroken = true;
       suppress(refusal, error);
     });
@@ -274,21 +260,13 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
 }
 brand(PostgresGuard, 'PostgresGuard');
 
-async function readMark(client: PostgresClient, lock: string): Promise<Mark> {
-  const { rows } = await client.query((await findStatements(client)).mark, [lock]);
-  const numberOf = (column: string): number => Number(Reflect.get(Object(rows[0]), column) ?? 0);
-  const marks = { token: numberOf('token'), sharedToken: numberOf('shared_token') };
-  return markOf(lock, marks, numberOf('refused'));
-}
-
-/** Not cached, because the schema may be migrated while the program runs. */
-async function findStatements(client: PostgresClient): Promise<typeof STATEMENTS> {
-  return statementsOf(await client.query(`SELECT ${HAS_SHARED_MARKS}`));
-}
-
-function statementsOf({ rows }: PostgresResult): typeof STATEMENTS {
-  const { has_shared_marks: hasSharedMarks } = rows[0] as { has_shared_marks: boolean };
-  return hasSharedMarks ? STATEMENTS : STATEMENTS_WITHOUT_SHARED_MARKS;
+/** Adds advice to the driver's error for a reader's write, and returns the same error. */
+function explainReadOnly(error: unknown, { lock, token }: Fence): unknown {
+  if (stateOf(error) !== READ_ONLY_STATE || !(error instanceof Error)) return error;
+  const given = `token ${token} of lock ${lock} is shared`;
+  const advice = 'upgrade the lease and take its fence again';
+  error.message += ` (a write needs an exclusive fence, but ${given}; ${advice})`;
+  return error;
 }
 
 function beginOf(options: PostgresTransactionOptions): string {

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { wrongArgument } from '../arguments.js';
-import { type PostgresClient, stateOf } from './connection.js';
+import { hasRows, type Queries, stateOf } from './connection.js';
 import { hasState } from './wrapped-errors.js';
 
 /** PostgreSQL would truncate a longer name, and so grant to another role. */
@@ -14,8 +14,20 @@ const ROLE_BYTES_MAX = 63;
 const FUNCTION_BODIES = `SELECT prosrc FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace
   WHERE nspname = 'holdfast'
   AND EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = 'marks')`;
-/** The line with which the last part of the script begins. */
-const ROW_TRIGGER = /^-- Locks on rows\..*/m;
+const SLOTS = `SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE nspname = 'holdfast' AND relname = 'admission_slots'`;
+const SLOT_TRIGGERS = `SELECT FROM pg_trigger WHERE tgrelid IN (${SLOTS}) AND NOT tgisinternal`;
+/** Has a row if this role can read the slots and their sequence. */
+const MAY_READ_SLOTS = `SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE nspname = 'holdfast' AND relname IN ('admissions', 'last_slot')
+  HAVING count(*) = 2
+  AND bool_and(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))`;
+const HIDDEN_SLOT = `SELECT FROM holdfast.admissions
+  WHERE slot > (SELECT last_value FROM holdfast.last_slot) LIMIT 1`;
+const OWNS_MARKS = `SELECT FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE nspname = 'holdfast' AND relname = 'marks' AND pg_has_role(relowner, 'USAGE')`;
+/** The line with which the second part of the script begins. */
+const SECOND_PART = /^-- Second part\..*/m;
 /** The advisory lock that marks.sql takes, because concurrent changes of one object fail. */
 export const MIGRATE_ALONE = 'SELECT pg_advisory_xact_lock(5210838291736)';
 const NO_PRIVILEGE_STATE = '42501';
@@ -24,7 +36,7 @@ const NOT_MIGRATED = 'create the schema with holdfast guard migrate';
 const ADVICE: ReadonlyMap<string, string> = new Map([
   [
     NO_PRIVILEGE_STATE,
-    'a guard needs USAGE on schema holdfast and SELECT, INSERT, UPDATE on holdfast.marks; ' +
+    'a guard needs USAGE on schema holdfast and privileges on its objects; ' +
       'run holdfast guard migrate --grant ROLE as the owner of the schema',
   ],
   ['3F000', NOT_MIGRATED],
@@ -45,6 +57,10 @@ export function grantsSql(roles: readonly string[]): string {
   const privileges = [
     'USAGE ON SCHEMA holdfast',
     'SELECT, INSERT, UPDATE ON holdfast.marks',
+    // The script grants these to PUBLIC, which a restore without privileges leaves out.
+    'SELECT ON holdfast.shared_marks',
+    'SELECT, INSERT, UPDATE ON holdfast.admissions',
+    'SELECT, USAGE ON SEQUENCE holdfast.last_slot',
     'EXECUTE ON ALL FUNCTIONS IN SCHEMA holdfast',
   ];
   return privileges.map((each) => `GRANT ${each} ${to}`).join('');
@@ -57,39 +73,46 @@ function quoteRole(role: unknown): string {
 }
 
 /**
- * `outdated`: the table exists, but a function lacks the body that the script gives it.
- * `without row trigger`: that is so only for the last part, which no guard calls.
+ * - `outdated`: the table exists, but a function lacks the body that the script's first part gives.
+ * - `incomplete`: only something of the second part is missing, which no guard calls.
+ * - `copied`: the sequence is below a slot, because the rows were copied without it.
  */
-export async function schemaState(
-  client: PostgresClient,
-): Promise<'absent' | 'outdated' | 'without row trigger' | 'current'> {
+export type SchemaState = 'absent' | 'outdated' | 'incomplete' | 'copied' | 'current';
+
+export async function schemaState(client: Queries): Promise<SchemaState> {
   const { rows } = await client.query(FUNCTION_BODIES);
   if (rows.length === 0) return 'absent';
   const installed = new Set(rows.map((row) => (row as { prosrc: string }).prosrc));
   const isInstalled = (part = ''): boolean =>
     part.split('$$').every((body, at) => at % 2 === 0 || installed.has(body));
-  const [guards, rowTrigger] = marksSql().split(ROW_TRIGGER);
-  if (!isInstalled(guards)) return 'outdated';
-  return isInstalled(rowTrigger) ? 'current' : 'without row trigger';
+  const [first, second] = marksSql().split(SECOND_PART);
+  if (!isInstalled(first)) return 'outdated';
+  const mayReadSlots = await hasRows(client, MAY_READ_SLOTS);
+  if (mayReadSlots && (await hasRows(client, HIDDEN_SLOT))) return 'copied';
+  return isInstalled(second) && (await hasRows(client, SLOT_TRIGGERS)) ? 'current' : 'incomplete';
 }
 
 /**
- * Creates or updates the schema in the open transaction. A role that may not update an outdated
- * schema leaves it, so that a program can be deployed before the schema's owner has migrated.
+ * Creates or updates the schema in the open transaction, and resolves with its state afterwards.
+ * A role that does not own it leaves it, so that a program can be deployed before the owner has
+ * migrated.
  */
-export async function updateSchema(client: PostgresClient): Promise<void> {
+export async function updateSchema(client: Queries): Promise<SchemaState> {
   const state = await schemaState(client);
-  if (state === 'current') return;
+  if (state === 'current') return state;
+  const mustSucceed = state === 'absent' || (await hasRows(client, OWNS_MARKS));
   await client.query('SAVEPOINT script');
   try {
     // The script's own BEGIN and COMMIT are for psql.
     const script = marksSql().replace(/^(BEGIN|COMMIT);$/gm, '');
     // The first part replaces views, and would wait for every guarded transaction.
-    const lastPart = `${MIGRATE_ALONE}; ${script.split(ROW_TRIGGER)[1]}`;
-    await client.query(state === 'without row trigger' ? lastPart : script);
+    const secondPart = `${MIGRATE_ALONE}; ${script.split(SECOND_PART)[1]}`;
+    await client.query(state === 'absent' || state === 'outdated' ? script : secondPart);
+    return 'current';
   } catch (error) {
-    if (state === 'absent' || stateOf(error) !== NO_PRIVILEGE_STATE) throw error;
+    if (mustSucceed || stateOf(error) !== NO_PRIVILEGE_STATE) throw error;
     await client.query('ROLLBACK TO script');
+    return state;
   }
 }
 

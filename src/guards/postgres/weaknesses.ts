@@ -1,10 +1,11 @@
 /**
- * Finds the settings of a PostgreSQL database that could lose a mark, and the partitions through
- * which a write bypasses the trigger. The queries need no privileges. Settings are read on the
- * guard's own connection; another session may have changed its own.
+ * Finds the settings of a PostgreSQL database that could lose a mark, and what its schema lacks.
+ * The queries need no privileges. Settings are read on the guard's own connection; another session
+ * may have changed its own.
  */
-import type { PostgresClient } from './connection.js';
-import { schemaState } from './schema.js';
+import type { Queries } from './connection.js';
+import { type SchemaState, schemaState } from './schema.js';
+import { triggerWeaknesses } from './trigger-weaknesses.js';
 
 /** `sync_state` is null for a role without pg_read_all_stats. */
 const SETTINGS = `SELECT
@@ -27,14 +28,6 @@ const ASYNCHRONOUS_ROLES = `SELECT DISTINCT rolname AS name
   AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
   ORDER BY 1`;
 
-const UNGUARDED_CHILDREN = `WITH guarded AS (
-    SELECT tgrelid, tgfoid FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid
-    JOIN pg_namespace n ON n.oid = pronamespace
-    WHERE nspname = 'holdfast' AND proname IN ('require_guard', 'require_exclusive')
-  ) SELECT DISTINCT inhparent::regclass::text AS name FROM pg_inherits
-  JOIN guarded ON tgrelid = inhparent WHERE (inhrelid, tgfoid) NOT IN (SELECT * FROM guarded)
-  ORDER BY 1`;
-
 interface Settings {
   readonly fsync: string;
   readonly full_page_writes: string;
@@ -48,9 +41,14 @@ interface Settings {
 
 const LOST_IN_CRASH = 'the last marks can be lost in a crash';
 const LOST_IN_FAILOVER = 'can lose the last marks, so raise a barrier after one';
+const SCHEMA_FAULTS: Readonly<Partial<Record<SchemaState, string>>> = {
+  outdated: 'is outdated: readers are not protected',
+  incomplete: 'is of an earlier release: it lacks the current triggers',
+  copied: 'was copied without its sequence: from REPEATABLE READ up, readers are not protected',
+};
 
 /** One sentence for each weakness. */
-export async function findWeaknesses(client: PostgresClient): Promise<string[]> {
+export async function findWeaknesses(client: Queries): Promise<string[]> {
   const namesOf = async (query: string): Promise<string[]> =>
     (await client.query(query)).rows.map((row) => (row as { name: string }).name);
   const settings = (await client.query(SETTINGS)).rows[0] as Settings;
@@ -58,14 +56,9 @@ export async function findWeaknesses(client: PostgresClient): Promise<string[]> 
   for (const role of await namesOf(ASYNCHRONOUS_ROLES)) {
     found.push(`synchronous_commit is off for role ${role}: ${LOST_IN_CRASH}`);
   }
-  for (const table of await namesOf(UNGUARDED_CHILDREN)) {
-    const harm = 'writes that name a partition or child table need no token';
-    found.push(`the trigger on ${table} is incomplete: ${harm}; install it with holdfast.protect`);
-  }
-  if ((await schemaState(client)) === 'outdated') {
-    const advice = 'run holdfast guard migrate as its owner';
-    found.push(`the schema holdfast is outdated: readers are not protected; ${advice}`);
-  }
+  found.push(...(await triggerWeaknesses(client)));
+  const fault = SCHEMA_FAULTS[await schemaState(client)];
+  if (fault) found.push(`the schema holdfast ${fault}; run holdfast guard migrate as its owner`);
   return found;
 }
 

@@ -18,10 +18,10 @@ export class PostgresAccess implements ResourceAccess {
   private readonly pool: pg.Pool;
 
   constructor(
-    { port }: Place,
+    { port, user = 'postgres' }: Place & { readonly user?: string },
     private readonly cell: string,
   ) {
-    this.pool = new pg.Pool({ ...addressOf(port), max: 4 });
+    this.pool = new pg.Pool({ ...addressOf(port), user, max: 4 });
     this.pool.on('error', () => undefined); // an idle connection was cut: the pool makes another
     this.guard = new PostgresGuard<pg.PoolClient>(this.pool, { stallMsMax: STALL_MS });
   }

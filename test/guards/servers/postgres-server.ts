@@ -33,8 +33,11 @@ export class PostgresServer {
     private readonly daemon: Daemon,
   ) {}
 
-  /** @param directory an empty scratch directory, which outlives the server. */
-  static async start(directory: string): Promise<PostgresServer> {
+  /**
+   * @param directory an empty scratch directory, which outlives the server.
+   * @param more settings such as `wal_level=logical`.
+   */
+  static async start(directory: string, more: readonly string[] = []): Promise<PostgresServer> {
     const [port = 0] = await reservePorts(1);
     const user = await userForServer();
     const data = path.join(directory, 'data');
@@ -47,7 +50,7 @@ export class PostgresServer {
     await runTool(programOf('initdb'), [...found, '--locale=C', '--no-instructions'], user);
     const server = new PostgresServer(port, new Daemon('postgres', directory));
     const settings = ['fsync=off', 'max_connections=120', 'listen_addresses=127.0.0.1'];
-    settings.push(`unix_socket_directories=${directory}`, `port=${port}`);
+    settings.push(`unix_socket_directories=${directory}`, `port=${port}`, ...more);
     const words = settings.flatMap((each) => ['-c', each]);
     server.daemon.start(programOf('postgres'), ['-D', data, ...words], user);
     server.version = await waitFor('PostgreSQL to answer', () => server.ask());
