@@ -18,8 +18,9 @@ type GuardOptions struct {
 	// Wait bounds the wait for an earlier holder's transaction. The guard then fails with the
 	// driver's error for SQLSTATE 55P03. The default is your lock_timeout, or else 20 s.
 	Wait time.Duration
-	// IdleTimeout has PostgreSQL end the transaction once it is idle for this long, unless you
-	// have set such a limit yourself. Without it, a paused process blocks the next holders.
+	// IdleTimeout has PostgreSQL end the transaction once it is idle for this long, so that a
+	// paused process cannot block the next holder. The default is 10 s, or your own
+	// idle_in_transaction_session_timeout if that is shorter.
 	IdleTimeout time.Duration
 }
 
@@ -34,18 +35,23 @@ func (o GuardOptions) statement() (string, error) {
 	if o.Wait > 0 {
 		wait = fmt.Sprintf("'%d'", toMs(o.Wait))
 	}
-	// OFFSET 0 makes PostgreSQL read the setting before it is replaced.
+	idle := "CASE WHEN idle::interval BETWEEN '1 ms' AND '10 s' THEN idle ELSE '10s' END"
+	if o.IdleTimeout > 0 {
+		idle = fmt.Sprintf("'%d'", toMs(o.IdleTimeout))
+	}
+	// OFFSET 0 makes PostgreSQL read the settings before they are replaced.
 	return fmt.Sprintf(`SELECT set_config('holdfast.lock_timeout', own, true),
   set_config('lock_timeout', %s, true),
-  set_config('%s', coalesce(nullif(current_setting('%[2]s'), '0'), '%d'), true)
-  FROM (SELECT current_setting('lock_timeout') AS own OFFSET 0) AS former`,
-		wait, "idle_in_transaction_session_timeout", toMs(o.IdleTimeout)), nil
+  set_config('idle_in_transaction_session_timeout', %s, true)
+  FROM (SELECT current_setting('lock_timeout') AS own,
+    current_setting('idle_in_transaction_session_timeout') AS idle OFFSET 0) AS former`,
+		wait, idle), nil
 }
 
 // GuardPostgres fails with ErrStaleToken, and aborts the transaction, if a later holder of the lock
 // has used the database. Call it first in the transaction. Later holders then wait until that ends.
 // For a set, it checks all locks unless you give names. Each is a full name, or else one relative
-// to the lease's namespace.
+// to the lease's namespace. PostgreSQL ends the transaction if it is idle for 10 s.
 //
 // Install the guard once with "holdfast guard migrate --postgres URL".
 func GuardPostgres(ctx context.Context, tx *sql.Tx, lease *Lease, names ...string) error {

@@ -89,7 +89,7 @@ for (const [language, library, version] of [
   t.test(`the example for ${name} writes once, and not with a stale token`, async (t) => {
     const blocks = codeBlocks(readPage(`docs/guide/${language}.md`));
     const { text } = blocks.find((block) => block.text.includes(library))!;
-    const start = () => (version ? go(version, text, 'time') : python('-c', addressed(text)));
+    const start = () => (version ? go(version, text) : python('-c', addressed(text)));
     await db.query('DELETE FROM holdfast.marks; UPDATE accounts SET balance = 100');
     await start();
     await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
@@ -100,7 +100,7 @@ for (const [language, library, version] of [
 
 t.test('the Python guard works with each session and connection, or says why not', async (t) => {
   const checks = projectFile('test/integration/clients/guard_libraries.py');
-  t.match(await python(checks, url, database), /^Ran 15 tests.*^OK$/ms);
+  t.match(await python(checks, url, database), /^Ran 16 tests.*^OK$/ms);
 });
 
 const pgxChecks = (version: Version): string => `
@@ -128,7 +128,7 @@ show("a transaction", holdfast.GuardPgx(ctx, tx.Exec, lease))
 var limits string
 const own = \`SELECT current_setting('lock_timeout') || ' ' ||
   current_setting('idle_in_transaction_session_timeout')\`
-for _, idle := range []time.Duration{time.Hour, time.Minute} {
+for _, idle := range []time.Duration{0, 9 * time.Second, 0, time.Hour, 0, time.Hour} {
   holdfast.GuardPgxWith(ctx, tx.Exec, lease, holdfast.GuardOptions{IdleTimeout: idle})
   tx.QueryRow(ctx, own).Scan(&limits)
   fmt.Println("the limits", limits)
@@ -155,8 +155,7 @@ for (const version of VERSIONS) {
       'a semaphore is refused',
       'another name is refused',
       'a transaction <nil>',
-      'the limits 0 1h',
-      'the limits 0 1h',
+      ...['10s', '9s', '9s', '1h', '10s', '1h'].map((idle) => `the limits 0 ${idle}`),
       "the next holdfast: an earlier holder's transaction still locks the mark: " +
         'ERROR: canceling statement due to lock timeout (SQLSTATE 55P03)',
       'its commit <nil>',

@@ -10,6 +10,7 @@ import holdfast
 from holdfast.postgres import guard, guard_async
 
 DATABASE = "postgres://localhost/app"
+SHOW_IDLE = "SHOW idle_in_transaction_session_timeout"
 raises = unittest.TestCase().assertRaisesRegex
 
 
@@ -20,6 +21,7 @@ async def check_async(stale, lease):
         with psycopg.connect(DATABASE) as other, raises(holdfast.BadRequest, "not asynchronous"):
             await guard_async(other.cursor(), lease)
         await guard_async(db.cursor(), lease)
+        assert await (await db.execute(SHOW_IDLE)).fetchone() == ("10s",)
         with raises(holdfast.StaleToken, "newer token"):
             await guard_async(db.cursor(), stale)
 
@@ -30,7 +32,9 @@ with holdfast.Client("http://127.0.0.1:7501") as client:
     lease = client.acquire(["first", stale.name])
     for driver in (psycopg, psycopg2):
         db = driver.connect(DATABASE)
-        guard(db.cursor(), lease)
+        guard(cursor := db.cursor(), lease)
+        cursor.execute(SHOW_IDLE)
+        assert cursor.fetchone() == ("10s",)
         db.commit()
         with raises(holdfast.StaleToken, "newer token"):
             guard(db.cursor(), stale)

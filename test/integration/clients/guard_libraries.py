@@ -17,6 +17,7 @@ from holdfast.postgres import guard, guard_async
 URL, ADDRESS = sys.argv.pop(1), sys.argv.pop(1)
 STALE = holdfast.StaleToken, "newer token"
 NO_TRANSACTION = holdfast.BadRequest, "needs a transaction"
+SHOW_IDLE = "SHOW idle_in_transaction_session_timeout"
 LOCK_MARK = "SELECT 1 FROM holdfast.marks WHERE lock_name = :name FOR UPDATE NOWAIT"
 
 
@@ -60,6 +61,10 @@ class Guards(unittest.IsolatedAsyncioTestCase):
             guard(db, self.lease)
         async with begin():
             await guard_async(db, self.lease)
+            if hasattr(db, "fetchval"):
+                self.assertEqual(await db.fetchval(SHOW_IDLE), "10s")
+            else:
+                self.assertEqual(await db.scalar(text(SHOW_IDLE)), "10s")
         async with begin():
             await guard_async(db, self.lease, self.name)
             self.assert_later_holders_wait()
@@ -71,7 +76,14 @@ class Guards(unittest.IsolatedAsyncioTestCase):
         idle = "idle_in_transaction_session_timeout"
         show = text(f"SELECT current_setting('lock_timeout'), current_setting('{idle}')")
         with self.engine.connect() as db:
-            for own, option, wanted in (("0", None, "0"), ("0", 600, "10min"), ("1h", 600, "1h")):
+            for own, option, wanted in (
+                ("0", None, "10s"),
+                ("1h", None, "10s"),
+                ("9s", None, "9s"),
+                ("9500ms", None, "9500ms"),
+                ("0", 600, "10min"),
+                ("9s", 600, "10min"),
+            ):
                 with db.begin():
                     db.execute(
                         text(f"SET LOCAL lock_timeout = '{own}'; SET LOCAL {idle} = '{own}'")
@@ -82,11 +94,18 @@ class Guards(unittest.IsolatedAsyncioTestCase):
 
     def test_the_wait_for_a_mark_is_bounded(self):
         with self.engine.begin() as first:
-            guard(first, self.lease)
+            guard(first, self.lease, idle_timeout=600)
             for own, wait in (("0", 0.001), ("1ms", None), ("0", None)):
                 with self.assertRaisesRegex(Exception, "lock timeout"), self.engine.begin() as db:
                     db.execute(text(f"SET LOCAL lock_timeout = '{own}'"))
                     guard(db, self.lease, wait=wait)
+
+    def test_a_paused_holder_does_not_block_the_next(self):
+        with self.assertRaisesRegex(Exception, "idle-in-transaction|closed the connection"):
+            with self.engine.begin() as paused:
+                guard(paused, self.lease)
+                with self.engine.begin() as db:
+                    guard(db, self.lease, wait=120)
 
     def test_connection(self):
         with self.engine.connect() as connection:

@@ -25,11 +25,13 @@ testExample({
   name: 'GORM',
   text: codeUnder('GORM'),
   guard: /if err := holdfast\.GuardPgx[^}]*\}/,
-  withoutGuard: '_ = options',
   skipIfDone: `
     key := tx.Exec(fmt.Sprintf("${INSERT_KEY.replace('ID', '%d')}", id))
     if key.Error != nil || key.RowsAffected == 0 { return key.Error }`,
-  shorten: ['{IdleTimeout:', `{Wait: ${SHORT_WAIT_MS} * time.Millisecond, IdleTimeout:`],
+  shorten: [
+    /GuardPgx(\(.*lease)\)/,
+    `GuardPgxWith$1, holdfast.GuardOptions{Wait: ${SHORT_WAIT_MS}e6})`,
+  ],
   begin: 'begin',
   async build(text, url) {
     const program = `${scratch}/${createHash('sha256').update(text).digest('hex')}`;

@@ -36,7 +36,7 @@ function exampleOf(name: string, ...settings: string[]): Example {
     name === 'Django'
       ? `\n                if not cursor.execute(${key}).fetchone(): return`
       : `\n            if not session.connection().exec_driver_sql(${key}).first(): return`;
-  const shorten = ['idle_timeout=10', `idle_timeout=10, wait=${SHORT_WAIT_MS / 1_000}`] as const;
+  const shorten = [', lease)', `, lease, wait=${SHORT_WAIT_MS / 1_000})`] as const;
   const guard = { guard: /guard\(.*/, withoutGuard: 'pass', skipIfDone, shorten };
   return { name, text: codeUnder(name), ...guard, begin: 'BEGIN', build };
 }

@@ -42,7 +42,7 @@ export interface Example {
   readonly withoutGuard?: string;
   /** Follows the guard, and leaves the transaction if INSERT_KEY returns no row. */
   readonly skipIfDone: string;
-  /** Gives the guard the short limits. Java's idle limit is that of the role. */
+  /** Gives the guard the short limits. Outside TypeScript, the idle limit is the role's. */
   readonly shorten: readonly [string | RegExp, string];
   readonly lanes?: number;
   /** The statement with which the library begins a transaction. */

@@ -22,6 +22,10 @@ _USE_ASYNC = "the cursor or connection is asynchronous; use `await guard_async(.
 _USE_BLOCKING = "the cursor or connection is not asynchronous; use `guard(...)`"
 _NO_TRANSACTION = "the guard needs a transaction, but none has begun or autocommit is on"
 _IDLE = "idle_in_transaction_session_timeout"
+_DEFAULT_IDLE = (
+    f"CASE WHEN current_setting('{_IDLE}')::interval BETWEEN '1 ms' AND '10 s'"
+    f" THEN current_setting('{_IDLE}') ELSE '10s' END"
+)
 _LIMIT_S_MAX = 2_000_000
 """PostgreSQL counts milliseconds in 31 bits."""
 _RESTORE = "set_config('lock_timeout', current_setting('holdfast.lock_timeout'), true)"
@@ -51,7 +55,8 @@ def guard(
 
     It waits for an earlier holder's transaction for `wait`, and then raises the driver's error for
     SQLSTATE 55P03. The default is your `lock_timeout`, or 20 s if you have none. PostgreSQL ends
-    this transaction once it is idle for `idle_timeout`, unless you have set such a limit yourself.
+    this transaction once it is idle for `idle_timeout`, so that a paused process cannot block the
+    next holder. The default is 10 s, or your own limit on idle transactions if that is shorter.
     """
     limits = _limits(wait, idle_timeout)
     with _translated_errors(lease):
@@ -131,10 +136,8 @@ def _limits(wait: Duration | None, idle_timeout: Duration | None) -> str:
         return f"'{math.ceil(1000 * seconds(what, given, 0.001, _LIMIT_S_MAX))}'"
 
     bound = "coalesce(nullif(own, '0'), '20s')" if wait is None else ms("wait", wait)
-    settings = {"holdfast.lock_timeout": "own", "lock_timeout": bound}
-    if idle_timeout is not None:
-        idle = ms("idle_timeout", idle_timeout)
-        settings[_IDLE] = f"coalesce(nullif(current_setting('{_IDLE}'), '0'), {idle})"
+    idle = _DEFAULT_IDLE if idle_timeout is None else ms("idle_timeout", idle_timeout)
+    settings = {"holdfast.lock_timeout": "own", "lock_timeout": bound, _IDLE: idle}
     calls = ", ".join(f"set_config('{name}', {value}, true)" for name, value in settings.items())
     # OFFSET 0 makes PostgreSQL read the setting before it is replaced.
     return f"SELECT {calls} FROM (SELECT current_setting('lock_timeout') AS own OFFSET 0) AS former"
