@@ -4,6 +4,9 @@
  * The others queue and then find nothing to do. Each step is one guarded transaction that also
  * records the step, so a paused runner cannot apply a step again or out of order.
  *
+ * CREATE INDEX CONCURRENTLY cannot run in a transaction, so no guard covers it. It follows the
+ * steps, under the lock, in a form that does no harm if a paused runner repeats it.
+ *
  *     HOLDFAST_ENDPOINTS=… DATABASE_URL=… node docs/examples/migration-runner.mjs
  */
 import { connect } from 'holdfast';
@@ -13,8 +16,9 @@ import pg from 'pg';
 const STEPS = [
   'CREATE TABLE customers (id int PRIMARY KEY, name text NOT NULL)',
   'ALTER TABLE customers ADD COLUMN email text',
-  'CREATE INDEX customers_by_email ON customers (email)',
+  'ALTER TABLE customers ADD COLUMN phone text',
 ];
+const INDEXES = { customers_by_email: 'customers (email)' };
 
 const endpoints = (process.env.HOLDFAST_ENDPOINTS ?? '127.0.0.1:7401').split(',');
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
@@ -34,6 +38,14 @@ try {
         await database.query(step);
         return 1;
       });
+    }
+    for (const [name, columns] of Object.entries(INDEXES)) {
+      await lease.ready();
+      await pool.query(`CREATE INDEX CONCURRENTLY IF NOT EXISTS ${name} ON ${columns}`);
+      // A build that was interrupted leaves an invalid index behind.
+      const invalid = 'SELECT FROM pg_index WHERE indexrelid = $1::regclass AND NOT indisvalid';
+      const isInvalid = (await pool.query(invalid, [name])).rowCount > 0;
+      if (isInvalid) await pool.query(`REINDEX INDEX CONCURRENTLY ${name}`);
     }
   });
   console.log(`applied ${applied} of ${STEPS.length} steps`);
