@@ -126,7 +126,7 @@ t.test('a call ends when the server is silent, and its connection is discarded',
     t.teardown(() => relay.close());
     const pool = poolOf({ port: relay.port });
     relay.holdFrom(from);
-    const failed = t.rejects(call(new PostgresGuard(pool, PATIENT)), wanted, call.name);
+    const failed = t.rejects<unknown>(call(new PostgresGuard(pool, PATIENT)), wanted, call.name);
     await relay.holds();
     time.advance(ANSWER_MS);
     await failed;
@@ -230,7 +230,10 @@ t.test('a lease whose mark was lost is refused, and a later one passes', async (
 
 t.test('neither a rollback, an upgrade nor an old snapshot looks like a lost mark', async (t) => {
   const { guard, check, begin } = await start(t);
-  await t.rejects(guard.transaction(writer(5), (db) => db.query('SELECT 1 / 0')));
+  await t.rejects(
+    guard.transaction(writer(5), (db) => db.query('SELECT 1 / 0')),
+    { code: '22012' },
+  );
   const client = await begin();
   await guard.admit(client, writer(5));
   await client.query('ROLLBACK');

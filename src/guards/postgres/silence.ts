@@ -1,4 +1,4 @@
-/** Ends the guard's waits for a server that does not answer, which `pg` would never do by itself. */
+/** Ends the guard's waits for a silent server, which `pg` does not do by default. */
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 
 /** No answer came. Nothing was changed, unless the statement was COMMIT. */
