@@ -247,7 +247,7 @@ async function postgresWaitCases(t: Test, { place }: Resource): Promise<void> {
     const client = await pool.connect();
     t.teardown(() => client.release());
     await client.query('BEGIN');
-    await guard.admit(client, fence);
+    await new PostgresGuard(pool, { stallMsMax: 600_000 }).admit(client, fence);
     const startedMs = performance.now();
     await t.rejects(show(), { code: 'OVERLOADED', outcome: 'none', retryable: true });
     t.ok(performance.now() - startedMs > 1.5 * STALL_MS);

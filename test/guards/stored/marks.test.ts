@@ -99,12 +99,12 @@ t.test('PostgreSQL', async (t) => {
     await t.resolves(guard.migrate(), 'a role that cannot update the schema can still start');
     await t.rejects(run(writer(WRITER_TOKEN - 1)), { code: 'STALE_TOKEN' });
     await t.resolves(run(reader(WRITER_TOKEN)));
-    const unprotected = keepsSharedMark(release) ? [] : [/readers are not protected/];
-    matchExactly(t, await guard.weaknesses(), [/fsync/, ...unprotected]);
+    const schema = keepsSharedMark(release) ? /earlier release/ : /readers are not protected/;
+    matchExactly(t, await guard.weaknesses(), [/fsync/, /accepts a reader's write/, schema]);
 
     t.comment('after the migration, the role needs no new grant, and the triggers stay');
     await new PostgresGuard(owner, PATIENT).migrate();
-    matchExactly(t, await guard.weaknesses(), [/fsync/]);
+    matchExactly(t, await guard.weaknesses(), [/fsync/, /accepts a reader's write/]);
     await checkLock(t, release, guard, run, 2);
     await checkBarrier(t, run);
     const checkTrigger = async (fence: Fence, update: string) => {
