@@ -14,7 +14,7 @@ interface Entry {
   token: number;
   isShared: boolean;
   /** The store has confirmed a mark of at least this. floor <= token. */
-  readonly floor: number;
+  floor: number;
 }
 
 export class AcceptedTokens {
@@ -35,8 +35,15 @@ export class AcceptedTokens {
 
   /** Call it once the store has committed the mark of this fence. */
   remember({ lock, token, kind }: Required<Fence>): void {
+    const recent = this.#recent.get(lock);
     // An older holder that passes after a loss must not hide it from the newer one.
-    if (token < (this.#entryOf(lock)?.token ?? 0)) return;
+    if (token < ((recent ?? this.#earlier.get(lock))?.token ?? 0)) return;
+    if (recent !== undefined) {
+      recent.token = token;
+      recent.isShared = kind === 'shared';
+      recent.floor = token;
+      return;
+    }
     if (this.#recent.size >= REMEMBERED_LOCKS_MAX / 2) {
       this.#earlier = this.#recent;
       this.#recent = new Map();

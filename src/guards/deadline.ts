@@ -41,3 +41,21 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
     work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
   });
 }
+
+/** Settles as `answer` does, or rejects with the result of `silence` after `limitMs`. */
+export function within<T>(limitMs: number, answer: Promise<T>, silence: () => Error): Promise<T> {
+  return new Promise((resolve, reject) => {
+    // The driver's socket keeps the process alive for as long as an answer can come.
+    const timer = setTimeout(() => reject(silence()), limitMs).unref();
+    Promise.resolve(answer).then(
+      (value) => {
+        clearTimeout(timer);
+        resolve(value);
+      },
+      (error: unknown) => {
+        clearTimeout(timer);
+        reject(error);
+      },
+    );
+  });
+}

@@ -6,7 +6,13 @@
  */
 import { lostMark } from '../accepted-tokens.js';
 import { type Fence, type Mark, markOf } from '../fence.js';
-import type { PostgresResult, Queries } from './connection.js';
+import {
+  isPlainPg,
+  type Loan,
+  type PostgresClient,
+  type PostgresResult,
+  type Queries,
+} from './connection.js';
 import { BOUND, type Timeouts } from './timeouts.js';
 
 /** False for a schema from before the shared mark, on which the guard works without it. */
@@ -54,7 +60,27 @@ interface Row {
 
 /** Sets the limits on waiting. The schema is not cached, because it may be migrated meanwhile. */
 export async function setLimits(client: Queries, timeouts: Timeouts): Promise<Limits> {
-  const result = await client.query(BOUND_AND_INSPECT, timeouts.values);
+  return limitsIn(await client.query(BOUND_AND_INSPECT, timeouts.values));
+}
+
+/** Sends `begin`, and sets the limits. With `pg` itself, one query does both. */
+export async function beginWithLimits(
+  loan: Loan<PostgresClient>,
+  begin: string,
+  timeouts: Timeouts,
+): Promise<Limits> {
+  if (!isPlainPg(loan.client)) {
+    await loan.query(begin);
+    return setLimits(loan, timeouts);
+  }
+  // Several statements take no parameters. The values are whole numbers.
+  const [stallMs, waitMs] = timeouts.values;
+  const bound = BOUND_AND_INSPECT.replace('$1', `'${stallMs}'`).replace('$2', `'${waitMs}'`);
+  const results: unknown = await loan.query(`${begin}; ${bound}`);
+  return limitsIn((results as PostgresResult[])[1] as PostgresResult);
+}
+
+function limitsIn(result: PostgresResult): Limits {
   const { former } = result.rows[0] as { former: string };
   return { former, hasSharedMarks: hasSharedMarksIn(result) };
 }

@@ -21,7 +21,7 @@ import type { Guard } from '../guard.js';
 import { StaleTokenError } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
 import { AdmittedTransaction } from './admitted-transaction.js';
-import { type Admission, type Check, checkMark, readMark, setLimits } from './check.js';
+import { type Admission, beginWithLimits, type Check, checkMark, readMark } from './check.js';
 import {
   ignoreIdleErrors,
   type Loan,
@@ -240,8 +240,7 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     const { fence } = check;
     let admission: Admission;
     try {
-      await loan.query(begin);
-      admission = await checkMark(loan, await setLimits(loan, this.#timeouts), check);
+      admission = await checkMark(loan, await beginWithLimits(loan, begin, this.#timeouts), check);
     } catch (error) {
       await loan.rollBack(error);
       throw this.#timeouts.explain(error, `the mark of ${fence.lock}`);

@@ -1,5 +1,6 @@
 /** Ends the guard's waits for a silent server, which `pg` does not do by default. */
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { within } from '../deadline.js';
 
 /** No answer came. Nothing was changed, unless the statement was COMMIT. */
 export class Silence extends HoldfastError {
@@ -26,11 +27,5 @@ export function answeredWithin<T>(
   answer: Promise<T>,
   what = 'postgres did not answer',
 ): Promise<T> {
-  return new Promise((resolve, reject) => {
-    // The socket keeps the process alive for as long as an answer can come.
-    const timer = setTimeout(() => reject(new Silence(what, limitMs)), limitMs).unref();
-    Promise.resolve(answer)
-      .then(resolve, reject)
-      .then(() => clearTimeout(timer));
-  });
+  return within(limitMs, answer, () => new Silence(what, limitMs));
 }

@@ -83,16 +83,16 @@ end
 -- The field call:ID has the time and then the token of the last call with that id. The fields id:1
 -- to id:IDS list the ids, because the ACL may allow no scan. Without the field ids, there is one.
 local field = id and 'call:' .. id or 'absent'
-local held = redis.call('HMGET', mark, 'token', 'refused', 'shared_token', field, 'swept', 'id:1')
+local held = redis.call('HMGET', mark, 'token', 'refused', 'shared_token', field, 'swept')
 local seen, shared, last_call, swept = held[1] or '0', held[3], held[4], held[5]
 local is_new_id = id and not last_call
 local ids = 0
 
 -- The id comes before the token: a call that has run must not be told that nothing was written.
 local is_repeat = last_call and now <= tonumber(last_call:sub(1, TIME_DIGITS))
-if is_new_id and held[6] then
-  local list = redis.call('HMGET', mark, 'ids', 'forgotten_token', 'forgotten_time')
-  ids = tonumber(list[1] or 1)
+if is_new_id and (held[1] or shared) then
+  local list = redis.call('HMGET', mark, 'ids', 'forgotten_token', 'forgotten_time', 'id:1')
+  ids = tonumber(list[1] or list[4] and 1 or 0)
   is_repeat = list[2] and offered <= tonumber(list[2]) and now <= tonumber(list[3])
 end
 if is_repeat then

@@ -3,6 +3,7 @@
  * distinguished from connection errors. After a connection error, the command may or may not have
  * been executed.
  */
+import { within } from '../deadline.js';
 
 /**
  * Sends one command and returns its reply.
@@ -20,12 +21,8 @@ export interface RedisWrite {
 
 /** The same call, which rejects if it has no reply in time. Drivers wait without a limit. */
 export function withTimeout(call: RedisCall, timeoutMs: number): RedisCall {
-  return (args) =>
-    new Promise((resolve, reject) => {
-      const replied = Promise.resolve(call(args));
-      const timer = setTimeout(() => reject(new Error(`no reply in ${timeoutMs} ms`)), timeoutMs);
-      replied.then(resolve, reject).then(() => clearTimeout(timer));
-    });
+  const silence = (): Error => new Error(`no reply in ${timeoutMs} ms`);
+  return (args) => within(timeoutMs, call(args), silence);
 }
 
 export function messageOf(error: unknown): string {

@@ -91,7 +91,7 @@ export class RedisGuard implements Guard {
       if (writing !== null) checkMayWrite(checked, writing);
     }
     const onlyReads = !mayWrite(checked.kind) || areKnownReads(batch.commands);
-    return this.#execute(checked, batch, onlyReads);
+    return await this.#execute(checked, batch, onlyReads);
   }
 
   /**
@@ -121,7 +121,7 @@ export class RedisGuard implements Guard {
     const checksEviction = startedMs >= this.#nextEvictionCheckMs;
     let reply: unknown[];
     try {
-      const mark = this.keyOf(fence.lock);
+      const mark = this.#prefix + fence.lock;
       let prefix = batch.commands.length > 0 ? this.#driverPrefix.known : '';
       prefix ??= await this.#driverPrefix.find(mark);
       reply = await this.#script.run({ mark, fence, batch, callId, floor, checksEviction, prefix });
@@ -186,11 +186,13 @@ brand(RedisGuard, 'RedisGuard');
 /** Keys or one command's arguments. Numbers and Buffers are accepted, as by the drivers. */
 function checkArgs(name: string, args: readonly string[]): string[] {
   if (!Array.isArray(args)) throw wrongArgument(name, args, 'an array of strings');
-  return [...args].map((arg: unknown) => {
-    if (typeof arg === 'string' || Buffer.isBuffer(arg)) return arg as string;
-    if (Number.isFinite(arg)) return String(arg);
-    throw badRequest(name, `${name} contains ${describe(arg)}, wanted strings`);
-  });
+  const checked: string[] = [];
+  for (const arg of args as readonly unknown[]) {
+    if (typeof arg === 'string' || Buffer.isBuffer(arg)) checked.push(arg as string);
+    else if (Number.isFinite(arg)) checked.push(String(arg));
+    else throw badRequest(name, `${name} contains ${describe(arg)}, wanted strings`);
+  }
+  return checked;
 }
 
 function checkWrite(write: RedisWrite): RedisWrite {

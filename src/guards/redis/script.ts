@@ -42,10 +42,14 @@ export class GuardScript {
 
   run(call: ScriptCall): Promise<unknown[]> {
     const { mark, fence, batch, callId } = call;
-    const args = ['EVALSHA', this.#digest, String(batch.keys.length + 1), mark, ...batch.keys];
-    args.push(String(fence.token), fence.kind, String(batch.commands.length));
-    for (const command of batch.commands) args.push(String(command.length), ...command);
-    args.push(callId?.id ?? '', String(callId?.timeUs ?? ''), String(call.floor));
+    const args = ['EVALSHA', this.#digest, `${batch.keys.length + 1}`, mark];
+    for (const key of batch.keys) args.push(key);
+    args.push(`${fence.token}`, fence.kind, `${batch.commands.length}`);
+    for (const command of batch.commands) {
+      args.push(`${command.length}`);
+      for (const word of command) args.push(word);
+    }
+    args.push(callId?.id ?? '', callId?.timeUs ?? '', `${call.floor}`);
     if (call.checksEviction) args.push(call.prefix, 'check');
     else if (call.prefix !== '') args.push(call.prefix);
     return this.#evaluate(args);
