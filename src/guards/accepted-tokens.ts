@@ -7,52 +7,32 @@
  */
 import { ErrorCode, HoldfastError } from '../client/errors.js';
 import type { Fence } from './fence.js';
-import { REMEMBERED_LOCKS_MAX } from './limits.js';
+import { LockRecords } from './lock-records.js';
 
-interface Entry {
-  /** The token of the lease that relies on `floor`. */
-  token: number;
-  isShared: boolean;
-  /** The store has confirmed a mark of at least this. floor <= token. */
-  floor: number;
-}
+/** Stands for the writer while the last accepted token was a reader's. */
+const ANY_WRITER = -1;
 
 export class AcceptedTokens {
-  #recent = new Map<string, Entry>();
-  #earlier = new Map<string, Entry>();
+  /** The highest token that the store has confirmed, and the writer that relies on it. */
+  readonly #records = new LockRecords();
 
   /** The least value that the higher of the store's two marks must have for this fence, or 0. */
   floorOf({ lock, token, kind }: Required<Fence>): number {
-    const entry = this.#entryOf(lock);
-    if (entry === undefined) return 0;
-    if (entry.isShared && kind === 'exclusive' && token > entry.token) {
+    const [floor, writer] = this.#records.get(lock);
+    if (writer === ANY_WRITER && kind === 'exclusive' && token > floor) {
       // The first writer after a reader may be that reader's lease, after an upgrade.
-      entry.token = token;
-      entry.isShared = false;
+      this.#records.set(lock, floor, token);
+      return floor;
     }
-    return token === entry.token ? entry.floor : 0;
+    return token === floor || token === writer ? floor : 0;
   }
 
   /** Call it once the store has committed the mark of this fence. */
   remember({ lock, token, kind }: Required<Fence>): void {
-    const recent = this.#recent.get(lock);
+    const [floor, writer] = this.#records.get(lock);
     // An older holder that passes after a loss must not hide it from the newer one.
-    if (token < ((recent ?? this.#earlier.get(lock))?.token ?? 0)) return;
-    if (recent !== undefined) {
-      recent.token = token;
-      recent.isShared = kind === 'shared';
-      recent.floor = token;
-      return;
-    }
-    if (this.#recent.size >= REMEMBERED_LOCKS_MAX / 2) {
-      this.#earlier = this.#recent;
-      this.#recent = new Map();
-    }
-    this.#recent.set(lock, { token, isShared: kind === 'shared', floor: token });
-  }
-
-  #entryOf(lock: string): Entry | undefined {
-    return this.#recent.get(lock) ?? this.#earlier.get(lock);
+    if (token < floor || token < writer) return;
+    this.#records.set(lock, token, kind === 'shared' ? ANY_WRITER : token);
   }
 }
 

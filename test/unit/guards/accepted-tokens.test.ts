@@ -34,5 +34,6 @@ t.test('it forgets the locks that were used longest ago', async (t) => {
   for (let at = 1; at <= count; at += 1) accepted.remember(writer(at, `lock/${at}`));
   const floorAt = (at: number) => accepted.floorOf(writer(at, `lock/${at}`));
   t.equal(floorAt(count - REMEMBERED_LOCKS_MAX), 0);
-  t.ok(floorAt(count - REMEMBERED_LOCKS_MAX / 2) > 0);
+  const kept = Array.from({ length: REMEMBERED_LOCKS_MAX / 2 }, (_, back) => count - back);
+  t.equal(kept.filter((at) => floorAt(at) !== at).length, 0);
 });
