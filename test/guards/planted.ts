@@ -60,20 +60,22 @@ function accessOf(
 async function redisFaults(t: Test, { place }: Resource): Promise<void> {
   const client = await connectRedis(place.port);
   for (const [at, fault] of IN_REDIS.entries()) {
-    const guard = new RedisGuard(
-      async (words) => {
-        if (words[0] === 'EVALSHA') throw new Error('NOSCRIPT so that the text is sent');
-        const [name = '', text = '', ...rest] = words;
-        return client.sendCommand(name === 'EVAL' ? [name, plant(text, fault), ...rest] : words);
-      },
-      { prefix: `planted:${at}:` },
-    );
+    // A guard that is kept would itself notice a mark that was not raised.
+    const newGuard = () =>
+      new RedisGuard(
+        async (words) => {
+          if (words[0] === 'EVALSHA') throw new Error('NOSCRIPT so that the text is sent');
+          const [name = '', text = '', ...rest] = words;
+          return client.sendCommand(name === 'EVAL' ? [name, plant(text, fault), ...rest] : words);
+        },
+        { prefix: `planted:${at}:` },
+      );
     const key = `planted:value:${at}`;
     const write = async (fence: Fence, value: string): Promise<void> => {
-      await guard.write(fence, { keys: [key], commands: [['SET', key, value]] });
+      await newGuard().write(fence, { keys: [key], commands: [['SET', key, value]] });
     };
-    const check = (fence: Fence) => guard.read(fence, { keys: [], commands: [] });
-    const access = accessOf(guard, write, async () => (await client.get(key)) ?? '', check);
+    const check = (fence: Fence) => newGuard().read(fence, { keys: [], commands: [] });
+    const access = accessOf(newGuard(), write, async () => (await client.get(key)) ?? '', check);
     t.not((await differencesFromTheRule(access, 'planted')).length, 0, `redis: ${fault[0]}`);
   }
   client.destroy();

@@ -15,18 +15,18 @@
 -- 2. A call with an id runs at most once, whatever the clocks show. Its id is either stored, or
 --    (its token, its time) <= (forgotten_token, forgotten_time), the newest id that was removed.
 --
--- The script defines no functions, because Lua would build them anew in every call.
+-- For speed, the script defines no functions, which Lua would build anew in every call. It converts
+-- text with + 0, because tonumber parses it twice.
 local ID_KEPT_US = 60e6
-local SWEEP_EVERY_US = 1e6
 local EXACT_MAX = 2 ^ 53 - 1
-local TIME_DIGITS = 16
+local TIME_DIGITS, SECOND_DIGITS = 16, 10
 
 local ARGV, redis, tonumber, type = ARGV, redis, tonumber, type
 local mark, token, kind = KEYS[1], ARGV[1], ARGV[2]
 local commands = {}
 local rest = 4
-for number = 1, tonumber(ARGV[3]) do
-  local count = tonumber(ARGV[rest])
+for number = 1, ARGV[3] + 0 do
+  local count = ARGV[rest] + 0
   -- One unpack is faster than a loop, but its range takes two of the 7,999 places on the stack.
   local words = {unpack(ARGV, rest + 1, rest + (count < 7000 and count or 7000))}
   for at = 7001, count do
@@ -36,15 +36,14 @@ for number = 1, tonumber(ARGV[3]) do
   rest = rest + count + 1
 end
 local id, time, floor, prefix, check = unpack(ARGV, rest, rest + 4)
-local offered = tonumber(token)
-local now = time and #time == TIME_DIGITS and tonumber(time)
 id = id ~= '' and id
 
-if not (offered and offered >= 1 and offered <= EXACT_MAX and offered % 1 == 0) then
+local offered = token:find('^%d+$') and token + 0
+if not (offered and offered >= 1 and offered <= EXACT_MAX) then
   return redis.error_reply('BAD_REQUEST the token must be a whole number from 1 to 2^53 - 1')
 elseif kind ~= 'exclusive' and kind ~= 'shared' and kind ~= 'barrier' then
   return redis.error_reply('BAD_REQUEST the kind must be exclusive or shared')
-elseif id and not now then
+elseif id and not (time and #time == TIME_DIGITS) then
   return redis.error_reply('BAD_REQUEST an id needs the time, in microseconds since 1970')
 end
 
@@ -89,11 +88,13 @@ local is_new_id = id and not last_call
 local ids = 0
 
 -- The id comes before the token: a call that has run must not be told that nothing was written.
-local is_repeat = last_call and now <= tonumber(last_call:sub(1, TIME_DIGITS))
+-- All times have the same length, so they can be compared as text.
+local record = id and time .. token
+local is_repeat = last_call and record <= last_call
 if is_new_id and (held[1] or shared) then
   local list = redis.call('HMGET', mark, 'ids', 'forgotten_token', 'forgotten_time', 'id:1')
-  ids = tonumber(list[1] or list[4] and 1 or 0)
-  is_repeat = list[2] and offered <= tonumber(list[2]) and now <= tonumber(list[3])
+  ids = (list[1] or list[4] and 1 or 0) + 0
+  is_repeat = list[2] and offered <= list[2] + 0 and time + 0 <= list[3] + 0
 end
 if is_repeat then
   return redis.error_reply('UNKNOWN_OUTCOME the call may have run before, and was not run again')
@@ -109,7 +110,7 @@ if check or not (floor or held[1] or shared or kind == 'barrier') then
 end
 
 -- An exclusive token must reach both marks, a shared token only the exclusive one.
-local writers, readers = tonumber(seen), shared and tonumber(shared) or 0
+local writers, readers = seen == token and offered or seen + 0, shared and shared + 0 or 0
 local highest = readers > writers and readers or writers
 local least = kind == 'exclusive' and highest or writers
 local is_stale = kind ~= 'barrier' and offered < least
@@ -126,7 +127,7 @@ if is_stale then
   redis.pcall('HINCRBY', mark, 'refused', 1)
   redis.pcall('HSET', mark, 'refused_token', token)
   return redis.error_reply(string.format('STALE_TOKEN the mark is %.0f', least))
-elseif floor and floor ~= '0' and highest < (tonumber(floor) or 0) then
+elseif floor and floor ~= '' and floor ~= seen and floor ~= '0' and highest < floor + 0 then
   return redis.error_reply(string.format('LOST_MARK the mark is %.0f', highest))
 end
 
@@ -135,11 +136,11 @@ local changes
 if not id then
   changes = {}
 elseif not is_new_id then
-  changes = {field, time .. token}
+  changes = {field, record}
 elseif ids == 0 then
-  changes = {field, time .. token, 'id:1', field}
+  changes = {field, record, 'id:1', field}
 else
-  changes = {field, time .. token, 'id:' .. ids + 1, field, 'ids', ids + 1}
+  changes = {field, record, 'id:' .. ids + 1, field, 'ids', ids + 1}
 end
 local is_stored = not id
 if raises then
@@ -153,8 +154,9 @@ elseif id then
   end
 end
 
--- Looks at the next few ids in turn, and removes those that have expired.
-if id and is_stored and (ids > 0 or swept and math.abs(now - swept) >= SWEEP_EVERY_US) then
+-- With each new id, and once a second, looks at the next ids in turn and removes expired ones.
+if id and is_stored and (ids > 0 or swept and swept ~= time:sub(1, SECOND_DIGITS)) then
+  local now = tonumber(time) or 0
   local state = redis.call('HMGET', mark, 'ids', 'cursor', 'forgotten_token', 'forgotten_time')
   local left, cursor = tonumber(state[1]), tonumber(state[2] or 0)
   local newest_token, newest_time = tonumber(state[3] or 0), tonumber(state[4] or 0)
@@ -162,7 +164,7 @@ if id and is_stored and (ids > 0 or swept and math.abs(now - swept) >= SWEEP_EVE
     cursor = cursor > 1 and cursor - 1 or left
     local names = redis.call('HMGET', mark, 'id:' .. cursor, 'id:' .. left)
     local call = redis.call('HMGET', mark, names[1])[1]
-    local used, by = tonumber(call:sub(1, TIME_DIGITS)), tonumber(call:sub(TIME_DIGITS + 1))
+    local used, by = tonumber(call:sub(1, TIME_DIGITS)) or 0, call:sub(TIME_DIGITS + 1) + 0
     if used + ID_KEPT_US < now then
       if by > newest_token or (by == newest_token and used > newest_time) then
         newest_token, newest_time = by, used
@@ -172,7 +174,7 @@ if id and is_stored and (ids > 0 or swept and math.abs(now - swept) >= SWEEP_EVE
       left = left - 1
     end
   end
-  redis.call('HSET', mark, 'ids', left, 'cursor', cursor, 'swept', time,
+  redis.call('HSET', mark, 'ids', left, 'cursor', cursor, 'swept', time:sub(1, SECOND_DIGITS),
     'forgotten_token', newest_token, 'forgotten_time', newest_time)
 end
 
@@ -182,15 +184,16 @@ for number = 1, #commands do
   local words = commands[number]
   local reply = redis.pcall(unpack(words))
   -- Lua rounds an integer above 2^53, so a counter is read again as text.
-  if type(reply) == 'number' and math.abs(reply) > EXACT_MAX then
+  local form = type(reply)
+  if form == 'number' and (reply > EXACT_MAX or reply < -EXACT_MAX) then
     local name, key = words[1]:lower(), words[2]
     local text = name == 'hincrby' and redis.pcall('HMGET', key, words[3])[1]
       or (name:find('^incr') or name:find('^decr')) and redis.pcall('GET', key)
     reply = type(text) == 'string' and text or nil
-  elseif type(reply) == 'table' and reply.err then
+  elseif form == 'table' and reply.err then
     failure = reply
     break
-  elseif type(reply) == 'table' and type(reply[1]) == 'number' then
+  elseif form == 'table' and reply[1] and type(reply[1]) == 'number' then
     for _, item in ipairs(reply) do
       reply = (type(item) ~= 'number' or math.abs(item) <= EXACT_MAX) and reply or nil
     end
