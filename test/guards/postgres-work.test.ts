@@ -248,3 +248,31 @@ t.test('neither a rollback, an upgrade nor an old snapshot looks like a lost mar
   await check(writer(12));
   matchExactly(t, await guard.mark(LOCK), { token: 12, sharedToken: 12 });
 });
+
+t.test('a pool that parses no types still refuses a stale token', async (t) => {
+  const { pool, check, count } = await start(t);
+  await check(writer(9));
+  const raw = new pg.Pool({ ...pool.options, types: { getTypeParser: () => String } });
+  t.teardown(() => raw.end());
+  const add = (token: number) =>
+    new PostgresGuard(raw, PATIENT).transaction(writer(token), (db) => db.query(ADD));
+  await t.rejects(add(3), { code: 'STALE_TOKEN', seen: 9 });
+  await add(9);
+  t.equal(await count(), 1);
+});
+
+t.test('work that the idle limit has ended is told of that limit', async (t) => {
+  const { guard } = await start(t);
+  const idle = guard.transaction(writer(1), async (db) => {
+    const closed = new Promise((resolve) => db.once('error', resolve));
+    await db.query('SET LOCAL idle_in_transaction_session_timeout = 1');
+    await closed;
+    await db.query(ADD);
+  });
+  await t.rejects(idle, /stallMsMax/);
+  const options = { isolationLevel: 'serializable' } as object;
+  await t.rejects(
+    guard.transaction(writer(1), async () => 0, options),
+    /write isolation/,
+  );
+});

@@ -50,6 +50,7 @@ t.test('a read with a part of a fence is refused, and one without any passes', a
     { 'holdfast-lock': '', 'holdfast-token': '' },
     { 'holdfast-lock': LOCK, 'holdfast-token': 'undefined' },
     { 'holdfast-lock': '%ff', 'holdfast-token': '8' },
+    { 'holdfast-lock': Buffer.from('café').toString('latin1'), 'holdfast-token': '8' },
   ]) {
     t.equal(await statusOf(headers), 400, JSON.stringify(headers));
   }

@@ -85,6 +85,7 @@ t.test('a call that failed halfway is not repeated, and neither is one at maxmem
   await send('CONFIG', 'SET', 'maxmemory', 1);
   await t.rejects(repeating().write(fence(5), batch('LPOP list')), UNKNOWN);
   t.equal(await send('LLEN', 'list'), 2);
+  await t.rejects(repeating().write(fence(5), batch('PUBLISH news 1')), UNKNOWN);
 });
 
 t.test('a read may be repeated', async (t) => {
@@ -157,6 +158,14 @@ t.test("a wrong clock neither repeats another's call nor stops the next holder",
   await t.rejects(increment(6, 'fast', START_US + yearUs), /^UNKNOWN_OUTCOME/);
   await increment(7, 'slow', START_US - yearUs);
   t.equal(await send('GET', 'n'), '4');
+});
+
+t.test('a repeat is not called stale when later holders have slow and fast clocks', async (t) => {
+  await increment(5, 'right', START_US);
+  await increment(6, 'slow', START_US - 5 * SECOND_US);
+  await increment(7, 'fast', START_US + 65 * SECOND_US);
+  await t.rejects(increment(5, 'right', START_US), /^UNKNOWN_OUTCOME/);
+  await t.rejects(increment(5, 'right', START_US + 1), /^STALE_TOKEN/);
 });
 
 t.test('the script answers a stale token and bad arguments with errors', async (t) => {

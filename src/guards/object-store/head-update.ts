@@ -72,13 +72,13 @@ export class HeadUpdate {
       }
       const updated = await this.#put(found, marks);
       if (updated !== null) return updated;
-      if (isPermanent(this.#cause)) break;
       await backOff(attempt, HEAD_PAUSE_MS);
       const again = await this.#findAgain();
       if (again === null) break;
       const isApplied = isHeadOf(again.head, this.next) || this.#wasRepeated(former, again.head);
       if (isApplied) return { former, expiryRule: again.expiryRule };
-      if (this.#timeouts >= TIMEOUTS_MAX) break;
+      // Even a refusal may be the answer to a gateway's repeat, so the head was read first.
+      if (isPermanent(this.#cause) || this.#timeouts >= TIMEOUTS_MAX) break;
       isOvertaken = this.#outcome === 'unknown' && again.etag !== etag;
       found = again;
     }

@@ -31,7 +31,7 @@ export function tagOf(text: string): string {
 
 /** The tags of the writes that led to this head, as far as they are known. Never empty. */
 export function writesOf(head: Head | null): readonly string[] {
-  return head?.writes ?? [tagOf(head?.data ?? 'none')];
+  return head === null ? ['none'] : (head.writes ?? [tagOf(head.data ?? head.nonce)]);
 }
 
 /** The same after one more write. */

@@ -25,6 +25,7 @@ const ABORTED_STATE = '25P02';
  * operator, system and internal errors, and statement_completion_unknown.
  */
 const UNDECIDED_STATES = /^(08|53|57|58|XX|40003)/;
+const IDLE_STATE = '25P03';
 const NOT_A_NUMBER_STATE = '22P02';
 const ENDED = 'holdfast: the guarded transaction has ended';
 const CURRENT_ID = 'SELECT txid_current_if_assigned()::text AS id';
@@ -45,7 +46,7 @@ export class AdmittedTransaction {
   async commit(): Promise<void> {
     const { loan } = this;
     // The connection broke before COMMIT was sent, so the server rolls back.
-    if (loan.error !== undefined) throw warnOfEnd(loan.error);
+    if (loan.error !== undefined) throw warnOfEnd(this.explainIdle(loan.error));
     try {
       await this.endWith('COMMIT');
     } catch (error) {
@@ -65,6 +66,7 @@ export class AdmittedTransaction {
 
   /** Rolls back because the work threw `reason`. Resolves with the error that the caller gets. */
   async rollBack(reason: unknown): Promise<unknown> {
+    this.explainIdle(reason);
     try {
       await this.endWith('ROLLBACK');
       return reason;
@@ -73,6 +75,14 @@ export class AdmittedTransaction {
       if (await this.wasEndedByWork(error)) return this.ended(reason);
       return this.loan.isBroken || stateOf(error) !== ABORTED_STATE ? warnOfEnd(reason) : reason;
     }
+  }
+
+  /** Names the idle limit in `error`, if that has closed the connection. Returns the same error. */
+  private explainIdle(error: unknown): unknown {
+    if (![this.loan.error, error].some((each) => stateOf(each) === IDLE_STATE)) return error;
+    const advice = 'postgres ended the transaction because the work was idle; see stallMsMax';
+    if (error instanceof Error) Reflect.set(error, 'message', `${error.message} (${advice})`);
+    return error;
   }
 
   private endWith(command: End): Promise<unknown> {

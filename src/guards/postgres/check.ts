@@ -16,7 +16,8 @@ import {
 import { BOUND, type Timeouts } from './timeouts.js';
 
 /** False for a schema from before the shared mark, on which the guard works without it. */
-const HAS_SHARED_MARKS = "to_regproc('holdfast.admit_fence') IS NOT NULL AS has_shared_marks";
+const HAS_SHARED_MARKS =
+  "(to_regproc('holdfast.admit_fence') IS NOT NULL)::int AS has_shared_marks";
 const BOUND_AND_INSPECT = `SELECT former, ${HAS_SHARED_MARKS} FROM (${BOUND}) AS bounds`;
 const SHARED_MARK = '(SELECT token FROM holdfast.shared_marks WHERE lock_name = $1)';
 const MARK = `SELECT m.token, refused, ${SHARED_MARK} AS shared_token
@@ -52,7 +53,7 @@ export interface Admission {
 
 /** Drivers give a bigint as text. */
 interface Row {
-  readonly is_accepted: boolean;
+  readonly is_accepted: unknown;
   readonly seen: string;
   readonly id: string;
   readonly shared_mark?: string | null;
@@ -98,12 +99,12 @@ export async function checkMark(client: Queries, limits: Limits, check: Check): 
     if (hasSharedMarks) await client.query(REQUIRE_FRESH, [fence.lock]);
     throw lostMark('postgres', fence, floor, found);
   }
-  return { isAccepted: row.is_accepted, seen, id: row.id, hasSharedMarks };
+  return { isAccepted: isTrue(row.is_accepted), seen, id: row.id, hasSharedMarks };
 }
 
 function statementOf(check: Check, hasSharedMarks: boolean): string {
   const { fence, floor, isReadOnly = false, raises = false } = check;
-  const columns = ['is_accepted, seen, txid_current()::text AS id'];
+  const columns = ['is_accepted::int, seen, txid_current()::text AS id'];
   if (floor > 0 && hasSharedMarks) {
     // The subquery has the statement's snapshot, so it lacks the token that this check records.
     const mark = fence.kind === 'shared' ? SHARED_MARK : 'holdfast.shared_mark_of($1)';
@@ -129,5 +130,10 @@ export async function readMark(client: Queries, lock: string): Promise<Mark> {
 }
 
 function hasSharedMarksIn({ rows }: PostgresResult): boolean {
-  return (rows[0] as { has_shared_marks: boolean }).has_shared_marks;
+  return isTrue((rows[0] as { has_shared_marks: unknown }).has_shared_marks);
+}
+
+/** Booleans are selected as numbers, because a pool's type parser may give `f`, which is truthy. */
+function isTrue(value: unknown): boolean {
+  return Number(value) === 1;
 }

@@ -6,7 +6,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { brand } from '../../client/brand.js';
-import { suppress } from '../../client/errors.js';
+import { badRequest, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import { AcceptedTokens } from '../accepted-tokens.js';
 import {
@@ -264,12 +264,17 @@ function explainReadOnly(error: unknown, { lock, token }: Fence): unknown {
   if (stateOf(error) !== READ_ONLY_STATE || !(error instanceof Error)) return error;
   const given = `token ${token} of lock ${lock} is shared`;
   const advice = 'upgrade the lease and take its fence again';
-  error.message += ` (a write needs an exclusive fence, but ${given}; ${advice})`;
+  const several = 'to check several locks, call admit for each in a transaction of your own';
+  error.message += ` (a write needs an exclusive fence, but ${given}; ${advice}; ${several})`;
   return error;
 }
 
 function beginOf(options: PostgresTransactionOptions): string {
   checkObject('options', options);
+  // This is the name in Prisma, Knex and Drizzle.
+  if ('isolationLevel' in options) {
+    throw badRequest('options', 'isolationLevel is not an option of the guard; write isolation');
+  }
   const { isolation } = options;
   if (isolation === undefined) return 'BEGIN';
   if (ISOLATIONS.includes(isolation)) return `BEGIN ISOLATION LEVEL ${isolation}`;

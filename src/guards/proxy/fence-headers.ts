@@ -10,6 +10,7 @@ export const TOKEN_HEADER = 'holdfast-token';
 /** `exclusive` or `shared`. Default: `exclusive` for a write, and `shared` for a read. */
 export const KIND_HEADER = 'holdfast-kind';
 const FENCE_HEADERS = [LOCK_HEADER, TOKEN_HEADER, KIND_HEADER];
+const NOT_ENCODED = `${LOCK_HEADER} is not percent-encoded UTF-8`;
 
 /** True for a part of a fence too, because its sender expects to be protected. */
 export function presentsFence({ headers }: IncomingMessage): boolean {
@@ -39,11 +40,13 @@ export function fenceOfHeaders(
   if (!/^[0-9]{1,16}$/.test(token)) {
     throw badRequest('token', `${TOKEN_HEADER} is '${token}', wanted the token in decimal`);
   }
+  // Clients send other characters in different encodings, which would give one lock two marks.
+  if (/[^ -~]/.test(lock)) throw badRequest('lock', NOT_ENCODED);
   let name: string;
   try {
     name = decodeURIComponent(lock);
   } catch {
-    throw badRequest('lock', `${LOCK_HEADER} is not percent-encoded UTF-8`);
+    throw badRequest('lock', NOT_ENCODED);
   }
   return checkFence({ lock: name, token: Number(token), kind: kind as FenceKind });
 }

@@ -8,7 +8,7 @@ import { badRequest } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import { checkMethods, checkString } from '../arguments.js';
 import { checkFence, type Fence, type Mark } from '../fence.js';
-import { rollBack, type SqliteDatabase } from '../sqlite/database.js';
+import { columnsOf, rollBack, type SqliteDatabase } from '../sqlite/database.js';
 import { configure } from '../sqlite/durability.js';
 import { MarksTable } from '../sqlite/marks-table.js';
 import { SqliteGuard } from '../sqlite/sqlite-guard.js';
@@ -52,9 +52,10 @@ export function reasonOfStatus(status: number): string {
 }
 
 function quarantineOf(row: unknown): Quarantine {
-  const stored = row as Quarantine;
+  const [lock, token, what, reason] = columnsOf(row) as [string, number, string, string];
+  const stored = { lock, token: Number(token), what, reason };
   const status = /^status (\d+)$/.exec(stored.reason)?.[1];
-  return status === undefined ? { ...stored } : { ...stored, status: Number(status) };
+  return status === undefined ? stored : { ...stored, status: Number(status) };
 }
 
 export class FlightLog {
@@ -161,10 +162,10 @@ export class FlightLog {
     const database = this.#database;
     database.exec('BEGIN IMMEDIATE');
     try {
-      const { locks } = database.prepare(LOCKS_OF_REASON).get(reason) as { locks: string };
+      const [locks] = columnsOf(database.prepare(LOCKS_OF_REASON).get(reason));
       database.prepare('DELETE FROM holdfast_flights WHERE reason = ?').run(reason);
       database.exec('COMMIT');
-      return JSON.parse(locks);
+      return JSON.parse(String(locks));
     } catch (error) {
       rollBack(database, error);
       throw error;

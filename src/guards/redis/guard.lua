@@ -12,8 +12,9 @@
 --
 -- Invariants:
 -- 1. An accepted token >= the mark, and a writer's also >= the shared mark. No mark decreases.
--- 2. A call with an id runs at most once, whatever the clocks show. Its id is either stored, or
---    (its token, its time) <= (forgotten_token, forgotten_time), the newest id that was removed.
+-- 2. A call with an id runs at most once, whatever the clocks show. Once its id is removed, its
+--    token <= forgotten_token and its time <= forgotten_ever. If the tokens are equal, its time is
+--    also <= forgotten_time, so that an earlier holder's fast clock stops no later holder.
 --
 -- For speed, the script defines no functions, which Lua would build anew in every call. It converts
 -- text with + 0, because tonumber parses it twice.
@@ -44,7 +45,7 @@ if not (offered and offered >= 1 and offered <= EXACT_MAX) then
 elseif kind ~= 'exclusive' and kind ~= 'shared' and kind ~= 'barrier' then
   return redis.error_reply('BAD_REQUEST the kind must be exclusive or shared')
 elseif id and not (time and #time == TIME_DIGITS) then
-  return redis.error_reply('BAD_REQUEST an id needs the time, in microseconds since 1970')
+  return redis.error_reply('BAD_REQUEST an id needs the time, in whole microseconds since 1970')
 end
 
 -- A driver puts its prefix before KEYS, but not into the commands, which are plain arguments. With
@@ -92,12 +93,15 @@ local ids = 0
 local record = id and time .. token
 local is_repeat = last_call and record <= last_call
 if is_new_id and (held[1] or shared) then
-  local list = redis.call('HMGET', mark, 'ids', 'forgotten_token', 'forgotten_time', 'id:1')
+  local list = redis.call('HMGET', mark, 'ids', 'forgotten_token', 'forgotten_time', 'id:1',
+    'forgotten_ever')
   ids = (list[1] or list[4] and 1 or 0) + 0
-  is_repeat = list[2] and offered <= list[2] + 0 and time + 0 <= list[3] + 0
+  is_repeat = list[2] and offered <= list[2] + 0
+    and time + 0 <= list[offered == list[2] + 0 and 3 or 5] + 0
 end
 if is_repeat then
-  return redis.error_reply('UNKNOWN_OUTCOME the call may have run before, and was not run again')
+  return redis.error_reply('UNKNOWN_OUTCOME the call may have run before, and was not run again' ..
+    (last_call and '' or '; if this recurs, check the clocks and acquire the lock anew'))
 end
 
 if check or not (floor or held[1] or shared or kind == 'barrier') then
@@ -157,7 +161,9 @@ end
 -- With each new id, and once a second, looks at the next ids in turn and removes expired ones.
 if id and is_stored and (ids > 0 or swept and swept ~= time:sub(1, SECOND_DIGITS)) then
   local now = tonumber(time) or 0
-  local state = redis.call('HMGET', mark, 'ids', 'cursor', 'forgotten_token', 'forgotten_time')
+  local state = redis.call('HMGET', mark, 'ids', 'cursor', 'forgotten_token', 'forgotten_time',
+    'forgotten_ever')
+  local ever = tonumber(state[5] or 0)
   local left, cursor = tonumber(state[1]), tonumber(state[2] or 0)
   local newest_token, newest_time = tonumber(state[3] or 0), tonumber(state[4] or 0)
   for _ = 1, math.min(is_new_id and 3 or 64, left) do
@@ -166,6 +172,7 @@ if id and is_stored and (ids > 0 or swept and swept ~= time:sub(1, SECOND_DIGITS
     local call = redis.call('HMGET', mark, names[1])[1]
     local used, by = tonumber(call:sub(1, TIME_DIGITS)) or 0, call:sub(TIME_DIGITS + 1) + 0
     if used + ID_KEPT_US < now then
+      ever = math.max(ever, used)
       if by > newest_token or (by == newest_token and used > newest_time) then
         newest_token, newest_time = by, used
       end
@@ -175,11 +182,11 @@ if id and is_stored and (ids > 0 or swept and swept ~= time:sub(1, SECOND_DIGITS
     end
   end
   redis.call('HSET', mark, 'ids', left, 'cursor', cursor, 'swept', time:sub(1, SECOND_DIGITS),
-    'forgotten_token', newest_token, 'forgotten_time', newest_time)
+    'forgotten_token', newest_token, 'forgotten_time', newest_time, 'forgotten_ever', ever)
 end
 
 local replies = {1, seen, held[2] or '0'}
-local failure
+local failure, stopped_at
 for number = 1, #commands do
   local words = commands[number]
   local reply = redis.pcall(unpack(words))
@@ -191,7 +198,7 @@ for number = 1, #commands do
       or (name:find('^incr') or name:find('^decr')) and redis.pcall('GET', key)
     reply = type(text) == 'string' and text or nil
   elseif form == 'table' and reply.err then
-    failure = reply
+    failure, stopped_at = reply, number
     break
   elseif form == 'table' and reply[1] and type(reply[1]) == 'number' then
     for _, item in ipairs(reply) do
@@ -205,9 +212,10 @@ for number = 1, #commands do
   replies[3 + number] = reply
 end
 
--- At maxmemory the id can be stored once a command has written, such as DEL. If none has, a repeat
--- does no harm.
-if not is_stored then
+-- At maxmemory the id is stored after commands that have passed, such as DEL or PUBLISH. If the
+-- first has failed, a repeat does no harm.
+if not is_stored and (stopped_at or 2) > 1 then
+  redis.pcall('HDEL', mark, 'absent')
   redis.pcall('HSET', mark, unpack(changes))
 end
 return failure or replies

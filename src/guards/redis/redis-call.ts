@@ -8,7 +8,7 @@ import { within } from '../deadline.js';
 /**
  * Sends one command and returns its reply.
  * With @redis/client: `(args) => client.sendCommand(args)`.
- * With ioredis: `([name, ...args]) => redis.call(name, ...args)`.
+ * With ioredis: `([name, ...args]) => redis.call(name, args)`.
  * Neither driver puts its `keyPrefix` into a guard's commands, so write the full keys there.
  */
 export type RedisCall = (args: string[]) => Promise<unknown>;

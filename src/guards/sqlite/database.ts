@@ -13,6 +13,11 @@ export interface SqliteDatabase {
   prepare(text: string): SqliteStatement;
 }
 
+/** The values of a row in order, whether the connection gives objects or arrays. */
+export function columnsOf(row: unknown): unknown[] {
+  return Object.values(row ?? []);
+}
+
 /** Rolls back after `reason`, which stays the error that the caller sees. */
 export function rollBack(database: SqliteDatabase, reason: unknown): void {
   try {

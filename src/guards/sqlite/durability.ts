@@ -1,9 +1,10 @@
 /** The settings of a SQLite connection, and the place of its file, on which its marks depend. */
 import fs from 'node:fs';
 import { checkTimeout } from '../arguments.js';
-import type { SqliteDatabase } from './database.js';
+import { columnsOf, type SqliteDatabase } from './database.js';
 
 const BUSY_MS_DEFAULT = 10_000;
+const FILE_COLUMN = 2;
 /** Values of `PRAGMA synchronous`, by their number. */
 const SYNCHRONOUS = ['OFF', 'NORMAL', 'FULL', 'EXTRA'];
 /** By the `type` of Linux's statfs(2). FUSE and 9P are missing, because they can be local. */
@@ -14,15 +15,15 @@ const NETWORK_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
   [0xfe53_4d42, 'SMB'],
 ]);
 
-function pragma(database: SqliteDatabase, name: string, column: string = name): unknown {
-  return Reflect.get(Object(database.prepare(`PRAGMA ${name}`).get()), column);
+function pragma(database: SqliteDatabase, name: string, column = 0): unknown {
+  return columnsOf(database.prepare(`PRAGMA ${name}`).get())[column];
 }
 
 /** Makes commits durable, and sets the wait for other processes. It writes nothing to the file. */
 export function configure(database: SqliteDatabase, busyMsMax?: number): void {
   const busyMs =
     busyMsMax === undefined
-      ? Math.max(BUSY_MS_DEFAULT, Number(pragma(database, 'busy_timeout', 'timeout') ?? 0))
+      ? Math.max(BUSY_MS_DEFAULT, Number(pragma(database, 'busy_timeout') ?? 0))
       : checkTimeout('busyMsMax', busyMsMax, 0);
   database.exec(`PRAGMA busy_timeout = ${busyMs}`);
   // The default journal commits by deleting a file, and only EXTRA, the highest level, syncs the
@@ -32,7 +33,7 @@ export function configure(database: SqliteDatabase, busyMsMax?: number): void {
 
 /** A sentence if the file is known to be on a network file system. */
 function networkWeakness(database: SqliteDatabase): string | undefined {
-  const file = String(pragma(database, 'database_list', 'file'));
+  const file = String(pragma(database, 'database_list', FILE_COLUMN));
   let type: number;
   try {
     type = fs.statfsSync(file).type;
@@ -46,7 +47,7 @@ function networkWeakness(database: SqliteDatabase): string | undefined {
 
 /** What could lose a mark of this connection, one sentence each. */
 export function weaknessesOf(database: SqliteDatabase): string[] {
-  if (pragma(database, 'database_list', 'file') === '') {
+  if (pragma(database, 'database_list', FILE_COLUMN) === '') {
     return ['the database is in memory or temporary: marks are lost when it is closed'];
   }
   const network = networkWeakness(database);

@@ -1,6 +1,6 @@
 /** The tables that hold the marks in a SQLite file. Invariant: no statement here lowers a mark. */
 import { type Mark, markOf } from '../fence.js';
-import type { SqliteDatabase } from './database.js';
+import { columnsOf, type SqliteDatabase } from './database.js';
 
 const TABLE = `CREATE TABLE IF NOT EXISTS holdfast_marks (
   lock_name TEXT COLLATE BINARY PRIMARY KEY,
@@ -40,9 +40,9 @@ export class MarksTable {
   }
 
   read(lock: string): Mark {
-    const row = this.#database.prepare(READ).get(lock) as Mark | undefined;
-    const marks = { token: Number(row?.token ?? 0), sharedToken: this.#readShared(lock) };
-    return markOf(lock, marks, Number(row?.refused ?? 0));
+    const [token = 0, refused = 0] = columnsOf(this.#database.prepare(READ).get(lock));
+    const marks = { token: Number(token), sharedToken: this.#readShared(lock) };
+    return markOf(lock, marks, Number(refused));
   }
 
   raise(lock: string, token: number): void {
@@ -60,7 +60,6 @@ export class MarksTable {
 
   #readShared(lock: string): number {
     if (!this.#database.prepare(FIND_SHARED_TABLE).get()) return 0;
-    const row = this.#database.prepare(READ_SHARED).get(lock) as { token: number } | undefined;
-    return Number(row?.token ?? 0);
+    return Number(columnsOf(this.#database.prepare(READ_SHARED).get(lock))[0] ?? 0);
   }
 }

@@ -17,6 +17,8 @@ const VIEWS = new WeakMap<object, WorkView<object>>();
 export class WorkView<D extends object> {
   readonly #view: D;
   #isInWork = false;
+  /** Those of the present work. An open one would fail the COMMIT, and keep the file locked. */
+  readonly #iterators: Iterator<unknown>[] = [];
 
   private constructor(database: D) {
     this.#view = this.#wrap(database);
@@ -36,6 +38,7 @@ export class WorkView<D extends object> {
       return work(this.#view);
     } finally {
       this.#isInWork = wasInWork;
+      if (!wasInWork) for (const iterator of this.#iterators.splice(0)) iterator.return?.();
     }
   }
 
@@ -51,7 +54,11 @@ export class WorkView<D extends object> {
           if (!this.#isInWork && !FREEING.has(key)) throw refusalOfLateCall(key);
           const result: unknown = Reflect.apply(member, real, values);
           if (result === real) return view;
-          return DEFERRING.has(key) ? this.#wrap(result as object) : result;
+          // A helper such as map() makes another iterator.
+          const isIterator =
+            typeof (result as Partial<Iterator<unknown>> | undefined)?.next === 'function';
+          if (key === 'iterate') this.#iterators.push(result as Iterator<unknown>);
+          return DEFERRING.has(key) || isIterator ? this.#wrap(result as object) : result;
         };
       },
     });

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { DatabaseSync } from '@photostructure/sqlite';
 import t from 'tap';
+import { FlightLog } from '../../../src/guards/proxy/flight-log.js';
 import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
@@ -105,3 +106,18 @@ t.test(
     t.doesNotThrow(run('SAVEPOINT s; ROLLBACK TO s'));
   },
 );
+
+t.test('a database that returns rows as arrays is guarded too', async (t) => {
+  const database = new DatabaseSync(':memory:', { returnArrays: true });
+  const flights = new FlightLog(database);
+  const check = (token: number, kind: 'exclusive' | 'shared' = 'exclusive') =>
+    flights.guard.transaction({ lock: 'a', token, kind }, () => undefined);
+  check(9);
+  t.throws(() => check(3), { code: 'STALE_TOKEN', seen: 9 });
+  check(11, 'shared');
+  t.throws(() => check(10), { code: 'STALE_TOKEN', seen: 11 });
+  t.match(String(await flights.guard.weaknesses()), /in memory/);
+  flights.quarantine({ lock: 'a', token: 12 }, 'PUT /', 'status 502');
+  const quarantine = { lock: 'a', token: 12, what: 'PUT /', reason: 'status 502', status: 502 };
+  t.strictSame([flights.list(), flights.liftStatus(502)], [[quarantine], ['a']]);
+});

@@ -76,3 +76,22 @@ t.test('the view stays the same object, and has the members of the database', as
     new SqliteGuard(frozen).transaction(writer(1), (db) => db.prepare(SET).run(1)),
   );
 });
+
+t.test('an iterator that was derived from a statement is stopped too', async (t) => {
+  const { guard, value } = start();
+  const rows = guard.transaction(writer(1), (db) => {
+    const iterator = db.prepare(`${SET} RETURNING n`).iterate(1);
+    // Node 20 has no helpers for iterators.
+    return Reflect.get(iterator, 'map')
+      ? Reflect.apply(Reflect.get(iterator, 'map'), iterator, [String])
+      : iterator;
+  });
+  t.throws(() => [...(rows as Iterable<unknown>)], LATE);
+  t.equal(value(), 0);
+});
+
+t.test('an iterator that the work has left open is closed before the commit', async (t) => {
+  const { guard, value } = start();
+  guard.transaction(writer(1), (db) => db.prepare(`${SET} RETURNING n`).iterate(7).next());
+  t.equal(value(), 7);
+});
