@@ -26,3 +26,13 @@ export function rollBack(database: SqliteDatabase, reason: unknown): void {
     suppress(reason, error); // after some errors SQLite has already rolled back
   }
 }
+
+/** Prepares each of the guard's own statements once. */
+export function statementCache(database: SqliteDatabase): (text: string) => SqliteStatement {
+  const statements = new Map<string, SqliteStatement>();
+  return (text) => {
+    const statement = statements.get(text) ?? database.prepare(text);
+    statements.set(text, statement);
+    return statement;
+  };
+}

@@ -1,6 +1,11 @@
 /** The tables that hold the marks in a SQLite file. Invariant: no statement here lowers a mark. */
 import { type Mark, markOf } from '../fence.js';
-import { columnsOf, type SqliteDatabase } from './database.js';
+import {
+  columnsOf,
+  type SqliteDatabase,
+  type SqliteStatement,
+  statementCache,
+} from './database.js';
 
 const TABLE = `CREATE TABLE IF NOT EXISTS holdfast_marks (
   lock_name TEXT COLLATE BINARY PRIMARY KEY,
@@ -26,13 +31,15 @@ const RAISE_SHARED = `INSERT INTO holdfast_shared_marks (lock_name, token) VALUE
 
 export class MarksTable {
   readonly #database: SqliteDatabase;
+  readonly #statement: (text: string) => SqliteStatement;
 
   constructor(database: SqliteDatabase) {
     this.#database = database;
+    this.#statement = statementCache(database);
   }
 
   exists(): boolean {
-    return Boolean(this.#database.prepare(FIND_TABLE).get());
+    return Boolean(this.#statement(FIND_TABLE).get());
   }
 
   create(): void {
@@ -40,26 +47,26 @@ export class MarksTable {
   }
 
   read(lock: string): Mark {
-    const [token = 0, refused = 0] = columnsOf(this.#database.prepare(READ).get(lock));
+    const [token = 0, refused = 0] = columnsOf(this.#statement(READ).get(lock));
     const marks = { token: Number(token), sharedToken: this.#readShared(lock) };
     return markOf(lock, marks, Number(refused));
   }
 
   raise(lock: string, token: number): void {
-    this.#database.prepare(RAISE).run(lock, token);
+    this.#statement(RAISE).run(lock, token);
   }
 
   raiseShared(lock: string, token: number): void {
     this.#database.exec(SHARED_TABLE);
-    this.#database.prepare(RAISE_SHARED).run(lock, token);
+    this.#statement(RAISE_SHARED).run(lock, token);
   }
 
   countRefusal(lock: string): void {
-    this.#database.prepare(REFUSE).run(lock);
+    this.#statement(REFUSE).run(lock);
   }
 
   #readShared(lock: string): number {
-    if (!this.#database.prepare(FIND_SHARED_TABLE).get()) return 0;
-    return Number(columnsOf(this.#database.prepare(READ_SHARED).get(lock))[0] ?? 0);
+    if (!this.#statement(FIND_SHARED_TABLE).get()) return 0;
+    return Number(columnsOf(this.#statement(READ_SHARED).get(lock))[0] ?? 0);
   }
 }

@@ -9,6 +9,7 @@ import { AcceptedTokens, lostMark } from '../accepted-tokens.js';
 import { checkBoolean, checkFunction, checkMethods, checkObject } from '../arguments.js';
 import {
   checkFence,
+  checkMayWrite,
   checkToken,
   type Fence,
   type FenceVerdict,
@@ -20,7 +21,13 @@ import {
 import type { Guard } from '../guard.js';
 import { endedTransaction, StaleTokenError, warnOfEnd } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
-import { rollBack, type SqliteDatabase } from './database.js';
+import {
+  columnsOf,
+  rollBack,
+  type SqliteDatabase,
+  type SqliteStatement,
+  statementCache,
+} from './database.js';
 import { configure, weaknessesOf } from './durability.js';
 import { MarksTable } from './marks-table.js';
 import { WorkView } from './work-view.js';
@@ -35,8 +42,8 @@ export interface SqliteGuardOptions {
    */
   readonly busyMsMax?: number;
   /**
-   * A write under a shared fence fails with BAD_REQUEST. Default true. With false, two readers can
-   * overwrite each other's writes.
+   * A write under a shared fence is undone, and gives BAD_REQUEST. Default true. With false, two
+   * readers can overwrite each other's writes.
    */
   readonly refuseSharedWrites?: boolean;
 }
@@ -49,13 +56,13 @@ const DEFERRING = ['AsyncFunction', 'AsyncGeneratorFunction', 'GeneratorFunction
 const RESOURCE = 'sqlite';
 /** It ends with the guard's transaction, so after `COMMIT; BEGIN` in the work it is missing. */
 const SAVEPOINT = 'holdfast_admitted';
-/** SQLite's message for a write under `PRAGMA query_only`. Drivers differ in their codes. */
-const READ_ONLY = 'attempt to write a readonly database';
+const CHANGE_COUNTS = ['SELECT total_changes()', 'PRAGMA schema_version'];
 
 export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements Guard {
   readonly tally: Tally;
   readonly #database: D;
   readonly #marks: MarksTable;
+  readonly #statement: (text: string) => SqliteStatement;
   readonly #view: WorkView<D>;
   readonly #accepted = new AcceptedTokens();
   readonly #refusesSharedWrites: boolean;
@@ -74,6 +81,7 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     this.tally = new Tally(RESOURCE, options.observer);
     configure(database, options.busyMsMax);
     this.#view = WorkView.of(database);
+    this.#statement = statementCache(database);
     this.#marks = new MarksTable(database);
     this.#marks.create();
   }
@@ -136,16 +144,22 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     const isReadOnly = this.#refusesSharedWrites && !mayWrite(fence.kind);
     this.#database.exec(`SAVEPOINT ${SAVEPOINT}`);
     let result: T;
+    let hasReaderWritten: boolean;
     try {
-      result = isReadOnly ? this.#readOnly(fence, work) : this.#view.run(work);
+      const changesBefore = isReadOnly ? this.#countChanges() : '';
+      result = this.#view.run(work);
       if (isThenable(result)) throw refusalOfPromise(result);
+      hasReaderWritten = isReadOnly && this.#countChanges() !== changesBefore;
     } catch (error) {
       // SQLite itself rolls back after some errors, such as a full disk, so the error is kept.
       throw this.#hasEnded() ? warnOfEnd(error) : error;
     }
-    if (!this.#hasEnded()) return result;
-    this.tally.onUnknown(fence);
-    throw endedTransaction(RESOURCE, fence);
+    if (this.#hasEnded()) {
+      this.tally.onUnknown(fence);
+      throw endedTransaction(RESOURCE, fence);
+    }
+    if (hasReaderWritten) checkMayWrite(fence, 'a write');
+    return result;
   }
 
   /** Releases the savepoint. Any other failure of that recurs at the COMMIT. */
@@ -158,17 +172,12 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     }
   }
 
-  /** `query_only` was off before, because BEGIN IMMEDIATE fails under it. */
-  #readOnly<T>(fence: Required<Fence>, work: (database: D) => T): T {
-    this.#database.exec('PRAGMA query_only = 1');
-    try {
-      return this.#view.run(work);
-    } catch (error) {
-      const isWrite = String(Reflect.get(Object(error), 'message')).includes(READ_ONLY);
-      throw isWrite ? refusalOfSharedWrite(fence, error) : error;
-    } finally {
-      this.#database.exec('PRAGMA query_only = 0');
-    }
+  /**
+   * Counts that every write raises. `PRAGMA query_only` would refuse the statement itself, but it
+   * invalidates all prepared statements, which halves a reader's rate.
+   */
+  #countChanges(): string {
+    return CHANGE_COUNTS.map((text) => columnsOf(this.#statement(text).get())).join();
   }
 
   /**
@@ -212,12 +221,6 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
   }
 }
 brand(SqliteGuard, 'SqliteGuard');
-
-function refusalOfSharedWrite({ lock, token }: Fence, cause: unknown): Error {
-  const given = `a write needs an exclusive fence, but token ${token} of lock ${lock} is shared`;
-  const advice = 'upgrade the lease and take its fence again';
-  return Object.assign(badRequest('kind', `${given}; ${advice}`), { cause });
-}
 
 function refusalOfPromise(promise: unknown): Error {
   const message = 'work must be synchronous, gave a promise: its transaction was rolled back';

@@ -5,7 +5,6 @@ import t, { type Test } from 'tap';
 import type { Fence } from '../../../src/guards/fence.js';
 import { SqliteGuard, type SqliteGuardOptions } from '../../../src/guards/sqlite/sqlite-guard.js';
 import { NEEDS_EXCLUSIVE } from '../../guards/fences.js';
-import { matchExactly } from '../../repo/match-exactly.js';
 
 const writer = (token: number): Fence => ({ lock: 'l', token });
 const reader = (token: number): Fence => ({ lock: 'l', token, kind: 'shared' });
@@ -43,12 +42,19 @@ t.test('a reader whose work fails is recorded all the same', async (t) => {
 
 t.test('a shared fence may not write unless refuseSharedWrites is false', async (t) => {
   t.doesNotThrow(() => start(t, { refuseSharedWrites: false }).add(reader(8)));
-  const { database, read, add } = start(t);
+  const { guard, read, add } = start(t);
   t.throws(() => add(reader(8)), NEEDS_EXCLUSIVE);
+  for (const text of [
+    'DELETE FROM counter',
+    'REPLACE INTO counter (rowid, n) VALUES (1, 5)',
+    'DROP TABLE counter',
+    'ALTER TABLE counter RENAME TO other',
+  ]) {
+    t.throws(() => guard.transaction(reader(8), (db) => db.exec(text)), NEEDS_EXCLUSIVE, text);
+  }
   t.equal(read(reader(8)), 0);
   add(writer(9));
   t.equal(read(reader(9)), 1, 'the connection can write again');
-  matchExactly(t, database.prepare('PRAGMA query_only').get(), { query_only: 0 });
 });
 
 t.test('a file without shared marks can be opened read-only', async (t) => {
