@@ -50,7 +50,12 @@ export type EventType =
    * The shard map changed. The revision may have jumped. place: the revision of the previous event.
    * cause: layout (1), given (2), copied (3), attached (4) or paused (5).
    */
-  | 'shards';
+  | 'shards'
+  /**
+   * A new leader raised the revision to the floor that the clock gives. place: the revision of the
+   * previous event.
+   */
+  | 'jumped';
 
 /** The options of a lease or wait. Each is absent where it does not apply. */
 export interface TermsView {

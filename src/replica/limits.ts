@@ -253,3 +253,6 @@ export const DISK_SLOW_MS = 2_000;
 export const DISK_LASTING_MS = 5_000;
 /** A disk counts as sound again after this long without such a write. */
 export const DISK_RECOVERED_MS = 10_000;
+
+/** If the clocks of its voters disagree, a new leader waits so long for those of the others. */
+export const VOTER_CLOCKS_WAIT_MS = 200;

@@ -23,6 +23,7 @@ import type { WaitWatchers } from './connections/wait-watchers.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
 import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
+import { carriesClock } from './members/voter-clocks.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
   FetchedSnapshot,
@@ -225,6 +226,9 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
       state.freeSpace.onReport(message.from, message.freeMiB);
       state.conditions.onReport(message.from, message.hintTerm, message.term);
       state.throttle.onReport(message.from, message.hintIndex, state.options.clock.nowUs());
+    }
+    if (carriesClock(message)) {
+      state.voterClocks.onReport(message.from, message.logTerm, state.options.clock.nowUs());
     }
     state.raft.step(message);
     const isOfTerm = message.term === state.raft.term;

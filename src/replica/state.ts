@@ -32,6 +32,7 @@ import { createCounters } from './counters.js';
 import { EventRing } from './events/event-ring.js';
 import { Watches } from './events/watch-table.js';
 import type { WaitingChange } from './members/context.js';
+import { VoterClocks } from './members/voter-clocks.js';
 import { ReplicaMetrics } from './metrics.js';
 import type { FetchedSnapshot, LogState } from './ports.js';
 import { Accounts } from './quotas/accounts.js';
@@ -89,6 +90,7 @@ export class ReplicaState {
   readonly freeSpace = new FreeSpace();
   readonly diskDelay = new DiskDelay();
   readonly conditions = new Conditions();
+  readonly voterClocks = new VoterClocks();
   waitingChange: WaitingChange | null = null;
   overdueChange: WaitingChange | null = null;
   readonly reads = new PendingReads();
@@ -134,6 +136,8 @@ export class ReplicaState {
 
   /** The term that this node leads, as the last turn saw it; 0 when it leads none. */
   ledTerm = 0;
+  /** ClockPort µs at which it began to lead that term. */
+  ledSinceUs = 0;
   isShuttingDown = false;
   readonly membershipView: MembershipView;
   /** The members last passed to onMembers. */

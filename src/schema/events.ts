@@ -107,10 +107,18 @@ const EVENTS = {
     cause: 'layout (1), given (2), copied (3), attached (4) or paused (5)',
     causes: ShardsAction,
   },
+  Jumped: {
+    number: 23,
+    meaning: 'A new leader raised the revision to the floor that the clock gives.',
+    place: 'the revision of the previous event (`previous_revision` in JSON)',
+  },
 } as const satisfies Record<string, EventDeclaration>;
 
 export const EventKind = numbersOf(EVENTS);
 export type EventKind = (typeof EventKind)[keyof typeof EventKind];
+
+/** Revisions skip only before these events, whose `place` is the revision of the previous one. */
+export const JUMP_KINDS: readonly number[] = [EventKind.Shards, EventKind.Jumped];
 
 type NamedEvent = EventDeclaration & { readonly name: string };
 

@@ -155,6 +155,7 @@ export class Node {
       peers: this.peers.links,
       shardLinks: this.shardLinks,
       clock: new MonotonicClock(),
+      unixMs: () => Date.now(),
       entropy: new SystemEntropy(),
       turn: this.turn,
       freeMib: () => disk.space.freeMib,

@@ -75,13 +75,14 @@ function isToldAs(event: LockEvent, row: Json): boolean {
   );
 }
 
-/** What was watched up to `until` against the audit stream, which has every revision from 1 on. */
+/** What was watched up to `until` against the audit stream, which has every event. */
 export function checkWatched(
   told: readonly Watched[],
   rows: readonly Json[],
   until: number,
 ): Verdict {
   const verdict = new Verdict('watch');
+  const byRevision = new Map(rows.map((row) => [row['revision'], row]));
   let next = 1;
   let isCut = false;
   for (const item of told) {
@@ -97,9 +98,10 @@ export function checkWatched(
       if (isCut) next = revision + 1;
       continue;
     }
-    const isNext = revision === next || (isCut && revision > next);
+    const start = item.type === 'jumped' ? item.place + 1 : revision;
+    const isNext = start === next || (isCut && revision > next);
     verdict.demand(isNext, () => `revision ${revision} was told, next is ${next}`);
-    const row = rows[revision - 1];
+    const row = byRevision.get(revision);
     // The watch may be a few revisions ahead of what was read.
     const isSame = row === undefined ? revision > until : isToldAs(item, row);
     verdict.demand(isSame, () => `revision ${revision}: ${JSON.stringify([item, row])}`);

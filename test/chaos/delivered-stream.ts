@@ -84,9 +84,15 @@ function revisionOf(row: Json | undefined): number {
   return Number(row?.['revision'] ?? 0);
 }
 
+/** The lowest revision from which a read begins with this row; 0 for no row. */
+export function startOf(row: Json | undefined): number {
+  const previous = row?.['previous_revision'];
+  return typeof previous === 'number' ? previous + 1 : revisionOf(row);
+}
+
 /** The rows of a node that has them from revision 1 on; none when no node has. */
 export function wholeOf(streams: readonly ToldStream[]): readonly Json[] {
-  return streams.find(({ rows }) => revisionOf(rows[0]) === 1)?.rows ?? [];
+  return streams.find(({ rows }) => startOf(rows[0]) === 1)?.rows ?? [];
 }
 
 /**
@@ -100,12 +106,14 @@ export function checkNodes(
   whole = wholeOf(streams),
 ): Verdict {
   const verdict = new Verdict('streams of the nodes');
-  verdict.demand(revisionOf(whole[0]) === 1, () => 'no node has the stream from revision 1 on');
-  verdict.demand(whole.length >= revision, () => `${whole.length} of ${revision} events are known`);
+  verdict.demand(startOf(whole[0]) === 1, () => 'no node has the stream from revision 1 on');
+  const byRevision = new Map(whole.map((row) => [revisionOf(row), row]));
+  const known = revisionOf(whole.at(-1));
+  verdict.demand(known >= revision, () => `the stream ends with ${known}, of ${revision}`);
   for (const { nodeId, rows, findings, baseIndex = 0, wipedRevision } of streams) {
     const from = 1 + revisionOf(whole.findLast((row) => Number(row['log_index']) <= baseIndex));
     const until = wipedRevision ?? revision;
-    const [first, last] = [revisionOf(rows[0]), revisionOf(rows.at(-1))];
+    const [first, last] = [startOf(rows[0]), revisionOf(rows.at(-1))];
     for (const found of findings) verdict.demand(false, () => `node ${nodeId}: ${found}`);
     const isLate = nodeId === mayBeginLate;
     if ((isLate || from > until) && rows.length === 0) continue;
@@ -113,7 +121,7 @@ export function checkNodes(
     verdict.demand(isFull, () => `node ${nodeId} begins with revision ${first}, not ${from}`);
     verdict.demand(last >= until, () => `node ${nodeId} ends with ${last}, of ${until}`);
     for (const row of rows) {
-      const other = whole[revisionOf(row) - 1];
+      const other = byRevision.get(revisionOf(row));
       if (other === undefined) continue; // read after the other node
       const isSame = JSON.stringify(row) === JSON.stringify(other);
       verdict.demand(isSame, () => {

@@ -54,9 +54,10 @@ const PLANTS: readonly Plant[] = [
         file: 'replica/write/apply.ts',
         find: BEGIN_ENTRY,
         replace: `const { state } = machine;
-          if (state.term !== entry.term) state.behind = Math.min(state.revision, 50 * entry.term);
-          state.term = entry.term;
-          ${BEGIN_ENTRY}`,
+          const last = state.revision - (state.behind ?? 0);
+          ${BEGIN_ENTRY}
+          if (state.term !== entry.term) state.behind = last === 0 ? 0 : state.revision - last + 50;
+          state.term = entry.term;`,
       },
       {
         file: 'core/locks/grants/lease-rules.ts',

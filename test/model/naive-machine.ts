@@ -4,6 +4,7 @@
  * command and outcome codes.
  */
 
+import { EventKind } from '../../src/schema/events.js';
 import type { Settings } from '../../src/schema/settings.js';
 import {
   compactOptions,
@@ -91,13 +92,16 @@ export class NaiveMachine {
     return this.endEntry(outcomes);
   }
 
-  /** The first part of an entry: idle locks beyond the bound go, then the sweep. */
-  beginEntry(stamp: number, featureLevel: number): void {
+  /** The first part of an entry: the jump, then idle locks beyond the bound go, then the sweep. */
+  beginEntry(stamp: number, featureLevel: number, floor = 0): void {
     this.now = stamp;
     this.featureLevel = Math.max(this.featureLevel, featureLevel);
     this.events = [];
     this.completions = [];
     this.issued = [];
+    const place = this.revision;
+    this.revision = Math.max(place, floor);
+    if (floor > place) this.emit(EventKind.Jumped, { name: '', principal: 0 }, { place });
     sweep(this);
   }
 

@@ -167,6 +167,7 @@ class ChaosRun {
       stalls,
       healedUs,
       areClocksSound,
+      clockErrorsMs: plan.clockErrorsMs,
     };
     const verdicts: Verdict[] = checkRun(run);
     for (const verdict of verdicts) problems.push(...verdict.problems);

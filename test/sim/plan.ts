@@ -5,6 +5,7 @@
 
 import type { CompactionPolicy, ShrinkPolicy } from '../../src/replica/base/options.js';
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
+import { clockErrorsOf } from './sim-clocks.js';
 import type { World } from './world.js';
 
 /**
@@ -32,6 +33,8 @@ export interface Plan {
   readonly areClocksWild: boolean;
   /** Least and greatest rate of a clock. */
   readonly rates: readonly [number, number];
+  /** The errors of the wall clocks of node 1, 2 and so on. */
+  readonly clockErrorsMs: readonly number[];
   readonly loss: number;
   readonly duplication: number;
   readonly damage: number;
@@ -234,6 +237,7 @@ function drawMix(seed: number, world: World): Plan {
     settings: drawSettings(world, isNotAfterFar),
     areClocksWild,
     rates: areClocksWild ? [0.95, 1.05] : [0.99, 1.01],
+    clockErrorsMs: clockErrorsOf(seed),
     loss: world.chance(0.5) ? world.prng.nextDouble() * 0.05 : 0,
     duplication: world.chance(0.5) ? world.prng.nextDouble() * 0.05 : 0,
     damage: world.chance(0.2) ? world.prng.nextDouble() * 0.01 : 0,

@@ -6,6 +6,11 @@ import { pooledCopy } from './sim-network.js';
 
 const packr = new Packr({ useRecords: false, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: 'number' });
+
+/** msgpackr writes an integer from 2^32 up as a float, which nodes refuse, unless it is a BigInt. */
+function widen(field: unknown): unknown {
+  return Number.isSafeInteger(field) && Number(field) >= 2 ** 32 ? BigInt(Number(field)) : field;
+}
 const DELAY_US = 60;
 const HELLO = 1;
 
@@ -100,7 +105,7 @@ export class SimClient {
     const correlation = this.lastCorrelation;
     const { connection, node, life } = this;
     if (connection === null || node === null) return correlation;
-    const body = packr.pack([1, 0, [correlation, deadlineMs, operation]]);
+    const body = packr.pack([1, 0, [correlation, deadlineMs, operation.map(widen)]]);
     this.cluster.world.after(this.delay(), () => {
       if (node.life !== life) return;
       this.cluster.whenAwake(node, () => {

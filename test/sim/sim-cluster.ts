@@ -25,6 +25,7 @@ import { FEATURE_LEVEL_TAIL } from '../../src/storage/tail/write-ahead-tail.js';
 import { DeviceError, PowerCut } from './devices/media.js';
 import { Ledger } from './ledger.js';
 import { writeOrigin } from './saved-state.js';
+import { trueUnixMs } from './sim-clocks.js';
 import { SimDisk } from './sim-disk.js';
 import { type OpenedSimLog, openSimLog, type SimLog } from './sim-log.js';
 import { type Acquaintance, acquaintanceOf, memberRecord, SimMembers } from './sim-members.js';
@@ -76,6 +77,8 @@ export class SimNode {
   readonly inbox: (() => void)[] = [];
   /** Rate of this node's clock: 1 is true time. */
   clockRate = 1;
+  /** How far its wall clock is ahead of true time. */
+  clockErrorMs = 0;
   /** The feature level that the current process announces. */
   featureLevel = FEATURE_LEVEL_MAX;
   /** Of the disk that it has now. */
@@ -156,6 +159,11 @@ export interface SimClusterOptions {
   /** Nodes are held at the last release's level until they start again, as in a rolling upgrade. */
   readonly upgrades?: boolean;
   readonly timers?: ReplicaOptions['timers'];
+  /**
+   * The errors of the wall clocks of node 1, 2 and so on; other nodes have the true time. Without
+   * it, nodes have no wall clock to jump by, and revisions count from 1.
+   */
+  readonly clockErrorsMs?: readonly number[];
   readonly clusterId?: Uint8Array;
   /** The host in the addresses of its nodes. */
   readonly host?: string;
@@ -219,6 +227,7 @@ export class SimCluster {
   private addNode(id: number): void {
     const node = new SimNode(id);
     node.disk.segmentBytesMax = this.options.segmentBytesMax ?? node.disk.segmentBytesMax;
+    node.clockErrorMs = this.options.clockErrorsMs?.[id - 1] ?? 0;
     node.disk.media.onDeviceError = () => this.onDeviceError(node);
     this.nodes.push(node);
   }
@@ -488,6 +497,9 @@ export class SimCluster {
         flush: () => undefined,
       },
       clock: { nowUs: () => world.nowUs * node.clockRate },
+      ...(this.options.clockErrorsMs && {
+        unixMs: () => trueUnixMs(world.nowUs) + node.clockErrorMs,
+      }),
       entropy: { fill16: (target, offset) => this.fillRandom(target, offset) },
       freeMib: () => node.freeMib,
       shardLinks: this.options.shardLinks?.(node),

@@ -7,7 +7,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { anyText, FILE, optional, repeated, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { CHANGE_OPTIONS } from '../access/access-command.js';
-import { LONG_TIMEOUT, MOVE_FLAGS } from '../shards/flags.js';
+import { LONG_TIMEOUT, MOVE_FLAGS, REJOIN_FLOOR } from '../shards/flags.js';
 
 const ADDRESSES = anyText('HOST:PORT,…');
 const NAME: ArgumentSpec = { name: 'NAME', summary: 'the name of the shard', isRequired: true };
@@ -151,6 +151,7 @@ export const shardCommands: readonly CommandSpec[] = [
         'how long they grant no locks, at most 24h',
         'the largest TTL plus lock delay at any shard or in the backups',
       ),
+      REJOIN_FLOOR,
       JOIN_TOKEN,
       YES,
       ...CHANGING,

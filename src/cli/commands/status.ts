@@ -1,11 +1,13 @@
 /**
  * `holdfast status`: a verdict on the cluster, then a row for each node. It succeeds only if a
- * leader is serving.
+ * leader is serving, and a restore by this machine's clock would keep tokens rising.
  */
 
 import { tlsAdvice } from '../../client/connection/unreachable.js';
+import { MS_PER_S } from '../../collections/units.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { findDisagreement, type NodeStatus } from '../../ops/cluster/node-status.js';
+import { aheadUntil, describeAhead } from '../../ops/recovery/floor-warnings.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -185,10 +187,16 @@ async function run(input: CommandInput): Promise<number> {
   const isSound = disagreeing.length === 0 && !hasExpired && !sync?.peers.some(isLasting);
   const healthy = isHealthy(health) && isSound && !isDetached;
   const nodes = rows.map(nodeJson);
-  input.output.result({ ...cluster, healthy, disagreeing, nodes, ...(sync && { sync }) }, lines);
+  const revision = Math.max(0, ...statuses.map((status) => status.revision));
+  const until = aheadUntil(revision, Math.floor(Date.now() / MS_PER_S));
+  if (until !== null) lines.push(describeAhead(until));
+  const extras = { ...(sync && { sync }), ...(until !== null && { tokens_ahead_until: until }) };
+  input.output.result({ ...cluster, healthy, disagreeing, nodes, ...extras }, lines);
   if (disagreeing.length > 0) return ExitCode.Refused;
   if (leader === 0 || isDetached || health.isStuck) return ExitCode.Unavailable;
-  return healthy || !input.flag('require-healthy') ? ExitCode.Ok : ExitCode.Refused;
+  if (!healthy && input.flag('require-healthy')) return ExitCode.Refused;
+  // This comes last, so that a script can go on with maintenance if it is the only failure.
+  return until === null ? ExitCode.Ok : ExitCode.TokensAhead;
 }
 
 export const statusCommand: CommandSpec = {
@@ -201,7 +209,8 @@ export const statusCommand: CommandSpec = {
     'members, broken links between nodes ' +
     'and the grace period of a restore follow the table. Exits with 0 if a leader is ' +
     'serving, 69 if none is, and 1 if two nodes applied the same entries but have different ' +
-    'digests. The revision is the number of the last event of any lock. Cluster time is the ' +
+    'digests. Otherwise it exits with 79 while fencing tokens are more than about a minute ' +
+    'ahead of this machine’s clock. The revision is the number of the last event of any lock. Cluster time is the ' +
     'clock for leases and waits; it stands still while there are none to time. The level is the ' +
     'cluster’s active feature level, followed by the node’s own if that is higher ' +
     '(docs/operations/upgrading.md). The version is that of the node’s Holdfast. If ' +

@@ -1,4 +1,5 @@
 /** The flags of the `holdfast shard` commands that have typed values. */
+import { RESTORED_REVISION_MAX } from '../../limits.js';
 import {
   anyText,
   defaulted,
@@ -35,3 +36,10 @@ export const MOVE_FLAGS = {
   allowsOldClients: toggle('allow-old-clients', 'move although some clients cannot follow'),
   timeoutMs: LONG_TIMEOUT,
 };
+
+export const REJOIN_FLOOR = defaulted(
+  'revision-floor',
+  whole(0, RESTORED_REVISION_MAX),
+  0,
+  'a lower bound: every new token of the restored shards is larger than this',
+);

@@ -167,6 +167,9 @@ export function explainLeaderless(statuses: readonly NodeStatus[]): string {
   const witness = statuses.find((status) => status.leaderId !== 0);
   if (witness === undefined) return 'no node serves: there is no leader with a majority';
   const { leaderId, nodeId } = witness;
+  if (statuses.every(({ counters }) => counters['last_index'] === 0)) {
+    return 'no node serves: a new cluster begins once its leader reaches every member';
+  }
   const known = `node ${leaderId} leads, according to node ${nodeId}`;
   return leaderId === nodeId
     ? `no node serves: ${known}, but it reaches no majority`

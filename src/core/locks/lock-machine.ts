@@ -21,6 +21,7 @@ import { OUT_OF_STEPS } from './jobs.js';
 import { MachineReader } from './machine-reader.js';
 import { MachineState } from './machine-state.js';
 import type { Outcome } from './outcome.js';
+import { jumpTo } from './revision-jump.js';
 import type { CommandQueue } from './runs/command-queue.js';
 import type { Run } from './runs/run.js';
 import { fillRun } from './runs/run-rules.js';
@@ -72,7 +73,8 @@ export class LockMachine extends MachineReader {
 
   /**
    * Opens entry `index` with its stamp (ms of cluster time, never falling) and its 128 random bits:
-   * forgets idle locks beyond the setting and frees what is overdue.
+   * raises the counter above `revisionFloor`, forgets idle locks beyond the setting and frees what
+   * is overdue.
    */
   beginEntry(
     index: number,
@@ -81,6 +83,7 @@ export class LockMachine extends MachineReader {
     entropy1: number,
     entropy2: number,
     entropy3: number,
+    revisionFloor = 0,
   ): void {
     const { state } = this;
     assert(index === state.appliedIndex + 1, 'apply: entries come in order, each once');
@@ -96,6 +99,7 @@ export class LockMachine extends MachineReader {
       state.checkedLocks.clear();
       state.checkedSessions.clear();
     }
+    jumpTo(state, revisionFloor);
     beginSweep(state);
     state.jobs.run();
   }

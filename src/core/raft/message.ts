@@ -58,7 +58,10 @@ export class Message {
    * match, or the refused prevLogIndex. Vote, PreVote: lastLogIndex. ReadIndexReply: the index.
    */
   index = 0;
-  /** Term of the entry at `index` (prevLogTerm, lastLogTerm). */
+  /**
+   * Term of the entry at `index` (prevLogTerm, lastLogTerm). VoteReply, HeartbeatReply: the
+   * sender's wall clock in ms, 0 if unknown, which Raft only carries.
+   */
   logTerm = 0;
   /** Leader's commit index, as far as this follower may know it. */
   commit = 0;

@@ -43,9 +43,9 @@ async function readRange(shard: string, from: number, to: number): Promise<Audit
   return events;
 }
 
-/** The first revision after the previous event. Revisions jump when a shard takes slots. */
-function startOf({ type, place, revision }: AuditJson): number {
-  return type === 'shards' ? place + 1 : revision;
+/** The first revision after the previous event. Only a jump has `previous_revision`. */
+function startOf({ previous_revision: previous, revision }: AuditJson): number {
+  return previous === undefined ? revision : previous + 1;
 }
 
 /** @param last the newest revision wanted; Infinity for the present */

@@ -170,6 +170,9 @@ export function whyNotServing(health: Health): string {
   if (health.isCertificateExpired) return 'the certificate of this node or of its CA has expired';
   if (health.hasLostEntries) return 'this node has lost entries that it had acknowledged';
   if (health.leaderId === 0) return 'no leader is known';
+  if (health.awaitedMembers?.length) {
+    return `a new cluster needs every member; start node ${health.awaitedMembers.join(', ')}`;
+  }
   if (health.role === 'leader') {
     return health.isServing ? '' : 'this node is the leader but is not ready yet';
   }

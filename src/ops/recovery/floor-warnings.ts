@@ -1,29 +1,53 @@
 /** Tells the operator when the clock alone does not keep tokens rising over restores (I2). */
 import { MS_PER_S } from '../../collections/units.js';
 import {
-  REVISIONS_PER_SECOND,
-  type RestoreInputs,
+  type FloorInputs,
   revisionBumpOf,
-} from '../../core/locks/snapshot/restored-state.js';
+  secondReaching,
+} from '../../core/locks/revision-floors.js';
+import { OptionError } from '../terminal/option-error.js';
 
 const ADVICE = '--revision-floor above every token granted so far (holdfast guard show)';
+/** No restore follows a check sooner. It also covers an operator's clock that is a little slow. */
+const SLACK_SECONDS = 5;
+
+/**
+ * The time, in ISO 8601, until which a restore by the clock would fall below `revision`. Null if
+ * that is no later than a few seconds after `unixSeconds`.
+ */
+export function aheadUntil(revision: number, unixSeconds: number): string | null {
+  const reachedAt = secondReaching(revision);
+  if (reachedAt <= unixSeconds + SLACK_SECONDS) return null;
+  return new Date(reachedAt * MS_PER_S).toISOString();
+}
+
+export function describeAhead(until: string): string {
+  return (
+    `Tokens are ahead of this machine’s clock until ${until}. Check this clock and those of the ` +
+    `nodes. Until then, give a restore or a shard rejoin ${ADVICE}.`
+  );
+}
+
+/** The warnings for a new counter of `revision`. */
+export function aheadWarnings(revision: number, unixSeconds: number): string[] {
+  const until = aheadUntil(revision, unixSeconds);
+  return until === null ? [] : [describeAhead(until)];
+}
+
+/** Refuses a clock that cannot be right, unless the operator has given a floor instead. */
+export function demandClockPast(savedAt: number, inputs: FloorInputs): void {
+  if (inputs.ageSeconds > 0 || inputs.revisionFloor > 0) return;
+  const [now, saved] = [inputs.unixSeconds, savedAt].map((seconds) =>
+    new Date(seconds * MS_PER_S).toISOString(),
+  );
+  throw new OptionError(
+    '--revision-floor',
+    `this machine’s clock shows ${now}, but the state was saved at ${saved}. ` +
+      `Correct the clock, or give ${ADVICE}`,
+  );
+}
 
 /** The warnings for a restore of a state whose counter is `before`. */
-export function floorWarnings(before: number, inputs: RestoreInputs): string[] {
-  const { unixSeconds, ageSeconds } = inputs;
-  const warnings: string[] = [];
-  if (ageSeconds === 0) {
-    warnings.push(
-      'The clock of this machine is not past the time of the restored state. Check it. A restore ' +
-        `with a wrong clock, or of an older backup, will need ${ADVICE}.`,
-    );
-  }
-  const reachedAt = Math.ceil(revisionBumpOf(before, inputs) / REVISIONS_PER_SECOND);
-  if (reachedAt > unixSeconds) {
-    warnings.push(
-      `Tokens are ahead of the clock until ${new Date(reachedAt * MS_PER_S).toISOString()}. ` +
-        `Until then, a later restore of an older backup will need ${ADVICE}.`,
-    );
-  }
-  return warnings;
+export function floorWarnings(before: number, inputs: FloorInputs): string[] {
+  return aheadWarnings(revisionBumpOf(before, inputs), inputs.unixSeconds);
 }

@@ -52,6 +52,8 @@ function whatOf({ type, fencing_token: token, place, cause }: EventJson): string
       return `the grace period was ${place === 0 ? 'ended' : `cut to ${formatDuration(place)}`}`;
     case 'shards':
       return `the shard map changed: ${cause}`;
+    case 'jumped':
+      return `a new leader raised the revision from ${place}`;
     default:
       return type;
   }

@@ -15,6 +15,7 @@ export const ExitCode = {
   Unknown: 76,
   Forbidden: 77,
   Configuration: 78,
+  TokensAhead: 79,
   NotExecutable: 126,
   NotFound: 127,
 } as const;
@@ -41,6 +42,9 @@ export const EXIT_MEANINGS: Readonly<Record<ExitCode, string>> = {
   [ExitCode.Configuration]:
     'The node cannot start: its data directory or members are wrong, its port is taken, ' +
     'or it may open too few files.',
+  [ExitCode.TokensAhead]:
+    '`status`: fencing tokens are ahead of this machine’s clock, so a restore or a rejoin needs ' +
+    '--revision-floor. Nothing else has failed, and maintenance can go on.',
   [ExitCode.NotExecutable]: '`lock`: the command was found and could not be started.',
   [ExitCode.NotFound]: '`lock`: the command was not found.',
 };

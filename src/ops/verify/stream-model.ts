@@ -17,7 +17,7 @@ export const BLOCK_REVISIONS = 1_000;
 /** Event types that change no lock's state. */
 const INFORMATIONAL: ReadonlySet<unknown> = new Set([
   ...['refused', 'fenced', 'expelled', 'members'],
-  ...['access', 'settings', 'read', 'grace'],
+  ...['access', 'settings', 'read', 'grace', 'jumped'],
 ]);
 
 export class StreamModel {
@@ -69,7 +69,8 @@ export class StreamModel {
     const event = lockEventOf(json);
     const { type, revision, name } = event;
     // Revisions jump only here, and the event names the one before it.
-    if (type === 'shards' && event.place < this.next) this.next = Math.max(this.next, revision);
+    const mayJump = type === 'shards' || type === 'jumped';
+    if (mayJump && event.place < this.next) this.next = Math.max(this.next, revision);
     this.countUp(revision, name);
     this.events += 1;
     this.addToBlock(revision, json);

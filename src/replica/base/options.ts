@@ -72,6 +72,8 @@ export interface ReplicaOptions {
   /** Without it this node asks no other shard for changes. */
   readonly shardLinks?: ShardLinkPort | undefined;
   readonly clock: ClockPort;
+  /** The wall clock in ms since 1970. Without it, no election raises the revision counter. */
+  unixMs?(): number;
   readonly entropy: EntropyPort;
   readonly turn: TurnPort;
   /** Called at the start, and whenever `Replica.access` may have changed. */

@@ -45,10 +45,6 @@ export function closeIfFull(state: BatchContext): void {
 /** Turn of a leader: closes what is due. Asks for another turn when something will be. */
 export function closeWhenDue(state: BatchContext): void {
   const { raft, open, pacer, nowUs } = state;
-  if (raft.needsNoOp) {
-    propose(state, EntryKind.NoOp);
-    return;
-  }
   if (!raft.isProposing || isLogBehind(state)) return;
   if (isSweepDue(state)) {
     closeBatch(state, nowUs);
@@ -118,11 +114,16 @@ function closeBatch(state: BatchContext, nowUs: number): void {
   propose(state, EntryKind.Batch);
 }
 
+/** Proposes the first entry of a term. A `revisionFloor` of 0 is none. */
+export function proposeNoOp(state: BatchContext, revisionFloor: number): void {
+  propose(state, EntryKind.NoOp, revisionFloor);
+}
+
 /** Proposes an entry without operations that raises the feature level. */
-export function proposeLevel(state: BatchContext, level: number): void {
+export function proposeLevel(state: BatchContext, level: number, revisionFloor = 0): void {
   if (state.open.count > 0) closeBatch(state, state.options.clock.nowUs());
   state.loggedLevel = level;
-  propose(state, EntryKind.Batch);
+  propose(state, EntryKind.Batch, revisionFloor);
 }
 
 export interface Caller {
@@ -147,7 +148,7 @@ export function proposeAlone(
   state.options.turn.soon();
 }
 
-function propose(state: BatchContext, kind: EntryKind): void {
+function propose(state: BatchContext, kind: EntryKind, revisionFloor = 0): void {
   const { raft, writer, options, entropy } = state;
   options.entropy.fill16(entropy, 0);
   const operations = writer.count;
@@ -155,7 +156,8 @@ function propose(state: BatchContext, kind: EntryKind): void {
   // Read the clock again: after a stall, an operation may arrive long after the turn began.
   const nowUs = options.clock.nowUs();
   const stampMs = state.clusterClock.stamp(nowUs);
-  const data = writer.close(stampMs, state.loggedLevel, entropy, options.security?.unixMs());
+  const wallTimeMs = options.security?.unixMs();
+  const data = writer.close(stampMs, state.loggedLevel, entropy, wallTimeMs, revisionFloor);
   const index = raft.propose(kind, data, nowUs - state.lastProposedUs <= THRIFTY_GAP_US_MAX);
   assert(index > 0, 'propose: this node leads');
   state.lastProposedUs = nowUs;

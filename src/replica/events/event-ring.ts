@@ -9,7 +9,7 @@ import type { LockEvent } from '../../core/locks/event.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { Run } from '../../core/locks/runs/run.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
-import { EventKind, LeaseEnd } from '../../schema/events.js';
+import { EventKind, JUMP_KINDS, LeaseEnd } from '../../schema/events.js';
 import type { EventOptions } from '../../schema/rows/lease-options.js';
 import type { AuditedEvent } from '../../wire/client/audit.js';
 import { WATCH_EVENTS_KEPT, WATCH_EVENTS_LEAST, WATCH_NAME_BYTES_KEPT } from '../limits.js';
@@ -205,7 +205,7 @@ export class EventRing {
   }
 
   private jumpTo({ kind, place, revision }: LockEvent): void {
-    if (kind !== EventKind.Shards || place !== this.next - 1) {
+    if (!JUMP_KINDS.includes(kind) || place !== this.next - 1) {
       this.begin(revision);
       return;
     }

@@ -1,6 +1,6 @@
 /**
- * Numbers the events of a shard without gaps, although its revisions jump when it takes slots. An
- * event's ordinal is its revision less all revisions that were skipped before it.
+ * Numbers the events without gaps, although revisions jump at elections and when a shard takes
+ * slots. An event's ordinal is its revision less all revisions that were skipped before it.
  */
 
 interface Jump {

@@ -6,9 +6,11 @@
 import { levelOfCommand } from '../../core/locks/feature-levels.js';
 import type { Members } from '../../core/raft/members.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { FEATURE_LEVEL_JUMP } from '../../wire/disk/entry.js';
 import { isServing } from '../base/context.js';
 import { proposeLevel } from '../batches/batching.js';
 import type { BatchContext } from '../batches/context.js';
+import { clockFloor, type FloorContext } from './leader-floor.js';
 
 type LevelContext = Pick<BatchContext, 'options' | 'machine' | 'raft'>;
 
@@ -37,14 +39,24 @@ function levelOfAll(state: BatchContext, { voters, learners }: Members): number 
   return least;
 }
 
-/** On each tick of the leader, raises the level if every member has announced a higher one. */
-export function raiseWhenAnnounced(state: BatchContext): void {
-  const { raft, options } = state;
-  if (state.loggedLevel >= options.featureLevel || !isServing(state)) return;
+/** The level of the leader's next entry, if it raises that as far as the members allow. */
+export function levelToRaiseTo(state: BatchContext): number {
+  const { raft, loggedLevel } = state;
   // Wait for an unapplied membership change, whose added or removed member also counts.
-  if (raft.membershipIndex > state.appliedIndex) return;
-  const level = levelOfAll(state, raft.members);
-  if (level > state.loggedLevel) proposeLevel(state, level);
+  if (raft.membershipIndex > state.appliedIndex) return loggedLevel;
+  return Math.max(loggedLevel, levelOfAll(state, raft.members));
+}
+
+/** On each tick of the leader, raises the level if every member has announced a higher one. */
+export function raiseWhenAnnounced(state: FloorContext): void {
+  const { loggedLevel, options } = state;
+  if (loggedLevel >= options.featureLevel || !isServing(state)) return;
+  const level = levelToRaiseTo(state);
+  if (level === loggedLevel) return;
+  const isFirstJump = loggedLevel < FEATURE_LEVEL_JUMP && level >= FEATURE_LEVEL_JUMP;
+  const { floor, isSettled } = isFirstJump ? clockFloor(state) : { floor: 0, isSettled: true };
+  // Every member is connected, so the next heartbeat brings the clocks that are missing.
+  if (isSettled) proposeLevel(state, level, floor);
 }
 
 /** Explains in a rejection how the level gets raised. */

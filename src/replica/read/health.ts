@@ -13,6 +13,7 @@ import {
   isStuck,
   unreachedBits,
 } from '../members/heard-members.js';
+import { awaitedMembers } from '../members/open-term.js';
 import { Phase } from '../snapshot/compaction-state.js';
 import type { ReadContext } from './context.js';
 
@@ -43,6 +44,8 @@ export interface Health {
   readonly isStuck?: boolean;
   /** The running voters that are not yet linked with this starting node in both directions. */
   readonly awaitedVoters?: readonly number[] | undefined;
+  /** It is the first leader of a new cluster, and does not serve before it has heard these. */
+  readonly awaitedMembers?: readonly number[];
 }
 
 export function readHealth(state: ReadContext): Health {
@@ -60,6 +63,7 @@ export function readHealth(state: ReadContext): Health {
     hasLostEntries: state.raft.hasLostEntries,
     isOutpaced: state.diskDelay.isLasting && state.conditions.hasQuickMajority,
     isStuck: state.raft.role === Role.Leader && isStuck(state),
+    awaitedMembers: awaitedMembers(state),
     awaitedVoters: state.options.awaitedVoters?.(),
   };
 }

@@ -30,6 +30,7 @@ export function beginEntry(
     reader.entropy1,
     reader.entropy2,
     reader.entropy3,
+    reader.revisionFloor,
   );
 }
 

@@ -9,6 +9,8 @@ import { type Conditions, QUICK_MAJORITY } from '../base/conditions.js';
 import type { BaseContext } from '../base/context.js';
 import type { FreeSpace } from '../base/free-space.js';
 import { BUSY_BEATS_MS_MAX, BUSY_SLACK_TICKS } from '../limits.js';
+import { ownUnixMs } from '../members/leader-floor.js';
+import { carriesClock } from '../members/voter-clocks.js';
 import { carriesCommit, committedBound } from '../read/freshness.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
 
@@ -30,6 +32,7 @@ export function sendWithReports(state: HeartbeatContext, message: Message): void
     message.hintIndex = committedBound(state.raft);
     if (state.conditions.hasQuickMajority) message.hintTerm = QUICK_MAJORITY;
   }
+  if (carriesClock(message)) message.logTerm = ownUnixMs(state);
   state.options.peers.send(message);
 }
 

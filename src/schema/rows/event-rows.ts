@@ -4,7 +4,7 @@
  */
 import { hexOf, isBytes } from '../../collections/bytes.js';
 import { commandName } from '../commands.js';
-import { causeName, EVENT_TYPES, EventKind, eventType } from '../events.js';
+import { causeName, EVENT_TYPES, EventKind, eventType, JUMP_KINDS } from '../events.js';
 import { defineRow, derived, element, entry, type Values } from './define.js';
 import { EVENT_OPTIONS } from './lease-options.js';
 
@@ -20,7 +20,7 @@ function placeOf(kinds: readonly unknown[], convert: (place: unknown) => unknown
   const derive = ({ kind, place }: Values) => (kinds.includes(kind) ? convert(place) : undefined);
   return { isSparse: true, view: null, derive } as const;
 }
-const { Disabled, Enabled, Fenced, Members, Grace, Shards } = EventKind;
+const { Disabled, Enabled, Fenced, Members, Grace } = EventKind;
 
 export const EVENT_ROW = defineRow([
   derived('type', 'word', 'what happened', {
@@ -41,7 +41,7 @@ export const EVENT_ROW = defineRow([
   derived('mark', 'uint', 'the highest token that the resource had seen', placeOf([Fenced])),
   derived('node_id', 'uint', 'the node that was added, promoted or removed', placeOf([Members])),
   derived('grace_ms_left', 'uint', 'what is left of the grace period', placeOf([Grace])),
-  derived('previous_revision', 'uint', 'the revision before a jump', placeOf([Shards])),
+  derived('previous_revision', 'uint', 'the revision before a jump', placeOf(JUMP_KINDS)),
   element('cause_number', 'uint', 'the number of its cause, or 0', { ...WIRE_ONLY, key: 'cause' }),
   derived('cause', 'string', 'how a lease ended, a result code, or a change of the membership', {
     ...NULLABLE,

@@ -1,5 +1,5 @@
 /**
- * Log entry formats 1 and 2, which must never change. Big-endian.
+ * Log entry formats 1 to 3, which must never change. Big-endian.
  *
  * Header, 32 bytes: u8 format, u8 0, u16 feature level, u32 operations, u64 stamp in ms of cluster
  * time, 16 bytes of entropy. Each operation has a 12-byte prefix (u8 operation version, 3 bytes 0,
@@ -7,7 +7,11 @@
  *
  * Format 2 ends with a u64: the leader's wall clock, in ms since 1970. Only the audit stream reads
  * it, so it decides nothing (I8).
+ *
+ * Format 3 ends with two u64: the floor to which the revision counter jumps before anything else of
+ * the entry is applied, and then the wall clock, or 0.
  */
+import { assert } from '../../collections/assert.js';
 import { copyFew, Viewer } from '../../collections/viewer.js';
 import { copyOf } from '../msgpack/copy.js';
 import { u32At, u64At } from '../msgpack/reader.js';
@@ -17,6 +21,9 @@ export const ENTRY_FORMAT = 1;
 export const ENTRY_FORMAT_TIMED = 2;
 /** From this level on, an entry may have format 2. */
 export const FEATURE_LEVEL_WALL_TIME = 10;
+export const ENTRY_FORMAT_JUMP = 3;
+/** From this level on, an entry may have format 3, and a leader's first one does. */
+export const FEATURE_LEVEL_JUMP = 13;
 export const ENTRY_HEADER_BYTES = 32;
 export const OPERATION_PREFIX_BYTES = 12;
 /** Bytes of randomness that a leader puts into each entry. */
@@ -25,6 +32,7 @@ export const ENTROPY_BYTES = 16;
 const STAMP_OFFSET = 8;
 const ENTROPY_OFFSET = 16;
 const WALL_TIME_BYTES = 8;
+const FLOOR_BYTES = 8;
 const CAPACITY_INITIAL = 64 * 1_024;
 /** Up to this a loop beats the view that set() needs. */
 const COPY_LOOP_BYTES_MAX = 256;
@@ -74,18 +82,26 @@ export class EntryWriter {
 
   /**
    * Ends the batch. `stampMs` is cluster time, 0 to 2^53 - 1; `entropy` is ENTROPY_BYTES long.
-   * `wallTimeMs` is left out unless it is positive and the level allows it. Returns the entry in a
-   * buffer of exactly its size, owned by the caller.
+   * `wallTimeMs` is left out unless it is positive and the level allows it. A `revisionFloor` of 0
+   * is none. Returns the entry in a buffer of exactly its size, owned by the caller.
    */
-  close(stampMs: number, featureLevel: number, entropy: Uint8Array, wallTimeMs = 0): Uint8Array {
+  close(
+    stampMs: number,
+    featureLevel: number,
+    entropy: Uint8Array,
+    wallTimeMs = 0,
+    revisionFloor = 0,
+  ): Uint8Array {
     const isTimed = wallTimeMs > 0 && featureLevel >= FEATURE_LEVEL_WALL_TIME;
-    if (isTimed) {
-      this.reserve(WALL_TIME_BYTES);
-      putU64(this.bytes, this.length, wallTimeMs);
-      this.length += WALL_TIME_BYTES;
+    let format = isTimed ? ENTRY_FORMAT_TIMED : ENTRY_FORMAT;
+    if (revisionFloor > 0) {
+      assert(featureLevel >= FEATURE_LEVEL_JUMP, 'I11: every member can apply a jump');
+      format = ENTRY_FORMAT_JUMP;
+      this.append(revisionFloor);
     }
+    if (format !== ENTRY_FORMAT) this.append(Math.max(0, wallTimeMs));
     const bytes = this.bytes;
-    putU32(bytes, 0, ((isTimed ? ENTRY_FORMAT_TIMED : ENTRY_FORMAT) << 24) | featureLevel);
+    putU32(bytes, 0, (format << 24) | featureLevel);
     putU32(bytes, 4, this.count);
     putU64(bytes, STAMP_OFFSET, stampMs);
     bytes.set(entropy, ENTROPY_OFFSET);
@@ -113,6 +129,11 @@ export class EntryWriter {
     this.length = to;
   }
 
+  private append(value: number): void {
+    this.reserve(8);
+    this.length = putU64(this.bytes, this.length, value);
+  }
+
   private reserve(count: number): void {
     const needed = this.length + count;
     if (needed <= this.bytes.length) return;
@@ -128,6 +149,8 @@ export class EntryWriter {
 export class EntryReader {
   stampMs = 0;
   featureLevel = 0;
+  /** 0 unless the entry raises the revision counter. */
+  revisionFloor = 0;
   /** Operations in the entry. */
   count = 0;
   /** The leader's random bits as four big-endian u32. */
@@ -153,8 +176,9 @@ export class EntryReader {
     this.remaining = 0;
     if (!hasHeader(data)) return false;
     this.data = new DataView(data.buffer, data.byteOffset, data.length);
-    if (!isFilled(this.data, data.length - (isTimed(data) ? WALL_TIME_BYTES : 0))) return false;
+    if (!isFilled(this.data, data.length - trailerBytes(data))) return false;
     this.featureLevel = (data[2]! << 8) | data[3]!;
+    this.revisionFloor = revisionFloorOf(data);
     this.count = u32At(data, 4);
     this.stampMs = u64At(data, STAMP_OFFSET);
     this.entropy0 = u32At(data, ENTROPY_OFFSET);
@@ -181,12 +205,29 @@ export class EntryReader {
 
 function hasHeader(data: Uint8Array): boolean {
   if (data.length < ENTRY_HEADER_BYTES) return false;
-  const isKnown = data[0] === ENTRY_FORMAT || (isTimed(data) && wallTimeOf(data) > 0);
+  const isKnown =
+    data[0] === ENTRY_FORMAT ||
+    (isTimed(data) && wallTimeOf(data) > 0) ||
+    (revisionFloorOf(data) > 0 && wallTimeOf(data) >= 0);
   return isKnown && data[1] === 0 && u64At(data, STAMP_OFFSET) >= 0;
 }
 
 function isTimed(data: Uint8Array): boolean {
   return data[0] === ENTRY_FORMAT_TIMED && levelIn(data) >= FEATURE_LEVEL_WALL_TIME;
+}
+
+function hasJump(data: Uint8Array): boolean {
+  return data[0] === ENTRY_FORMAT_JUMP && levelIn(data) >= FEATURE_LEVEL_JUMP;
+}
+
+function trailerBytes(data: Uint8Array): number {
+  if (hasJump(data)) return FLOOR_BYTES + WALL_TIME_BYTES;
+  return isTimed(data) ? WALL_TIME_BYTES : 0;
+}
+
+/** The floor to which an entry raises the revision counter; 0 if it has none. */
+export function revisionFloorOf(data: Uint8Array): number {
+  return hasJump(data) ? u64At(data, data.length - WALL_TIME_BYTES - FLOOR_BYTES) : 0;
 }
 
 /** The operations fill `length` bytes exactly, and everything reserved is zero. */
@@ -213,5 +254,5 @@ export function stampOf(data: Uint8Array): number {
 
 /** The leader's wall clock when it wrote an entry, in ms since 1970; 0 if the entry has none. */
 export function wallTimeOf(data: Uint8Array): number {
-  return isTimed(data) ? u64At(data, data.length - WALL_TIME_BYTES) : 0;
+  return trailerBytes(data) > 0 ? u64At(data, data.length - WALL_TIME_BYTES) : 0;
 }

@@ -12,14 +12,17 @@ import { ifThere } from '../../../src/storage/if-exists.js';
 import { readIdentity } from '../../../src/storage/scrub/state-check.js';
 import { tailRecordsAfter } from '../../../src/storage/scrub/tail-records.js';
 import { NaiveMachine } from '../../model/naive-machine.js';
-import { levelIn, operationsOf, stampIn } from '../../sim/checkers/logged-operation.js';
+import { floorIn, levelIn, operationsOf, stampIn } from '../../sim/checkers/logged-operation.js';
 import { Reader } from '../../sim/checkers/model.js';
 import type { Cluster } from './cluster.js';
 
 /** A segment lives from one snapshot to the next but one, far longer than this. */
 const LOOK_MS = 25;
 const RECORD = { checked: 4, term: 8, data: 25 } as const;
-const TYPES = ['', 'granted', 'ended', 'queued', 'left'];
+const TYPES: Readonly<Record<number, string>> = {
+  ...['', 'granted', 'ended', 'queued', 'left'],
+  23: 'jumped',
+};
 
 /** One change, in the names that the audit stream has. */
 export interface Change {
@@ -121,7 +124,7 @@ export class LogWitness {
 
 function replay(machine: NaiveMachine, reader: Reader, index: number, data: Buffer): Change[] {
   const entry = { log_index: index, cluster_time: stampIn(data) };
-  machine.beginEntry(entry.cluster_time, levelIn(data));
+  machine.beginEntry(entry.cluster_time, levelIn(data), floorIn(data));
   reader.learn(machine, data);
   for (const operation of operationsOf(data)) {
     machine.applyCommand(reader.commandOf(operation));

@@ -106,6 +106,6 @@ t.test('by default the history is kept, and reaches back to the first revision',
   const page = await connection.call([CommandKind.Audit, null, 1, 1]);
   t.equal(page.code, ErrorCode.Ok);
   const [rows] = page.fields as [readonly (readonly unknown[])[]];
-  t.equal(rows[0]?.[0], 1, 'revision 1');
+  t.equal(rows[0]?.[4], 0, 'the first event, a jump from revision 0');
   connection.close();
 });

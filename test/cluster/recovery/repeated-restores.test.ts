@@ -9,7 +9,7 @@ import { connect } from '../../../src/client/index.js';
 import {
   RESTORE_REVISION_BUMP,
   REVISIONS_PER_SECOND,
-} from '../../../src/core/locks/snapshot/restored-state.js';
+} from '../../../src/core/locks/revision-floors.js';
 import { compiledFile } from '../../repo/paths.js';
 import { Cluster } from '../harness/cluster.js';
 import { memberArguments, scratch } from '../harness/restored-cluster.js';

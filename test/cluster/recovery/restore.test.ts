@@ -6,7 +6,7 @@ import t, { type Test } from 'tap';
 import {
   RESTORE_REVISION_BUMP,
   REVISIONS_PER_SECOND,
-} from '../../../src/core/locks/snapshot/restored-state.js';
+} from '../../../src/core/locks/revision-floors.js';
 import { RESTORED_REVISION_MAX } from '../../../src/limits.js';
 import { planDev } from '../../../src/ops/local-cluster/dev-plan.js';
 import { BASE_PORT_DEFAULT, localNodes } from '../../../src/ops/local-cluster/layout.js';

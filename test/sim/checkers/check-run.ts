@@ -14,6 +14,7 @@ import { checkExclusion, checkTokens, checkTrespass } from './exclusion.js';
 import { checkPlaces, checkQueues } from './fifo.js';
 import { checkForgetting } from './forgetting.js';
 import { checkIdempotency } from './idempotency.js';
+import { checkJumps } from './jumps.js';
 import {
   checkBeliefs,
   checkClusterTime,
@@ -42,6 +43,8 @@ export interface FinishedRun {
   readonly healedUs: number;
   /** Clocks kept to the assumed rates: bounds on time may be demanded. */
   readonly areClocksSound: boolean;
+  /** The errors of the wall clocks of node 1, 2 and so on. */
+  readonly clockErrorsMs: readonly number[];
 }
 
 /** The verdicts of every checker, in order. */
@@ -63,6 +66,10 @@ export function checkRun(run: FinishedRun): Verdict[] {
     checkIdempotency(history, resultRetentionMs),
     forgetting,
     checkEventStream(events),
+    checkJumps(
+      entries,
+      run.clockErrorsMs.filter((errorMs) => errorMs !== 0),
+    ),
     checkDurability(events, history),
     checkAnswers(entries, history),
     checkDeadlines(events, history),

@@ -9,6 +9,7 @@ const text = new TextDecoder();
 const FIRST_PRINCIPAL = 1;
 const HEADER_BYTES = 32;
 const PREFIX_BYTES = 12;
+const FORMAT_JUMP = 3;
 
 export interface LoggedOperation {
   readonly principal: number;
@@ -45,6 +46,12 @@ export function stampIn(data: Uint8Array): number {
 /** The feature level at which an entry was written. */
 export function levelIn(data: Uint8Array): number {
   return new DataView(data.buffer, data.byteOffset, data.byteLength).getUint16(2);
+}
+
+/** The floor to which an entry raises the revision counter; 0 for none. */
+export function floorIn(data: Uint8Array): number {
+  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
+  return data[0] === FORMAT_JUMP ? Number(view.getBigUint64(data.length - 16)) : 0;
 }
 
 /** Bytes in hexadecimal, '' for anything else. */

@@ -15,6 +15,7 @@ import { cycleFault, withoutCycle } from '../../model/naive-deadlock.js';
 import { NaiveMachine } from '../../model/naive-machine.js';
 import type { LedgerEntry, SeenEvent, SeenOutcome } from '../ledger.js';
 import {
+  floorIn,
   hexOf,
   type LoggedOperation,
   levelIn,
@@ -303,7 +304,7 @@ function compareEntry(
     verdict.demand(left === right, () => `entry ${index}, ${about}: got ${left}, wanted ${right}`);
     return left === right;
   };
-  machine.beginEntry(stampIn(entry.data), levelIn(entry.data));
+  machine.beginEntry(stampIn(entry.data), levelIn(entry.data), floorIn(entry.data));
   if (!same(machine.featureLevel >= LEVEL_FLOOR, true, 'at the floor or above')) return false;
   reader.learn(machine, entry.data);
   const operations = operationsOf(entry.data);

@@ -3,6 +3,7 @@
  * only after the promises and ticks of the client that ran last have come to rest.
  */
 import type { SessionCredentials } from '../../../src/client/session/session.js';
+import { clockErrorsOf } from '../sim-clocks.js';
 import { SimCluster } from '../sim-cluster.js';
 import type { TraceNote } from '../trace.js';
 import { World } from '../world.js';
@@ -42,7 +43,10 @@ export class Scene {
     this.world = new World(seed);
     this.world.eventsMax = EVENTS_MAX;
     this.plan = drawPlan(seed, this.world);
-    this.cluster = new SimCluster(this.world, this.plan.cluster);
+    this.cluster = new SimCluster(this.world, {
+      ...this.plan.cluster,
+      clockErrorsMs: clockErrorsOf(seed),
+    });
     this.cluster.onNote = (text) => this.note(text);
     for (const node of this.cluster.nodes) node.clockRate = drawClockRate(this.world);
     const { delayUs, lostAnswerShare, lateRequestShare, slowLinkUs } = this.plan;

@@ -1,6 +1,6 @@
 /** What an operator does to the shards, with the product's own commands and restore rules. */
 import type { LockMachine } from '../../../src/core/locks/lock-machine.js';
-import { REVISIONS_PER_SECOND } from '../../../src/core/locks/snapshot/restored-state.js';
+import { REVISIONS_PER_SECOND } from '../../../src/core/locks/revision-floors.js';
 import { addShard } from '../../../src/ops/shards/add.js';
 import { type MovePlan, movePrefix } from '../../../src/ops/shards/move.js';
 import { reconcile } from '../../../src/ops/shards/reconcile.js';

@@ -5,6 +5,7 @@ import { Verdict } from '../checkers/verdict.js';
 import { type NetworkConditions, ProcessNetwork, type SimSocket } from '../client/network.js';
 import { drawClockRate, pick } from '../client/plan.js';
 import { SimProcess } from '../client/process.js';
+import { FIRST_UNIX_SECOND } from '../sim-clocks.js';
 import type { SimNode } from '../sim-cluster.js';
 import type { TraceNote } from '../trace.js';
 import { World } from '../world.js';
@@ -19,7 +20,6 @@ import { type Origin, Site } from './site.js';
 
 const EVENTS_MAX = 1_000_000;
 const POLL_MS = 20;
-const FIRST_UNIX_SECOND = 1_800_000_000;
 
 export class ShardsScene {
   readonly world: World;

@@ -6,6 +6,7 @@ import type { ShardLinkPort } from '../../../src/replica/ports.js';
 import type { Settings } from '../../../src/schema/settings.js';
 import { drawClockRate, pick } from '../client/plan.js';
 import type { LedgerEntry } from '../ledger.js';
+import { YEAR_MS } from '../sim-clocks.js';
 import { SimCluster, type SimNode } from '../sim-cluster.js';
 import type { World } from '../world.js';
 
@@ -59,6 +60,8 @@ export class Site {
       settings: this.machine.settings,
       compaction: { entries: pick(world, [60, 150, 1e6]), logBytes: 1 << 24, tailEntries: 4 },
       shardLinks: (node) => linksOf(this, node),
+      // One wrong clock among three must not move the counter.
+      clockErrorsMs: nodes === 3 ? [((clusterId[0] as number) % 3) * YEAR_MS - YEAR_MS] : [],
       chunkBytes: 10_000,
       applyStepsMax: world.chance(0.15) ? 1 : Number.POSITIVE_INFINITY,
     });

@@ -1,6 +1,6 @@
 /** A restore warns whenever the clock alone may not keep tokens rising. */
 import t from 'tap';
-import { REVISIONS_PER_SECOND } from '../../../src/core/locks/snapshot/restored-state.js';
+import { REVISIONS_PER_SECOND } from '../../../src/core/locks/revision-floors.js';
 import { floorWarnings } from '../../../src/ops/recovery/floor-warnings.js';
 
 const INPUTS = { unixSeconds: 1_800_000_000, ageSeconds: 60, revisionFloor: 0, graceMs: 1 };

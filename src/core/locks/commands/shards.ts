@@ -54,7 +54,7 @@ function changeBy(rule: Rule): Handler {
   });
 }
 
-/** Emits the event of a change, with a revision above `floor`. Revisions jump nowhere else. */
+/** Emits the event of a change, with a revision above `floor`. */
 export function announce(state: MachineState, command: Command, action: number, floor = 0): number {
   const before = state.revision;
   state.revision = Math.max(before, floor);

@@ -16,53 +16,23 @@ import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
 import { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { type FloorInputs, revisionBumpOf } from '../revision-floors.js';
 import { restartSync } from '../sync/start.js';
 
 const TAG_GRACE = 12;
 
-/** The smallest revision bump where the clock cannot be relied on. */
-export const RESTORE_REVISION_BUMP = 2 ** 40;
-/** Revisions for each second of the wall clock: no cluster grants faster. */
-export const REVISIONS_PER_SECOND = 2 ** 20;
+export { revisionBumpOf };
 
 export interface RestoredLayout extends Layout {
   readonly self: number;
 }
 
 /** The inputs of a restore, which must be the same on every node of the new cluster. */
-export interface RestoreInputs {
-  /** Wall clock in seconds. The state machine uses it nowhere else. */
-  readonly unixSeconds: number;
-  /** Seconds since the state was saved; 0 if the clock is not past that time. */
-  readonly ageSeconds: number;
-  /** The counter becomes at least this. */
-  readonly revisionFloor: number;
+export interface RestoreInputs extends FloorInputs {
   /** Cluster time in ms during which nothing is granted. */
   readonly graceMs: number;
   /** The layout, and which of its shards the new cluster is. By default, as in the old state. */
   readonly placement?: RestoredLayout | undefined;
-}
-
-/**
- * True when the clock is past the time of the state, and the counter was below the clock's floor
- * then. One that the clock has overtaken only since may have grown on, or been bumped by a restore.
- */
-function isBelowClock(revision: number, { unixSeconds, ageSeconds }: RestoreInputs): boolean {
-  const savedBefore = unixSeconds - ageSeconds + 1;
-  return ageSeconds > 0 && revision < savedBefore * REVISIONS_PER_SECOND;
-}
-
-/**
- * The counter after a restore. A counter that begins at the clock's floor never overtakes it, so a
- * later restore of any backup begins higher. Where that floor is not enough, the counter is bumped,
- * and the bump grows with the age, so that a later restore of the same state begins higher.
- */
-export function revisionBumpOf(revision: number, inputs: RestoreInputs): number {
-  const { unixSeconds, ageSeconds, revisionFloor } = inputs;
-  const floor = Math.max(unixSeconds * REVISIONS_PER_SECOND, revisionFloor);
-  if (isBelowClock(revision, inputs)) return floor;
-  const bumped = revision + RESTORE_REVISION_BUMP + ageSeconds * REVISIONS_PER_SECOND;
-  return Math.max(bumped, floor);
 }
 
 /**

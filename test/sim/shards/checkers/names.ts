@@ -1,5 +1,5 @@
 /** Joins the events of all shards into one history for each name, and checks I2 along it. */
-import { EventKind, LeaseEnd } from '../../../../src/schema/events.js';
+import { EventKind, JUMP_KINDS, LeaseEnd } from '../../../../src/schema/events.js';
 import { Verdict } from '../../checkers/verdict.js';
 import type { LedgerEntry, SeenEvent } from '../../ledger.js';
 import type { Site } from '../site.js';
@@ -40,7 +40,7 @@ export class Names {
     for (const event of events) {
       const { kind, revision, place } = event;
       this.revisions.demand(
-        kind === EventKind.Shards ? place === last && revision > last : revision === last + 1,
+        JUMP_KINDS.includes(kind) ? place === last && revision > last : revision === last + 1,
         () => `I9: ${revision} follows ${last} at ${site.name}`,
       );
       if (revision > last + 1) this.jumps.push({ site, revision });

@@ -2,12 +2,8 @@
 
 import t from 'tap';
 import { PRINCIPAL_CLUSTER } from '../../../../src/core/locks/command.js';
-import {
-  RESTORE_REVISION_BUMP,
-  REVISIONS_PER_SECOND,
-  type RestoreInputs,
-  revisionBumpOf,
-} from '../../../../src/core/locks/snapshot/restored-state.js';
+import { restoreFloor } from '../../../../src/core/locks/revision-floors.js';
+import type { RestoreInputs } from '../../../../src/core/locks/snapshot/restored-state.js';
 import { RowKind } from '../../../../src/core/locks/snapshot/rows.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
@@ -55,43 +51,6 @@ function restore(log: LockDriver, inputs: Partial<RestoreInputs> = {}): void {
   log.machine.restore({ ...INPUTS, ...inputs });
 }
 
-t.test('a restore raises the revision past every token granted since the backup', async (t) => {
-  const { unixSeconds } = INPUTS;
-  const clock = unixSeconds * REVISIONS_PER_SECOND;
-  t.equal(revisionBumpOf(7, INPUTS), clock, 'a young state: the clock');
-  t.equal(
-    revisionBumpOf(clock, INPUTS),
-    clock + RESTORE_REVISION_BUMP + 60 * REVISIONS_PER_SECOND,
-    'an old one',
-  );
-  t.equal(revisionBumpOf(7, { ...INPUTS, revisionFloor: clock + 5 }), clock + 5, 'the operator');
-  t.equal(
-    revisionBumpOf(7, { ...INPUTS, unixSeconds: 0, ageSeconds: 0 }),
-    7 + RESTORE_REVISION_BUMP,
-    'no clock',
-  );
-  for (const revision of [7, clock, 2 * clock]) {
-    const [first, second] = [0, 1].map((seconds) => {
-      const inputs = { ...INPUTS, unixSeconds: unixSeconds + seconds, ageSeconds: 60 + seconds };
-      return revisionBumpOf(revision, inputs);
-    });
-    t.ok(second! - first! >= REVISIONS_PER_SECOND, 'a second restore begins above the first');
-  }
-});
-
-t.test('a revision below the clock’s floor is raised to exactly that floor', async (t) => {
-  const clock = INPUTS.unixSeconds * REVISIONS_PER_SECOND;
-  const restoredBefore = clock - 3_600 * REVISIONS_PER_SECOND;
-  t.equal(revisionBumpOf(restoredBefore, INPUTS), clock);
-  t.equal(revisionBumpOf(clock - 60 * REVISIONS_PER_SECOND, INPUTS), clock);
-  t.equal(revisionBumpOf(restoredBefore, { ...INPUTS, revisionFloor: clock + 5 }), clock + 5);
-  t.equal(
-    revisionBumpOf(restoredBefore, { ...INPUTS, ageSeconds: 0 }),
-    restoredBefore + RESTORE_REVISION_BUMP,
-    'but not from a clock that is not past the backup',
-  );
-});
-
 t.test('the default grace has the TTL and the lock delay, but no minimum hold', async (t) => {
   const log = new LockDriver({}, FEATURE_LEVEL_PRIMITIVES);
   log.after(0, acquire('held', 'held', { ttlMs: 40_000, lockDelayMs: 5_000, holdMsMin: 900_000 }));
@@ -119,7 +78,7 @@ t.test('sessions, leases, waits, results and lock records are gone; settings sta
     { code: OutcomeCode.Ok, replay: false },
     'an old request id is a new request',
   );
-  t.ok(repeated.token > INPUTS.unixSeconds * REVISIONS_PER_SECOND);
+  t.ok(repeated.token > restoreFloor(INPUTS.unixSeconds));
   t.equal(log.answer(0, acquire('b', 'y', { session: 1 })).code, OutcomeCode.SessionExpired);
 });
 
@@ -153,7 +112,7 @@ t.test('with more leases than can be remembered, the newest are remembered', asy
 t.test('an expected_revision from before the restore never passes', async (t) => {
   const { log } = oldLog();
   restore(log);
-  const floor = INPUTS.unixSeconds * REVISIONS_PER_SECOND;
+  const floor = restoreFloor(INPUTS.unixSeconds);
   log.after(0, acquire('w', 'w', { waitMs: 1_000 }));
   log.after(1_000);
   log.after(GRACE_MS);
@@ -330,7 +289,7 @@ t.test('the first entry logs the restore event, and a client cannot', async (t) 
   t.equal(forged.outcomes[0]?.code, OutcomeCode.Forbidden);
   t.strictSame(forged.events, []);
   const step = log.after(0, { ...note, principal: PRINCIPAL_CLUSTER });
-  const revision = INPUTS.unixSeconds * REVISIONS_PER_SECOND + 1;
+  const revision = restoreFloor(INPUTS.unixSeconds) + 1;
   matchExactly(t, step.events, [{ kind: EventKind.Restored, revision, name: '', token: 0 }]);
 });
 

@@ -482,6 +482,7 @@ final class Schema {
       case 20 -> "delay_ended";
       case 21 -> "yield_requested";
       case 22 -> "shards";
+      case 23 -> "jumped";
       default -> "unknown";
     };
   }

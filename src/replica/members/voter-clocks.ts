@@ -1,0 +1,46 @@
+/**
+ * The wall clocks of the other members, which they report with their votes and heartbeat replies.
+ * A leader goes by the time that a majority of the voters has reached. A minority of wrong clocks
+ * can then neither spend the revision counter nor hold it back.
+ */
+import { US_PER_MS } from '../../collections/units.js';
+import { majorityOf } from '../../core/raft/members.js';
+import { type Message, MessageKind } from '../../core/raft/message.js';
+
+/** A further report is not worth waiting for if it could change the time by no more than this. */
+const AGREEMENT_MS = 2_000;
+
+/** These have the sender's wall clock in `logTerm`. Nodes of 0.6.0 send 0, and ignore it. */
+export function carriesClock({ kind }: Message): boolean {
+  return kind === MessageKind.VoteReply || kind === MessageKind.HeartbeatReply;
+}
+
+export interface MajorityTime {
+  readonly unixMs: number;
+  /** False if the clocks that are not known yet could make a difference. */
+  readonly isSettled: boolean;
+}
+
+export class VoterClocks {
+  /** By node id: its wall clock less this node's monotonic clock, in ms. */
+  private readonly offsetsMs = new Map<number, number>();
+
+  /** A report of 0 is none. */
+  onReport(nodeId: number, unixMs: number, nowUs: number): void {
+    if (unixMs > 0) this.offsetsMs.set(nodeId, unixMs - nowUs / US_PER_MS);
+  }
+
+  /** The time that a majority has reached. With fewer reports, it is the lowest of them, or 0. */
+  majorityTime(voters: readonly number[], nowUs: number): MajorityTime {
+    const falling = voters
+      .flatMap((nodeId) => this.offsetsMs.get(nodeId) ?? [])
+      .map((offsetMs) => offsetMs + nowUs / US_PER_MS)
+      .sort((left, right) => right - left);
+    const last = majorityOf(voters.length) - 1;
+    const least = falling[last];
+    if (least === undefined) return { unixMs: falling.at(-1) ?? 0, isSettled: false };
+    // This would be the result if every unknown clock were ahead of all known ones.
+    const greatest = falling[last - (voters.length - falling.length)] ?? Number.POSITIVE_INFINITY;
+    return { unixMs: least, isSettled: greatest - least <= AGREEMENT_MS };
+  }
+}
