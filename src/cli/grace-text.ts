@@ -1,5 +1,11 @@
 /** Describes the grace period after a restore, in the same words for every command. */
 import { formatDuration } from '../ops/terminal/duration.js';
+import { toggle } from '../ops/terminal/flag-rows.js';
+
+export const TRUST_ESTIMATE = toggle(
+  'trust-estimate',
+  'confirm that no lease can be running that is longer than those in the backup',
+);
 
 export const SHORTEN_GRACE_HINT = 'holdfast admin shorten-grace shortens it';
 

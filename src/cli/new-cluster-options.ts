@@ -1,14 +1,17 @@
 /** The options and output that `restore` and `unsafe-recover` share. */
 
+import type { PeerCredentials } from '../net/peers/node-socket.js';
+import { peerCredentialsOf, readCredentials } from '../ops/cluster/credentials.js';
 import { BASE_PORT_DEFAULT, localNodes } from '../ops/local-cluster/layout.js';
 import type { NewCluster } from '../ops/recovery/new-cluster.js';
-import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
+import { type CommandInput, CREDENTIAL_OPTIONS, type OptionSpec } from '../ops/terminal/command.js';
 import { formatDuration, parseDuration } from '../ops/terminal/duration.js';
 import { anyText, DIR, optional, TIME, toggle } from '../ops/terminal/flag-rows.js';
 import { parseWhole } from '../ops/terminal/flag-values.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import type { MemberAddress } from '../server/serve-options.js';
 import type { BackupMember } from '../storage/backup/backup-record.js';
+import { holdfastCommand } from '../views/shell-quote.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { parseMembers } from './serve/node-addresses.js';
 
@@ -38,8 +41,7 @@ export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
   optional(
     'grace',
     TIME,
-    'how long the new cluster grants no locks, at most 24h',
-    'the largest TTL plus lock delay in the state',
+    'grant no locks for at least this long, even after admin open; at most 24h',
   ),
   optional(
     'revision-floor',
@@ -48,16 +50,19 @@ export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
     '0',
   ),
   toggle('reuse-addresses', 'allow addresses that another shard had, and has left for good'),
+  toggle('copy', 'make a cluster for a rehearsal or for tests, beside the old one that still runs'),
+  ...CREDENTIAL_OPTIONS,
 ];
 
 export interface NewClusterOptions {
   readonly to: string;
   readonly members: readonly MemberAddress[];
-  /** Null means the largest TTL in the restored state. */
   readonly graceMs: number | null;
   readonly revisionFloor: number;
   readonly reason: string;
   readonly reusesAddresses: boolean;
+  readonly isCopy: boolean;
+  readonly credentials: PeerCredentials;
 }
 
 function readMembers(input: CommandInput): readonly MemberAddress[] {
@@ -93,8 +98,8 @@ export function readGrace(input: CommandInput): number | null {
   return graceMs;
 }
 
-/** Throws OptionError. */
-export function readNewCluster(input: CommandInput): NewClusterOptions {
+/** Rejects with OptionError. */
+export async function readNewCluster(input: CommandInput): Promise<NewClusterOptions> {
   const to = input.text('to');
   if (to === undefined || to === '') throw new OptionError('--to', 'is required');
   const graceMs = readGrace(input);
@@ -104,17 +109,33 @@ export function readNewCluster(input: CommandInput): NewClusterOptions {
   if (Buffer.byteLength(reason) > REASON_BYTES_MAX) {
     throw new OptionError('--reason', `give at most ${REASON_BYTES_MAX} bytes`);
   }
-  const reusesAddresses = input.flag('reuse-addresses');
-  return { to, members: readMembers(input), graceMs, revisionFloor, reason, reusesAddresses };
+  const flags = { reusesAddresses: input.flag('reuse-addresses'), isCopy: input.flag('copy') };
+  const members = readMembers(input);
+  const credentials = await peerCredentialsOf(readCredentials(input));
+  return { to, members, graceMs, revisionFloor, reason, credentials, ...flags };
 }
 
-export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
+/** A shard's rejoin needs the operator's own credentials and endpoints, for the other shards. */
+function nextCommand({ shard, tokenFile }: NewCluster, { members }: NewClusterOptions): string {
+  const addresses = members.map(({ client }) => formatEndpoint(client)).join();
+  const token = tokenFile && { [shard ? 'join-token-file' : 'auth-token-file']: tokenFile };
+  if (shard) return holdfastCommand('shard rejoin', null, { at: addresses, ...token });
+  return holdfastCommand('admin open', null, { endpoints: addresses, ...token });
+}
+
+export function newClusterJson(
+  cluster: NewCluster,
+  options: NewClusterOptions,
+): Record<string, unknown> {
   return {
     cluster_id: cluster.clusterId,
     index: cluster.index,
     revision_before: cluster.revisionBefore,
     revision: cluster.revision,
     grace_ms: cluster.graceMs,
+    estimate_ms: cluster.estimateMs,
+    token_file: cluster.tokenFile,
+    next_command: nextCommand(cluster, options),
     digest: cluster.digest,
     folders: cluster.directories,
     warnings: cluster.warnings,
@@ -123,23 +144,24 @@ export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
   };
 }
 
-export function newClusterLines(cluster: NewCluster): string[] {
+export function newClusterLines(cluster: NewCluster, options: NewClusterOptions): string[] {
   const { clusterId, index, revisionBefore, revision, graceMs, directories, shard } = cluster;
-  const moment = shard ? 'rejoin, or longer if another shard has longer leases' : 'start';
+  const [wait, estimate] = [formatDuration(graceMs), formatDuration(cluster.estimateMs)];
+  const access = 'access     no credential of the backup works until you confirm it';
   return [
-    ...(shard ? [`shard      ${shard}`] : []),
+    ...(shard ? [`shard      ${shard}, which owns nothing until it rejoins`] : []),
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
-    '           a column that stores them needs 64 bits, such as bigint',
-    `grace      nothing is granted for ${formatDuration(graceMs)} after the ${moment}`,
+    `grace      nothing is granted for ${wait} after the ${shard ? 'rejoin' : 'start'}`,
+    `           you can shorten that to ${estimate}, if no longer lease can be running`,
     `           ${MINIMUM_HOLDS}`,
+    ...(cluster.tokenFile === null ? [] : [access]),
     ...directories.map((directory) => `folder     ${directory}`),
     ...cluster.warnings.map((warning) => `warning    ${warning}`),
-    'Move each folder to its node, do not copy it, and start the nodes without --bootstrap.',
-    ...(shard
-      ? [`Then run holdfast shard rejoin: until then, the shard ${shard} owns nothing.`]
-      : []),
-    `Nodes of the old ${shard ? `shard ${shard}` : 'cluster'} must never run again: what they ` +
-      'grant is not known here.',
+    options.isCopy
+      ? 'This is a copy: keep the clients and the guards of the old cluster away from it.'
+      : `Nodes of the old ${shard ? `shard ${shard}` : 'cluster'} must never run again.`,
+    'Move each folder to its node, do not copy it, and start the nodes. Then run:',
+    `  ${nextCommand(cluster, options)}`,
   ];
 }

@@ -253,3 +253,8 @@ export const DISK_SLOW_MS = 2_000;
 export const DISK_LASTING_MS = 5_000;
 /** A disk counts as sound again after this long without such a write. */
 export const DISK_RECOVERED_MS = 10_000;
+
+/** After this, a node of a replaced cluster counts as stopped. One that runs calls more often. */
+export const OLD_NODE_SILENT_MS = 3_000;
+/** The same for a shard, which calls one address after the other, and may wait for each. */
+export const OLD_SHARD_SILENT_MS = 15_000;

@@ -39,6 +39,7 @@ import { type Health, readHealth, readVerdict, roleOf, type Verdict } from './re
 import { type NodeReport, readReport } from './read/node-report.js';
 import { pendingAgeMs, readStatus, readSummary, type Summary } from './read/status.js';
 import { readSyncStatus } from './read/sync-status.js';
+import type { Predecessor } from './restore/predecessor.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
 import { onFetched } from './snapshot/install.js';
 import { ReplicaState } from './state.js';
@@ -129,6 +130,10 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   }
 
   /** This node's copy of the shard map. */
+  get predecessor(): Predecessor {
+    return this.state.predecessor;
+  }
+
   get shards(): ShardState {
     return this.state.machine.shards;
   }

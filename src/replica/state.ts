@@ -41,6 +41,7 @@ import { AuditReads } from './read/audit-reads.js';
 import { Freshness } from './read/freshness.js';
 import { PendingReads } from './read/pending-reads.js';
 import { SharedConfigCache } from './read/shared-config-cache.js';
+import { Predecessor } from './restore/predecessor.js';
 import { Compaction, DEFAULT_POLICY } from './snapshot/compaction-state.js';
 import { DigestWork } from './snapshot/digest-work.js';
 
@@ -59,6 +60,7 @@ export class ReplicaState {
   readonly compaction: Compaction;
   readonly digestWork: DigestWork;
   readonly access: AccessState;
+  readonly predecessor: Predecessor;
   readonly accounts = new Accounts();
   readonly work = new WorkMeter();
   readonly shrinker = new Shrinker();
@@ -169,6 +171,7 @@ export class ReplicaState {
       start?.machine ?? new LockMachine(options.settings, wordsOf(options.clusterId), seeds);
     this.appliedIndex = this.machine.appliedIndex;
     this.access = new AccessState(this.machine.access, options.nodeId, options.security);
+    this.predecessor = new Predecessor(() => this.machine, options.clock);
     this.events.begin(this.machine.revision + 1);
     this.watches.seen = this.events.next;
     this.compaction = new Compaction(options.compaction ?? DEFAULT_POLICY);

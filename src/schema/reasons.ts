@@ -59,7 +59,7 @@ export const REASON_ROWS: Readonly<Record<ErrorReason, ReasonRow>> = {
   },
   awaiting_auth: {
     codes: [Unauthenticated],
-    meaning: 'The node admits nobody until authentication is turned on.',
+    meaning: 'The node waits until authentication is turned on, or its restored cluster is opened.',
   },
   token_refused: {
     codes: [Unauthenticated, Overloaded],

@@ -37,6 +37,7 @@ export class ChangeLog {
   private leaderId = 0;
   /** A node starts unready, which needs no line. */
   isReady = false;
+  wasReady = false;
   private hasLostEntries = false;
   private featureLevel = 0;
 
@@ -65,6 +66,7 @@ export class ChangeLog {
     const reason = whyNotReady(health);
     if (this.isReady !== (reason === '')) {
       this.isReady = reason === '';
+      this.wasReady ||= this.isReady;
       if (this.isReady) this.logger.info({ ready: true }, 'this node is ready');
       else {
         const level = health.isShuttingDown ? 'info' : 'warn';

@@ -35,6 +35,7 @@ import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { NodePeers } from './node-peers.js';
 import type { FileBudget } from './open-files.js';
 import { PeerContacts } from './peer-contacts.js';
+import type { Replacement } from './replaced.js';
 import { ExpiredLeader } from './security/expired-leader.js';
 import { ReplicaSecurity } from './security/replica-security.js';
 import type { TransportSecurity } from './security/transport-security.js';
@@ -62,6 +63,7 @@ export interface NodeDependencies extends DiskDependencies {
   readonly files: FileBudget;
   /** Called when this node learns that it was removed from the cluster. */
   readonly onRemoved: () => void;
+  readonly replacement: Replacement;
 }
 
 function handlersOf(asked: GatewayReplica, traced: TracedRequests | null): ConnectionHandlers {
@@ -176,7 +178,7 @@ export class Node {
 
   private openPeers(
     options: ServeOptions,
-    { opened, record, server, logger, onRemoved }: NodeDependencies,
+    { opened, record, server, logger, onRemoved, replacement }: NodeDependencies,
     featureLevel: number,
   ): NodePeers {
     return new NodePeers(
@@ -194,6 +196,8 @@ export class Node {
         onPeerState: (nodeId, isUp) => isUp || this.clients.closeRelaysOf(nodeId),
         onNewerMembers: (reported) => this.replica.learnMembers(reported),
         onRemoved,
+        judgeOldCluster: (id, isBackup) => this.replica.predecessor.judge(id, isBackup),
+        onVerdict: (verdict) => replacement.onVerdict(verdict, this.changes.wasReady),
       },
       this.files.dials.relays,
     );

@@ -89,6 +89,8 @@ export interface ServeOptions extends NodeAddresses {
   readonly spansWarning?: string;
   /** True when the end of standard input ends the node (a supervisor holds the other end). */
   readonly untilStdinEnds: boolean;
+  /** True: run although a restored cluster says that it has replaced this one. */
+  readonly resumesReplaced?: boolean | undefined;
 }
 
 export function isWildcard(host: string): boolean {

@@ -28,6 +28,7 @@ import { openHttpEngine } from './http-engine.js';
 import { openIoThreads } from './io-threads.js';
 import { Node } from './node.js';
 import { openFileBudget } from './open-files.js';
+import { demandNotReplaced, Replacement } from './replaced.js';
 import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { ServiceNotifier, systemdNotify } from './service-notifier.js';
@@ -45,6 +46,7 @@ export interface RunningNode {
 /** The reasons for which a node asks to be stopped. */
 export interface NodeEvents {
   onRemoved(): void;
+  onReplaced(reason: string): void;
   onThreadFailure(reason: string): void;
 }
 
@@ -57,11 +59,12 @@ export async function startNode(
   options: ServeOptions,
   logger: Logger,
   stop: AbortSignal,
-  { onRemoved, onThreadFailure }: NodeEvents,
+  { onRemoved, onReplaced, onThreadFailure }: NodeEvents,
   names: NameRedaction | null,
 ): Promise<RunningNode> {
   const cleanup = new CleanupStack();
   try {
+    demandNotReplaced(options);
     const files = openFileBudget(logger);
     const security = await TransportSecurity.open(options, logger, files.places);
     cleanup.add(() => security.close());
@@ -110,7 +113,8 @@ export async function startNode(
     const made = { opened, record, server, start, spans, engine, security, logger, onRemoved };
     await threads?.started();
     threads?.supervise();
-    const node = new Node(options, { ...made, threads, files });
+    const replacement = new Replacement(options, onReplaced);
+    const node = new Node(options, { ...made, threads, files, replacement });
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());
     checkStandaloneMembers(options, node.memberIds);

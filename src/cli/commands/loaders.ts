@@ -34,6 +34,7 @@ export const LOADERS: readonly Loader[] = [
   ['session', async () => (await import('./session.js')).sessionCommands],
   ['admin', async () => (await import('./admin-ls.js')).adminListCommand],
   ['admin', async () => (await import('./admin.js')).adminCommands],
+  ['admin', async () => (await import('./admin-open.js')).openCommand],
   ['admin', async () => (await import('./admin-grace.js')).shortenGraceCommand],
   ['auth', async () => (await import('./auth.js')).authCommands],
   ['quota', async () => (await import('./quota.js')).quotaCommands],

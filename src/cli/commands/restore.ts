@@ -1,11 +1,7 @@
 /** `holdfast restore`: creates the data directories of a new cluster from a backup. */
 
 import { parseEndpointList, readClusterOptions } from '../../ops/cluster/cluster-options.js';
-import {
-  type CommandInput,
-  type CommandSpec,
-  CREDENTIAL_OPTIONS,
-} from '../../ops/terminal/command.js';
+import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
@@ -38,7 +34,7 @@ async function run(input: CommandInput): Promise<number> {
   const from = input.text('from');
   if (from === undefined || from === '') throw new OptionError('--from', 'is required');
   const options = {
-    ...readNewCluster(input),
+    ...(await readNewCluster(input)),
     shard: input.text('shard'),
     layout: await readLayout(input),
   };
@@ -46,10 +42,10 @@ async function run(input: CommandInput): Promise<number> {
   const masterKeys = await readKeyFlags(input);
   const { onProgress } = input.output;
   const { record, cluster } = await restoreBackup({ from, ...options, masterKeys, onProgress });
-  input.output.result({ from: recordJson(record), ...newClusterJson(cluster) }, [
+  input.output.result({ from: recordJson(record), ...newClusterJson(cluster, options) }, [
     ...recordLines(record).map((line) => `from: ${line}`),
-    ...newClusterLines(cluster),
     ...(cluster.shard === null ? [BEFORE_SHARDS] : []),
+    ...newClusterLines(cluster, options),
   ]);
   warnOfLocalDefault(input, record.members);
   return ExitCode.Ok;
@@ -65,8 +61,8 @@ export const restoreCommand: CommandSpec = {
     'from. The new cluster has a new cluster id and new disk ids, so it refuses nodes of the old ' +
     'cluster or of another restore. Its tokens are larger than all earlier ones, unless an ' +
     'earlier restore put them ahead of the clock; then pass --revision-floor. All leases, ' +
-    'sessions and request ids are dropped, and no lock is granted during a grace period ' +
-    '(docs/reference/semantics.md, After a restore). The audit stream starts with an event that ' +
+    'sessions and request ids are dropped. The cluster waits for `admin open`, which this command ' +
+    'prints. It refuses while the old cluster answers, unless you give --copy. The audit stream starts with an event that ' +
     'records what was restored, by whom and why. With a key, the new directories are ' +
     'encrypted.\n\n' +
     'It creates one shard, and prints its name. From a backup of all shards, choose that shard ' +
@@ -88,7 +84,6 @@ export const restoreCommand: CommandSpec = {
       anyText('HOST:PORT,…'),
       'a running shard, if the backup does not know the one to create',
     ),
-    ...CREDENTIAL_OPTIONS,
   ],
   examples: [
     {

@@ -7,6 +7,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { anyText, FILE, optional, repeated, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { CHANGE_OPTIONS } from '../access/access-command.js';
+import { TRUST_ESTIMATE } from '../grace-text.js';
 import { LONG_TIMEOUT, MOVE_FLAGS } from '../shards/flags.js';
 
 const ADDRESSES = anyText('HOST:PORT,…');
@@ -18,10 +19,10 @@ const CHANGING = [
 ];
 const WAITING = CHANGING.filter(({ name }) => name !== LONG_TIMEOUT.name);
 const YES = toggle('yes', 'do not ask for confirmation');
-const JOIN_TOKEN = optional(
+const JOIN_TOKEN = repeated(
   'join-token-file',
   FILE,
-  'an administrator’s token for a cluster that does not know your own yet',
+  'an administrator’s token for a cluster that does not accept your own yet; may be repeated',
 );
 
 export const shardCommands: readonly CommandSpec[] = [
@@ -140,17 +141,18 @@ export const shardCommands: readonly CommandSpec[] = [
     summary: 'let restored shards serve again',
     details:
       'Every shard must answer, and the old nodes of the restored ones must never run again. A ' +
-      'restored shard gets the configuration and the map from the others. Its grace period ' +
-      'starts when it rejoins.',
+      'restored shard gets the configuration and the map from the others, and then admits their ' +
+      'credentials. From then on it grants nothing until the longest allowed lease has ended. ' +
+      'With --trust-estimate, it waits only for the longest lease at any shard or in the backups.',
     arguments: [],
     options: [
       repeated('at', ADDRESSES, 'a restored shard that has new addresses; may be repeated'),
       optional(
         'grace',
         TIME,
-        'how long they grant no locks, at most 24h',
-        'the largest TTL plus lock delay at any shard or in the backups',
+        'grant no locks for at least this long, even with --trust-estimate; at most 24h',
       ),
+      TRUST_ESTIMATE,
       JOIN_TOKEN,
       YES,
       ...CHANGING,

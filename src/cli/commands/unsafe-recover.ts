@@ -31,7 +31,7 @@ function surveyLines({ clusterId, survivors, taken, revision, missing }: Survey)
       `${revision}, is taken`,
     'WARNING: whatever the missing nodes acknowledged behind that is lost: grants, releases, ' +
       'sessions. Nobody can say what it was. Every lease ends; holders must be told or fenced.',
-    'WARNING: if a missing node ever runs again, there are two clusters that grant the same locks.',
+    'WARNING: missing nodes that run again, and reach no new node, grant the same locks.',
   );
   return lines;
 }
@@ -50,7 +50,7 @@ function surveyJson({ clusterId, survivors, taken, missing }: Survey): Record<st
 async function run(input: CommandInput): Promise<number> {
   const directories = input.list('folder');
   if (directories.length === 0) throw new OptionError('--folder', 'is required');
-  const options = readNewCluster(input);
+  const options = await readNewCluster(input);
   if (options.reason === '') throw new OptionError('--reason', 'is required');
   for (const directory of directories) await demandClosed(directory);
   const { recoverUnsafely } = await import('../../ops/recovery/unsafe-recover.js');
@@ -69,8 +69,8 @@ async function run(input: CommandInput): Promise<number> {
   };
   const { survey, cluster } = await recoverUnsafely(plan);
   input.output.result(
-    { ...surveyJson(survey), ...newClusterJson(cluster) },
-    newClusterLines(cluster),
+    { ...surveyJson(survey), ...newClusterJson(cluster, options) },
+    newClusterLines(cluster, options),
   );
   return ExitCode.Ok;
 }
@@ -85,7 +85,7 @@ export const unsafeRecoverCommand: CommandSpec = {
     'directories is lost permanently. If a majority survives, start those nodes instead, and ' +
     'nothing is lost. The command reads the data directories of the stopped survivors, picks the ' +
     'most up-to-date log, and treats its state as `restore` treats a backup: the new cluster has ' +
-    'larger tokens, no leases or sessions, and a grace period. The old directories are not ' +
+    'larger tokens and no leases or sessions, and waits for `admin open`. No old directory is ' +
     'changed. Without the confirmation flag it writes nothing and shows which state it would use.',
   arguments: [],
   options: [

@@ -13,6 +13,7 @@ import { formatTable } from '../../ops/terminal/output.js';
 import { formatSize } from '../../ops/terminal/size.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
 import { memoryAvailable } from '../../server/memory.js';
+import { demandNotReplaced } from '../../server/replaced.js';
 import { demandSafeSetup } from '../../server/security/exposure.js';
 import { readSecurityRecord } from '../../server/security/security-record.js';
 import { optionWarnings, type ServeOptions } from '../../server/serve-options.js';
@@ -73,6 +74,7 @@ async function checkDataDirectory(options: ServeOptions): Promise<void> {
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() === false) {
     throw new Error(`--data: ${directory} is not a directory`);
   }
+  demandNotReplaced(options);
   const misplaced = misplacedDataIn(directory);
   if (misplaced !== '') throw new Error(misplaced);
   demandSafeSetup(options, readSecurityRecord(directory));

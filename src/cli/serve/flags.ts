@@ -230,6 +230,10 @@ export const SERVE_ROWS = {
     'URL of an OTLP/HTTP trace collector, without /v1/traces; by default ' +
       'OTEL_EXPORTER_OTLP_ENDPOINT, and without either no spans are sent',
   ),
+  resumesReplaced: toggle(
+    'resume-replaced',
+    'run although a restored cluster has replaced this one; if both run, each grants every lock',
+  ),
   untilStdinEnds: toggle('until-stdin-ends', 'stop when standard input ends, for supervisors'),
 };
 

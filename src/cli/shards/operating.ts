@@ -31,9 +31,7 @@ export function withText(
   return { ...input, text: (each) => (each === name ? text : input.text(each)) };
 }
 
-function joinDialOf(input: CommandInput): Operator['joinDial'] {
-  const file = input.text('join-token-file');
-  if (file === undefined) return undefined;
+function joinDialOf(input: CommandInput, file: string): Operator['dial'] {
   try {
     const withoutCommand = withText(input, 'auth-token-command', undefined);
     return dialWith(readCredentials(withText(withoutCommand, 'auth-token-file', file)));
@@ -41,6 +39,17 @@ function joinDialOf(input: CommandInput): Operator['joinDial'] {
     if (!(error instanceof OptionError)) throw error;
     throw new OptionError('--join-token-file', 'cannot read a token from the file');
   }
+}
+
+export function operatorOf(input: CommandInput, defaultReason = 'no reason given'): Operator {
+  const { credentials, timeoutMs } = readClusterOptions(input);
+  return {
+    clock: new SystemClock(),
+    dial: dialWith(credentials),
+    joinDials: input.list('join-token-file').map((file) => joinDialOf(input, file)),
+    deadlineMs: timeoutMs,
+    ...readAttribution(withText(input, 'reason', input.text('reason') || defaultReason)),
+  };
 }
 
 export function askNodeWith({ timeoutMs, credentials }: ClusterOptions): AskNode {
@@ -67,13 +76,7 @@ export function operating<Result>(
   moreSeeds: readonly (readonly string[])[] = [],
 ): Promise<Result> {
   const options = readClusterOptions(input);
-  const operator = {
-    clock: new SystemClock(),
-    dial: dialWith(options.credentials),
-    joinDial: joinDialOf(input),
-    deadlineMs: options.timeoutMs,
-    ...readAttribution(withText(input, 'reason', input.text('reason') || 'no reason given')),
-  };
+  const operator = operatorOf(input);
   const seeds = [options.endpoints.map(formatEndpoint), ...moreSeeds];
   return withShards(operator, seeds, (set) => work(set, askNodeWith(options)));
 }

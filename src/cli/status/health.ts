@@ -1,6 +1,7 @@
 /** Judges a cluster by its nodes' answers: who is up, and how many more voters may fail. */
 import type { NodeStatus, StatusMember } from '../../ops/cluster/node-status.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
+import { restoreLines } from '../../views/restore-status.js';
 import {
   type BrokenLink,
   brokenLinks,
@@ -37,6 +38,8 @@ export interface Health {
   /** The leader is kept only by voters that have lost entries, so nothing commits. */
   readonly isStuck: boolean;
   readonly graceMsLeft: number;
+  /** What else a restored cluster waits for. */
+  readonly restoreLines: readonly string[];
 }
 
 function voters(members: readonly StatusMember[]): number {
@@ -79,6 +82,7 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
     quorums: leader === 0 ? [] : quorumsOf(running, voters(members), says('disks_short')),
     isStuck: says('stuck'),
     graceMsLeft: newest?.counters['grace_ms_left'] ?? 0,
+    restoreLines: restoreLines(statuses),
   };
 }
 
@@ -139,6 +143,7 @@ export function healthLines(health: Health): string[] {
     ...impaired.map(({ member, reason }) => `${nameOf(member)} ${IMPAIRMENTS[reason]}`),
     ...health.brokenLinks.map(describeLink),
     ...strangers.map(describeStranger),
+    ...health.restoreLines,
     ...(graceMsLeft > 0 ? [`${describeGrace(graceMsLeft)}; ${SHORTEN_GRACE_HINT}`] : []),
   ];
 }

@@ -6,6 +6,7 @@
 import type { IdWords } from '../../schema/rows/define.js';
 import type { Settings } from '../../schema/settings.js';
 import type { AccessTable } from './access/access-table.js';
+import { firstTrusted } from './access/restore-mark.js';
 import type { Command } from './command.js';
 import { recallResult } from './dedup/requests.js';
 import type { LockEvent } from './event.js';
@@ -148,6 +149,11 @@ export class MachineReader {
   /** Cluster time before which nothing is granted, 0 for no such time. */
   get grantsFrom(): number {
     return this.state.grantsFrom;
+  }
+
+  /** The lowest principal that a restored cluster admits until it is opened; otherwise 0. */
+  get firstTrusted(): number {
+    return firstTrusted(this.state);
   }
 
   /** The largest TTL in the state, ms. */

@@ -12,15 +12,18 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hexOf, wordsOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
+import { type RestoreMark, restoreOf } from '../../core/locks/access/restore-mark.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import {
+  allowedHoldMs,
   type RestoredLayout,
   type RestoreInputs,
   revisionBumpOf,
 } from '../../core/locks/snapshot/restored-state.js';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import { ID_BYTES, METADATA_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
+import { newToken } from '../../net/bearer-token.js';
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { shardNumbered } from '../../schema/shards/layout.js';
@@ -45,7 +48,6 @@ import { EntryWriter } from '../../wire/disk/entry.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { writeValue } from '../../wire/msgpack/writer.js';
-import { formatDuration } from '../terminal/duration.js';
 import { OptionError } from '../terminal/option-error.js';
 import { floorWarnings } from './floor-warnings.js';
 import { demandEmpty, writeWhole } from './whole-directory.js';
@@ -54,6 +56,8 @@ import { demandEmpty, writeWhole } from './whole-directory.js';
 const CHUNK_BYTES = 1 << 20;
 /** More than a new log or state store takes. */
 const STATE_ROOM_BYTES = 2 << 20;
+const TOKEN_FILE = 'restore.token';
+const SECRET_FILE = { mode: 0o600, flush: true };
 
 export interface NewClusterPlan {
   /** The directory that will hold `node-<id>` for each member. It must be absent or empty. */
@@ -65,8 +69,10 @@ export interface NewClusterPlan {
   /** When the state was saved, in seconds since 1970. */
   readonly savedAt: number;
   readonly revisionFloor: number;
-  /** Null means the largest TTL in the restored state. */
+  /** The least wait, even if the operator trusts the estimate; null for none. */
   readonly graceMs: number | null;
+  /** The ids of the clusters whose nodes must stop when they meet the new one. */
+  readonly replaces: readonly string[];
   readonly placement?: RestoredLayout | undefined;
   /** Recorded in the audit stream: what was restored, by whom and why. */
   readonly reason: string;
@@ -86,6 +92,10 @@ export interface NewCluster {
   /** In sentences: when the operator must pass --revision-floor, and if the grace is short. */
   readonly warnings: readonly string[];
   readonly graceMs: number;
+  /** What `admin open` can shorten the wait to. */
+  readonly estimateMs: number;
+  /** The file with the operator's token; null if the state has no principals. */
+  readonly tokenFile: string | null;
   /** The digest of the restored state. */
   readonly digest: string;
   /** The members' data directories. */
@@ -97,16 +107,21 @@ export function memberDirectory(directory: string, nodeId: number): string {
   return path.join(directory, `node-${nodeId}`);
 }
 
-/** --grace replaces the default, so one that covers only the TTLs would drop a lock delay. */
-function graceWarnings({ graceMs, machine }: NewClusterPlan): string[] {
-  if (graceMs === null || graceMs >= machine.greatestTtlMs) return [];
-  const longest = formatDuration(machine.greatestTtlMs);
-  return [`--grace is short; a lease from before may last for ${longest}.`];
+/** The ids that the cluster of this state has had, the newest first. */
+export function lineageOf(machine: LockMachine): string[] {
+  return [machine.clusterId, ...(restoreOf(machine)?.replaces ?? [])];
 }
 
-async function inputsOf(plan: NewClusterPlan): Promise<RestoreInputs> {
+function graceWarnings({ graceMs }: NewClusterPlan, waitMs: number): string[] {
+  if (graceMs === null || graceMs >= waitMs) return [];
+  return [
+    '--grace never shortens the wait. It is the least that holdfast admin open leaves of it.',
+  ];
+}
+
+async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<RestoreInputs> {
   const { savedAt, revisionFloor, machine } = plan;
-  const graceMs = plan.graceMs ?? machine.greatestTtlMs;
+  const graceMs = Math.max(mark.estimateMs, allowedHoldMs(machine.settings));
   const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
   // Within the second in which the state was saved, a right clock would look like one that is slow.
   if (secondsNow() === savedAt) await delay(MS_PER_S);
@@ -114,7 +129,7 @@ async function inputsOf(plan: NewClusterPlan): Promise<RestoreInputs> {
   const ageSeconds = Math.max(0, unixSeconds - savedAt);
   const inputs = { unixSeconds, ageSeconds, revisionFloor, graceMs, placement: plan.placement };
   const revision = revisionBumpOf(machine.revision, inputs);
-  if (revision <= RESTORED_REVISION_MAX) return inputs;
+  if (revision <= RESTORED_REVISION_MAX) return { ...inputs, mark };
   const message = `the counter would be ${revision}, at most ${RESTORED_REVISION_MAX} leaves room`;
   throw new OptionError('--revision-floor', `${message}; look at it and at this machine’s clock`);
 }
@@ -234,11 +249,15 @@ function demandSound(
 export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster> {
   const { directory, members, term, reason, masterKeys = null } = plan;
   demandEmpty('--to', directory);
-  const inputs = await inputsOf(plan);
+  const { token, hash } = newToken();
+  const { replaces, savedAt } = plan;
+  const estimateMs = Math.max(plan.graceMs ?? 0, plan.machine.greatestTtlMs);
+  const inputs = await inputsOf(plan, { replaces, savedAt, estimateMs, tokenHash: hexOf(hash) });
   const record = newBootstrapRecord(plan);
   const machine = plan.machine.restored(inputs, wordsOf(record.clusterId));
   const entry = announcement(machine, term, reason);
   const nodeIds = members.map(({ nodeId }) => nodeId);
+  const isClosed = machine.firstTrusted > 0;
   await writeWhole(directory, async (draft) => {
     const writing = {
       step: 'writing the nodes',
@@ -253,6 +272,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
       writeMember(dataDirectory, nodeId, record, machine, entry, keys);
       demandSound(dataDirectory, machine, masterKeys);
     }
+    if (isClosed) fs.writeFileSync(path.join(draft, TOKEN_FILE), `${token}\n`, SECRET_FILE);
     syncDirectory(draft);
     plan.onProgress?.({ ...writing, done: nodeIds.length });
     // The revision bump depends on the current second. Wait it out, so that any later restore gets
@@ -266,8 +286,13 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     index: machine.appliedIndex,
     revisionBefore: plan.machine.revision,
     revision: machine.revision,
-    warnings: [...floorWarnings(plan.machine.revision, inputs), ...graceWarnings(plan)],
+    warnings: [
+      ...floorWarnings(plan.machine.revision, inputs),
+      ...graceWarnings(plan, inputs.graceMs),
+    ],
     graceMs: inputs.graceMs,
+    estimateMs,
+    tokenFile: isClosed ? path.join(directory, TOKEN_FILE) : null,
     digest: machine.digest(),
     directories: nodeIds.map((nodeId) => memberDirectory(directory, nodeId)),
   };

@@ -11,6 +11,8 @@ export type RestoreRefusal =
   | 'NO_SNAPSHOT'
   /** A majority of the data directories survives, so no recovery is needed. */
   | 'MAJORITY_SURVIVES'
+  /** The cluster that would be replaced still answers. */
+  | 'OLD_CLUSTER_RUNS'
   /** This machine's disk cannot be written. */
   | 'SYSTEM'
   /** A data directory is damaged. */

@@ -1,8 +1,10 @@
 /** Validates a backup and creates the data directories of a new cluster from it. */
 
 import { hostname, userInfo } from 'node:os';
+import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { RestoredLayout } from '../../core/locks/snapshot/restored-state.js';
-import { type Layout, liveShards } from '../../schema/shards/layout.js';
+import { NO_CREDENTIALS, type PeerCredentials } from '../../net/peers/node-socket.js';
+import { type Layout, liveShards, shardNumbered } from '../../schema/shards/layout.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
@@ -11,9 +13,10 @@ import type { OnProgress } from '../../storage/progress.js';
 import { namedShard } from '../shards/refusal.js';
 import { OptionError } from '../terminal/option-error.js';
 import { backupFor, recordsBeside } from './backup-set.js';
-import { type NewCluster, writeNewCluster } from './new-cluster.js';
+import { lineageOf, type NewCluster, writeNewCluster } from './new-cluster.js';
+import { demandOldStopped, type OldCluster } from './old-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
-import { demandFreeAddresses } from './taken-addresses.js';
+import { demandFreeAddresses, type Placement } from './taken-addresses.js';
 import { demandEmpty } from './whole-directory.js';
 
 export interface RestorePlan {
@@ -23,8 +26,12 @@ export interface RestorePlan {
   readonly to: string;
   readonly members: readonly MemberAddress[];
   readonly revisionFloor: number;
-  /** Null means the largest TTL in the restored state. */
+  /** The least wait, even if the operator trusts the estimate; null for none. */
   readonly graceMs: number | null;
+  /** True: the result replaces nothing, so the old cluster may run. */
+  readonly isCopy?: boolean;
+  /** To ask whatever answers at the old addresses for its cluster. */
+  readonly credentials?: PeerCredentials;
   /** The operator's reason; '' for none. */
   readonly reason: string;
   /** Any of these opens the backup, and the current one encrypts the new directories. */
@@ -48,6 +55,15 @@ function placementOf({ shard, layout }: RestorePlan, saved: Layout): RestoredLay
   );
 }
 
+/** The backup may be of another shard, whose nodes go on running. */
+function oldClusterOf(machine: LockMachine, place: Placement, records: BackupRecord[]): OldCluster {
+  const listed = shardNumbered(place, place.self)?.cluster_id ?? [];
+  const own = place.self === machine.shards.self ? lineageOf(machine) : [];
+  const ids = [...new Set([listed, own].flat())];
+  const saved = records.filter(({ clusterId }) => ids.includes(clusterId));
+  return { ids, peers: saved.flatMap(({ members }) => members.map(({ peer }) => peer)) };
+}
+
 /** `user@host` of this process, for the audit stream. */
 export function operatorName(): string {
   try {
@@ -64,8 +80,8 @@ export function reasonOf(what: string, reason: string): string {
 
 /**
  * Resolves when the data directories are complete and verified. Rejects with OptionError, or with
- * RestoreRefused FOLDER_NOT_EMPTY, BACKUP_DAMAGED or BACKUP_NEWER, or with LogError KEY_MISSING or
- * KEY_WRONG.
+ * RestoreRefused FOLDER_NOT_EMPTY, BACKUP_DAMAGED, BACKUP_NEWER or OLD_CLUSTER_RUNS, or with
+ * LogError KEY_MISSING or KEY_WRONG.
  */
 export async function restoreBackup(
   plan: RestorePlan,
@@ -93,14 +109,21 @@ export async function restoreBackup(
   const what = `from a backup of cluster ${clusterId} at index ${index}, revision ${revision}`;
   const reason = reasonOf(what, plan.reason);
   const placement = placementOf(plan, machine.shards);
-  if (!plan.reusesAddresses) {
-    const place = placement ?? machine.shards;
-    const names = liveShards(place).map(({ name }) => name);
-    await demandFreeAddresses(members, place, [record, ...recordsBeside(from, names)]);
-  }
+  const place = placement ?? machine.shards;
+  const names = liveShards(place).map(({ name }) => name);
+  const records = [record, ...recordsBeside(from, names)];
+  if (!plan.reusesAddresses) await demandFreeAddresses(members, place, records);
+  const old = plan.isCopy ? { ids: [], peers: [] } : oldClusterOf(machine, place, records);
+  await demandOldStopped(old, plan.credentials ?? NO_CREDENTIALS);
   const rest = { placement, machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
   return {
     record,
-    cluster: await writeNewCluster({ directory: to, members, onProgress, ...rest }),
+    cluster: await writeNewCluster({
+      directory: to,
+      members,
+      replaces: old.ids,
+      onProgress,
+      ...rest,
+    }),
   };
 }

@@ -10,6 +10,7 @@ import { hexOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { MembersReading } from '../../core/locks/machine-state.js';
+import { NO_CREDENTIALS, type PeerCredentials } from '../../net/peers/node-socket.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import type { BackupMember } from '../../storage/backup/backup-record.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
@@ -24,7 +25,8 @@ import { tailPath } from '../../storage/tail/tail-file.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
 import { OptionError } from '../terminal/option-error.js';
-import { type NewCluster, writeNewCluster } from './new-cluster.js';
+import { lineageOf, type NewCluster, writeNewCluster } from './new-cluster.js';
+import { demandOldStopped } from './old-cluster.js';
 import { reasonOf } from './restore.js';
 import { RestoreRefused } from './restore-refused.js';
 import { demandFreeAddresses } from './taken-addresses.js';
@@ -38,6 +40,10 @@ export interface RecoverPlan {
   readonly revisionFloor: number;
   readonly graceMs: number | null;
   readonly reason: string;
+  /** True: the result replaces nothing, so the old cluster may run. */
+  readonly isCopy?: boolean;
+  /** To ask whatever answers at the old addresses for its cluster. */
+  readonly credentials?: PeerCredentials;
   /** True: the members may have addresses that the layout gives to other shards. */
   readonly reusesAddresses?: boolean;
   /** Any of these opens a survivor, and the current one encrypts the new directories. */
@@ -158,7 +164,7 @@ function checkTogether(looked: readonly Looked[], taken: Looked): readonly numbe
 /**
  * Resolves when the new cluster's data directories are complete and verified. Rejects with LogError
  * FOLDER_LOCKED or those of unlockDirectory, OptionError, or RestoreRefused FOLDER_NOT_EMPTY,
- * FOLDER_DAMAGED or MAJORITY_SURVIVES.
+ * FOLDER_DAMAGED, MAJORITY_SURVIVES or OLD_CLUSTER_RUNS.
  */
 export async function recoverUnsafely(
   plan: RecoverPlan,
@@ -194,6 +200,9 @@ async function recoverLocked(plan: RecoverPlan) {
   const voters = votingMembers(taken.bootstrapRecord, machine.members);
   const survey = { clusterId, survivors, taken: survivorOf(taken), revision, missing, voters };
   if (!plan.reusesAddresses) await demandFreeAddresses(members, machine.shards);
+  const replaces = plan.isCopy ? [] : lineageOf(machine);
+  const peers = plan.isCopy ? [] : voters.map(({ peer }) => peer);
+  await demandOldStopped({ ids: replaces, peers }, plan.credentials ?? NO_CREDENTIALS);
   plan.onSurvey(survey);
   const what =
     `unsafely from node ${nodeId} of cluster ${clusterId} at index ${index}, revision ` +
@@ -203,7 +212,7 @@ async function recoverLocked(plan: RecoverPlan) {
   const rest = { machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
   return {
     survey,
-    cluster: await writeNewCluster({ directory: to, members, onProgress, ...rest }),
+    cluster: await writeNewCluster({ directory: to, members, replaces, onProgress, ...rest }),
   };
 }
 

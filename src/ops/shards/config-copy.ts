@@ -1,7 +1,7 @@
 /** Copies principals, tokens, roles, quotas, policies, settings and disabled names to a shard. */
 import { isHoldfastError } from '../../client/errors.js';
 import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
-import { differingRecords } from '../../core/locks/shards/shared-config.js';
+import { type ConfigRecords, differingRecords } from '../../core/locks/shards/shared-config.js';
 import type { ShardConfigPage } from '../../replica/read/shard-reads.js';
 import { recordName } from '../../replica/read/sync-status.js';
 import { Commands } from '../../schema/commands.js';
@@ -24,7 +24,7 @@ interface Reading {
   readonly revoked: readonly string[];
 }
 
-async function readConfig(link: ShardLink): Promise<Reading> {
+export async function readConfig(link: ShardLink): Promise<Reading> {
   let pages: ShardConfigPage[] = [];
   for (let position: number | null = 0; position !== null; ) {
     const page = (await link.ask(Commands.ShardConfig, { position }))[0] as ShardConfigPage;
@@ -104,12 +104,28 @@ export async function takeRevocations(from: Shard, to: Shard): Promise<void> {
   await send(to, changes);
 }
 
-/** Makes the configuration of `to` that of `from`. Resolves with the number of changes it takes. */
+/** `wanted`, with what `present` has of these principals. */
+function sparing(wanted: Config, present: Config, names: readonly string[]): Config {
+  const config = new Map(wanted);
+  for (const kind of ['principal', 'token'] as const) {
+    const spared = [...(present.get(kind) ?? [])].filter(([name, record]) =>
+      names.includes(kind === 'token' ? (record as ConfigRecords['token']).principal : name),
+    );
+    config.set(kind, new Map([...spared, ...(wanted.get(kind) ?? [])]));
+  }
+  return config;
+}
+
+/**
+ * Makes the configuration of `to` that of `from`. Resolves with the number of changes it takes.
+ * With `spared` principals, those stay, and so do the credentials of the link.
+ */
 export async function copyConfig(
   set: ShardSet,
   from: Shard,
   to: Shard,
   isDryRun = false,
+  spared: readonly string[] = [],
 ): Promise<number> {
   if (await isConfigEqual([from, to])) return 0;
   if (!isDryRun) await takeRevocations(to, from);
@@ -117,14 +133,13 @@ export async function copyConfig(
   let refusals: unknown[] = [];
   for (let round = 0; round <= ROUNDS_MAX; round += 1) {
     const [present, wanted] = await Promise.all([readConfig(to.link), readConfig(from.link)]);
-    const { additions, removals } = configChanges(present.config, wanted.config);
+    const goal = sparing(wanted.config, present.config, spared);
+    const { additions, removals } = configChanges(present.config, goal);
     count ||= additions.length + removals.length;
     if (isDryRun || additions.length + removals.length === 0) return count;
     refusals = await send(to, additions);
     // The operator's credentials work there now, and the removals may revoke those used so far.
-    if (to.link.operator !== set.operator) {
-      to.link = set.link(to.link.addresses, set.operator, to.link.clusterId);
-    }
+    if (spared.length === 0) set.useOwnCredentials(to);
     refusals.push(...(await send(to, removals)));
   }
   const context = `the configuration of ${nameOf(from)} cannot be copied`;

@@ -80,9 +80,9 @@ export class ShardSet {
       return { link, map: await link.readMap() };
     } catch (error) {
       link.close();
-      const { joinDial: dial } = operator;
+      const [dial, ...joinDials] = operator.joinDials ?? [];
       if (dial === undefined || !isHoldfastError(error, 'UNAUTHENTICATED')) throw error;
-      return this.reach(addresses, { ...operator, dial, joinDial: undefined });
+      return this.reach(addresses, { ...operator, dial, joinDials });
     }
   }
 
@@ -91,6 +91,12 @@ export class ShardSet {
     const link = new ShardLink(operator, addresses, clusterId);
     this.links.push(link);
     return link;
+  }
+
+  /** Leaves the join token, if the shard was reached with one. */
+  useOwnCredentials(shard: Shard): void {
+    const { operator, addresses, clusterId } = shard.link;
+    if (operator !== this.operator) shard.link = this.link(addresses, this.operator, clusterId);
   }
 
   include(shard: Shard): void {

@@ -146,6 +146,10 @@ export const CLI_CODES = {
     status: ExitCode.Refused,
     meaning: '`unsafe-recover`: a majority survives, so start those nodes instead.',
   },
+  OLD_CLUSTER_RUNS: {
+    status: ExitCode.Refused,
+    meaning: '`restore`, `unsafe-recover`: an old node still answers, so stop it first.',
+  },
   PRINCIPAL_EXISTS: {
     status: ExitCode.Refused,
     meaning: '`auth principal add`: a principal has this name.',

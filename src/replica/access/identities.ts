@@ -59,6 +59,8 @@ export class Identities {
     /** True while the built-in principal has no role, but leases, waits or sessions. */
     readonly hasHolders: boolean,
     private readonly port: SecurityPort,
+    /** A restored cluster admits no older principal until it is opened. Otherwise it is 0. */
+    readonly firstTrusted = 0,
   ) {
     this.version = table.version;
     const isNew = port.startsClosed === true && !table.get('switch', Switch.Initialized);
@@ -92,6 +94,7 @@ export class Identities {
    */
   isCurrent({ name, roles, records }: Identity, credential: Credential): boolean {
     const { table } = this;
+    if (this.firstTrusted > 0) return false;
     if (records === undefined || this.isOpen || this.isUnsure || this.isClosed) return false;
     if (credential.signed !== undefined || credential.certificateUris !== undefined) return false;
     if (records[0] !== table.get('principal', name)) return false;
@@ -127,6 +130,7 @@ export class Identities {
   causeOf(credential: Credential, fault: TokenFault | null): string {
     const { tokenHash, certificateName, certificateUris } = credential;
     if (this.isClosed) return 'authentication is required and is not on yet';
+    if (this.firstTrusted > 0) return 'the cluster was restored, and has not been opened';
     const subject = subjectOfCredential(credential);
     const whose = subject === null ? '' : ` of ${JSON.stringify(subject.slice(0, 256))}`;
     if (fault !== null) return `the token${whose} was refused: ${TOKEN_FAULTS[fault]}`;
@@ -215,7 +219,7 @@ export class Identities {
     const known = this.identities.get(name);
     if (known !== undefined) return known;
     const record = this.table.get('principal', name);
-    if (record === undefined) return NOBODY;
+    if (record === undefined || record.number < this.firstTrusted) return NOBODY;
     const { number: principal, tenant, roles } = record;
     assert(principal !== PRINCIPAL_BUILT_IN, 'a named principal is not the built-in one');
     const rights = this.rightsOf(roles);
@@ -228,6 +232,7 @@ export class Identities {
 
   private anonymous(): Identity {
     const { anonymousRole } = this.table.cluster;
+    if (this.firstTrusted > 0) return NOBODY;
     if (anonymousRole === '') return this.hasHolders ? HOLDER : NOBODY;
     const roles = [anonymousRole];
     return { ...HOLDER, kind: 'anonymous', roles, rights: this.rightsOf(roles) };

@@ -2,6 +2,7 @@
 import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { ErrorReason } from '../../schema/reasons.js';
+import { CLOSED_TEXT } from '../../views/restore-status.js';
 import type { Origin } from '../base/origin.js';
 import { TOKEN_FAULTS } from '../base/signed-token.js';
 import type { Credential } from '../connections/identity.js';
@@ -41,7 +42,8 @@ export function refuseLogin(
   credential: Credential,
   origin: Origin | null,
 ): LoginRefusal {
-  const fault = identities.isClosed ? null : identities.faultOf(credential, port.unixMs());
+  const isWaiting = identities.isClosed || identities.firstTrusted > 0;
+  const fault = isWaiting ? null : identities.faultOf(credential, port.unixMs());
   if (origin !== null) port.onUnauthenticated(identities.causeOf(credential, fault), origin);
   if (origin !== null && fault !== null) port.verifier?.onRefused(fault);
   const isTemporary = fault === 'overloaded' || fault === 'keys_unavailable';
@@ -50,6 +52,7 @@ export function refuseLogin(
     const message = `the token was refused: ${TOKEN_FAULTS[fault]}`;
     return { code, message, reason: ErrorReason.TokenRefused };
   }
-  if (!identities.isClosed) return { code, message: UNAUTHENTICATED_MESSAGE };
-  return { code, message: CLOSED_MESSAGE, reason: ErrorReason.AwaitingAuth };
+  if (!isWaiting) return { code, message: UNAUTHENTICATED_MESSAGE };
+  const message = identities.isClosed ? CLOSED_MESSAGE : CLOSED_TEXT;
+  return { code, message, reason: ErrorReason.AwaitingAuth };
 }

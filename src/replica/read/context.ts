@@ -9,6 +9,7 @@ import type { RelayTable } from '../connections/relay-table.js';
 import type { MembersContext } from '../members/context.js';
 import type { ReplicaMetrics } from '../metrics.js';
 import type { Shrinker } from '../quotas/shrinker.js';
+import type { Predecessor } from '../restore/predecessor.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
 import type { DigestWork } from '../snapshot/digest-work.js';
 import type { AuditReads } from './audit-reads.js';
@@ -20,6 +21,7 @@ export interface ReadContext extends AccessContext, MembersContext {
   open: PendingBatch;
   readonly reads: PendingReads;
   readonly sharedConfig: SharedConfigCache;
+  readonly predecessor: Predecessor;
   readonly relays: RelayTable;
   /** The connections that a hello has named as replaced, and when each was last heard then. */
   readonly replaced: Map<Connection, number>;

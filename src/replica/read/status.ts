@@ -77,6 +77,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     stuck: Number(raft.role === Role.Leader && isStuck(state)),
     disks_short: state.freeSpace.isShort ? 1 : 0,
     grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
+    ...state.predecessor.counters(),
     snapshot_index: state.compaction.snapshotIndex,
     log_base_index: raft.baseIndex,
     state_bytes: Math.round(countedBytes(state)),

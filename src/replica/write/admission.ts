@@ -31,6 +31,7 @@ import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
 import { SEND_HELLO_FIRST } from '../read/sync-answers.js';
+import { mayRefuseAfterRestore, refuseAfterRestore } from '../restore/admission.js';
 import { admitRun } from './admit-run.js';
 import { makeRoomForToken } from './expired-tokens.js';
 import { beatIfBusy } from './heartbeats.js';
@@ -134,6 +135,7 @@ function admitOperation(
     return;
   }
   if (state.machine.shards.isSharded && refuseInShard(state, connection, correlation, row)) return;
+  if (mayRefuseAfterRestore(state) && refuseAfterRestore(state, connection, correlation)) return;
   if (!tryCharge(state, connection, correlation, row)) return;
   if (isThrottled) chargeThrottle(state, connection, row, nowUs);
   if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);

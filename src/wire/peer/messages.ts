@@ -212,6 +212,10 @@ export const PeerVerdict = {
   OtherProcess: 8,
   /** The answering node cannot tell yet whether the caller is a member. */
   Undecided: 9,
+  /** The answering node is of a restored cluster that has replaced the caller's. */
+  Replaced: 10,
+  /** The same, but that cluster still waits for its operator, and may be a rehearsal. */
+  BeingReplaced: 11,
   /** The answering node encrypts its data, and the backup client would not. */
   BackupNeedsKey: 16,
 } as const;

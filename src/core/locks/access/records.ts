@@ -138,7 +138,24 @@ export const Switch = {
   Encryption: 'encryption',
   /** `init --auth` has created the first administrator. */
   Initialized: 'initialized',
+  /** Its value is a RestoreRecord. */
+  Restored: 'restored',
 } as const;
+
+export interface RestoreRecord {
+  /** The cluster that the restore has created. */
+  readonly clusterId: string;
+  /** The ids of the clusters before it, the newest first. A copy has none. */
+  readonly replaces: readonly string[];
+  /** When the restored state was saved, in seconds since 1970. */
+  readonly savedAt: number;
+  /** How long the holders that the state knew of could still be at work. */
+  readonly estimateMs: number;
+  /** The revision, the cluster time and the end of the grace period right after the restore. */
+  readonly revision: number;
+  readonly at: number;
+  readonly grantsFrom: number;
+}
 
 export interface AccessRecords extends SyncRecords {
   readonly cluster: ClusterRecord;
@@ -153,6 +170,6 @@ export interface AccessRecords extends SyncRecords {
   /** By a token's id: the wall-clock time in ms at which it was last presented. */
   readonly use: number;
   /** A Switch that is on. */
-  readonly switch: true;
+  readonly switch: true | RestoreRecord;
 }
 export type RecordKind = keyof AccessRecords;

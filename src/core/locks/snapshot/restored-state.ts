@@ -10,8 +10,10 @@ import type { StateDigest } from '../../../collections/digest.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
+import type { Settings } from '../../../schema/settings.js';
 import { FEATURE_LEVEL_SHARDS, type Layout } from '../../../schema/shards/layout.js';
 import { initialTable } from '../../../schema/shards/table.js';
+import { markRestored, type RestoreMark } from '../access/restore-mark.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
 import { MachineState } from '../machine-state.js';
@@ -41,6 +43,7 @@ export interface RestoreInputs {
   readonly graceMs: number;
   /** The layout, and which of its shards the new cluster is. By default, as in the old state. */
   readonly placement?: RestoredLayout | undefined;
+  readonly mark?: RestoreMark;
 }
 
 /**
@@ -63,6 +66,12 @@ export function revisionBumpOf(revision: number, inputs: RestoreInputs): number 
   if (isBelowClock(revision, inputs)) return floor;
   const bumped = revision + RESTORE_REVISION_BUMP + ageSeconds * REVISIONS_PER_SECOND;
   return Math.max(bumped, floor);
+}
+
+/** The longest TTL that the settings allow, with the longest lock delay, in ms. */
+export function allowedHoldMs(settings: Settings): number {
+  const { leaseTtlMsGreatest, sessionTtlMsGreatest } = settings;
+  return Math.max(leaseTtlMsGreatest, sessionTtlMsGreatest) + leaseTtlMsGreatest;
 }
 
 /**
@@ -111,7 +120,9 @@ export function restoredState(
   for (const [key, text] of Object.entries(source.access.texts)) state.access.load(key, text);
   restartSync(state.access);
   const placement = inputs.placement ?? source.shards;
-  if (placement.shards.length > 0) detach(state, placement, inputs.graceMs);
+  const { mark, graceMs } = inputs;
+  if (placement.shards.length > 0) detach(state, placement, mark?.estimateMs ?? graceMs);
+  if (mark !== undefined) markRestored(state, source.clusterId, mark);
   return state;
 }
 

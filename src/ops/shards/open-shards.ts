@@ -1,0 +1,54 @@
+/**
+ * The part of a rejoin that `admin open` does for a cluster without shards.
+ *
+ * Invariant: a restored shard admits the credentials of its backup only after it has the source's
+ * revocations. It is still detached then, so it passes none of these changes on.
+ */
+import { restorePrincipalOf } from '../../core/locks/access/restore-mark.js';
+import { allowedHoldMs } from '../../core/locks/snapshot/restored-state.js';
+import type { ShardStatus } from '../../replica/read/shard-reads.js';
+import { Commands } from '../../schema/commands.js';
+import type { Settings } from '../../schema/settings.js';
+import { DETACHED_REQUEST } from '../../schema/shards/layout.js';
+import { RECOVERY_PRINCIPAL } from '../../server/security/recovery-token.js';
+import { copyConfig, readConfig } from './config-copy.js';
+import type { Shard, ShardSet } from './shard-set.js';
+
+interface GracePlan {
+  readonly graceMs?: number | undefined;
+  trustsEstimate?(estimateMs: number): Promise<boolean>;
+}
+
+async function allowedAt({ link }: Shard): Promise<number> {
+  const [answer] = await link.ask(Commands.SettingsGet, {});
+  return allowedHoldMs((answer as { settings: Settings }).settings);
+}
+
+/** How long the restored shards grant nothing after they are attached. */
+export async function graceOf(
+  all: readonly Shard[],
+  statuses: readonly ShardStatus[],
+  plan: GracePlan,
+): Promise<number> {
+  const estimateMs = Math.max(plan.graceMs ?? 0, ...statuses.map((each) => each.grace_ms_needed));
+  const allowedMs = Math.max(...(await Promise.all(all.map(allowedAt))));
+  // A shard that an interrupted rejoin has attached no longer reports the needs of its backup.
+  const leastMs = Math.max(estimateMs, ...statuses.map((each) => each.grace_ms_left));
+  if (leastMs >= allowedMs || (await plan.trustsEstimate?.(leastMs))) return leastMs;
+  return allowedMs;
+}
+
+/** The source goes first, so that the others do not get the administrator of its restore. */
+export async function openShards(
+  set: ShardSet,
+  source: Shard,
+  restored: readonly Shard[],
+): Promise<void> {
+  for (const shard of new Set([source, ...restored].filter(({ map }) => !map.attached))) {
+    const subject = restorePrincipalOf(shard.link.clusterId);
+    if (!(await readConfig(shard.link)).config.get('principal')?.has(subject)) continue;
+    await copyConfig(set, source, shard, false, [subject, RECOVERY_PRINCIPAL]);
+    await shard.link.change(Commands.PrincipalRemove, { subject }, DETACHED_REQUEST);
+    set.useOwnCredentials(shard);
+  }
+}
