@@ -187,6 +187,15 @@ async function startNew(directory: string): Promise<void> {
     },
   });
   try {
+    await holdfast(
+      'admin',
+      'shorten-grace',
+      GRACE,
+      '--reason',
+      'stopped',
+      '--endpoints',
+      cluster.endpointList,
+    );
     const connection = await RawConnection.open(cluster.endpoint(await cluster.leader()));
     grantIn(await connection.call(acquireOperation('again', 'again', TTL_MS, WHOLE_MS_MAX)));
     connection.close();
@@ -201,7 +210,7 @@ function newMembers(): string[] {
   const list = (port: number): string => {
     return Array.from({ length: MEMBERS }, (_, at) => `${at + 1}=127.0.0.1:${port + at}`).join();
   };
-  return ['--peers', list(7_601), '--clients', list(7_401), '--grace', GRACE];
+  return ['--peers', list(7_601), '--clients', list(7_401)];
 }
 
 /** Kills all, makes a new cluster by `command` and starts it. */

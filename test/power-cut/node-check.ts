@@ -5,6 +5,7 @@ import { OutcomeCode } from '../../src/schema/errors.js';
 import { acquireOperation, grantIn } from '../cluster/acceptance/operations.js';
 import type { Cluster } from '../cluster/harness/cluster.js';
 import { LeaderCaller } from '../cluster/harness/leader-caller.js';
+import { endWait } from '../cluster/harness/restored-cluster.js';
 import { Hopeless, waitFor } from '../cluster/harness/wait-for.js';
 import type { Promises } from './promises.js';
 import type { Cut, Replay } from './replay.js';
@@ -40,7 +41,9 @@ async function checkLocks(cluster: Cluster, { held, released, token }: Promises)
   const acquire = (name: string, waitMs = 0) =>
     callAdmitted(caller, acquireOperation(`again-${name}`, name, TTL_MS, waitMs));
   try {
-    // It waits, because a restored cluster grants nothing during its grace.
+    // The cut may have come before the end of a restored cluster's grace period.
+    if ((await cluster.status(await cluster.leader(START_MS_MAX))).counters['grace_ms_left'])
+      await endWait(cluster);
     const next = grantIn(await acquire('after-the-cut', START_MS_MAX)).token;
     ok(next > token, `token ${next} was granted after token ${token}`);
     const checks = [...held.keys(), ...released].map(async (name) => {

@@ -16,6 +16,7 @@ import type { Cluster } from '../cluster/harness/cluster.js';
 import { compact } from '../cluster/harness/compact.js';
 import { LeaderCaller } from '../cluster/harness/leader-caller.js';
 import { reservePorts } from '../cluster/harness/ports.js';
+import { endWait } from '../cluster/harness/restored-cluster.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
 import { TOPICS, type Topic } from './plan.js';
 import { STALE_LOCK_FILE } from './replay.js';
@@ -238,9 +239,10 @@ async function restore(rig: Rig, keys: KeyFiles, token: number): Promise<void> {
   const to = path.dirname(rig.directoryOf(RESTORED));
   const places = ['--from', rig.directoryOf(BACKUP), '--to', to];
   rig.keys.set(RESTORED.disk, keys);
-  await rig.command(RESTORED, ['restore', ...places, ...members, '--grace', '0s']);
+  await rig.command(RESTORED, ['restore', ...places, ...members, '--copy']);
   rig.note(RESTORED, { is: 'finished', token });
   const actors = await Actors.start(rig, clusterOf(RESTORED.disk));
+  await endWait(actors.cluster);
   await actors.trimHistory();
   await actors.stop();
 }

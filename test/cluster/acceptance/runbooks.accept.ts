@@ -28,8 +28,8 @@ t.teardown(() => fs.rmSync(directory, { recursive: true, force: true }));
 const port = await reserveBasePort();
 const nodes = localNodes('', port);
 const endpoints = clientAddresses(nodes);
-/** A new cluster is on other ports than the local one, and does not wait for an hour's lease. */
-const NEW_WORDS = ['--peers', listOf('peer'), '--clients', listOf('client'), '--grace', '1s'];
+/** A new cluster is on other ports than the local one. */
+const NEW_WORDS = ['--peers', listOf('peer'), '--clients', listOf('client')];
 
 const cluster = await Cluster.start({ test: t });
 const caller = new LeaderCaller(cluster);
@@ -47,6 +47,7 @@ async function startAndGrant(t: Test, name: string): Promise<NpmStart> {
   const started = new NpmStart(t, path.join(directory, name), port);
   await started.ready();
   const client = await connect({ endpoints: endpoints.split(','), deadlineMs: PATIENCE_MS });
+  await client.admin.shortenGrace(0, { actor: 'test', reason: 'the holder is stopped' });
   const { token } = await client.acquire(NAME, { waitMs: PATIENCE_MS });
   await client.close();
   t.ok(token > held.token, `token ${token} is above ${held.token}`);

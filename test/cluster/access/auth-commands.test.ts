@@ -60,7 +60,7 @@ t.test('auth enable needs an administrator who can log in, and confirmation', as
 });
 
 t.test('a rejoin with an unknown token says how to get one that the shard knows', async (t) => {
-  const err = /tokens of its backup.*auth recover.*restart.*--join-token-file/s;
+  const err = /restore\.token.*--join-token-file.*auth recover.*restart/s;
   matchExactly(t, await run('shard rejoin', 'hf_newer'), { status: ExitCode.Forbidden, err });
 });
 

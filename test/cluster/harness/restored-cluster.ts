@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { Test } from 'tap';
+import { connect } from '../../../src/client/index.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -23,7 +24,6 @@ import { reservePorts } from './ports.js';
 export const TTL_MS = 3_600_000;
 export const AT_ONCE = 250;
 export const GRANTS = sized(250, 1_000);
-export const GRACE = '1s';
 /** Field of a LOCK_BUSY reply: the token of the holder. */
 const HOLDER_TOKEN = 0;
 const MEMBERS_MAX = 5;
@@ -80,6 +80,15 @@ export async function startRestored(t: Test, nodes: number, placeOf: (nodeId: nu
   return cluster;
 }
 
+/** Does what `admin open` and `shorten-grace 0` do, without the seconds that the first listens. */
+export async function endWait({ endpoints, credentials }: Cluster): Promise<void> {
+  await using client = await connect({ endpoints, ...credentials, deadlineMs: 60_000 });
+  const why = { actor: 'test', reason: 'the holders are stopped', deadlineMs: 60_000 };
+  await client.admin.shortenGrace(0, why);
+  const { principal } = await client.auth.whoAmI(why);
+  if (principal.startsWith('restore-')) await client.auth.removePrincipal(principal, why);
+}
+
 /** Checks what a restored cluster answers to clients of the old one. */
 export async function checkRestored(
   t: Test,
@@ -96,7 +105,9 @@ export async function checkRestored(
   ]);
   for (const { code } of stale) t.equal(code, OutcomeCode.StaleLease, 'an old lease id is stale');
   const wait = acquireOperation('before/0', 'before/0', TTL_MS, 60_000);
-  const again: Reply = await at.call(wait);
+  const waiting = at.call(wait);
+  await endWait(cluster);
+  const again: Reply = await waiting;
   t.equal(again.code, OutcomeCode.Ok, 'who waits is granted when it is over');
   const granted = grantIn(again);
   t.not(granted.leaseId, first.leaseId, 'an old request id is a new request');
@@ -107,7 +118,6 @@ export async function checkRestored(
   return { grants, ms: Math.round(performance.now() - startedMs) };
 }
 
-/** `directory` was restored with a grace that outlasts the test. */
 export async function checkGrace(t: Test, directory: string): Promise<void> {
   const cluster = await startRestored(t, 1, () => path.join(directory, 'node-1'));
   const at = new LeaderCaller(cluster);

@@ -20,7 +20,7 @@ import {
   checkAudit,
   checkGrace,
   checkRestored,
-  GRACE,
+  endWait,
   GRANTS,
   grantMany,
   greatest,
@@ -61,8 +61,8 @@ t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, asyn
   await old.close();
 
   const above = Math.max(greatest(meanwhile), greatest(later));
-  const restore = (to: string, count: number, grace = GRACE) => {
-    const words = ['restore', '--from', place('backup'), '--to', place(to), '--grace', grace];
+  const restore = (to: string, count: number, ...more: string[]) => {
+    const words = ['restore', '--from', place('backup'), '--to', place(to), ...more];
     return json(...words, ...memberArguments(count), '--reason', 'a test');
   };
   const local = await runInProcess(['restore', '--from', place('backup'), '--to', place('local')]);
@@ -78,10 +78,9 @@ t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, asyn
   const first = await checkRestored(t, alone, before, above);
   await checkAudit(t, alone, /from a backup of cluster [0-9a-f]{32} at index \d+.*: a test/);
   await alone.close();
-  const SHORT = /--grace is short; a lease from before may last for \d/;
-  t.match(String(one['warnings']), SHORT, 'a grace below the TTL of a lease is reported');
-  t.notMatch(local.out, SHORT);
-  t.notMatch(String((await restore('waiting', 1, '1h'))['warnings']), SHORT);
+  const waiting = await restore('waiting', 1, '--grace', '1s');
+  t.match(String(waiting['warnings']), /--grace never shortens the wait/);
+  t.equal(waiting['grace_ms'], one['grace_ms']);
   await checkGrace(t, place('waiting'));
 
   const [whole, stranger] = await Promise.all([
@@ -109,7 +108,7 @@ t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, asyn
   t.equal(new Set(digests.map(({ digest }) => digest)).size, 1, 'the others have one state');
   t.comment(
     `backup ${taken['took_ms']} ms, restore ${restoredMs} ms, serving after ${startedMs} ms, ` +
-      `first grant ${first.ms} ms behind that with a grace of ${GRACE}`,
+      `first grant ${first.ms} ms behind that`,
   );
 });
 
@@ -145,8 +144,9 @@ t.test('a restore that is killed leaves nothing to start from', async (t) => {
   const refused = await startRestoredAlone(t, draft);
   t.equal(refused.status, 78, refused.out + refused.err);
   t.match(refused.out + refused.err, /restore again/);
-  await json(...restore, ...memberArguments(1), '--grace', '0');
+  await json(...restore, ...memberArguments(1));
   const cluster = await startRestored(t, 1, (nodeId) => place('new', `node-${nodeId}`));
+  await endWait(cluster);
   const again = new LeaderCaller(cluster);
   const reply = await again.call(acquireOperation('x', 'before/0', TTL_MS));
   t.ok(grantIn(reply).token > (grant as Grant).token);

@@ -16,7 +16,7 @@ import { compact, NO_LOG_TAIL } from '../harness/compact.js';
 import { readyLines, startDev } from '../harness/dev-run.js';
 import { joiningWords, runMember } from '../harness/member-cli.js';
 import { reserveBasePort } from '../harness/ports.js';
-import { json, memberArguments, scratch } from '../harness/restored-cluster.js';
+import { endWait, json, memberArguments, scratch } from '../harness/restored-cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const MARK = 'payroll';
@@ -119,8 +119,7 @@ t.test('a backup is encrypted or refused, and restores with its key', async (t) 
     backup,
     '--to',
     place('new'),
-    '--grace',
-    '1s',
+    '--copy',
     '--reason',
     MARK,
     ...memberArguments(1),
@@ -141,6 +140,7 @@ t.test('a backup is encrypted or refused, and restores with its key', async (t) 
     nodeArguments: () => keyFlag('b'),
     prepareDirectory: (_, parent) => fs.renameSync(place('new/node-1'), path.join(parent, 'data')),
   });
+  await endWait(restored);
   const client = await connect({ endpoints: restored.endpoints, deadlineMs: 60_000 });
   const lease = await client.acquire(`${MARK}-held`, { waitMs: 60_000 });
   t.ok(lease.token > Number(grant['fencing_token']));

@@ -17,7 +17,7 @@ const [backup, restored] = [path.join(directory, 'backup'), path.join(directory,
 const old = await Cluster.start({ test: t, nodes: 1 });
 await json('backup', '--to', backup, '--endpoints', old.endpointList);
 await old.close();
-await json('restore', '--from', backup, '--to', restored, '--grace', '2h', ...memberArguments(1));
+await json('restore', '--from', backup, '--to', restored, ...memberArguments(1));
 const cluster = await startRestored(t, 1, () => path.join(restored, 'node-1'));
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
 const http = new HttpClient();
@@ -25,6 +25,8 @@ t.teardown(() => http.close());
 t.teardown(() => client.close({ releaseAll: true }));
 const url = cluster.httpUrl(1);
 await http.learn(url);
+
+await client.admin.shortenGrace(2 * HOUR_MS, WHY);
 
 const run = (...words: string[]) => runInProcess(words, cluster.endpointList);
 const shorten = (time: string) => run('admin', 'shorten-grace', time, '--reason', WHY.reason);
@@ -87,7 +89,7 @@ t.test('each change is in the audit stream, which verifies', async (t) => {
   const events = lines.map((line) => JSON.parse(line)).filter(({ type }) => type === 'grace');
   t.strictSame(
     events.map(({ command, reason, grace_ms_left }) => [command, reason, grace_ms_left]),
-    [HOUR_MS, HOUR_MS / 2, 0].map((ms) => ['shorten_grace', WHY.reason, ms]),
+    [2 * HOUR_MS, HOUR_MS, HOUR_MS / 2, 0].map((ms) => ['shorten_grace', WHY.reason, ms]),
   );
   t.match((await run('audit')).out, /the grace period was cut to 30m.*was ended/s);
   t.match((await run('verify')).out, /\nno fault/);

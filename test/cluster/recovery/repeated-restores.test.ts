@@ -12,7 +12,7 @@ import {
 } from '../../../src/core/locks/snapshot/restored-state.js';
 import { compiledFile } from '../../repo/paths.js';
 import { Cluster } from '../harness/cluster.js';
-import { memberArguments, scratch } from '../harness/restored-cluster.js';
+import { endWait, memberArguments, scratch } from '../harness/restored-cluster.js';
 import type { RestoredTwiceContents } from '../stored/archives.js';
 import { Unpacked } from '../stored/unpacked.js';
 
@@ -59,6 +59,7 @@ class Site {
         if (restored !== null) fs.renameSync(`${restored}/node-1`, path.join(directory, 'data'));
       },
     });
+    await endWait(cluster);
     await using client = await connect({ endpoints: cluster.endpoints, deadlineMs: WAIT_MS });
     const inputs = { waitMs: WAIT_MS, ...(holdMsMin > 0 && { holdMsMin }) };
     const lease = await client.acquire('jobs/7', inputs);
@@ -79,7 +80,7 @@ class Site {
   }
 
   restore(backup: string, ...more: string[]) {
-    return this.create(['restore', '--from', this.at(backup), '--grace', '1ms', ...more]);
+    return this.create(['restore', '--from', this.at(backup), ...more]);
   }
 }
 
@@ -121,6 +122,6 @@ t.test('a minimum hold does not lengthen the grace, and the command says so', as
   const site = new Site(t);
   await site.serve(null, 'a', 25 * 60_000);
   const { out } = await site.create(['restore', '--from', site.at('a')]);
-  t.match(out, /nothing is granted for 30s/);
+  t.match(out, /you can shorten that to 30s,/);
   t.match(out, /minimum hold.*may run again/);
 });

@@ -89,7 +89,8 @@ t.test('every member starts from its directory, with the same state', async (t) 
   const second = cluster.revision / REVISIONS_PER_SECOND;
   t.ok(Math.floor(Date.now() / 1_000) > second, 'it ends in a later second than it names');
   t.equal(cluster.revisionBefore, record.revision);
-  t.equal(cluster.graceMs, 3_600_000, 'the largest TTL of the state');
+  t.equal(cluster.graceMs, 48 * 3_600_000, 'the longest TTL and lock delay that are allowed');
+  t.equal(cluster.estimateMs, 3_600_000, 'the largest TTL of the state');
   t.not(cluster.clusterId, record.clusterId);
   t.strictSame(fs.readdirSync(parent).sort(), ['backup', 'restored'], 'no draft is left');
   t.strictSame(fs.readdirSync(to).sort(), ['node-1', 'node-2', 'node-5']);
@@ -126,7 +127,7 @@ t.test('a second restore begins above the first, whatever it was asked', async (
   const second = await restoreBackup({ ...plan, to: path.join(parent, 'second'), graceMs: 7 });
   t.ok(second.cluster.revision >= first.cluster.revision + REVISIONS_PER_SECOND);
   t.not(second.cluster.clusterId, first.cluster.clusterId);
-  t.equal(second.cluster.graceMs, 7);
+  t.equal(second.cluster.estimateMs, first.cluster.estimateMs, 'a short --grace has no effect');
   const revisionFloor = second.cluster.revision + 2 * RESTORE_REVISION_BUMP;
   const third = await restoreBackup({ ...plan, to: path.join(parent, 'third'), revisionFloor });
   t.equal(third.cluster.revision, revisionFloor);

@@ -13,7 +13,6 @@ import {
   checkAudit,
   checkGrace,
   checkRestored,
-  GRACE,
   GRANTS,
   grantMany,
   greatest,
@@ -40,15 +39,8 @@ t.test('what is left of a lost majority goes on, with the most advanced log', as
   await old.settled();
   await Promise.all(old.runningIds.map((nodeId) => old.kill(nodeId)));
   const directories = [behind, leader].flatMap((nodeId) => ['--folder', old.dataDirectory(nodeId)]);
-  const recover = (to: string, grace: string) => [
-    'unsafe-recover',
-    ...directories,
-    '--to',
-    place(to),
-    '--grace',
-    grace,
-  ];
-  const words = recover('new', GRACE);
+  const recover = (to: string) => ['unsafe-recover', ...directories, '--to', place(to)];
+  const words = recover('new');
   const reason = ['--reason', 'three disks burnt', ...memberArguments(1)];
   const asked = await runCli(t, [...words, ...reason]);
   t.equal(asked.status, 64);
@@ -65,7 +57,13 @@ t.test('what is left of a lost majority goes on, with the most advanced log', as
   t.match(open.err, /FOLDER_IN_USE: Stop process \d+ first/);
   await old.kill(leader);
 
-  await json(...recover('waiting', '1h'), ...reason, CONSENT);
+  const missing = old.nodeIds.find((nodeId) => nodeId !== leader && nodeId !== behind)!;
+  await old.restart(missing);
+  const beside = await runInProcess([...words, ...reason, CONSENT]);
+  matchExactly(t, beside, { status: 1, err: /OLD_CLUSTER_RUNS.*a node of the old cluster/ });
+  await old.kill(missing);
+
+  await json(...recover('waiting'), ...reason, CONSENT);
   await checkGrace(t, place('waiting'));
   const recovered = await json(...words, ...reason, CONSENT);
   matchExactly(t, recovered, {

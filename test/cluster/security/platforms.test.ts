@@ -56,9 +56,9 @@ for (const name of ['worker', 'deployer']) await operator.principal(name, 'jobs'
 await operator.enable();
 writeFileSync(`${directory}/root`, operator.token);
 
-function cli(line: string, at = cluster) {
+function cli(line: string) {
   const words = [...line.split(' '), '--auth-token-command', `cat ${directory}/root`];
-  return runInProcess(words, at.endpointList);
+  return runInProcess(words, cluster.endpointList);
 }
 
 async function whoIs(claims: object): Promise<string | number> {
@@ -104,7 +104,8 @@ t.test('a backup keeps all claims of a binding', async (t) => {
   await cli('auth bind deployer --issuer ci --value deploy --and ref=main');
   t.equal((await cli(`backup --to ${directory}/backup`)).status, 0);
   const places = ['--from', `${directory}/backup`, '--to', `${directory}/restored`];
-  await json('restore', ...places, ...memberArguments(1));
+  await json('restore', ...places, '--copy', ...memberArguments(1));
+  const token = ['--auth-token-file', `${directory}/restored/restore.token`];
   const restored = await Cluster.start({
     test: t,
     nodes: 1,
@@ -113,7 +114,8 @@ t.test('a backup keeps all claims of a binding', async (t) => {
   });
   const listed = await waitFor(
     'the list',
-    async () => (await cli('auth bindings', restored)).out || null,
+    async () =>
+      (await runInProcess(['auth', 'bindings', ...token], restored.endpointList)).out || null,
   );
   t.match(listed, 'whose ref is main and whose sub is deploy');
   await cli('auth unbind deployer --issuer ci --value deploy --and ref=main');

@@ -96,7 +96,7 @@ t.test('a shard that is down is reported, and delays no other', async (t) => {
 
 t.test('the stream of a restored shard is taken up after its rejoin', async (t) => {
   const { endpointList } = await shards.restore('s1', backup);
-  await shards.json('shard', 'rejoin', '--at', endpointList, '--grace', '1s');
+  await shards.rejoin('--at', endpointList);
   await use('eu/restored');
   await arrives('all', 'eu/restored s1');
   t.match(all.err, /the shard s1 was restored; its events from revision \d+ until the restore/);

@@ -95,7 +95,7 @@ t.test('no update is lost, and the tokens of each name rise', async (t) => {
     out: /waits for holdfast shard rejoin/,
   });
   await counters.servedBy('s1');
-  const { base } = await shards.json('shard', 'rejoin', '--grace', '1s');
+  const { base } = await shards.rejoin();
   t.equal((await shards.json('shard', 'which', 'eu/a')).shard, 's1', 'the backup does not count');
   await move('main');
   await move('s1');

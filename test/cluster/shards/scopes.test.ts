@@ -14,7 +14,7 @@ const at = (...names: string[]): string => path.join(directory, ...names);
 const addressOf = (shard: string): string => shards.at(shard).endpointList;
 const offline = (...words: string[]) => runInProcess(words);
 const restore = (from: string, to: string, ...flags: string[]) =>
-  offline('restore', '--from', at(from), '--to', at(to), ...flags);
+  offline('restore', '--from', at(from), '--to', at(to), '--copy', ...flags);
 
 t.test('without shards, no command names one, and --all-shards takes a plain backup', async (t) => {
   for (const words of ['member list', 'settings get', 'admin ls connections', 'session open']) {

@@ -62,9 +62,11 @@ t.test('a backup from before shards rejoins, and a revoked token stays revoked',
     '--layout-from',
     other,
   );
-  const rejoined = await shards.json('shard', 'rejoin');
+  await t.rejects(as(app.token, 'main'), { message: /was restored/ }, 'nor at the restored shard');
+  matchExactly(t, await shards.run('shard', 'rejoin'), { status: 77, err: /restore\.token/ });
+  const rejoined = await shards.rejoin('--trust-estimate');
   matchExactly(t, rejoined, { restored: ['main'], config_from: 's1' });
-  t.ok(rejoined.grace_ms >= 30_000);
+  t.ok(rejoined.grace_ms >= 30_000 && rejoined.grace_ms <= 3_600_000, 'the estimate counts');
   await t.rejects(as(app.token, 'main'), { code: 'UNAUTHENTICATED' });
   t.equal((await shards.json('shard', 'which', 'ä/1')).shard, 's1');
   const listed = await shards.json('shard', 'list', '--endpoints', other);
@@ -76,9 +78,16 @@ t.test('when all shards are lost, main owns everything after a confirmation', as
   const before = await root.withLock('ä/1', LONG, ({ token }) => token);
   await shards.restore('main', backup, '--shard', 'main');
   const { endpointList } = await shards.restore('s1', backup);
-  const rejoin = ['shard', 'rejoin', '--at', endpointList, '--grace', '0s'];
-  matchExactly(t, await shards.run(...rejoin), { status: 1, err: /all the shards: main, s1\?/ });
-  await shards.json(...rejoin, '--yes');
+  const rejoin = ['shard', 'rejoin', '--at', endpointList, ...shards.joinFlags];
+  const question = /token +root .*all the shards: main, s1\?/s;
+  matchExactly(t, await shards.run(...rejoin), { status: 1, err: question });
+  const { grace_ms } = await shards.rejoin('--at', endpointList, '--yes');
+  t.equal(grace_ms, 48 * 3_600_000, '--yes does not vouch for the estimate');
+  for (const name of ['main', 's1']) {
+    const at = ['--endpoints', shards.at(name).endpointList];
+    t.notMatch((await shards.run('auth', 'principal', 'list', ...at)).out, /restore-/, name);
+    t.notMatch((await shards.run('audit', '--shard', name)).out, /shard_change|revoke/, name);
+  }
   await using client = await as(shards.token!, 's1');
   await using lease = await client.acquire('ä/1', LONG);
   t.equal(lease.shard, 'main');

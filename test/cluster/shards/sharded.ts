@@ -6,7 +6,7 @@
  *     await shards.json('shard', 'move', 'eu/', '--to', 's1');
  */
 
-import { cpSync, mkdtempSync, renameSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { connect } from '../../../src/client/index.js';
 import { setUpAdministrator } from '../../../src/ops/local-cluster/local-administrator.js';
@@ -26,6 +26,8 @@ export const WHY = { actor: 'test', reason: 'shards' };
 export const LONG = { ttlMs: 600_000, waitMs: 600_000, deadlineMs: 60_000 };
 
 export class Sharded {
+  /** The tokens of the restores since the last rejoin. */
+  readonly joinFlags: string[] = [];
   readonly clusters = new Map<string, Cluster>();
   /** The flags with which every command logs in. */
   readonly flags: string[] = [];
@@ -102,10 +104,23 @@ export class Sharded {
       waitsForLeader: false,
       prepareDirectory: (_, at) => renameSync(path.join(to, 'node-1'), path.join(at, 'data')),
     });
-    cluster.credentials = old.credentials;
+    const file = path.join(to, 'restore.token');
+    const token = existsSync(file) && readFileSync(file, 'utf8').trim();
+    if (token) this.joinFlags.push('--join-token-file', file);
+    cluster.credentials = { ...old.credentials, ...(token && { authToken: () => token }) };
     await cluster.leader(CLUSTER_START_MS_MAX);
+    cluster.credentials = old.credentials;
     this.clusters.set(name, cluster);
     return cluster;
+  }
+
+  /** Lets the restored shards rejoin, and ends their wait. Resolves with the rejoin's result. */
+  async rejoin(...words: string[]) {
+    const done = await this.json('shard', 'rejoin', ...words, ...this.joinFlags.splice(0));
+    for (const name of done.restored) {
+      await this.json('admin', 'shorten-grace', '0', '--shard', name, '--reason', 'a test');
+    }
+    return done;
   }
 
   /** Runs a command with main's endpoints, unless the words name others. */

@@ -8,7 +8,7 @@ import { readPage } from '../../docs/markdown.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import type { Cluster } from '../harness/cluster.js';
-import { json, memberArguments } from '../harness/restored-cluster.js';
+import { endWait, json, memberArguments } from '../harness/restored-cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 import { ARCHIVES, type Archive, type Contents, jsonLines } from './archives.js';
 import { PATIENT, refusesToken, releaseById, relocate, Unpacked } from './unpacked.js';
@@ -47,16 +47,8 @@ class Stored extends Unpacked<Contents> {
     // Both shards have new addresses.
     if (isRestored) {
       const places = ['--at', main.endpointList, '--endpoints', s1.endpointList];
-      await json(
-        'shard',
-        'rejoin',
-        ...places,
-        '--grace',
-        '1s',
-        '--timeout',
-        '60s',
-        ...this.loginFlags,
-      );
+      const token = ['--join-token-file', this.at('restored/restore.token')];
+      await json('shard', 'rejoin', ...places, ...token, '--timeout', '60s', ...this.loginFlags);
     } else {
       await relocate(main, s1);
     }
@@ -65,6 +57,20 @@ class Stored extends Unpacked<Contents> {
 
   override start(name: string): Promise<Cluster> {
     return super.start(name, this.contents.authTokens?.admin, this.keyFlags);
+  }
+
+  /** Starts the restored node, and opens it. */
+  async startRestored(isShard: boolean): Promise<Cluster> {
+    const admin = this.contents.authTokens?.admin;
+    const token = admin && fs.readFileSync(this.at('restored/restore.token'), 'utf8').trim();
+    const cluster = await super.start('restored/node-1', token, this.keyFlags);
+    if (admin) this.t.ok(await refusesToken(cluster, admin), 'no token of the backup works yet');
+    if (isShard) await this.checkJournal(cluster, true);
+    else await endWait(cluster);
+    if (admin) cluster.credentials = { authToken: () => admin };
+    const end = ['admin', 'shorten-grace', '0', '--shard', 'main', '--reason', 'a test'];
+    if (isShard) await json(...end, '--endpoints', cluster.endpointList, ...this.loginFlags);
+    return cluster;
   }
 
   /** Checks that the rules of the old cluster still hold: disabled names, policies and access. */
@@ -132,9 +138,8 @@ async function restoreBackup(t: Test, archive: Archive): Promise<void> {
   const checked = await json('verify', '--backup', stored.at('backup'), ...stored.keyFlags);
   t.equal(checked.feature_level, archive.level);
   const places = ['--from', stored.at('backup'), '--to', stored.at('restored')];
-  await json('restore', ...places, '--grace', '1ms', ...memberArguments(1), ...stored.keyFlags);
-  const cluster = await stored.start('restored/node-1');
-  if (archive.isShard) await stored.checkJournal(cluster, true);
+  await json('restore', ...places, ...memberArguments(1), ...stored.keyFlags);
+  const cluster = await stored.startRestored(archive.isShard === true);
   const { endpoints, credentials } = cluster;
   await using client = await connect({ endpoints, ...credentials, ...PATIENT });
   await using lease = await client.acquire('held/alone', { ...LONG, waitMs: 600_000 });

@@ -114,8 +114,7 @@ t.test('clients outlast a new shard, and then the restore of each shard in turn'
       headers: { [HEADER]: ids.join() },
     });
     t.match(await asked.text(), /another cluster/, 'a copy that has not rejoined refuses');
-    const rejoin = ['--at', restored.endpointList, '--grace', '1s', '--timeout', '60s'];
-    await shards.json('shard', 'rejoin', ...rejoin);
+    await shards.rejoin('--at', restored.endpointList, '--timeout', '60s');
     if (name === 's1') for (const { balancer } of callers) balancer.closeAllConnections();
     await acquireAt(restored);
 

@@ -4,6 +4,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import {
+  endWait,
   json,
   memberArguments,
   scratch,
@@ -55,17 +56,10 @@ async function restoredNode(t: Test): Promise<string> {
   const old = await Cluster.start({ test: t, nodes: 1 });
   await json('backup', '--to', backup, '--endpoints', old.endpointList);
   await old.close();
-  await json(
-    'restore',
-    '--from',
-    backup,
-    '--to',
-    restored,
-    '--grace',
-    '1ms',
-    ...memberArguments(1),
-  );
-  return (await startRestored(t, 1, () => path.join(restored, 'node-1'))).httpUrl(1);
+  await json('restore', '--from', backup, '--to', restored, ...memberArguments(1));
+  const cluster = await startRestored(t, 1, () => path.join(restored, 'node-1'));
+  await endWait(cluster);
+  return cluster.httpUrl(1);
 }
 
 t.test('a generated client takes a lock whose token exceeds 32 bits', async (t) => {

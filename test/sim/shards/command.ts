@@ -52,8 +52,18 @@ export class ShardCommand {
     seeds: readonly (readonly string[])[],
     work: (set: ShardSet) => Promise<unknown>,
   ): Promise<string> {
-    const { scene, line, process: clock, dial } = this;
-    const operator = { clock, dial, deadlineMs: DEADLINE_MS, actor: 'operator', reason: line };
+    const { scene, line, process: clock } = this;
+    const dial = this.dialAs(scene.operatorToken);
+    const tokens = line === 'rejoin' ? [...scene.restoreTokens.values()] : [];
+    const joinDials = tokens.map((token) => this.dialAs(token));
+    const operator = {
+      clock,
+      dial,
+      joinDials,
+      deadlineMs: DEADLINE_MS,
+      actor: 'operator',
+      reason: line,
+    };
     scene.note(`p${clock.id} shard ${line}`);
     scene.commandsRunning += 1;
     return new Promise((resolve) => {
@@ -70,18 +80,20 @@ export class ShardCommand {
     });
   }
 
-  private readonly dial: Dial = (endpoint, events) => {
-    const socket = this.scene.dialAs(this.process, this.scene.operatorToken)(endpoint, events);
-    this.sockets.push(socket);
-    const write = (bytes: Uint8Array): boolean => {
-      const hasRoom = this.write(socket, bytes);
-      if (this.steps.at(-1)?.startsWith('at ')) {
-        this.scene.lastLateChangeUs = Math.max(this.scene.lastLateChangeUs, socket.lastRequestUs);
-      }
-      return hasRoom;
+  private readonly dialAs =
+    (token: string): Dial =>
+    (endpoint, events) => {
+      const socket = this.scene.dialAs(this.process, token)(endpoint, events);
+      this.sockets.push(socket);
+      const write = (bytes: Uint8Array): boolean => {
+        const hasRoom = this.write(socket, bytes);
+        if (this.steps.at(-1)?.startsWith('at ')) {
+          this.scene.lastLateChangeUs = Math.max(this.scene.lastLateChangeUs, socket.lastRequestUs);
+        }
+        return hasRoom;
+      };
+      return { write, close: () => socket.close() };
     };
-    return { write, close: () => socket.close() };
-  };
 
   private write(socket: SimSocket, bytes: Uint8Array): boolean {
     const { scene, process } = this;

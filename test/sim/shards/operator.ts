@@ -1,6 +1,7 @@
 /** What an operator does to the shards, with the product's own commands and restore rules. */
 import type { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { REVISIONS_PER_SECOND } from '../../../src/core/locks/snapshot/restored-state.js';
+import { hashToken } from '../../../src/net/bearer-token.js';
 import { addShard } from '../../../src/ops/shards/add.js';
 import { type MovePlan, movePrefix } from '../../../src/ops/shards/move.js';
 import { reconcile } from '../../../src/ops/shards/reconcile.js';
@@ -135,7 +136,11 @@ export class ShardOperator {
       graceMs: scene.plan.hasSharedSessions ? TTL_MS_MAX : machine.greatestTtlMs,
       placement: { shards, tables, self: old.machine.shards.self },
     };
-    const origin: Origin = (digestKey) => machine.restored(inputs, digestKey);
+    const token = `restore of ${old.clusterId}`;
+    const tokenHash = hashToken(token).toString('hex');
+    const mark = { replaces: [old.clusterId], savedAt, estimateMs: inputs.graceMs, tokenHash };
+    scene.restoreTokens.set(name, token);
+    const origin: Origin = (digestKey) => machine.restored({ ...inputs, mark }, digestKey);
     scene.fault('restore', `${name} from revision ${machine.revision}`);
     scene.lose(old);
     scene.shards.set(name, scene.startSite(name, origin, world.chance(0.5) ? old : undefined));
@@ -147,7 +152,12 @@ export class ShardOperator {
     const seeds = [...scene.shards.values()].map(({ addresses }) => addresses);
     return new ShardCommand(scene, 'rejoin').run(
       scene.world.chance(0.5) ? seeds : seeds.reverse(),
-      (set) => rejoinShards(set, { unixSeconds: scene.unixSeconds, graceMs }),
+      (set) =>
+        rejoinShards(set, {
+          unixSeconds: scene.unixSeconds,
+          graceMs,
+          trustsEstimate: async () => true,
+        }),
     );
   }
 

@@ -46,6 +46,8 @@ export class ShardsScene {
   commandsRunning = 0;
   /** The token with which the operator's commands log in; '' for none. */
   operatorToken = '';
+  /** The token of each shard's latest restore. */
+  readonly restoreTokens = new Map<string, string>();
   /** When the last change that a command has sent arrives. */
   lastLateChangeUs = 0;
   private readonly networks: ProcessNetwork[] = [];

@@ -11,7 +11,7 @@ t.test('restore reads member lists as serve does', async (t) => {
   ]) {
     const flags: Record<string, string | undefined> = { to: 'new', ...lists };
     const input = { text: (name: string) => flags[name], flag: (_name: string) => false };
-    const { members } = readNewCluster(input as CommandInput);
+    const { members } = await readNewCluster(input as CommandInput);
     t.same(members, parseServeOptions({ data: 'new', nodeId: '1', ...lists }).members);
   }
 });

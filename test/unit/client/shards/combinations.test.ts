@@ -7,7 +7,7 @@ import { Commands } from '../../../../src/schema/commands.js';
 import { LoneShard, loneShards, WHO } from './lone-shards.js';
 
 type World = ReturnType<typeof loneShards>;
-const NOW = { unixSeconds: 1_800_000_000 };
+const NOW = { unixSeconds: 1_800_000_000, trustsEstimate: async () => true };
 
 function operate<T>(
   { run, clock, network }: World,
@@ -105,7 +105,7 @@ t.test('a stalled rejoin changes nothing once another one has finished', async (
   for (const shard of [main, b]) setRate(shard, 10);
   restore(world, a, 6, 0);
   const fresh = network.servers.get(a.address) as LoneShard;
-  const rejoin = (set: ShardSet) => rejoinShards(set, { ...NOW, graceMs: 0 });
+  const rejoin = (set: ShardSet) => rejoinShards(set, NOW);
   const stalled = operate(world, b, (set) => {
     const { link } = set.demand(1);
     const change = link.change.bind(link);
@@ -139,8 +139,10 @@ t.test(
     }
     const before = await run((await connect()).acquire('x'));
     restore(world, main, 5, 0);
-    await operate(world, b, (set) => rejoinShards(set, { ...NOW, graceMs: 0 }));
-    const after = await run((await connect()).acquire('x'));
+    await operate(world, b, (set) => rejoinShards(set, NOW));
+    const client = await connect();
+    await run(client.admin.shortenGrace(0, WHO));
+    const after = await run(client.acquire('x'));
     t.ok(after.token > before.token, `${before.token}, then ${after.token}`);
   },
 );

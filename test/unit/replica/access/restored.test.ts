@@ -1,0 +1,114 @@
+/** A restored cluster admits nobody of its backup, and grants nothing beside its predecessor. */
+import t from 'tap';
+import { hexOf } from '../../../../src/collections/bytes.js';
+import { restorePrincipalOf } from '../../../../src/core/locks/access/restore-mark.js';
+import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import { newToken } from '../../../../src/net/bearer-token.js';
+import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../../../src/replica/limits.js';
+import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
+import { Commands } from '../../../../src/schema/commands.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
+import { PeerVerdict } from '../../../../src/wire/peer/messages.js';
+import { type Caller, LoneLeader, outcomeOf } from './lone-leader.js';
+
+const [OLD_ID, NEW_ID] = ['07'.repeat(16), '01'.repeat(16)];
+const OWN = { subject: restorePrincipalOf(NEW_ID) };
+const GRACE_MS = 60_000;
+const ESTIMATE_MS = 10_000;
+
+const machineOf = (node: LoneLeader): LockMachine => Reflect.get(node.replica, 'state').machine;
+
+function restore(old: LoneLeader, replaces = [OLD_ID], idByte = 1): LoneLeader {
+  const { token, hash } = newToken();
+  const mark = { replaces, savedAt: 1, estimateMs: ESTIMATE_MS, tokenHash: hexOf(hash) };
+  const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs: GRACE_MS, mark };
+  const id = new Uint32Array(new Uint8Array(16).fill(idByte).buffer);
+  const node = new LoneLeader({}, undefined, null, idByte);
+  node.rootToken = token;
+  node.startFrom(machineOf(old).restored(inputs, id));
+  return node;
+}
+
+const oldCluster = () => new LoneLeader({}, undefined, null, 7);
+const login = (node: LoneLeader, token: string | null, origin = {}) =>
+  outcomeOf(node.connect(token, origin).hello);
+const shorten = (node: LoneLeader) => outcomeOf(node.ask(Commands.ShortenGrace, { graceMs: 0 }));
+const acquire = (node: LoneLeader, caller: Caller = node.root) =>
+  outcomeOf(caller.call(node.acquire(node.id())));
+const counters = (node: LoneLeader) => node.replica.predecessor.counters();
+
+t.test('no kind of credential works until the operator has opened the cluster', async (t) => {
+  const old = oldCluster().enable({ roles: 'app' });
+  const worker = old.principal('worker');
+  old.change(Commands.PrincipalSet, { subject: 'machine', roles: 'app', login: 'certificate' });
+  const node = restore(old);
+  const logins = () => [
+    login(node, old.rootToken),
+    login(node, worker),
+    login(node, null, { certificateName: 'machine', isTls: true }),
+    login(node, null),
+  ];
+  t.strictSame(logins(), Array(4).fill('UNAUTHENTICATED'));
+  t.match(node.connect(worker).hello.message, /was restored.*holdfast admin open/);
+  t.equal(login(node, node.principal('worker')), 'UNAUTHENTICATED', 'nor a new token of theirs');
+  t.equal(login(node, node.principal('recovery', 'admin')), 'OK', 'a new principal passes');
+
+  node.pass(GRACE_MS + 1_000);
+  t.equal(acquire(node), 'OVERLOADED', 'the end of the wait does not open it');
+  t.strictSame(logins(), Array(4).fill('UNAUTHENTICATED'));
+  node.change(Commands.PrincipalRemove, OWN);
+  t.strictSame(logins(), Array(4).fill('OK'));
+  t.equal(acquire(node, node.connect(worker)), 'OK');
+  t.equal(login(node, node.rootToken), 'UNAUTHENTICATED', 'the token of the restore has ended');
+});
+
+t.test('a restore of a cluster that was never opened distrusts its token too', async (t) => {
+  const old = oldCluster().enable();
+  const first = restore(old);
+  const second = restore(first, [NEW_ID], 2);
+  second.change(Commands.PrincipalRemove, { subject: restorePrincipalOf('02'.repeat(16)) });
+  t.equal(login(second, old.rootToken), 'OK');
+  t.equal(login(second, first.rootToken), 'UNAUTHENTICATED');
+});
+
+t.test('an old node is told to stop serving only by a cluster that can grant', async (t) => {
+  const node = restore(oldCluster());
+  const call = (id = OLD_ID) => node.replica.predecessor.judge(id, false);
+  t.equal(call('09'.repeat(16)), null, 'a stranger is none');
+  t.equal(node.replica.predecessor.judge(OLD_ID, true), PeerVerdict.Replaced);
+  t.equal(counters(node)['restore_caller'], 0, 'the probe of a restore is no call');
+  for (let ms = 0; ms < GRACE_MS + 2_000; ms += 1_000) {
+    if (call() !== PeerVerdict.BeingReplaced) t.fail(`production is stopped after ${ms} ms`);
+    node.pass(1_000);
+  }
+  t.equal(acquire(node), 'OVERLOADED', 'the wait is over, but the old nodes still call');
+  t.equal(shorten(node), 'CONFLICT');
+  t.equal(counters(node)['restore_estimate_ms_left'], ESTIMATE_MS - 1_000, 'from the last call');
+  node.pass(OLD_NODE_SILENT_MS);
+  t.equal(acquire(node), 'OK');
+  t.equal(call(), PeerVerdict.Replaced);
+  t.equal(acquire(node), 'OK', 'a node that comes back does not stop the new cluster');
+});
+
+t.test('a copy tells nobody to stop', async (t) => {
+  const node = restore(oldCluster(), []);
+  t.equal(shorten(node), 'OK');
+  t.equal(node.replica.predecessor.judge(OLD_ID, false), null);
+});
+
+t.test('nothing is granted while a shard of the old cluster calls', async (t) => {
+  const node = restore(oldCluster().enable());
+  const call = (to: string, origin: object) => {
+    const syncText = encodeMessage({ to, from: '09'.repeat(16), token: '', seen: {} } as never);
+    const caller = node.connect(node.rootToken, origin);
+    caller.connection.hasHandshake = false;
+    caller.call(operationOf(Commands.ShardExchange, { syncText }));
+    return counters(node)['restore_caller'];
+  };
+  t.equal(call('08'.repeat(16), { isTls: true, nodeId: 1 }), 0, 'not for another cluster');
+  t.equal(call(OLD_ID, { isTls: true, nodeId: 0 }), 0, 'not without a node’s certificate');
+  t.equal(call(OLD_ID, { isTls: true, nodeId: 1 }), 2);
+  t.match(node.ask(Commands.ShortenGrace, { graceMs: 0 }).message, /--layout-from/);
+  node.pass(OLD_SHARD_SILENT_MS);
+  t.equal(shorten(node), 'OK');
+});
