@@ -133,7 +133,8 @@ t.test('a reinstall continues the cluster, and the backups stay', async (t) => {
 t.test('a backup restores, and Helm can still change the pods', async (t) => {
   const [id, token] = [await clusterId(), await takeToken(lab)];
   t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 5), /no fault/);
-  await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3);
+  await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3, 4);
+  await lab.shell('holdfast admin shorten-grace 0 --reason "the holders are stopped"');
   await lab.until(`[[ $(holdfast status) = *'5 of 5 up; serving;'* ]]`);
   t.not(await clusterId(), id);
   t.ok((await takeToken(lab)) > token);

@@ -106,7 +106,8 @@ t.test('without a majority, status names what is missing, and a backup restores'
   }
   // As if an earlier attempt had been interrupted.
   await lab.shell('detach_pods');
-  await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3);
+  await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3, 4);
+  await lab.shell('holdfast admin shorten-grace 0 --reason "the holders are stopped"');
   await lab.until(`[[ $(holdfast status) = *'3 of 3 up; serving;'* ]]`);
   t.ok((await takeToken(lab)) > token);
 });

@@ -23,7 +23,10 @@ async function checkUnits(t: Test, name: string): Promise<void> {
 async function startRestored(t: Test): Promise<void> {
   await follow('backup.md', '3. Move');
   await systemd.untilReady(site);
-  t.match(await follow('backup.md', '4. Wait'), /3 of 3 up; serving, but grants nothing/);
+  await t.rejects(site.shell('holdfast auth whoami'), /was restored/);
+  const [open = ''] = blocksOf('backup.md', '4. Open');
+  t.match(await run(open.replace('admin open', 'admin open --yes')), /token +root.*admitted/s);
+  t.match(await site.shell('holdfast status'), /3 of 3 up; serving, but grants nothing/);
   await follow('backup.md', 'Shorten the grace period');
   const token = await systemd.holdLock(site, 'held');
   t.ok(token > greatestToken, `token ${token} is above ${greatestToken}`);

@@ -175,7 +175,7 @@ t.test('a lost shard is restored while the other serves', async (t) => {
   await onNodes('kill -9 $(cat /run/units/holdfast-s1.pid); rm -r /var/lib/holdfast/s1');
   await t.rejects(follow('backup.md', '1. Stop'), /export SHARD=NAME/);
   await site.shell('export SHARD=s1');
-  for (const step of ['1. Stop', '2. Create', '3. Move', '4. Wait', 'Shorten the grace']) {
+  for (const step of ['1. Stop', '2. Create', '3. Move', 'Rejoin a', 'Shorten the grace']) {
     await checkCounting(t, [IN_MAIN]);
     await follow('backup.md', step);
   }
@@ -192,7 +192,7 @@ t.test('a survivor gives a new shard after the loss of its majority', async (t) 
   await follow('backup.md', '1. Stop');
   await site.shell('for n in 2 3; do ssh holdfast-$n rm -r /var/lib/holdfast/s1; done');
   for (const block of [copy, confirm]) await systemd.runBlock(site, block);
-  for (const step of ['3. Move', '4. Wait', 'Shorten the grace']) await follow('backup.md', step);
+  for (const step of ['3. Move', 'Rejoin a', 'Shorten the grace']) await follow('backup.md', step);
   await site.shell('unset SHARD');
   await untilHealthy();
   await checkCounting(t);
