@@ -23,6 +23,7 @@ import { checkCondition } from './read/health.js';
 import { expireRelays } from './read/relays.js';
 import type { ReplicaState } from './state.js';
 import { checkFreeSpace } from './write/low-disk.js';
+import { reportEncryption } from './write/seen-encryption.js';
 import { leaveSlowDisk } from './write/slow-disk.js';
 
 /** Handles the tick timer. After a stall, only a few of the missed ticks reach Raft. */
@@ -48,6 +49,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   keepWaits(state, nowUs);
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
+  reportEncryption(state);
   if (state.isShuttingDown) transferLeadership(state);
 }
 

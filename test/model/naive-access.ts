@@ -15,8 +15,14 @@ import { type AccessState, accessText, type Principal } from './naive-records.js
 type Fields = Partial<ModelOutcome>;
 /** Undefined when the command is accepted. */
 type Violation = Fields | undefined;
-type Rule = (access: AccessState, fields: AccessFields, settings: Settings) => Violation;
+type Rule = (
+  access: AccessState,
+  fields: AccessFields,
+  settings: Settings,
+  sender: { readonly principal: number; readonly featureLevel: number },
+) => Violation;
 
+const SEEN_ENCRYPTION_LEVEL = 13;
 const CLUSTER = 0;
 const BUILT_IN = 1;
 const NAME_VERBS = ['lock', 'read', 'list', 'watch', 'report', 'audit', 'force', 'disable'];
@@ -199,7 +205,12 @@ const setQuota: Rule = (access, fields) => {
   return undefined;
 };
 
-const setSettings: Rule = (access, { changes = '' }, settings) => {
+const setSettings: Rule = (access, { changes = '' }, settings, sender) => {
+  const watchesKeys = sender.featureLevel >= SEEN_ENCRYPTION_LEVEL;
+  if (changes === 'encryption=seen' && watchesKeys && sender.principal === CLUSTER) {
+    access.isSeenEncrypted = !access.isEncryptionRequired && !access.isPlainAllowed;
+    return undefined;
+  }
   const seen = new Set<string>();
   for (const pair of items(changes)) {
     const [, name = '', text = ''] = /^(\w+)=(\d+|required|optional)$/.exec(pair) ?? [];
@@ -209,6 +220,8 @@ const setSettings: Rule = (access, { changes = '' }, settings) => {
     if (name === 'tls' && Number.isNaN(value)) access.isTlsRequired = text === 'required';
     else if (name === 'encryption' && Number.isNaN(value)) {
       access.isEncryptionRequired = text === 'required';
+      access.isPlainAllowed = watchesKeys && text === 'optional';
+      access.isSeenEncrypted = false;
     } else if (name === 'sessionResultsMax' && value >= 1 && value <= 4e6) {
       access.sessionResultsMax = value;
     } else if (Object.keys(settings).includes(name)) Reflect.set(settings, name, value);
@@ -217,7 +230,7 @@ const setSettings: Rule = (access, { changes = '' }, settings) => {
   return seen.size > 0 && areSettingsValid(settings) ? undefined : bad('changes');
 };
 
-const initialize: Rule = (access, fields, settings) => {
+const initialize: Rule = (access, fields, settings, sender) => {
   const { subject = '', requiresTls = false } = fields;
   if (access.isEnabled) return bad('principal');
   const number = access.principals.get(subject)?.number ?? ++access.lastNumber;
@@ -232,7 +245,7 @@ const initialize: Rule = (access, fields, settings) => {
   });
   access.isEnabled = access.isInitialized = true;
   access.isTlsRequired ||= requiresTls;
-  return addToken(access, fields, settings);
+  return addToken(access, fields, settings, sender);
 };
 
 const NARROWING: readonly Rule[] = [setPrincipal, removePrincipal, revoke, enable, initialize];
@@ -264,7 +277,8 @@ export function changeAccess(machine: NaiveMachine, command: ModelCommand): Fiel
   const rule = RULES.get(kind);
   if (rule === undefined) throw new Error(`the model has no command ${kind}`);
   const [access, settings] = [structuredClone(machine.access), { ...machine.settings }];
-  const refusal = rule(access, command.access ?? {}, settings);
+  const sender = { principal, featureLevel: machine.featureLevel };
+  const refusal = rule(access, command.access ?? {}, settings, sender);
   if (refusal !== undefined) return refusal;
   removeOrphans(access);
   const all = administrators(access).map(([, administrator]) => administrator);

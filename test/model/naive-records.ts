@@ -156,6 +156,8 @@ export interface AccessState {
   readonly bindings: Map<string, string>;
   readonly uses: Map<string, number>;
   isEncryptionRequired: boolean;
+  isSeenEncrypted: boolean;
+  isPlainAllowed: boolean;
   isInitialized: boolean;
 }
 
@@ -163,7 +165,12 @@ export function emptyAccess(): AccessState {
   const switches = { isEnabled: false, anonymousRole: '', isTlsRequired: false };
   const maps = { principals: new Map(), former: new Map(), roles: new Map(), quotas: new Map() };
   const logins = { issuers: new Map(), bindings: new Map(), uses: new Map() };
-  const later = { isEncryptionRequired: false, isInitialized: false };
+  const later = {
+    isEncryptionRequired: false,
+    isSeenEncrypted: false,
+    isPlainAllowed: false,
+    isInitialized: false,
+  };
   return { ...switches, sessionResultsMax: 0, lastNumber: 1, ...maps, ...logins, ...later };
 }
 

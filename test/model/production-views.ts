@@ -40,6 +40,8 @@ export function accessTextOf(table: AccessTable): string {
   }
   for (const [id, at] of table.all('use')) access.uses.set(id, at);
   access.isEncryptionRequired = table.all('switch').has('encryption');
+  access.isSeenEncrypted = table.all('switch').has('seen-encrypted');
+  access.isPlainAllowed = table.all('switch').has('plain-allowed');
   access.isInitialized = table.all('switch').has('initialized');
   const texts = Object.entries(table.texts).map(([key, text]) => key + text);
   const bounded = texts.filter((text) => !/^(use|sync|peer|change|pending|revoked)\//.test(text));

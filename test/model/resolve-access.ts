@@ -208,5 +208,8 @@ export function accessCommandOf(access: AccessState, draft: Draft, id: string): 
   const [, kind, make] = pick.from(WEIGHTED);
   const principal = kind === CommandKind.AuthInit ? 0 : draft.principal;
   const head = { kind, principal, request: { kind: 'free', id } as const };
-  return { ...head, owner: 'ops', metadata: 'why', access: make(pick, access) };
+  const command = { ...head, owner: 'ops', metadata: 'why', access: make(pick, access) };
+  if (kind !== CommandKind.SettingsSet || pick.from([0, 1, 2, 3, 4, 5]) !== 0) return command;
+  const leader = pick.mostly([0], [principal]);
+  return { ...command, principal: leader, access: { changes: 'encryption=seen' } };
 }

@@ -22,6 +22,7 @@ const ROOT_TOKEN = 'root';
 const LIMITS = ['rateMax', 'leasesMax', 'waitsMax', 'sessionsMax', 'resultsMax', 'connectionsMax'];
 /** The checkers assume that resultRetentionMs stays as it is. */
 const SETTINGS = [
+  'encryption=optional',
   ...['tls=required', 'tls=optional', 'sessionResultsMax=30', 'sessionResultsMax=100000'],
   ...['waitersPerLockMax=3,idleLocksMax=1', 'endedLeasesMax=16', 'endedLeasesMax=100'],
   ...['expiriesPerEntryMax=2', 'freeResultsMax=500', 'freeResultsMax=100000', 'sessionWindow=0'],

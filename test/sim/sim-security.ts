@@ -42,7 +42,10 @@ function simVerifier(world: World, replicaOf: () => Replica | null): TokenVerifi
   };
 }
 
-/** All addresses count as loopback, and all members as connected by TLS. */
+/**
+ * All addresses count as loopback, and all members as connected by TLS. They have master keys
+ * while authentication is on.
+ */
 export function simSecurity(
   world: World,
   wasAuthEnabled: boolean,
@@ -55,6 +58,7 @@ export function simSecurity(
     unixMs: () => unixMsAt(world.nowUs),
     exposedAddress: () => null,
     plainMembers: () => [],
+    unencryptedMembers: () => (replicaOf()?.access.isAuthEnabled ? [] : [1]),
     submit,
     submitUses: submit,
     verifier: simVerifier(world, replicaOf),

@@ -3,12 +3,12 @@
 import { byteText, textBytes } from '../../collections/byte-text.js';
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { administratorsOf } from '../../core/locks/access/change.js';
+import { isEncryptionRequired } from '../../core/locks/access/encryption-rule.js';
 import {
   type AccessRecords,
   POLICY_LIMITS,
   QUOTA_LIMITS,
   type Rule,
-  Switch,
   TOKEN_ID_DIGITS,
   type TokenRecord,
 } from '../../core/locks/access/records.js';
@@ -208,7 +208,7 @@ function disabledNames(state: ReadContext, { connection, query }: PendingRead): 
 function settings({ machine }: ReadContext): Answer {
   const { access } = machine;
   const sessionResultsMax = access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
-  const encryption = access.get('switch', Switch.Encryption) ? 'required' : 'optional';
+  const encryption = isEncryptionRequired(access) ? 'required' : 'optional';
   return { settings: { tls: tlsOf(access), ...machine.settings, sessionResultsMax, encryption } };
 }
 

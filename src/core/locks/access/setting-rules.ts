@@ -10,7 +10,7 @@ import {
   type SettingRange,
   type Settings,
 } from '../../../schema/settings.js';
-import type { Command } from '../command.js';
+import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import {
   type Change,
   invalid,
@@ -19,7 +19,13 @@ import {
   refuseName,
   subjectOf,
 } from './change.js';
-import { QUOTA_LIMITS, QUOTA_SCOPES, type QuotaLimit, type QuotaScope, Switch } from './records.js';
+import {
+  FEATURE_LEVEL_SEEN_ENCRYPTION,
+  putEncryption,
+  putSeenEncrypted,
+  SEEN_ENCRYPTED,
+} from './encryption-rule.js';
+import { QUOTA_LIMITS, QUOTA_SCOPES, type QuotaLimit, type QuotaScope } from './records.js';
 
 const OCTET = '(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
 /** As a socket reports it: IPv4 without leading zeroes, or IPv6 in lower case. */
@@ -68,8 +74,13 @@ function refuseNumber(
   return invalid('changes', `${name} is "${text}"; it must be from ${least} to ${greatest}`);
 }
 
-function setEncryption(change: Change, text: string): RuleViolation | null {
-  change.put('switch', Switch.Encryption, text === 'required' || undefined);
+function setEncryption(change: Change, command: Command, text: string): RuleViolation | null {
+  const isReport = text === SEEN_ENCRYPTED && command.principal === PRINCIPAL_CLUSTER;
+  if (isReport && change.featureLevel >= FEATURE_LEVEL_SEEN_ENCRYPTION) {
+    putSeenEncrypted(change);
+    return null;
+  }
+  putEncryption(change, text === 'required');
   if (text === 'required' || text === 'optional') return null;
   return invalid('changes', `encryption is "${text}"; it must be required or optional`);
 }
@@ -114,7 +125,7 @@ export function setSettings(
   for (const [name, text] of pairs) {
     const isEncryption = name === 'encryption' && featureLevel >= FEATURE_LEVEL_ISOLATION;
     const refusal = isEncryption
-      ? setEncryption(change, text)
+      ? setEncryption(change, command, text)
       : setOne(change, settings, name, text);
     if (refusal !== null) return refusal;
   }

@@ -9,6 +9,7 @@ import { textBytes } from '../../../collections/byte-text.js';
 import { EventKind } from '../../../schema/events.js';
 import type { Verb } from '../../../schema/verbs.js';
 import { Change } from '../access/change.js';
+import { putEncryption } from '../access/encryption-rule.js';
 import { createPrincipal, dropPrincipal } from '../access/principal-rules.js';
 import {
   type BindingRecord,
@@ -118,9 +119,11 @@ function storeToken({ change }: Storing, key: string, value: FactValue): void {
 function storeSetting({ state, change }: Storing, key: string, value: FactValue): void {
   const [name = ''] = partsOf(key);
   if (name === 'tls') change.putCluster({ isTlsRequired: value === 'required' });
-  else if (name === 'encryption')
-    change.put('switch', Switch.Encryption, value === 'required' || undefined);
-  else if (name === 'sessionResultsMax') change.putCluster({ sessionResultsMax: Number(value) });
+  else if (name === 'encryption') {
+    // An `optional` that this shard has already may be only the default, and not a choice.
+    const wasRequired = change.access.get('switch', Switch.Encryption) === true;
+    if (wasRequired || value === 'required') putEncryption(change, value === 'required');
+  } else if (name === 'sessionResultsMax') change.putCluster({ sessionResultsMax: Number(value) });
   for (const [at, each] of settingsOf(name).entries()) {
     state.settings[each] = (value as number[])[at] as number;
   }
