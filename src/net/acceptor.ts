@@ -16,7 +16,7 @@ import { CLOSE_LINGER_MS, CLOSING_SOCKETS_MAX, TLS_HANDSHAKE_MS_MAX } from './li
 import type { DropReason, OpenPort, PortName, PortPolicy } from './port-policy.js';
 import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
 import type { IoThreads } from './threads/io-threads.js';
-import { trustedOrigin } from './tls/caller-certificate.js';
+import { acceptedOrigin, trustedOrigin } from './tls/caller-certificate.js';
 import { TlsHandshakes } from './tls/tls-handshakes.js';
 
 /** An address with this many unproven connections makes room itself, instead of the others. */
@@ -331,7 +331,7 @@ export class Acceptor implements OpenPort {
   }
 
   private onSecure(raw: ByteSocket, socket: ByteSocket, verified: SocketOrigin): void {
-    const origin = trustedOrigin(verified, this.options.policy.certificate?.trust);
+    const origin = acceptedOrigin(verified, this.options.policy.certificate?.trust);
     const entry = this.accepted.get(raw);
     if (entry === undefined) {
       socket.destroy();

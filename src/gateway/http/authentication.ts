@@ -14,7 +14,7 @@ import { operationOf } from '../../wire/client/encode.js';
 import { FORWARD_SLACK_MS, HTTP_CONFIRMING_MAX } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import { type LocalReplica, LocalUpstream } from '../upstream/local-upstream.js';
-import { NODE_CALLER, type UpstreamCaller } from '../upstream/upstream-caller.js';
+import { forwardable, NODE_CALLER, type UpstreamCaller } from '../upstream/upstream-caller.js';
 import { answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import type { HttpCall } from './http-call.js';
 import { deadlineOf, tokenOf } from './request-head.js';
@@ -96,7 +96,8 @@ export class Authentication {
     if (credential.signed !== undefined) call.credential = credential;
     const identity = access.identify(credential);
     // The leader may have turned authentication on already, so a principal's token is passed on.
-    return { token, credential, identity, isPrincipal: access.knows(credential) };
+    const isPrincipal = access.knows(credential);
+    return { token, credential: forwardable(credential, identity), identity, isPrincipal };
   }
 
   /** Returns false if the call was refused, or will be retried. */

@@ -1,5 +1,9 @@
 /** On whose behalf an upstream sends its requests. */
-import { type Credential, NO_CREDENTIAL } from '../../replica/connections/identity.js';
+import {
+  type Credential,
+  type Identity,
+  NO_CREDENTIAL,
+} from '../../replica/connections/identity.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { FORWARDER_NAME, VERSION_WITH_SHARDS } from '../../wire/client/handshake.js';
@@ -30,6 +34,16 @@ export function forwardHello({ credential, token }: UpstreamCaller): PackValue[]
   });
 }
 
+/**
+ * A forwarded hello cannot say which CA gave a common name. So a name from a CA of --tls-client-ca
+ * is dropped if a URI has identified the caller, or it would count once that binding is removed.
+ */
+export function forwardable(credential: Credential, { kind, name }: Identity): Credential {
+  const isUnused =
+    credential.isOfClientCa && kind === 'named' && name !== credential.certificateName;
+  return isUnused ? { ...credential, certificateName: null } : credential;
+}
+
 /** The same caller with its address, which then needs a connection of its own. */
 export function withAddress(
   { credential, token }: UpstreamCaller,
@@ -40,9 +54,10 @@ export function withAddress(
 
 /** Callers with the same key may share a connection. It is '' for an anonymous one. */
 export function keyOfCaller({ credential }: UpstreamCaller): string {
-  const { tokenHash, certificateName, certificateUris, address } = credential;
+  const { tokenHash, certificateName, certificateUris, isOfClientCa, address } = credential;
   const hasCertificate = certificateName !== null || certificateUris !== undefined;
   const key =
-    tokenHash ?? (hasCertificate ? JSON.stringify([certificateName, certificateUris]) : '');
+    tokenHash ??
+    (hasCertificate ? JSON.stringify([certificateName, certificateUris, isOfClientCa]) : '');
   return address === undefined ? key : `${key}@${address}`;
 }

@@ -4,7 +4,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
 import { nodeIdIn } from './node-identity.js';
-import { type ChainSummary, distrustOf, summarizePeer, type Trust } from './trust.js';
+import { type ChainSummary, distrustOf, isOfClientCa, summarizePeer, type Trust } from './trust.js';
 
 /** The caller chooses the name in its certificate. No principal's name is nearly this long. */
 const NAME_LENGTH_MAX = 1_024;
@@ -62,4 +62,12 @@ export function trustedOrigin(origin: SocketOrigin, trust: Trust | undefined): S
   const name = nodeId === 0 ? JSON.stringify(certificateName ?? certificateUris) : `node ${nodeId}`;
   const relay = follower && { follower, isRelayed: true };
   return { ...ANONYMOUS, ...relay, address, certificateFault: `${cause}, ${name}` };
+}
+
+/** As trustedOrigin, for a new connection. It also records which kind of CA gave the name. */
+export function acceptedOrigin(verified: SocketOrigin, trust: Trust | undefined): SocketOrigin {
+  const origin = trustedOrigin(verified, trust);
+  const { chain, certificateName } = origin;
+  const isForeign = certificateName !== null && trust && chain && isOfClientCa(trust, chain);
+  return isForeign ? { ...origin, isOfClientCa: true } : origin;
 }

@@ -91,3 +91,9 @@ export function distrustOf(
     ? 'a CA of --tls-client-ca cannot vouch for a node'
     : '';
 }
+
+/** Whether the nearest listed CA may be one that only --tls-client-ca has. */
+export function isOfClientCa({ nodeCas, clientCas }: Trust, { caKeys }: ChainSummary): boolean {
+  const nearest = caKeys.find((key) => nodeCas.includes(key) || clientCas.includes(key));
+  return clientCas.length > 0 && (nearest === undefined || !nodeCas.includes(nearest));
+}

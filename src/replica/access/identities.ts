@@ -136,6 +136,10 @@ export class Identities {
       return `the principal ${name} may log in only with a ${login}`;
     }
     if (tokenHash === null) {
+      if (name === '' && this.table.get('principal', certificateName ?? '') !== undefined) {
+        const advice = `only if the principal ${certificateName} has --login certificate`;
+        return `a common name from a CA of --tls-client-ca counts ${advice}`;
+      }
       if (certificateUris !== undefined) return `the client certificate${whose} is bound to nobody`;
       if (certificateName === null) return 'no token and no client certificate';
       return `the client certificate’s name ${JSON.stringify(certificateName)} is no principal`;
@@ -187,10 +191,17 @@ export class Identities {
     return this.bindings.ofClaims(vouching, claims) ?? 'unbound';
   }
 
-  /** Returns a certificate's principal name, or ''. A bound URI beats the common name. */
-  private certified({ certificateName, certificateUris }: Credential): string {
+  /**
+   * Returns a certificate's principal name, or ''. A bound URI beats the common name.
+   *
+   * Invariant: a common name from a CA of --tls-client-ca counts only for a principal whose login
+   * is `certificate`. Such a CA also serves others, whose names may equal a principal's by chance.
+   */
+  private certified({ certificateName, certificateUris, isOfClientCa }: Credential): string {
     const binding = certificateUris ? this.bindings.ofUris(certificateUris) : undefined;
-    return binding?.principal ?? certificateName ?? '';
+    if (binding !== undefined) return binding.principal;
+    const name = certificateName ?? '';
+    return !isOfClientCa || this.table.get('principal', name)?.login === 'certificate' ? name : '';
   }
 
   private admitted(name: string, login: 'token' | 'certificate'): Identity {

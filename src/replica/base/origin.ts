@@ -8,6 +8,8 @@ export interface Origin {
   readonly certificateName: string | null;
   /** The URI names of that certificate, separated by spaces; absent for none. */
   readonly certificateUris?: string | undefined;
+  /** True if a CA of --tls-client-ca has issued it, so that others choose its common name. */
+  readonly isOfClientCa?: boolean | undefined;
   /** Why its certificate was not accepted, for the log. Such a caller must present a token. */
   readonly certificateFault?: string;
   /** True when a verified node certificate proved that the peer is a member of this cluster. */

@@ -11,8 +11,9 @@ export interface Credential {
   /** Present if the token has the form of a JSON Web Token. */
   readonly signed?: SignedToken | undefined;
   readonly certificateName: string | null;
-  /** As in Origin. */
+  /** These two are as in Origin. */
   readonly certificateUris?: string | undefined;
+  readonly isOfClientCa?: boolean | undefined;
   /** The address of an HTTP caller, where the audit stream needs it. */
   readonly address?: string | undefined;
   /** True for a member's own requests. */

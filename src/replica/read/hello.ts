@@ -29,7 +29,7 @@ import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
 function credentialOf(state: ReadContext, { connection, query }: PendingRead): Credential {
-  const { isMember, isRelayed, certificateName, certificateUris } = connection.origin;
+  const { isMember, isRelayed, certificateName, certificateUris, isOfClientCa } = connection.origin;
   assert(!isMember || isRelayed !== true, 'a relay never lends the rights of its follower');
   const forwarded = (text: Uint8Array): string | undefined =>
     (isMember && decodeText(text)) || undefined;
@@ -41,6 +41,7 @@ function credentialOf(state: ReadContext, { connection, query }: PendingRead): C
     signed,
     certificateName: forwarded(query.certificate) ?? certificateName,
     certificateUris: forwarded(query.certificateUris) ?? certificateUris,
+    isOfClientCa,
     address: forwarded(query.callerAddress),
     isNode: isMember && query.asNode,
   };

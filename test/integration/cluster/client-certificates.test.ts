@@ -67,6 +67,7 @@ t.test('a certificate can do exactly what its principal can', async (t) => {
     revoked,
     unbound: workload('administrator2'),
     'for tokens only': openssl.client('root', { by: mesh }),
+    'the name of a principal with any login': openssl.client('administrator', { by: mesh }),
     'a node of the client CA': openssl.node({ by: mesh }),
   };
   const matrix = new Matrix(cluster, operator.http);
@@ -82,6 +83,24 @@ t.test('a certificate can do exactly what its principal can', async (t) => {
   ]);
   t.strictSame(matrix.holes, []);
   t.match(cluster.output(1), 'a CA of --tls-client-ca cannot vouch for a node');
+});
+
+t.test('a common name of the client CA needs the login certificate, at every node', async (t) => {
+  await operator.change('/v1/auth/principals/billing', {});
+  await operator.applied();
+  const [foreign, ours] = [mesh, own].map((by) => pemOf(openssl.client('billing', { by }), by));
+  const statusesAs = (pem: Pem) =>
+    Promise.all(
+      [1, 2, 3].map(async (id) => {
+        const base = cluster.httpUrl(id).replace('http', 'https');
+        return (await ask(`${base}/v1/auth/whoami`, pem)).status;
+      }),
+    );
+  t.strictSame(await statusesAs({ ...ours!, ca: company.cert }), [200, 200, 200]);
+  t.strictSame(await statusesAs(foreign!), [401, 401, 401]);
+  await operator.change('/v1/auth/principals/billing', { login: 'certificate' });
+  await operator.applied();
+  t.strictSame(await statusesAs(foreign!), [200, 200, 200]);
 });
 
 t.test('a revocation ends open connections, and a new certificate keeps the lease', async (t) => {
