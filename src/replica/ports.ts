@@ -4,7 +4,7 @@
  */
 
 import type { LockMachine } from '../core/locks/lock-machine.js';
-import type { HardState } from '../core/raft/effects.js';
+import type { HardState, Loss } from '../core/raft/effects.js';
 import type { Entry, Message } from '../core/raft/message.js';
 import type { AuditRow } from '../wire/client/audit.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
@@ -263,4 +263,12 @@ export interface RelayLink {
   start(): void;
   /** Closes the leader's side, and after start() the client's too. Idempotent. */
   end(): void;
+}
+
+/** Remembers across restarts that this node lacks entries which it has acknowledged. */
+export interface LossPort {
+  /** As of the start. */
+  readonly stored: Loss | undefined;
+  /** The record is durable when this returns, unless the disk refuses it. */
+  store(loss: Loss): void;
 }

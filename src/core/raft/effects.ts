@@ -18,6 +18,12 @@ export interface HardState {
   readonly votedFor: number;
 }
 
+/** A committed index that a node has acknowledged and lost, and the term that showed it. */
+export interface Loss {
+  readonly index: number;
+  readonly term: number;
+}
+
 /** A follower needs entries that memory no longer holds: the log thread reads them. */
 export interface LogReadRequest {
   readonly peer: number;
@@ -42,6 +48,8 @@ export class Effects {
   readonly entries: Entry[] = [];
   /** Set when term or vote changed since the last turn. */
   hardState: HardState | null = null;
+  /** Set when the loss has changed. It is stored before any message of this turn is sent. */
+  loss: Loss | null = null;
   commitIndex = 0;
   readonly readStates: ReadState[] = [];
   /** Contexts of read rounds that will never be confirmed: the role or the leader changed. */
@@ -66,6 +74,7 @@ export class Effects {
     this.truncateFrom = 0;
     emptyList(this.entries);
     this.hardState = null;
+    this.loss = null;
     emptyList(this.readStates);
     emptyList(this.readsAborted);
     emptyList(this.logReads);

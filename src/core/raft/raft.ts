@@ -7,7 +7,7 @@
 import { assert } from '../../collections/assert.js';
 import { Prng } from '../../collections/prng.js';
 import { MEMBERS_MAX } from '../../limits.js';
-import { type Effects, type HardState, Role } from './effects.js';
+import { type Effects, type HardState, type Loss, Role } from './effects.js';
 import {
   becomeFollower,
   campaign,
@@ -80,6 +80,8 @@ export interface RaftOptions {
   readonly seed: number;
   readonly timers?: RaftTimers | undefined;
   readonly hardState: HardState;
+  /** The last `effects.loss` before the restart, if there was one. */
+  readonly loss?: Loss | undefined;
   /** A commit index that was known before the restart, at most lastIndex; 0 when none was. */
   readonly commitIndex: number;
   /** The index and term before the first entry: 0, 0 without a snapshot. */
@@ -115,6 +117,8 @@ export class Raft {
       term,
       votedFor,
     );
+    this.state.lostIndex = options.loss?.index ?? 0;
+    this.state.lostTerm = options.loss?.term ?? 0;
     for (const entry of options.membershipEntries) noteAppended(this.state, entry);
     if (isBehindBase) saveHardState(this.state);
     assert(options.commitIndex <= log.lastIndex, 'commit hint: not past the end of the log');

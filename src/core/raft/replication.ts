@@ -180,16 +180,21 @@ function handleMatch(state: RaftState, progress: Progress, matchIndex: number): 
   sendAppends(state, progress);
 }
 
+function noteLoss(state: RaftState, index: number): void {
+  if (index <= state.lostIndex && state.term === state.lostTerm) return;
+  state.lostIndex = Math.max(state.lostIndex, index);
+  state.lostTerm = state.term;
+  state.effects.loss = { index: state.lostIndex, term: state.lostTerm };
+}
+
 /** Follower: learns the commit index and confirms the read round. */
 export function handleHeartbeat(state: RaftState, message: Message): void {
   const reply = newMessage(state, MessageKind.HeartbeatReply, message.from);
   // The leader caps `commit` at what this node has acknowledged. A shorter log is an old copy,
   // whose last entries may have been replaced since.
   reply.reject = message.commit > state.log.lastIndex;
-  if (reply.reject) {
-    state.lostIndex = Math.max(state.lostIndex, message.commit);
-    state.lostTerm = state.term;
-  } else advanceCommit(state, message.commit);
+  if (reply.reject) noteLoss(state, message.commit);
+  else advanceCommit(state, message.commit);
   reply.context = message.context;
   sendNow(state, reply);
 }

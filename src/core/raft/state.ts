@@ -63,7 +63,8 @@ export class RaftState {
   commitIndex: number;
   /**
    * The highest committed index that this node has acknowledged and was then found to lack, as
-   * after its disk was reverted; else 0. Invariant: it votes for no log that may lack it.
+   * after its disk was reverted; else 0. Invariant: it votes for no log that may lack it, also
+   * after a restart.
    *
    * For example, A and B have committed entry 5, and B is put back to entry 2. If A fails, B's vote
    * could elect C, which has only entry 4. The grant in entry 5 would then be made a second time.

@@ -186,3 +186,19 @@ t.test('a leader that only a reverted node follows says so, and its restart help
   site.cluster.start(leader);
   t.ok(site.grants());
 });
+
+t.test('a reverted node that restarts still helps to elect no shorter log', async (t) => {
+  const { site, leader, first, second } = three(t);
+  site.impair(second, 'down');
+  site.impair(first, 'reverted');
+  site.pass(2);
+  for (const node of [leader, first]) site.cluster.crash(node);
+  for (const node of [first, second]) site.cluster.start(node);
+  site.pass(10);
+  t.equal(first.replica!.health().hasLostEntries, true);
+  t.equal(site.cluster.serving()?.nodeId, undefined, 'both lack committed entries');
+  site.cluster.start(leader);
+  t.ok(site.grants(10));
+  site.pass(1);
+  t.equal(first.replica!.health().hasLostEntries, false);
+});
