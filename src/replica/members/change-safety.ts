@@ -5,6 +5,7 @@
  * proposed after the request came, and either that majority is sound or the change is a repair. For
  * example, the disk of node 2 hangs, and an operator removes node 3 by mistake. Node 2 still
  * answers heartbeats, but the removal could never commit, and no later change would be possible.
+ * A learner is promoted only if it has stored that entry itself.
  */
 import { MembersAction } from '../../schema/events.js';
 import {
@@ -15,6 +16,7 @@ import {
   impairmentOf,
   majoritySize,
   type NodeCounters,
+  quorumsOf,
   soundMajorities,
 } from '../../views/tolerance.js';
 import type { MemberQuery } from '../../wire/client/member-query.js';
@@ -30,6 +32,16 @@ function among<Node extends NodeCounters>(nodes: readonly Node[], ids: readonly 
   return nodes.filter(({ nodeId }) => ids.includes(nodeId));
 }
 
+/** Whether a majority of these voters stores entries without delay, whatever space it has. */
+function isQuick(heard: readonly NodeCounters[], voters: readonly number[]): boolean {
+  return quorumsOf(among(heard, voters), voters.length, true).length > 0;
+}
+
+/** A learner is promoted only if it is among the nodes that meet a condition. */
+function hasPromoted(nodes: readonly NodeCounters[], { action, nodeId }: Change): boolean {
+  return action !== MembersAction.Promoted || among(nodes, [nodeId]).length > 0;
+}
+
 /**
  * A repair takes nothing away: it removes a node that is no help, or promotes a sound one. A short
  * stall does not make a voter dispensable, and a leader that has just stepped down is behind too.
@@ -42,14 +54,18 @@ function isRepair(heard: readonly NodeCounters[], change: Change, hasWaited: boo
   if (action === MembersAction.Removed) {
     if (node === undefined || !before.includes(nodeId)) return true;
     const { stalled, disk_slow, disk_lasting, disk_low, lost_entries } = node.counters;
-    return Boolean(disk_low || lost_entries || (disk_slow ? disk_lasting : stalled && hasWaited));
+    if (lost_entries || (disk_slow ? disk_lasting : stalled && hasWaited)) return true;
+    // A node that is low on space still stores entries and renewals at full speed.
+    return Boolean(disk_low) && (isQuick(heard, after) || !isQuick(heard, before));
   }
   const isSound = node !== undefined && impairmentOf(node) === undefined;
   const links = brokenLinks(among(heard, after));
   return isSound && !links.some(({ from, to }) => from === nodeId || to === nodeId);
 }
 
-function carriesOn(nodes: readonly NodeCounters[], { after }: Change, repairs: boolean): boolean {
+function carriesOn(nodes: readonly NodeCounters[], change: Change, repairs: boolean): boolean {
+  if (!hasPromoted(nodes, change)) return false;
+  const { after } = change;
   const running = among(nodes, after);
   if (repairs && canCommit(running, after.length)) return true;
   return soundMajorities(running, after.length).length > 0;
@@ -88,9 +104,15 @@ export function judgeChange(
 /** Why a change is refused. */
 export function explainRefusal(
   heard: readonly HeardMember[],
-  { after }: Change,
+  change: Change,
   probeIndex: number,
 ): string {
+  const { nodeId: learner, after } = change;
+  const storing = heard.filter(({ storedIndex }) => storedIndex >= probeIndex);
+  if (!hasPromoted(storing, change)) {
+    const fault = hasPromoted(heard, change) ? 'stores no entries in time' : 'does not answer';
+    return `node ${learner} ${fault}: check that it runs at its address, and has caught up`;
+  }
   const running = among(heard, after);
   const wanted = majoritySize(after.length);
   const silent = after

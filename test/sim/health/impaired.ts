@@ -105,7 +105,8 @@ export class Impaired {
     }
   }
 
-  private send(request: readonly unknown[], seconds: number): Reply | undefined {
+  /** One attempt. */
+  send(request: readonly unknown[], seconds: number): Reply | undefined {
     const client = new SimClient(this.cluster, 1);
     const leader = this.cluster.serving();
     if (leader === undefined) return undefined;

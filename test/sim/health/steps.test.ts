@@ -12,6 +12,7 @@ const SEEDS = sized(60, 1_000);
 const STEPS = ['stop', 'remove', 'remove', 'add', 'promote'] as const;
 /** With these, a node stores entries sooner or later. */
 const STORING: readonly (Kind | undefined)[] = [undefined, 'slow', 'low'];
+const QUICK: readonly (Kind | undefined)[] = [undefined, 'low'];
 
 function build(seed: number, size: number) {
   const site = new Impaired(seed, size);
@@ -100,7 +101,11 @@ function trySeed(seed: number, size: number): { outcome: string; faults: string[
   const left = voters.filter((each) => each !== node);
   const storing = left.filter((each) => STORING.includes(kinds.get(each)));
   const hasLinks = ![...kinds.values()].includes('link');
-  const isRepair = step === 'remove' && kinds.has(node) && storing.length * 2 > left.length;
+  const isQuick = (nodes: readonly SimNode[]): boolean =>
+    2 * nodes.filter((each) => QUICK.includes(kinds.get(each))).length > nodes.length;
+  const isNeeded = kinds.get(node) === 'low' && isQuick(voters) && !isQuick(left);
+  const isRepair =
+    step === 'remove' && kinds.has(node) && !isNeeded && storing.length * 2 > left.length;
   const isDue =
     kinds.size === 0 || (step === 'add' ? wasGranting : isRepair && hasLinks && quorums);
   const inTime = storing.filter((each) => kinds.get(each) !== 'slow' || !needsSnapshot(site, each));
