@@ -104,6 +104,32 @@ for (const [name, { create, grants, remove }] of Object.entries(REMOVALS)) {
     for (const { config } of shards.all) t.strictSame(config, expected);
   });
 
+  t.test(`a restored shard does not pass on a retry of a ${name}'s old removal`, async (t) => {
+    const { shards, main, s1 } = linked();
+    created(main);
+    shards.pass();
+    const backup = s1.backUp();
+    for (const step of [removed, createdAgain]) step(main);
+    const isJournaled = (): boolean =>
+      [...main.machine.access.all('change').values()].some(({ change }) =>
+        change.writes.some(([, value]) => value === null),
+      );
+    for (let count = 0; count < 1_000 && isJournaled(); count += 1) {
+      main.change(Commands.SettingsSet, { changes: `idleLocksMax=${count}` });
+      if (count % 50 === 0) shards.pass(1_000);
+    }
+    t.notOk(isJournaled(), 'the removal has left the journal, but its request is remembered');
+    const { idleLocksMax } = main.machine.settings;
+    const expected = main.config;
+    const [, restored] = shards.restore({ 1: backup }, (shard) => {
+      for (const step of [secure, created]) step(shard);
+      shard.change(Commands.SettingsSet, { changes: `idleLocksMax=${idleLocksMax}` });
+    });
+    for (const step of [removed, createdAgain]) step(restored!);
+    shards.pass();
+    for (const { config } of shards.all) t.strictSame(config, expected);
+  });
+
   t.test(`a ${name}'s removal that only a backup has ends all references`, async (t) => {
     for (const isCreatedAgain of [false, true]) {
       const { shards, main, s1 } = linked();
