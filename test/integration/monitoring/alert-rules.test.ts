@@ -64,6 +64,7 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
     ...stands('holdfast_quorum_round_trip_seconds{instance="1",pod="2"}', 0.001, 0.001),
   ],
   HoldfastEntriesLost: stands('holdfast_lost_entries', 0, 1),
+  HoldfastIssuerKeysStale: stands('holdfast_jwt_keys_age_seconds', 300, 4_000),
   HoldfastNothingGranted: stands('holdfast_restore_grace_seconds', 0, 3_000),
   HoldfastStateNearBound: [
     ...stands('holdfast_state_bytes', 70, 90),

@@ -83,7 +83,7 @@ async function nodeText(): Promise<string> {
     version: '1.2.3',
     encryption: null,
     hasZoneMajority: true,
-    workloads: { refused: new Map([['expired', 1]]), warnings: [] },
+    workloads: { refused: new Map([['expired', 1]]), warnings: [], keysAgeMs: 0 },
     notesDropped: 0,
     relays: { openCount: 2, openedTotal: 5 },
     filesMax: 65_536,

@@ -4,11 +4,13 @@ import t from 'tap';
 import { type BindingRecord, bindingName } from '../../../src/core/locks/access/records.js';
 import { readKeySet } from '../../../src/net/key-set.js';
 import { Bindings } from '../../../src/replica/access/bindings.js';
+import type { IssuerKeys } from '../../../src/server/security/workloads/issuer-keys.js';
 import { RemoteKeys, urlFault } from '../../../src/server/security/workloads/remote-keys.js';
 import { WorkloadTokens } from '../../../src/server/security/workloads/workload-tokens.js';
 import { serveKeys, TERMS, TestIssuer } from '../../cluster/harness/issuer.js';
 
 const NOW_S = 1_800_000_000;
+const HOUR_MS = 3_600_000;
 const issuer = new TestIssuer();
 
 function verifierOf({ jwks }: { jwks: string }) {
@@ -86,7 +88,7 @@ t.test('a bad answer replaces no stored key, and a redirect is not followed', as
   ] as const;
   for (const [status, body, fault] of answers) {
     Object.assign(provider, { status, body });
-    const source = new RemoteKeys(provider.url, file, String);
+    const source = new RemoteKeys(provider.url, file, String, Date.now);
     await source.refresh();
     t.match(source.fault, fault);
     t.equal(source.keys[0]?.jwk.kid, issuer.kid);
@@ -101,13 +103,13 @@ t.test(
     const file = `${t.testdir()}/keys.json`;
     for (const keys of [[], [{ ...issuer.jwk, use: 'x509-svid' }]]) {
       provider.body = issuer.jwks;
-      await new RemoteKeys(provider.url, file, String).refresh();
+      await new RemoteKeys(provider.url, file, String, Date.now).refresh();
       provider.body = JSON.stringify({ keys });
       let changes = 0;
-      const source = new RemoteKeys(provider.url, file, () => ++changes);
+      const source = new RemoteKeys(provider.url, file, () => ++changes, Date.now);
       await source.refresh();
       t.strictSame([source.keys, source.fault, source.isWithdrawn, changes], [[], '', true, 1]);
-      t.strictSame(new RemoteKeys(provider.url, file, String).keys, []);
+      t.strictSame(new RemoteKeys(provider.url, file, String, Date.now).keys, []);
     }
   },
 );
@@ -148,4 +150,31 @@ t.test('an exact binding wins, and then the longest prefix', async (t) => {
     ['a:c s://a', 's://ab'].map((uris) => bindings.ofUris(uris)?.principal ?? ''),
     ['uri', ''],
   );
+});
+
+t.test('keys that cannot be fetched stay in use, and their age survives a restart', async (t) => {
+  const provider = await serveKeys(t, issuer.jwks);
+  const issuers = new Map([['test', { ...TERMS, jwks: '', jwksUrl: provider.url }]]);
+  const dataDirectory = t.testdir();
+  let nowMs = NOW_S * 1_000;
+  const start = () => {
+    const options = { dataDirectory, issuers: () => issuers, unixMs: () => nowMs };
+    const verifier = new WorkloadTokens({ ...options, onKeysChanged: String });
+    t.teardown(() => verifier.close());
+    const keys: IssuerKeys = Reflect.get(verifier, 'keys');
+    return { verifier, fetch: () => keys.of(issuers.get('test')!).refresh!() };
+  };
+  await start().fetch();
+  nowMs += HOUR_MS;
+  await start().fetch();
+  provider.status = 500;
+  nowMs += 48 * HOUR_MS;
+  const { verifier, fetch } = start();
+  await fetch();
+  t.equal(verifier.keysAgeMs, 48 * HOUR_MS, 'counted from the last good fetch');
+  t.strictSame(verifier.statusOf(issuers.get('test')!).keyIds, [issuer.kid]);
+  provider.status = 200;
+  const again = start();
+  await again.fetch();
+  t.equal(again.verifier.keysAgeMs, 0);
 });

@@ -498,6 +498,16 @@ groups:
         annotations:
           summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A certificate in a node's chain has under 2 days, and a tenth of its life, left."
           runbook: docs/operations/runbooks.md#a-certificate-expires
+      - alert: HoldfastIssuerKeysStale
+        expr: >-
+          (holdfast_jwt_keys_age_seconds > 3600)
+          * on (cluster, instance) group_left (shard) holdfast:node_shard
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.shard }}Shard {{ . }}: {{ end }}A node accepts tokens by keys that it could not fetch for an hour."
+          runbook: docs/operations/runbooks.md#keys-of-an-issuer-are-stale
       - alert: HoldfastCertificateReloadFails
         expr: >-
           (increase(holdfast_tls_reloads_total{outcome="failed"}[15m]) > 0)

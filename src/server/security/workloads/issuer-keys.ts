@@ -9,7 +9,8 @@ export interface KeySource {
   readonly keys: readonly PublicKey[];
   readonly fault: string;
   readonly isWithdrawn?: boolean;
-  /** Absent for keys that are in the record. */
+  /** These two are absent for keys that are in the record. */
+  readonly confirmedAtMs?: number;
   refresh?(): Promise<void>;
 }
 
@@ -26,6 +27,7 @@ export class IssuerKeys {
     private readonly dataDirectory: string,
     /** The keys at a URL have changed. */
     private readonly onChange: () => void,
+    private readonly unixMs: () => number,
   ) {}
 
   of(issuer: IssuerRecord): KeySource {
@@ -54,7 +56,7 @@ export class IssuerKeys {
     if (known !== undefined) return known;
     const name = `${hashToken(url).toString('hex', 0, 16)}.json`;
     const file = path.join(this.dataDirectory, 'issuer-keys', name);
-    const source = new RemoteKeys(decoded(url), file, this.onChange);
+    const source = new RemoteKeys(decoded(url), file, this.onChange, this.unixMs);
     this.remote.set(url, source);
     return source;
   }

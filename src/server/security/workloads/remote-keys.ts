@@ -48,6 +48,8 @@ export class RemoteKeys {
   fault = '';
   /** True if the last good answer had no usable key. */
   isWithdrawn = false;
+  /** The wall clock at which the provider last confirmed `keys`. The file's time keeps it. */
+  confirmedAtMs: number;
   private stored: string;
   private startedAtMs = Number.NEGATIVE_INFINITY;
   private fetching: Promise<void> | null = null;
@@ -58,9 +60,11 @@ export class RemoteKeys {
     private readonly url: string,
     private readonly file: string,
     private readonly onChange: () => void,
+    private readonly unixMs: () => number,
   ) {
     this.keys = storedKeys(file);
     this.stored = keySetText(this.keys);
+    this.confirmedAtMs = this.keys.length === 0 ? unixMs() : fs.statSync(file).mtimeMs;
   }
 
   refreshIfDue(): void {
@@ -92,9 +96,13 @@ export class RemoteKeys {
     try {
       const before = keySetText(this.keys);
       this.keys = await fetchKeys(this.url, request.signal);
+      this.confirmedAtMs = this.unixMs();
       this.isWithdrawn = this.keys.length === 0;
       if (keySetText(this.keys) !== before) this.onChange();
       await this.store(keySetText(this.keys));
+      // Without keys there may be no file, and a wrong time only makes them look older.
+      const time = new Date(this.confirmedAtMs);
+      await fs.promises.utimes(this.file, time, time).catch(() => undefined);
       this.fault = '';
     } catch (error) {
       this.fault = (error as Error).message;

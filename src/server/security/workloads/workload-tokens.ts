@@ -1,5 +1,6 @@
 /** Verifies the JSON Web Tokens that callers present, within bounds, and remembers valid ones. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { MS_PER_S } from '../../../collections/units.js';
 import type { IssuerRecord } from '../../../core/locks/access/records.js';
 import { CREDENTIAL_BYTES_MAX } from '../../../limits.js';
 import { type PublicKey, readKeySet } from '../../../net/key-set.js';
@@ -49,10 +50,11 @@ export class WorkloadTokens implements TokenVerifier {
   private readonly waiting = { keys: 0, signatures: 0 };
 
   constructor(private readonly options: WorkloadOptions) {
-    this.keys = new IssuerKeys(options.dataDirectory, () => {
+    const onChange = (): void => {
       this.remembered = new Map();
       options.onKeysChanged();
-    });
+    };
+    this.keys = new IssuerKeys(options.dataDirectory, onChange, () => options.unixMs());
   }
 
   check(token: Uint8Array, hash: string): SignedToken | undefined {
@@ -107,6 +109,16 @@ export class WorkloadTokens implements TokenVerifier {
     });
   }
 
+  /** The age of the oldest fetched keys that are in use; 0 without any. They never expire. */
+  get keysAgeMs(): number {
+    const nowMs = this.options.unixMs();
+    const ages = [...this.options.issuers().values()].map((issuer) => {
+      const { keys, confirmedAtMs = nowMs } = this.keys.of(issuer);
+      return keys.length === 0 ? 0 : nowMs - confirmedAtMs;
+    });
+    return Math.max(0, ...ages);
+  }
+
   /** Call it every second. */
   refreshKeys(): void {
     this.keys.follow(this.options.issuers().values());
@@ -153,7 +165,7 @@ export class WorkloadTokens implements TokenVerifier {
   }
 }
 
-export type WorkloadReadings = Pick<WorkloadTokens, 'refused' | 'warnings'>;
+export type WorkloadReadings = Pick<WorkloadTokens, 'refused' | 'warnings' | 'keysAgeMs'>;
 
 export const WORKLOAD_METRICS: readonly Family<WorkloadReadings>[] = [
   counter(
@@ -165,5 +177,10 @@ export const WORKLOAD_METRICS: readonly Family<WorkloadReadings>[] = [
     'holdfast_jwt_issuers_failing',
     'Issuers from which this node’s last fetch got no usable key.',
     ({ warnings }) => warnings.length,
+  ),
+  gauge(
+    'holdfast_jwt_keys_age_seconds',
+    'Time since a provider last confirmed the fetched keys in use; the longest of all issuers.',
+    ({ keysAgeMs }) => Math.floor(keysAgeMs / MS_PER_S),
   ),
 ];
