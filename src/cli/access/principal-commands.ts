@@ -9,6 +9,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { CliError } from '../../ops/terminal/exit-codes.js';
 import { anyText, oneOf, optional, repeated } from '../../ops/terminal/flag-rows.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import {
   asCreation,
@@ -47,6 +48,10 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
     if (mustBeNew && known !== undefined && !(await isRepeat())) {
       const command = holdfastCommand('auth principal set', name);
       throw new CliError('PRINCIPAL_EXISTS', `${name} exists; change it with ${command}`);
+    }
+    if (!mustBeNew && known === undefined) {
+      const command = holdfastCommand('auth principal add', name);
+      throw new OptionError('NAME', `there is no principal ${name}; create it with ${command}`);
     }
     const setting = client.auth.setPrincipal(name, change, why);
     const made = await (known ? setting : setting.catch(asCreation));
@@ -111,8 +116,9 @@ export const principalCommands: readonly CommandSpec[] = [
     summary: 'create a principal',
     details:
       'It logs in with a token from `auth token create`, or with a client certificate whose ' +
-      'common name is NAME. The role admin is built in; `auth role grant` creates others. Exits ' +
-      'with 1 if the principal exists.',
+      'common name is NAME. If a CA of --tls-client-ca issues that certificate, give --login ' +
+      'certificate. The role admin is built in; `auth role grant` creates others. Exits with 1 ' +
+      'if the principal exists.',
     arguments: [NAME],
     options: OPTIONS,
     examples: [
@@ -124,8 +130,9 @@ export const principalCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'principal', 'set'],
     scope: 'all',
-    summary: 'change a principal’s roles, tenant or login, and create it if it does not exist',
-    details: '--role replaces all its roles. What is not named stays as it is.',
+    summary: 'change a principal’s roles, tenant or login',
+    details:
+      'The principal must exist. --role replaces all its roles. What is not named stays as it is.',
     arguments: [NAME],
     options: OPTIONS,
     examples: [{ args: 'auth principal set worker --role jobs,reader', description: 'two roles' }],

@@ -67,7 +67,7 @@ const PRINCIPALS: Listed<Principal> = {
     usageColumn('Waits', 'waits'),
     usageColumn('Sessions', 'sessions'),
   ],
-  empty: html`There are no principals. Add one with <code>holdfast auth principal set</code>.`,
+  empty: html`There are no principals. Add one with <code>holdfast auth principal add</code>.`,
 };
 
 const ROLES: Listed<Role> = {
