@@ -58,7 +58,7 @@ export class Secured {
     if (!this.security.hasTlsAndAuth) return;
     const client = await connect({ endpoints: cluster.endpoints, ...cluster.credentials });
     const { auth, quotas } = client;
-    await auth.grant('load', { verbs: ['lock', 'watch'], prefix: 'load' }, WHY);
+    await auth.grant('load', { verbs: ['lock', 'watch'], prefix: 'load', wide: true }, WHY);
     await auth.setPrincipal('load', { roles: ['load'], tenant: 'bench' }, WHY);
     await quotas.set({ scope: 'tenant', subject: 'bench' }, QUOTA, WHY);
     await auth.setPrincipal('root', { roles: ['admin'] }, WHY);

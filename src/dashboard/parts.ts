@@ -21,10 +21,10 @@ export function UserText({ text }: { text: string }) {
   return html`<bdi>${parts.map((part, at) => (at === 0 ? part : [html`<wbr />`, part]))}</bdi>`;
 }
 
-/** The locks under a prefix, such as `jobs/*`. */
+/** The locks under a prefix, such as `jobs/…`. */
 export function PrefixText({ prefix }: { prefix: string }) {
   if (prefix === '') return html`<span>all locks</span>`;
-  return html`<span><${UserText} text=${prefix} /><span class="quiet">*</span></span>`;
+  return html`<span><${UserText} text=${prefix} /><span class="quiet">…</span></span>`;
 }
 
 export function LockLink({ name, href }: { name: string; href?: string }) {

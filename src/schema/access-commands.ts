@@ -53,7 +53,7 @@ export const TOKEN_HASH = needed(
   { min: TOKEN_HASH_BYTES, max: TOKEN_HASH_BYTES, json: null },
 );
 const ROLE = subject('role', 'the name of the role');
-const RULE_PREFIX = optional('rule_prefix', 'text', 'a prefix of lock names; default: every lock', {
+const RULE_PREFIX = optional('rule_prefix', 'text', 'a prefix of lock names; none for every lock', {
   max: NAME_BYTES_MAX,
   ...shownAs('prefix'),
 });

@@ -17,7 +17,7 @@ export async function createTenant(
 ) {
   const principal = `app-${randomUUID()}`;
   const why = { ...WHY, ...PATIENT };
-  await auth.grant(principal, { verbs, prefix }, why);
+  await auth.grant(principal, { verbs, prefix, wide: true }, why);
   await auth.setPrincipal(principal, { roles: [principal], tenant: principal }, why);
   const directory = path.join(main.directory, principal);
   const pem = writePem(directory, await TestCa.read(main.certsDirectory).client(principal));

@@ -111,7 +111,10 @@ t.test('a disabled prefix refuses new acquires, and says by which rule', async (
   const lock = await runCli(t, ['lock', 'ops/new', '--', 'true'], environment);
   t.equal(lock.status, 75, lock.err);
   const shown = await run(['get', 'ops/new']);
-  t.match(shown.out, /disabled {2}since revision \d+ \(ops\/\*\) by ops@bastion: ticket 812/);
+  t.match(
+    shown.out,
+    /disabled {2}since revision \d+ \(names that start with ops\/\) by ops@bastion: ticket 812/,
+  );
   matchExactly(t, await told('disabled'), { name: 'ops/', place: 1, revision });
 });
 

@@ -49,7 +49,11 @@ export class Operator {
       return (await cluster.status(await cluster.leader())).featureLevel === FEATURE_LEVEL_MAX;
     });
     await using open = await connect({ endpoints, tls: { ca: soak.ca } });
-    await open.auth.grant(CALLER, { verbs: ['read', 'list', 'watch', 'lock', 'metrics'] }, WHY);
+    await open.auth.grant(
+      CALLER,
+      { verbs: ['read', 'list', 'watch', 'lock', 'metrics'], wide: true },
+      WHY,
+    );
     await open.auth.setPrincipal(CALLER, { roles: [CALLER] }, WHY);
     await open.auth.setPrincipal('root', { roles: ['admin'] }, WHY);
     const { token } = await open.auth.createToken('root', {}, WHY);

@@ -6,9 +6,10 @@ import {
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
-import { anyText, optional } from '../../ops/terminal/flag-rows.js';
+import { anyText, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { GRANTABLE_VERBS, VERB_ROWS } from '../../schema/verbs.js';
+import { prefixCell, prefixText } from '../../views/prefix-text.js';
 import {
   CHANGE_OPTIONS,
   changing,
@@ -19,9 +20,9 @@ import {
   splitNames,
 } from './access-command.js';
 
-/** The locks of a rule, as `jobs/*`, and its verbs. */
+/** The prefix of a rule, and its verbs. */
 export function ruleCells({ prefix, verbs }: Rule): string[] {
-  return [`${prefix}*`, verbs.join()];
+  return [prefixCell(prefix), verbs.join()];
 }
 
 /** `verbs` is undefined if none are given. */
@@ -32,7 +33,7 @@ function readRule(input: CommandInput): { role: string; verbs?: Verb[]; prefix: 
 }
 
 function describeRule(verbs: readonly string[] | undefined, prefix: string): string {
-  const where = prefix === '' ? 'everywhere' : `on names that start with ${prefix}`;
+  const where = prefix === '' ? 'everywhere' : `on ${prefixText(prefix)}`;
   return `${verbs?.join(', ') ?? 'the verbs granted'} ${where}`;
 }
 
@@ -40,10 +41,8 @@ async function grant(input: CommandInput): Promise<number> {
   const { role, verbs = [], prefix } = readRule(input);
   if (verbs.length === 0) throw new OptionError('VERB', 'is required; see holdfast auth verbs');
   const change = await changing(input, (client, why) =>
-    client.auth.grant(role, { verbs, prefix }, why),
+    client.auth.grant(role, { verbs, prefix, wide: WIDE.read(input) }, why),
   );
-  if (prefix.endsWith('*'))
-    input.output.note('a prefix is not a pattern: its * is part of the name');
   const done = `role ${role} has ${describeRule(verbs, prefix)}`;
   return printChange(input, change, { role, verbs, prefix }, done);
 }
@@ -67,7 +66,7 @@ async function list(input: CommandInput): Promise<number> {
     rules.length === 0 ? [[name, '-', '-']] : rules.map((rule) => [name, ...ruleCells(rule)]),
   );
   const json = roles.map(({ name, rules }) => ({ role: name, rules }));
-  return printList(input, 'roles', json, [['role', 'names', 'verbs'], ...rows]);
+  return printList(input, 'roles', json, [['role', 'prefix', 'verbs'], ...rows]);
 }
 
 async function listVerbs(input: CommandInput): Promise<number> {
@@ -95,20 +94,23 @@ const PREFIX: OptionSpec = optional(
   'prefix',
   anyText('PREFIX'),
   'the locks whose names start with it',
-  'every lock',
 );
+const WIDE = toggle('wide', 'allow no prefix, or one with a * or without a final separator');
 
 export const roleCommands: readonly CommandSpec[] = [
   {
     path: ['auth', 'role', 'grant'],
     scope: 'all',
     summary: 'add verbs under a prefix to a role, which is created if it does not exist',
-    details: 'A verb that concerns the whole cluster, such as status, takes no prefix.',
+    details:
+      'A verb on locks needs a prefix that ends with a separator, because jobs also covers ' +
+      'jobs-finance/. A verb that concerns the whole cluster, such as status, takes no prefix.',
     arguments: [ROLE, { ...VERBS, isRequired: true }],
-    options: [PREFIX, ...CHANGE_OPTIONS],
+    options: [PREFIX, WIDE, ...CHANGE_OPTIONS],
     examples: [
       { args: 'auth role grant jobs lock list watch --prefix jobs/', description: 'a service' },
       { args: 'auth role grant monitor status metrics', description: 'a role for Prometheus' },
+      { args: 'auth role grant reader list --wide', description: 'every lock' },
     ],
     run: grant,
   },

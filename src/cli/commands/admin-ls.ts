@@ -25,6 +25,7 @@ import { formatTable } from '../../ops/terminal/output.js';
 import { liveShards, type ShardRecord, shardName } from '../../schema/shards/layout.js';
 import type { Json } from '../../views/event-json.js';
 import { inventoryRowsOf } from '../../views/inventory-json.js';
+import { prefixText } from '../../views/prefix-text.js';
 import {
   INVENTORY_KINDS,
   type InventoryKind,
@@ -86,7 +87,7 @@ const COLUMNS: Readonly<Record<InventoryKind, Readonly<Record<string, Cell>>>> =
   },
   watches: {
     ...CALLER,
-    name: (row) => `${row['name']}${row['is_prefix'] === true ? '*' : ''}`,
+    name: (row) => (row['is_prefix'] === true ? prefixText(`${row['name']}`) : `${row['name']}`),
     'next revision': plain('next_revision'),
     blocked: yesNo('blocked'),
   },

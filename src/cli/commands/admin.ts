@@ -26,10 +26,12 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { prefixText } from '../../views/prefix-text.js';
 import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { notePending } from '../access/access-command.js';
 import { ATTRIBUTION_OPTIONS, readAttribution } from '../attribution.js';
+import { LITERAL } from '../patterns.js';
 import { describeDelay, describeUse } from '../use-text.js';
 import { sharerLines } from './get.js';
 
@@ -196,9 +198,9 @@ function changeJson({ name = null, prefix = null }: Record<string, unknown>, cha
 async function disable(input: CommandInput): Promise<number> {
   const target = readRuleTarget(input);
   const change = await atLeader(input, (client, adminOptions) =>
-    client.admin.disable(target, adminOptions),
+    client.admin.disable({ ...target, literal: LITERAL.read(input) }, adminOptions),
   );
-  const which = target.name ?? `${target.prefix}*`;
+  const which = target.name ?? prefixText(target.prefix ?? '');
   const { name = null, ...prefix } = target;
   const back = holdfastCommand('admin enable', name, { ...prefix, reason: PLACEHOLDER });
   input.output.result({ ...changeJson({ ...target }, change), ...notePending(input, change) }, [
@@ -213,7 +215,7 @@ async function enable(input: CommandInput): Promise<number> {
   const change = await atLeader(input, (client, adminOptions) =>
     client.admin.enable(target, adminOptions),
   );
-  const which = target.name ?? `${target.prefix}*`;
+  const which = target.name ?? prefixText(target.prefix ?? '');
   const { revision } = change;
   const what = revision === 0 ? 'was not disabled' : `enabled since revision ${revision}`;
   const json = { ...changeJson({ ...target }, change), ...notePending(input, change) };
@@ -286,7 +288,7 @@ export const adminCommands: readonly CommandSpec[] = [
       'holder. At most 256 names and prefixes can be disabled; beyond that the command fails ' +
       'with LIMIT (exit code 75).',
     arguments: [NAME],
-    options: [PREFIX, ...ADMIN_OPTIONS, ...CLUSTER_OPTIONS],
+    options: [PREFIX, LITERAL, ...ADMIN_OPTIONS, ...CLUSTER_OPTIONS],
     examples: [
       {
         args: 'admin disable jobs/nightly --reason "restore of the database"',

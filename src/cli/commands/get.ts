@@ -21,9 +21,11 @@ import { OPTIONS } from '../../schema/rows/lease-options.js';
 import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
 import { callerText } from '../../views/claimant-text.js';
 import type { Json } from '../../views/event-json.js';
+import { prefixText } from '../../views/prefix-text.js';
 import { viewJson } from '../../views/row-json.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { describeGrace } from '../grace-text.js';
+import { LITERAL, refusePattern } from '../patterns.js';
 import { describeDelay, describeOptions, describeUse, shownLockJson } from '../use-text.js';
 
 const STALE_OPTION: OptionSpec = {
@@ -37,9 +39,8 @@ function metadataText(metadata: Uint8Array | null): string | null {
   return metadata === null || metadata.length === 0 ? null : decodeText(metadata);
 }
 
-/** A prefix rule is shown as `jobs/*`. */
 function disabledLine({ name, isPrefix, revision, actor, reason }: DisabledView): string {
-  const which = isPrefix ? ` (${name}*)` : '';
+  const which = isPrefix ? ` (${prefixText(name)})` : '';
   return `disabled  since revision ${revision}${which} by ${actor}: ${reason}`;
 }
 
@@ -170,6 +171,7 @@ function rowOf(lock: LockSummary): string[] {
 async function list(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const prefix = input.args[0] ?? '';
+  refusePattern(input, 'PREFIX', { prefix });
   const reading = { deadlineMs: options.timeoutMs, stale: input.flag('stale') };
   const { withOperator } = await loadClient();
   const count = await withOperator(options, 'node', (client) =>
@@ -214,7 +216,7 @@ export const listCommand: CommandSpec = {
     'More than 10,000 locks are printed as they arrive. If the command then fails, its output is ' +
     'incomplete, so check the exit code.',
   arguments: [{ name: 'PREFIX', summary: 'only names that start with it', isRequired: false }],
-  options: [STALE_OPTION, ...CLUSTER_OPTIONS],
+  options: [STALE_OPTION, LITERAL, ...CLUSTER_OPTIONS],
   examples: [
     { args: 'ls', description: 'every lock' },
     { args: 'ls jobs/', description: 'the locks whose names start with jobs/' },

@@ -11,6 +11,7 @@ import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
 import { reworded } from '../../ops/terminal/error-hints.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { prefixCell, prefixText } from '../../views/prefix-text.js';
 import {
   CHANGE_OPTIONS,
   changing,
@@ -19,6 +20,7 @@ import {
   printList,
   reading,
 } from '../access/access-command.js';
+import { LITERAL } from '../patterns.js';
 
 /** A flag takes a duration, so `ttl_ms_max` is `--ttl-max`. */
 const LIMITS = POLICY_FIELDS.map((field) => ({
@@ -74,15 +76,14 @@ async function set(input: CommandInput): Promise<number> {
     throw new OptionError('--ttl-default', `give at least one of ${flags}`);
   }
   const named = given.map((limit) => [limit.key, readLimit(limit, input.text(limit.flag))]);
-  if (prefix.endsWith('*'))
-    input.output.note('a prefix is not a pattern: its * is part of the name');
   return changing(input, async (client, why, deadline) => {
     const known = (await collect(client.policies.list(deadline))).find((p) => p.prefix === prefix);
     const limits: PolicyLimits = { ...known?.limits, ...Object.fromEntries(named) };
-    const change = await client.policies.set(prefix, limits, why).catch(explain);
+    const literal = LITERAL.read(input) || named.every(([, value]) => value === undefined);
+    const change = await client.policies.set(prefix, { ...limits, literal }, why).catch(explain);
     const kept = LIMITS.filter(({ key }) => limits[key] !== undefined);
     const has = kept.map((limit) => `${limit.flag} ${limitText(limit, limits)}`).join(', ');
-    const done = `${prefix}* has ${has || 'no policy'}`;
+    const done = `${prefixText(prefix)} have ${has || 'no policy'}`;
     return printChange(input, change, policyJson(prefix, limits), done);
   });
 }
@@ -90,7 +91,7 @@ async function set(input: CommandInput): Promise<number> {
 async function remove(input: CommandInput): Promise<number> {
   const prefix = input.args[0] ?? '';
   const change = await changing(input, (client, why) => client.policies.remove(prefix, why));
-  return printChange(input, change, { prefix }, `${prefix}* has no policy`);
+  return printChange(input, change, { prefix }, `${prefixText(prefix)} have no policy`);
 }
 
 async function list(input: CommandInput): Promise<number> {
@@ -100,7 +101,7 @@ async function list(input: CommandInput): Promise<number> {
     revision,
   }));
   const rows = all.map(({ prefix, limits }) => [
-    `${prefix}*`,
+    prefixCell(prefix),
     ...LIMITS.map((limit) => limitText(limit, limits)),
   ]);
   return printList(input, 'policies', json, [
@@ -131,6 +132,7 @@ export const policyCommands: readonly CommandSpec[] = [
         const { flag: name, meaning: summary } = limit;
         return { name, kind: 'text', value: placeholderOf(limit), summary } as const;
       }),
+      LITERAL,
       ...CHANGE_OPTIONS,
     ],
     examples: [

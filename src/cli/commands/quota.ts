@@ -11,6 +11,7 @@ import {
 import { anyText, optional } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { prefixCell } from '../../views/prefix-text.js';
 import {
   CHANGE_OPTIONS,
   changing,
@@ -20,6 +21,7 @@ import {
   reading,
 } from '../access/access-command.js';
 import { appliesToNobody } from '../access/cautions.js';
+import { LITERAL } from '../patterns.js';
 
 const LIMITS = QUOTA_FIELDS.map(({ limit }) => limit);
 
@@ -44,31 +46,32 @@ function quotaJson({ scope, subject, limits }: ListedQuota): object {
   return { scope, subject, ...Object.fromEntries(values) };
 }
 
-/** A prefix of locks is shown as `jobs/*`. */
 function subjectText({ scope, subject }: QuotaTarget): string {
-  return scope === 'lock' ? `${subject}*` : subject;
+  return scope === 'lock' ? prefixCell(subject) : subject;
+}
+
+function targetText({ scope, subject }: QuotaTarget): string {
+  return scope === 'lock' ? `lock prefix ${prefixCell(subject)}` : `${scope} ${subject}`;
 }
 
 async function set(input: CommandInput): Promise<number> {
   const target = readTarget(input);
   const named = readLimits(input);
-  if (target.scope === 'lock' && target.subject.endsWith('*')) {
-    input.output.note('a prefix is not a pattern: its * is part of the name');
-  }
+  const literal = LITERAL.read(input) || Object.values(named).every((each) => each === undefined);
   return changing(input, async (client, why, deadline) => {
     const known = (await collect(client.quotas.list(deadline))).find(
       ({ scope, subject }) => scope === target.scope && subject === target.subject,
     );
     const limits = { ...known?.limits, ...named };
     const isUnused = await appliesToNobody(client, target, deadline);
-    const change = await client.quotas.set(target, limits, why);
+    const change = await client.quotas.set({ ...target, literal }, limits, why);
     if (isUnused) {
       const missing = `there is no ${target.scope} ${target.subject}`;
       input.output.note(`warning: ${missing}, so this quota limits nobody yet`);
     }
     const kept = LIMITS.filter((limit) => limits[limit] !== undefined);
     const has = kept.map((limit) => `${limit} ${limits[limit]}`).join(', ') || 'no quota';
-    const done = `${target.scope} ${subjectText(target)} has ${has}`;
+    const done = `${targetText(target)} has ${has}`;
     return printChange(input, change, quotaJson({ ...target, limits }), done);
   });
 }
@@ -76,7 +79,7 @@ async function set(input: CommandInput): Promise<number> {
 async function remove(input: CommandInput): Promise<number> {
   const target = readTarget(input);
   const change = await changing(input, (client, why) => client.quotas.remove(target, why));
-  return printChange(input, change, target, `${target.scope} ${subjectText(target)} has no quota`);
+  return printChange(input, change, target, `${targetText(target)} has no quota`);
 }
 
 async function list(input: CommandInput): Promise<number> {
@@ -116,7 +119,7 @@ export const quotaCommands: readonly CommandSpec[] = [
       '--watches and --connections, and a lock --rate and --waits. A request beyond a limit ' +
       'gets LIMIT; nothing that was already granted is ended.',
     arguments: TARGET,
-    options: [...LIMIT_OPTIONS, ...CHANGE_OPTIONS],
+    options: [...LIMIT_OPTIONS, LITERAL, ...CHANGE_OPTIONS],
     examples: [
       { args: 'quota set tenant shop --rate 500 --leases 10000', description: 'one tenant' },
       { args: "quota set address '*' --connections 100", description: 'each source address' },

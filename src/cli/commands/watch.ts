@@ -19,6 +19,7 @@ import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
 import { EVENT_ROW } from '../../schema/rows/event-rows.js';
 import { MAIN } from '../../schema/shards/layout.js';
 import { viewJson } from '../../views/row-json.js';
+import { LITERAL, refusePattern } from '../patterns.js';
 import { describeDelay, describeUse, shownLockJson } from '../use-text.js';
 
 /** Runs `work` until it ends or the command is stopped, which is a success in every phase. */
@@ -81,6 +82,7 @@ async function run(input: CommandInput): Promise<number> {
   if ((name === undefined) === (prefix === undefined)) {
     throw new OptionError('NAME', 'give a lock, or --prefix, and not both');
   }
+  refusePattern(input, name === undefined ? '--prefix' : 'NAME', { name, prefix });
   const from = input.text('from');
   const snapshot = input.flag('snapshot');
   if (from !== undefined && snapshot) throw new OptionError('--snapshot', 'conflicts with --from');
@@ -137,6 +139,7 @@ export const watchCommand: CommandSpec = {
       value: 'PREFIX',
       summary: 'watch every lock with this prefix; empty for all locks',
     },
+    LITERAL,
     { name: 'from', kind: 'text', value: 'REVISION', summary: 'start at this revision' },
     { name: 'snapshot', kind: 'flag', value: '', summary: 'print the current state first' },
     { name: 'count', kind: 'text', value: 'N', summary: 'exit after N events; 0 for no limit' },

@@ -5,12 +5,16 @@
 
 import { newToken, tokenIdOf } from '../../net/bearer-token.js';
 import { Commands } from '../../schema/commands.js';
-import type { AdminChange, AdminOptions } from '../admin.js';
+import { conditionsInJson, siblingsOf } from '../../views/binding-json.js';
+import type { Json } from '../../views/event-json.js';
+import { alternativeSlip, grantSlip, valueSlip } from '../../views/rule-slips.js';
+import { type AdminChange, type AdminOptions, attributionOf } from '../admin.js';
 import { checkInteger, checkOptions } from '../arguments.js';
 import type { CallOptions } from '../call-options.js';
 import { badRequest, isHoldfastError } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
 import { checkPrefix } from '../options.js';
+import { refuseSlip } from '../slips.js';
 import {
   type AuthStatus,
   authStatusOf,
@@ -55,8 +59,10 @@ export interface PrincipalChange {
 
 export interface RuleChange {
   readonly verbs: readonly Verb[];
-  /** Default: every lock. A verb that concerns the whole cluster takes no prefix. */
+  /** It ends with a separator. A verb that concerns the whole cluster takes no prefix. */
   readonly prefix?: string | undefined;
+  /** True to grant on every lock, or under a prefix that has a `*` or no final separator. */
+  readonly wide?: boolean | undefined;
 }
 
 export interface TokenTerms {
@@ -78,7 +84,7 @@ export function checkTokenId(value: string): string {
 }
 
 function ruleFields(call: string, role: string, rule: Partial<RuleChange>) {
-  const { verbs, prefix = '' } = checkOptions(call, rule, ['verbs', 'prefix']);
+  const { verbs, prefix = '' } = checkOptions(call, rule, ['verbs', 'prefix', 'wide']);
   const subject = checkAccessName('role', role);
   return { subject, verbs: checkNames('verbs', verbs), rulePrefix: checkPrefix(prefix) };
 }
@@ -169,11 +175,15 @@ export class Auth {
     return this.#requests.pages('roles', Commands.Roles, roleOf, options);
   }
 
-  /** Adds verbs under a prefix to a role, which is created if it does not exist. */
+  /**
+   * Adds verbs under a prefix to a role, which is created if it does not exist. Without `wide`, it
+   * rejects BAD_REQUEST if the prefix is absent or empty, has a `*`, or lacks a final separator.
+   */
   grant(role: string, rule: RuleChange, options: AdminOptions): Promise<AdminChange> {
     const fields = () => {
       const { verbs, ...rest } = ruleFields('grant', role, rule);
       if (!verbs) throw badRequest('verbs', 'grant: give at least one verb');
+      refuseSlip(grantSlip(verbs.split(','), rule.prefix ?? ''), 'wide', rule.wide);
       return { ...rest, verbs };
     };
     return markHandled(this.#requests.change('grant', Commands.RoleGrant, fields, options));
@@ -242,16 +252,38 @@ export class Auth {
     return this.#requests.pages('bindings', Commands.Bindings, bindingOf, options);
   }
 
-  /** Lets tokens with a claim, or client certificates with a URI name, log in as `principal`. */
+  /**
+   * Lets tokens with a claim, or client certificates with a URI name, log in as `principal`.
+   * Without `wide`, it rejects BAD_REQUEST for a `*`, for a prefix without a final separator, and
+   * if it leaves out a claim that another binding of the principal tests.
+   */
   bind(principal: string, binding: Binding, options: AdminOptions): Promise<AdminChange> {
-    const fields = () => bindingFields('bind', principal, binding);
-    return markHandled(this.#requests.change('bind', Commands.BindingSet, fields, options));
+    return markHandled(this.#bind(principal, binding, options));
   }
 
   /** Removes a binding and ends its connections. Rejects BAD_REQUEST if there is no such one. */
   unbind(principal: string, binding: Binding, options: AdminOptions): Promise<AdminChange> {
     const fields = () => bindingFields('unbind', principal, binding);
     return markHandled(this.#requests.change('unbind', Commands.BindingRemove, fields, options));
+  }
+
+  async #bind(principal: string, binding: Binding, options: AdminOptions): Promise<AdminChange> {
+    const fields = bindingFields('bind', principal, binding);
+    const { issuerName, claim, value, byPrefix, moreClaims } = fields;
+    const own = { principal, issuer_name: issuerName, claim, value, by_prefix: byPrefix };
+    const conditions = conditionsInJson({ ...own, more_claims: moreClaims });
+    refuseSlip(valueSlip(conditions), 'wide', binding.wide);
+    attributionOf('bind', options);
+    const timeLeft = this.#requests.timeLeft(options);
+    if (issuerName !== null && binding.wide !== true) {
+      const rows: Json[] = [];
+      const deadline = { deadlineMs: timeLeft.ms };
+      const all = this.#requests.pages('bindings', Commands.Bindings, (row) => row, deadline);
+      for await (const row of all) rows.push(row);
+      refuseSlip(alternativeSlip(conditions, siblingsOf(own, rows)), 'wide', false);
+    }
+    const rest = { ...options, deadlineMs: timeLeft.ms };
+    return this.#requests.change('bind', Commands.BindingSet, () => fields, rest);
   }
 
   async #createToken(

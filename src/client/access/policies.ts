@@ -2,12 +2,14 @@
 import { Commands } from '../../schema/commands.js';
 import { NOT_AFTER } from '../../schema/not-after.js';
 import type { Json } from '../../views/event-json.js';
+import { patternSlip } from '../../views/rule-slips.js';
 import type { AdminChange, AdminOptions } from '../admin.js';
 import { checkInteger, checkOptions, shown } from '../arguments.js';
 import type { CallOptions } from '../call-options.js';
 import { badRequest } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
 import { checkPrefix } from '../options.js';
+import { refuseSlip } from '../slips.js';
 import type { AccessRequests } from './requests.js';
 
 /** Times are in ms. Where a limit is absent, the cluster's settings apply. */
@@ -43,9 +45,14 @@ export const POLICY_FIELDS = Commands.PolicySet.fields.filter(
   (field) => !field.isNeeded && field !== NOT_AFTER,
 );
 
-function checkLimits(limits: PolicyLimits): PolicyLimits {
+/** With `literal: true`, the prefix may have a `*`. */
+type NewLimits = PolicyLimits & { readonly literal?: boolean };
+
+function checkLimits(prefix: string, limits: NewLimits): PolicyLimits {
   const keys = POLICY_FIELDS.map(({ key }) => key);
-  const given = checkOptions('policies.set', limits, keys);
+  const { literal, ...given } = checkOptions('policies.set', limits, [...keys, 'literal']);
+  const isRemoval = Object.values(given).every((value) => value === undefined);
+  if (!isRemoval) refuseSlip(patternSlip({ prefix }), 'literal', literal);
   for (const { name, key, type, min, max } of POLICY_FIELDS) {
     const value = given[key as keyof PolicyLimits];
     if (value === undefined) continue;
@@ -93,8 +100,8 @@ export class Policies {
   }
 
   /** Replaces the policy of `prefix` with these limits, for later acquires. */
-  set(prefix: string, limits: PolicyLimits, options: AdminOptions): Promise<AdminChange> {
-    const fields = () => ({ subject: checkPrefix(prefix), ...checkLimits(limits) });
+  set(prefix: string, limits: NewLimits, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => ({ subject: checkPrefix(prefix), ...checkLimits(prefix, limits) });
     return markHandled(this.#requests.change('policies.set', Commands.PolicySet, fields, options));
   }
 

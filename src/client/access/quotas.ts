@@ -3,12 +3,14 @@ import { isIPv6, SocketAddress } from 'node:net';
 import { Commands } from '../../schema/commands.js';
 import { NOT_AFTER } from '../../schema/not-after.js';
 import type { Json } from '../../views/event-json.js';
+import { patternSlip } from '../../views/rule-slips.js';
 import type { AdminChange, AdminOptions } from '../admin.js';
 import { checkInteger, checkOptions } from '../arguments.js';
 import type { CallOptions } from '../call-options.js';
 import { badRequest } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
 import { checkPrefix } from '../options.js';
+import { refuseSlip } from '../slips.js';
 import { type AccessRequests, checkAccessName } from './requests.js';
 
 /** Whom a quota limits. */
@@ -16,6 +18,8 @@ export interface QuotaTarget {
   readonly scope: 'principal' | 'tenant' | 'address' | 'lock';
   /** A name or an IP address, or `*` for each one without a quota; for `lock`, a prefix. */
   readonly subject: string;
+  /** True to limit a prefix of locks that has a `*`. */
+  readonly literal?: boolean;
 }
 
 /** Absent: no limit. An address has rate, watches and connections; a lock has rate and waits. */
@@ -53,7 +57,7 @@ function canonicalAddress(text: string): string {
 
 /** The target as the cluster stores it. Throws BAD_REQUEST. */
 export function checkQuotaTarget(target: QuotaTarget): QuotaTarget {
-  const given = checkOptions('quota', target, ['scope', 'subject']);
+  const given = checkOptions('quota', target, ['scope', 'subject', 'literal']);
   const scope = checkAccessName('scope', given.scope as string) as QuotaTarget['scope'];
   if (typeof given.subject !== 'string') throw badRequest('subject', 'subject must be a string');
   if (scope === 'lock') return { scope, subject: checkPrefix(given.subject) };
@@ -94,7 +98,11 @@ export class Quotas {
       const given = checkOptions('quotas.set', limits, names);
       const set = QUOTA_FIELDS.filter(({ limit }) => given[limit] !== undefined);
       const values = set.map(({ limit, key }) => [key, checkInteger(limit, given[limit], 0)]);
-      return { ...checkQuotaTarget(target), ...Object.fromEntries(values) };
+      const { scope, subject } = checkQuotaTarget(target);
+      if (scope === 'lock' && set.length > 0) {
+        refuseSlip(patternSlip({ prefix: subject }), 'literal', target.literal);
+      }
+      return { scope, subject, ...Object.fromEntries(values) };
     };
     return markHandled(this.#requests.change('quotas.set', Commands.QuotaSet, fields, options));
   }

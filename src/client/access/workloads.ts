@@ -56,6 +56,8 @@ export interface Binding {
   readonly byPrefix?: boolean | undefined;
   /** Claims that must match too. */
   readonly moreClaims?: readonly ClaimCondition[] | undefined;
+  /** True to bind with a `*`, a prefix without a final separator, or fewer claims than before. */
+  readonly wide?: boolean | undefined;
 }
 
 export interface ListedBinding {
@@ -130,6 +132,7 @@ export function bindingFields(
     'value',
     'byPrefix',
     'moreClaims',
+    'wide',
   ]);
   const { issuerName, claim, value, byPrefix, moreClaims = [] } = given;
   return {

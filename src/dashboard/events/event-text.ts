@@ -3,7 +3,7 @@
 import type { EventJson } from '../../views/json-types.js';
 import { optionsText } from '../locks/usage-text.js';
 import { html } from '../markup.js';
-import { LockLink, UserText } from '../parts.js';
+import { LockLink, PrefixText } from '../parts.js';
 
 /** The class of a badge, by the event's cause or else its type. */
 const TONES: Readonly<Record<string, string>> = {
@@ -39,11 +39,11 @@ export function EventBadge({ event }: { event: EventJson }) {
   return html`<span class="badge event ${tone}">${labelOf(event)}</span>`;
 }
 
-/** The lock, `jobs/*` for a prefix, or the member. */
+/** The lock, the prefix, or the member. */
 export function EventSubject({ event }: { event: EventJson }) {
   const { type, name, is_prefix: isPrefix, node_id: node } = event;
   const isOfPrefix = isPrefix === true || (type === 'shards' && name !== '');
-  if (isOfPrefix) return html`<span class="name"><${UserText} text="${name}*" /></span>`;
+  if (isOfPrefix) return html`<span class="name"><${PrefixText} prefix=${name} /></span>`;
   if (name !== '') return html`<${LockLink} name=${name} />`;
   return html`<span class="name quiet">${type === 'members' ? `node ${node}` : 'cluster'}</span>`;
 }

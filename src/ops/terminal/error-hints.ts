@@ -14,6 +14,7 @@ import { HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import type { SettingName } from '../../schema/settings.js';
 import { defaultSettings } from '../../schema/settings.js';
+import { withFlagAdvice } from '../../views/rule-slips.js';
 import { formatDuration } from './duration.js';
 
 /** Without --timeout, a command gives up after every node has refused it for this long. */
@@ -128,5 +129,7 @@ function hintFor({ code, details, retryAfterMs }: HoldfastError): string {
 /** The error's message, with the next step if credentials, rights, a quota or a version refused. */
 export function messageWithHint(error: { readonly message: string }): string {
   const hint = error instanceof HoldfastError ? hintFor(error) : '';
-  return hint === '' ? error.message : `${error.message.replace(/\.$/, '')}. ${hint}`;
+  return hint === ''
+    ? withFlagAdvice(error.message)
+    : `${error.message.replace(/\.$/, '')}. ${hint}`;
 }

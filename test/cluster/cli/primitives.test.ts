@@ -145,7 +145,10 @@ t.test('the command is ended within a maximum hold', async (t) => {
 
 t.test('policies are set, merged, applied and removed', async (t) => {
   await holdfast('policy set jobs/ --ttl-max 20s --hold-max 1h');
-  t.match((await holdfast('policy set jobs/ --hold-max none')).out, /^jobs\/\* has ttl-max 20s \(/);
+  t.match(
+    (await holdfast('policy set jobs/ --hold-max none')).out,
+    /^names that start with jobs\/ have ttl-max 20s \(/,
+  );
   t.match((await holdfast('policy set jobs/ --ttl-min 30s')).err, /--ttl-min .* --ttl-max/);
   matchExactly(t, JSON.parse((await holdfast('policy list --json')).out), {
     policies: [{ prefix: 'jobs/', ttl_ms_max: 20_000, hold_ms_max: null }],

@@ -52,7 +52,7 @@ export class Operator {
   }
 
   grant(role: string, verbs: string, prefix = '') {
-    return this.change(`/v1/auth/roles/${role}/grant`, { verbs, prefix });
+    return this.change(`/v1/auth/roles/${role}/grant`, { verbs, prefix, wide: true });
   }
 
   /** Creates a principal. Resolves with its token. */

@@ -42,7 +42,7 @@ t.test('a token takes precedence over a certificate that is not accepted', async
   const { token } = await first.auth.createToken('root', {}, why);
   const tls = { ...(await (await TestCa.create()).client('root')), ...trusting };
   await using root = await connect({ endpoints, tls, authToken: token });
-  await root.auth.grant('guest', { verbs: ['read'], prefix: '' }, why);
+  await root.auth.grant('guest', { verbs: ['read'], wide: true }, why);
   await root.auth.enable({ anonymousRole: 'guest' }, why);
   t.equal((await root.auth.whoAmI()).principal, 'root');
   await t.rejects(connect({ endpoints, tls }), /certificate was not accepted/);

@@ -14,7 +14,7 @@ const { endpoints, httpUrl } = cluster;
 const rootToken = cluster.authToken!;
 const root = await connect({ endpoints, authToken: rootToken });
 t.teardown(() => root.close());
-await root.auth.grant('worker', { verbs: ['lock', 'audit'] }, WHY);
+await root.auth.grant('worker', { verbs: ['lock', 'audit'], wide: true }, WHY);
 await root.auth.setPrincipal('billing', { roles: ['worker'] }, WHY);
 const { token: authToken } = await root.auth.createToken('billing', {}, WHY);
 const worker = await connect({ endpoints, authToken, clientName: 'invoicer-1' });

@@ -87,7 +87,7 @@ t.test('the views show principals, quotas, policies and disabled names as text',
   t.equal(await page.locator('main :is(script, img, i)').count(), 0);
   await show('access');
   t.match(await textOf(row('principals', 'mail')), /shop\s+jobs\s+any.*5d \d+h left.*2\s+0\s+1/s);
-  t.match(await textOf(row('roles', /^jobs/)), 'lock on jobs/*');
+  t.match(await textOf(row('roles', /^jobs/)), 'lock on jobs/…');
 
   await show('locks?lock=jobs/mail/0');
   t.match(await textOf(row('locks', 'jobs/mail/0')), /client\smail-1 pid 7\s+principal\smail/);

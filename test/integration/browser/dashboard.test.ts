@@ -200,9 +200,9 @@ test('an operator frees the lease that was shown, and the audit log has it', asy
   t.match(problems.splice(0).join(), /^[^,]*status of 409[^,]*$/);
 
   await link('Audit').click();
-  await page.locator('#audit').getByText('jobs/*').waitFor();
+  await page.locator('#audit').getByText('jobs/…').waitFor();
   await link('Older').click();
-  await page.locator('#audit').getByText('jobs/*').waitFor({ state: 'detached' });
+  await page.locator('#audit').getByText('jobs/…').waitFor({ state: 'detached' });
   const revisions = await page.locator('#audit [data-label=revision]').allTextContents();
   const newest = Number(revisions[0]);
   t.strictSame(

@@ -22,7 +22,7 @@ import { compiledFile } from '../../repo/paths.js';
 const PATIENCE_MS = LONG.deadlineMs;
 const NEW_PROGRAM = compiledFile('src/cli/main.ts');
 const SHARDS = ['main', 's1'];
-const RULE = { verbs: ['lock' as const] };
+const RULE = { verbs: ['lock' as const], prefix: 'a/' };
 
 t.setTimeout(0);
 
@@ -72,7 +72,7 @@ async function changeAccessDuring(
     ),
     ...SHARDS.map((name) =>
       repeat((verb) =>
-        post(shards, name, `/v1/auth/roles/http-${name}/${verb}`, { verbs: 'lock' }),
+        post(shards, name, `/v1/auth/roles/http-${name}/${verb}`, { verbs: 'lock', prefix: 'a/' }),
       ),
     ),
   ]);

@@ -52,6 +52,14 @@ t.test('a missing argument is reported before any node is contacted', async (t) 
   t.match((await shown(['admin', '--help'])).out, /force-release[\s\S]*expire-session/);
 });
 
+t.test('a reader’s name or prefix that looks like a pattern is refused', async (t) => {
+  for (const line of ['ls jobs/*', 'watch jobs/', 'watch --prefix jobs/*', 'audit --prefix *']) {
+    const { status, err } = await shown(line.split(' '));
+    t.equal(status, ExitCode.Usage, line);
+    t.match(err, /prefix.*add --literal/);
+  }
+});
+
 t.test('the inventory is a table for people, and nothing when it is empty', async (t) => {
   const session = { session_id: 'ab', ttl_ms: 60_000, expires_in_ms: 250, has_leases: true };
   t.same(inventoryLines('sessions', [{ ...session, metadata: null }]), [
@@ -60,7 +68,10 @@ t.test('the inventory is a table for people, and nothing when it is empty', asyn
   ]);
   const caller = { node: 2, connection: 7, address: '::1', client_name: 'w' };
   const watch = { ...caller, name: 'jobs/', is_prefix: true, next_revision: 9, blocked: false };
-  t.match(inventoryLines('watches', [watch])[1], /^2 +7 +::1 +w +jobs\/\* +9 +no$/);
+  t.match(
+    inventoryLines('watches', [watch])[1],
+    /^2 +7 +::1 +w +names that start with jobs\/ +9 +no$/,
+  );
   const connection = { ...caller, unanswered: 1, waits: 3, watches: 4, unsent_bytes: 5 };
   t.match(inventoryLines('connections', [connection])[1], /^2 +7 +::1 +w +1 +3 +4 +5$/);
   t.same(inventoryLines('waits', []), []);
@@ -109,9 +120,9 @@ t.test('every kind of event has a text, in a watch and in the audit stream', asy
   t.equal(wordsOf('disabled'), '7  at 1.500 s  jobs/a  disabled: no new acquires');
   t.equal(
     wordsOf('disabled', { name: 'jobs/', place: 1 }),
-    '7  at 1.500 s  jobs/*  disabled: no new acquires',
+    '7  at 1.500 s  names that start with jobs/  disabled: no new acquires',
   );
-  t.equal(wordsOf('enabled', { name: '', place: 1 }), '7  at 1.500 s  *  enabled again');
+  t.equal(wordsOf('enabled', { name: '', place: 1 }), '7  at 1.500 s  all names  enabled again');
   const refused = "an operator's command was refused: CONFLICT";
   t.equal(wordsOf('refused', { cause: 'CONFLICT' }), `7  at 1.500 s  jobs/a  ${refused}`);
   t.equal(

@@ -48,7 +48,7 @@ t.test('a not_after is not carried into the time of another shard', async (t) =>
 t.test('a change expires in the time of the shard that it names', async (t) => {
   const { main, b, ask } = await loneGateways(t);
   const line = 'POST /v1/auth/roles/app/grant';
-  const body = { request_id: 'k', verbs: 'lock', actor: 'ops', reason: 'test', not_after: 0 };
+  const body = { request_id: 'k', verbs: 'status', actor: 'ops', reason: 'test', not_after: 0 };
   const { error } = await ask(main, `${line}?shard=b`, body);
   matchExactly(t, error, { code: 'DEADLINE_PASSED', message: /^the change arrived too late/ });
   const timed = { ...body, not_after: error.cluster_time + 10_000 };

@@ -178,7 +178,7 @@ t.test('a reported refusal has one event, with its token and its mark', async (t
 t.test('a grant of a disabled lock is detected', async (t) => {
   const rule = event(1, 'disabled', { name: '', place: 1 });
   const faults = brokenIn(part([rule, event(2, 'granted')]));
-  t.match(faults[0], /accepts no acquires: a at 2: granted while \* is disabled/);
+  t.match(faults[0], /accepts no acquires: a at 2: granted while the prefix '' is disabled/);
 });
 
 t.test('the first three faults are listed, and the rest are counted', async (t) => {

@@ -38,6 +38,11 @@ const SEQUENCE_PARAMETERS = [
   optionalParameter('acknowledged', 'counts', `with sequence: ${ACKNOWLEDGED_MEANING}`),
 ].map((parameter) => ({ ...parameter, level: FEATURE_LEVEL_HTTP_SEQUENCES }));
 
+/** A flag that lets a rule pass although it looks like a slip. The gateway does not forward it. */
+function confirmation(name: 'wide' | 'literal', what: string): Parameter[] {
+  return [{ ...optionalParameter(name, 'flag', `true: allow ${what}`), level: 13 }];
+}
+
 /** Parameters that a command's route has in addition to the command's fields. */
 const EXTRA_PARAMETERS: Readonly<Record<string, readonly Parameter[]>> = {
   acquire: [ANSWER_QUEUED, ...SEQUENCE_PARAMETERS],
@@ -45,6 +50,14 @@ const EXTRA_PARAMETERS: Readonly<Record<string, readonly Parameter[]>> = {
     { name: 'acknowledged', type: 'counts', isNeeded: true, meaning: ACKNOWLEDGED_MEANING },
   ],
   get: [optionalParameter('revision', 'count', 'with Accept: text/event-stream, as in …/watch')],
+  role_grant: confirmation('wide', 'no prefix, or one with a * or without a final separator'),
+  binding_set: confirmation(
+    'wide',
+    'a *, a prefix without a final separator, or an alternative that leaves out a claim',
+  ),
+  disable: confirmation('literal', 'a * in the name or prefix, or a name that ends with /'),
+  policy_set: confirmation('literal', 'a * in the prefix'),
+  quota_set: confirmation('literal', 'a * in a prefix of locks'),
   force_release: [
     optionalParameter(
       'any',

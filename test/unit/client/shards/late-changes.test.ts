@@ -12,7 +12,7 @@ import type { FakeRequest } from '../fake-network.js';
 import { type LoneShard, loneShards, WHO } from './lone-shards.js';
 
 const { RoleGrant } = Commands;
-const RULE = { verbs: ['lock'] } as const;
+const RULE = { verbs: ['lock'], prefix: 'a/' } as const;
 const FORGOTTEN_MS = 61_000;
 
 function sentTo({ requests }: LoneShard, row: CommandRow): PackValue[][] {
@@ -59,7 +59,10 @@ const WIDENINGS: readonly [CommandRow, (client: Client) => Promise<unknown>][] =
   [Commands.PrincipalSet, ({ auth }) => auth.setPrincipal('ann', { roles: ['admin'] }, WHO)],
   [Commands.TokenAdd, ({ auth }) => auth.createToken('ann', {}, WHO)],
   [Commands.IssuerSet, ({ auth }) => auth.setIssuer('ci', ISSUER, WHO)],
-  [Commands.BindingSet, ({ auth }) => auth.bind('ann', { issuerName: 'ci', value: 'v' }, WHO)],
+  [
+    Commands.BindingSet,
+    ({ auth }) => auth.bind('ann', { issuerName: 'ci', value: 'v', wide: true }, WHO),
+  ],
   [Commands.AuthEnable, ({ auth }) => auth.enable({ anonymousRole: 'admin' }, WHO)],
   [Commands.AuthDisable, ({ auth }) => auth.disable(WHO)],
   [Commands.Enable, ({ admin }) => admin.enable({ name: 'x' }, WHO)],

@@ -194,7 +194,7 @@ t.test('a change reaches every shard, and repeating it completes it', async (t) 
   const { auth } = client;
   const why = { ...WHO, deadlineMs: 300 };
   join();
-  await run(auth.grant('r', { verbs: ['lock', 'watch'] }, WHO));
+  await run(auth.grant('r', { verbs: ['lock', 'watch'], wide: true }, WHO));
   await run(auth.setPrincipal('p', {}, WHO));
   const { id } = await run(auth.createToken('p', {}, WHO));
   const removals = [

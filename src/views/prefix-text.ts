@@ -1,0 +1,11 @@
+/** Shows a prefix of lock names. It has no star, because people type what they have seen. */
+
+/** For a sentence. */
+export function prefixText(prefix: string): string {
+  return prefix === '' ? 'all names' : `names that start with ${prefix}`;
+}
+
+/** For a column of prefixes. */
+export function prefixCell(prefix: string): string {
+  return prefix === '' ? '(all)' : prefix;
+}
