@@ -1,7 +1,7 @@
 /** The in-memory state of a replica. Each part sees only the fields that its context.ts lists. */
 
 import { assert } from '../collections/assert.js';
-import { wordsOf } from '../collections/bytes.js';
+import { hexOf, wordsOf } from '../collections/bytes.js';
 import { Command } from '../core/locks/command.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import { Outcome } from '../core/locks/outcome.js';
@@ -77,6 +77,7 @@ export class ReplicaState {
   readonly outcome = new Outcome();
   readonly entryReader = new EntryReader();
   readonly entropy = new Uint8Array(ENTROPY_BYTES);
+  readonly keySecret: string;
 
   /** The open batch and its callers, position by position. */
   readonly writer = new EntryWriter();
@@ -91,6 +92,8 @@ export class ReplicaState {
   readonly conditions = new Conditions();
   waitingChange: WaitingChange | null = null;
   overdueChange: WaitingChange | null = null;
+  /** The last term in which this node, as the leader, reported that every member encrypts. */
+  encryptionReportTerm = 0;
   readonly reads = new PendingReads();
   readonly events = new EventRing();
   readonly watches = new Watches();
@@ -156,6 +159,7 @@ export class ReplicaState {
       seed: options.seed,
       timers: options.timers,
       hardState: logState.hardState,
+      loss: options.losses?.stored,
       commitIndex: Math.max(start?.index ?? 0, Math.min(logState.commitIndex, logState.lastIndex)),
       baseIndex: base.index,
       baseTerm: base.term,
@@ -164,6 +168,7 @@ export class ReplicaState {
       tail: logState.tail,
     });
     options.entropy.fill16(this.entropy, 0);
+    this.keySecret = hexOf(this.entropy);
     const seeds = wordsOf(this.entropy).subarray(0, 2);
     this.machine =
       start?.machine ?? new LockMachine(options.settings, wordsOf(options.clusterId), seeds);

@@ -20,6 +20,7 @@ import { Metrics } from '../observe/metrics.js';
 import type { NewestMembers } from '../replica/base/membership-view.js';
 import { Replica } from '../replica/replica.js';
 import { staggeredPolicy } from '../replica/snapshot/compaction-state.js';
+import { openLossFile } from '../storage/loss-file.js';
 import { FEATURE_LEVEL_TAIL } from '../storage/tail/write-ahead-tail.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { ChangeLog } from './change-log.js';
@@ -148,6 +149,7 @@ export class Node {
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
       log: traced === null ? opened.log : tracedLog(opened.log, traced),
       logState: opened.state,
+      losses: openLossFile(options.dataDirectory, record.clusterId, (why) => logger.error({}, why)),
       snapshots: disk.snapshots,
       history: disk.history,
       compaction: { ...staggeredPolicy(options.nodeId), ...options.compaction },

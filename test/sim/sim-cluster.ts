@@ -27,6 +27,7 @@ import { Ledger } from './ledger.js';
 import { writeOrigin } from './saved-state.js';
 import { SimDisk } from './sim-disk.js';
 import { type OpenedSimLog, openSimLog, type SimLog } from './sim-log.js';
+import { simLosses } from './sim-losses.js';
 import { type Acquaintance, acquaintanceOf, memberRecord, SimMembers } from './sim-members.js';
 import { SimNetwork } from './sim-network.js';
 import { simSecurity } from './sim-security.js';
@@ -490,6 +491,7 @@ export class SimCluster {
       clock: { nowUs: () => world.nowUs * node.clockRate },
       entropy: { fill16: (target, offset) => this.fillRandom(target, offset) },
       freeMib: () => node.freeMib,
+      losses: simLosses(node.disk.media, node.disk.directory),
       shardLinks: this.options.shardLinks?.(node),
       security: simSecurity(
         world,

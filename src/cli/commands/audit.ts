@@ -22,6 +22,7 @@ import { anyText, FILE, optional, toggle } from '../../ops/terminal/flag-rows.js
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
+import { LITERAL, refusePattern } from '../patterns.js';
 
 const ATTEMPTS_DEFAULT = '5';
 const ATTEMPTS_MAX = 1_000;
@@ -67,11 +68,12 @@ async function show(input: CommandInput): Promise<number> {
     import('../../ops/audit-export/source.js'),
     import('../../ops/audit-export/layout-watch.js'),
   ]);
+  const prefix = input.text('prefix') ?? '';
+  refusePattern(input, '--prefix', { prefix });
   const signal = stopSignal();
   const cluster = readClusterOptions(input);
   const { pages, addresses } = openSource(cluster, signal);
   const layout = new LayoutWatch(cluster, () => addresses.all);
-  const prefix = input.text('prefix') ?? '';
   const isFollowing = input.flag('follow');
   if (isFollowing) stopWithReader();
   const limit = parseWhole('--count', input.text('count') ?? '0', 0, Number.MAX_SAFE_INTEGER);
@@ -120,6 +122,7 @@ function requiredOption(input: CommandInput, name: string): string {
 function readStart(input: CommandInput, file: string): Pick<ExportPlan, 'positions' | 'from'> {
   const known = readCheckpoint(file);
   const prefix = input.text('prefix') ?? known?.prefix ?? '';
+  if (known === null) refusePattern(input, '--prefix', { prefix });
   if (known !== null && known.prefix !== prefix) {
     const text = `the checkpoint is of prefix '${known.prefix}', not '${prefix}'`;
     throw new OptionError('--prefix', text);
@@ -237,6 +240,7 @@ const showCommand: CommandSpec = {
   arguments: [],
   options: [
     PREFIX,
+    LITERAL,
     FROM,
     toggle('follow', 'keep printing new events until interrupted'),
     optional('count', anyText('N'), 'exit after N events; 0 for no limit'),
@@ -270,6 +274,7 @@ const sendCommand: CommandSpec = {
     HEADERS,
     optional('checkpoint', FILE, 'the file that records the delivery’s progress'),
     PREFIX,
+    LITERAL,
     { ...FROM, summary: `without a checkpoint: ${FROM.summary}`, defaultText: 'oldest' },
     LETTERS,
     optional(

@@ -3,6 +3,7 @@
 import { MS_PER_S } from '../../collections/units.js';
 import type { AuditJson, EventJson } from '../../views/json-types.js';
 import { optionsText } from '../../views/options-text.js';
+import { prefixText } from '../../views/prefix-text.js';
 import { formatDuration } from './duration.js';
 
 /** A queue ticket (`place`) is the revision at which the waiter queued. */
@@ -68,10 +69,10 @@ function optionsOf(event: EventJson): string {
   return parts.length === 0 ? '' : ` (${parts.join(', ')})`;
 }
 
-/** The lock; `jobs/*` for a prefix, `-` for none. */
+/** The lock or the prefix; `-` for none. */
 function subjectOf({ type, name, place }: EventJson): string {
   const isPrefix = (type === 'disabled' || type === 'enabled') && place === 1;
-  if (isPrefix) return `${name}*`;
+  if (isPrefix) return prefixText(name);
   return name === '' ? '-' : name;
 }
 

@@ -146,7 +146,8 @@ export class StreamModel {
     for (const rule of this.disabled.values()) {
       const isCovered = rule.isPrefix ? name.startsWith(rule.name) : name === rule.name;
       if (!isCovered) continue;
-      const message = `${what} while ${rule.name}${rule.isPrefix ? '*' : ''} is disabled`;
+      const which = rule.isPrefix ? `the prefix '${rule.name}'` : rule.name;
+      const message = `${what} while ${which} is disabled`;
       this.report(StreamRule.Disabled, revision, name, message);
     }
   }

@@ -11,6 +11,7 @@ import type {
   HistoryPort,
   LogPort,
   LogState,
+  LossPort,
   PeerPort,
   SecurityPort,
   ShardLinkPort,
@@ -45,6 +46,8 @@ export interface ReplicaOptions {
   onSlowDisk?(target: number): void;
   readonly log: LogPort;
   readonly logState: LogState;
+  /** Without it this node forgets at a restart that it has lost entries. */
+  readonly losses?: LossPort;
   /** Without it the log grows without bound, and no node can be re-seeded. */
   readonly snapshots?: SnapshotPort | null;
   /** Reads events that are no longer in memory; without one they cannot be shown. */

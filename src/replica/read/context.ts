@@ -21,6 +21,8 @@ export interface ReadContext extends AccessContext, MembersContext {
   readonly reads: PendingReads;
   readonly sharedConfig: SharedConfigCache;
   readonly relays: RelayTable;
+  /** Random, and new at each start. The keys of connections are derived from it. */
+  readonly keySecret: string;
   /** The connections that a hello has named as replaced, and when each was last heard then. */
   readonly replaced: Map<Connection, number>;
   readonly audits: AuditReads;

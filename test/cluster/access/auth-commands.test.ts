@@ -50,7 +50,9 @@ t.test('auth enable needs an administrator who can log in, and confirmation', as
   matchExactly(t, await run('auth enable'), { status: ExitCode.Usage, err: unconfirmed });
   matchExactly(t, await json('auth status'), { auth_enabled: false });
 
-  await output('auth role grant legacy read');
+  const everywhere = { status: ExitCode.Usage, err: /on every lock.*add --wide/ };
+  matchExactly(t, await run('auth role grant legacy read'), everywhere);
+  await output('auth role grant legacy read --wide');
   await output('auth enable --yes --anonymous-role legacy');
   matchExactly(t, await json('auth whoami'), { principal: 'anonymous', roles: ['legacy'] });
   root = created.out.trim();
@@ -67,19 +69,21 @@ t.test('a rejoin with an unknown token says how to get one that the shard knows'
 t.test('principals and roles are changed only as far as they are named', async (t) => {
   await output('auth role grant jobs lock --prefix jobs/ list,watch force');
   await output('auth role revoke jobs force --prefix jobs/');
-  t.match(await output('auth role ls'), /^jobs +jobs\/\* +list,lock,watch$/m);
+  t.match(await output('auth role ls'), /^jobs +jobs\/ +list,lock,watch$/m);
   await output('auth principal add worker --role jobs --role legacy --tenant shop');
   matchExactly(t, await run('auth principal add worker'), { status: 1, err: /PRINCIPAL_EXISTS/ });
   matchExactly(t, await run('auth role remove legacy'), {
     status: ExitCode.Usage,
     err: /worker still/,
   });
+  const misspelt = { status: ExitCode.Usage, err: /no principal wroker; .*auth principal add/ };
+  matchExactly(t, await run('auth principal set wroker --role jobs'), misspelt);
   await output('auth principal set worker --role jobs');
   t.match(await output('auth principal list'), /^worker +3 +shop +jobs /m);
   t.match(await output('auth principal set worker --tenant='), /roles: jobs; tenant: none/);
   t.match(await output('auth principal set worker --tenant='), /nothing changed/);
-  await output('auth role grant legacy read --prefix a\u202eb');
-  t.match(await output('auth role list'), 'a\\u202eb*');
+  await output('auth role grant legacy read --prefix a\u202eb/');
+  t.match(await output('auth role list'), 'a\\u202eb/');
   await output('auth role remove legacy');
   matchExactly(t, await run('auth principal remove root'), {
     err: /no administrator could log in/,
@@ -89,6 +93,20 @@ t.test('principals and roles are changed only as far as they are named', async (
   for (let count = 0; count < 16; count += 1) await output('auth token create many');
   matchExactly(t, await run('auth token create many'), { status: ExitCode.Refused, err: /LIMIT/ });
   await output('auth principal remove many');
+});
+
+t.test('a rule that is typed like a pattern needs --literal, and is lifted without', async (t) => {
+  const refused = { status: ExitCode.Usage, err: /add --literal/ };
+  for (const [rule, lift] of [
+    ['admin disable jobs/* --reason=test', 'admin enable jobs/* --reason=test'],
+    ['admin disable jobs/ --reason=test', 'admin enable jobs/ --reason=test'],
+    ['policy set jobs/* --ttl-max 1m', 'policy set jobs/* --ttl-max none'],
+    ['quota set lock jobs/* --rate 5', 'quota remove lock jobs/*'],
+  ] as const) {
+    matchExactly(t, await run(rule), refused);
+    await output(`${rule} --literal`);
+    t.match(await output(lift), /revision [1-9]/);
+  }
 });
 
 t.test('quota set keeps the limits that are not named', async (t) => {

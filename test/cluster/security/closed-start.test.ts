@@ -81,7 +81,7 @@ t.test('--auth-required does not start with a peer port that trusts strangers', 
   matchExactly(t, await runCli(t, [...words, '--auth-required']), { status: 78, err });
 });
 
-t.test('under encryption=required a member without a key gets no data', async (t) => {
+t.test('once all members have a key, a member without one gets no data', async (t) => {
   const key = `${t.testdir({ key: randomBytes(32).toString('hex') })}/key`;
   const keyed = new Set([1]);
   const nodeArguments = (id: number) => (keyed.has(id) ? ['--encryption-key-file', key] : []);
@@ -92,7 +92,10 @@ t.test('under encryption=required a member without a key gets no data', async (t
   t.match((await require()).err, 'node 2 is down or does not encrypt');
   keyed.add(2);
   await cluster.restart(2);
-  await waitFor('the setting', async () => (await require()).status === 0);
+  await waitFor('the setting', async () => {
+    const { out } = await runInProcess(['settings', 'get'], cluster.endpointList);
+    return /encryption\W+required/.test(out);
+  });
   const { disk, peer, client } = await cluster.join(3);
   const words = ['member', 'add', '3', '--disk', disk, '--peer', peer, '--client', client];
   const adding = new Cli(t, [...words, '--reason=test', '--endpoints', cluster.endpointList]);

@@ -78,12 +78,13 @@ t.test('keys come through the proxy, and only with the provider’s certificate'
   t.ok(await lists(/holdfast +1 +https:\/\/ci.test\/keys\n/));
 });
 
-t.test('two bindings are reported as alternatives, and --and requires both claims', async (t) => {
+t.test('an alternative binding needs --wide, and --and requires both claims', async (t) => {
   const [repository, ref] = ['repository --value shop/a', 'ref --value main'];
   const bind = (claim: string, call = 'bind') =>
     cli(`auth ${call} worker --issuer ci --claim ${claim}`);
   t.equal((await bind(repository)).err, '');
-  t.match((await bind(ref)).err, /are alternatives.*--and/);
+  t.match((await bind(ref)).err, /needs to match only one binding.*add --wide/);
+  t.match((await bind(`${ref} --wide`)).err, /are alternatives.*--and/);
   for (const claim of [repository, ref]) await bind(claim, 'unbind');
   t.equal((await bind(`${repository} --and protected=true --and-prefix ref=heads/`)).err, '');
   const listed =

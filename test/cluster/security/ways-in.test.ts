@@ -26,7 +26,7 @@ const cli = (...words: string[]) =>
 
 const first = await connect({ endpoints });
 await first.auth.grant('shop', { verbs: ['lock', 'watch'], prefix: 'shop/' }, why);
-await first.auth.grant('ops', { verbs: ['backup', 'settings', 'lock'], prefix: '' }, why);
+await first.auth.grant('ops', { verbs: ['backup', 'settings', 'lock'], wide: true }, why);
 const tokens: Record<string, string> = {};
 for (const [name, role] of Object.entries({ root: 'admin', shop: 'shop', ops: 'ops' })) {
   await first.auth.setPrincipal(name, { roles: [role], tenant: name }, why);

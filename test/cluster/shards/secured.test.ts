@@ -17,7 +17,7 @@ const as = (authToken: string, shard: string) =>
   connect({ endpoints: shards.at(shard).endpoints, tls, authToken, deadlineMs: 60_000 });
 
 await root.auth.grant('app', { verbs: ['lock', 'list'], prefix: 'ä/' }, WHY);
-await root.auth.grant('empty', { verbs: ['read'] }, WHY);
+await root.auth.grant('empty', { verbs: ['read'], wide: true }, WHY);
 await root.auth.revoke('empty', {}, WHY);
 await root.auth.setPrincipal('app', { roles: ['app', 'empty'], tenant: 'a' }, WHY);
 await root.auth.setIssuer('ci', { ...TERMS, jwks: issuer.jwks }, WHY);

@@ -134,10 +134,10 @@ t.test('each broken rule is reported with its revision and lock', async (t) => {
     [Queues, /place 9 leaves, and is not in the queue/, [granted(1, 'a'), left(2, 'a', 9)]],
     [Order, /of a kind that is not known: melted/, [{ ...granted(1, 'a'), type: 'melted' }]],
     [Disabled, /granted while a is dis/, [rule(1, 'disabled', 'a', false), granted(2, 'a')]],
-    [Disabled, /granted while \* is dis/, [rule(1, 'disabled', ''), granted(2, 'a')]],
+    [Disabled, /granted while the prefix '' is dis/, [rule(1, 'disabled', ''), granted(2, 'a')]],
     [
       Disabled,
-      /queued while a\* is disabled/,
+      /queued while the prefix 'a' is disabled/,
       [granted(1, 'ab'), rule(2, 'disabled', 'a'), queued(3, 'ab')],
     ],
     [Disabled, /was already/, [rule(1, 'disabled', 'a'), rule(2, 'disabled', 'a')]],

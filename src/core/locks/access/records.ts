@@ -136,6 +136,10 @@ export interface ClusterRecord {
 export const Switch = {
   /** The setting `encryption` is `required`. */
   Encryption: 'encryption',
+  /** A leader has seen a master key at every member. It excludes Encryption and PlainAllowed. */
+  SeenEncrypted: 'seen-encrypted',
+  /** An operator has set `encryption=optional`, and has not set `required` since. */
+  PlainAllowed: 'plain-allowed',
   /** `init --auth` has created the first administrator. */
   Initialized: 'initialized',
 } as const;
