@@ -28,6 +28,7 @@ import { writeOrigin } from './saved-state.js';
 import { trueUnixMs } from './sim-clocks.js';
 import { SimDisk } from './sim-disk.js';
 import { type OpenedSimLog, openSimLog, type SimLog } from './sim-log.js';
+import { simLosses } from './sim-losses.js';
 import { type Acquaintance, acquaintanceOf, memberRecord, SimMembers } from './sim-members.js';
 import { SimNetwork } from './sim-network.js';
 import { simSecurity } from './sim-security.js';
@@ -502,6 +503,7 @@ export class SimCluster {
       }),
       entropy: { fill16: (target, offset) => this.fillRandom(target, offset) },
       freeMib: () => node.freeMib,
+      losses: simLosses(node.disk.media, node.disk.directory),
       shardLinks: this.options.shardLinks?.(node),
       security: simSecurity(
         world,
