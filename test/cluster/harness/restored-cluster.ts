@@ -85,7 +85,7 @@ export async function endWait({ endpoints, credentials }: Cluster): Promise<void
   await using client = await connect({ endpoints, ...credentials, deadlineMs: 60_000 });
   const why = { actor: 'test', reason: 'the holders are stopped', deadlineMs: 60_000 };
   await client.admin.shortenGrace(0, why);
-  const { principal } = await client.auth.whoAmI(why);
+  const { principal } = await client.auth.whoAmI();
   if (principal.startsWith('restore-')) await client.auth.removePrincipal(principal, why);
 }
 
