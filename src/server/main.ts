@@ -14,7 +14,8 @@ import { NameRedaction } from '../observe/name-redaction.js';
 import { deniedFileIn } from '../storage/denied-file.js';
 import { LogError, LogErrorCode } from '../storage/log/log-error.js';
 import { killProcess } from '../storage/log/watchdog.js';
-import { hideNewFiles, permissionWarning } from '../storage/private-files.js';
+import { hideNewFiles, hideOlderFiles } from '../storage/private-files.js';
+import { unfitFileSystem } from '../storage/unfit-storage.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { tuneAllocator } from './allocator.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
@@ -137,7 +138,7 @@ export async function serve(
     await stopTrimming();
     return explainStart(blameDeniedFile(error, options.dataDirectory), logger, stopRequest);
   }
-  const exposure = permissionWarning(options.dataDirectory);
+  const exposure = hideOlderFiles(options.dataDirectory);
   if (exposure !== '') logger.warn({ data: options.dataDirectory }, exposure);
   logger.info(servingFields(options, node), 'serving');
   setFlagsFromString(OWN_THREAD_FLAG);
@@ -169,7 +170,7 @@ function servingFields(options: ServeOptions, node: RunningNode): Record<string,
     ...(options.http === null ? {} : { http: formatEndpoint(options.http) }),
     peer: formatEndpoint(options.peer),
     data: options.dataDirectory,
-    durable: true,
+    durable: unfitFileSystem(options.dataDirectory) === '',
   };
 }
 

@@ -3,6 +3,7 @@
 import { MIB } from '../collections/units.js';
 import type { RaftTimers } from '../core/raft/state.js';
 import { HTTP_CONNECTIONS_MAX } from '../gateway/limits.js';
+import { isLoopback } from '../net/dial.js';
 import type { TlsParts } from '../net/tls/node-certificate.js';
 import type { LogLevel } from '../observe/log-level.js';
 import type { CompactionPolicy } from '../replica/base/options.js';
@@ -51,6 +52,13 @@ export interface ServeOptions extends NodeAddresses {
   readonly isTlsForced?: boolean;
   /** True if this node admits no caller while authentication is off. */
   readonly isAuthRequired?: boolean;
+  /**
+   * Which of those two hold only because a listener is beyond loopback. The node may then have
+   * served without them before.
+   */
+  readonly implied?: { readonly isTlsForced: boolean; readonly isAuthRequired: boolean };
+  /** True if the node starts on storage that may lose data, or let a second node in. */
+  readonly allowsUnsafeStorage?: boolean;
   /** Absent: no bound for one source address. */
   readonly connectionsPerAddress?: number | undefined;
   /** True when the dashboard of this node may free a lock by force. */
@@ -89,6 +97,12 @@ export interface ServeOptions extends NodeAddresses {
   readonly spansWarning?: string;
   /** True when the end of standard input ends the node (a supervisor holds the other end). */
   readonly untilStdinEnds: boolean;
+}
+
+/** The listeners beyond loopback, separated by commas; '' for none. */
+export function exposedListeners({ client, http, peer }: NodeAddresses): string {
+  const exposed = [client, http, peer].flatMap((at) => (at && !isLoopback(at.host) ? [at] : []));
+  return exposed.map(formatEndpoint).join(', ');
 }
 
 export function isWildcard(host: string): boolean {

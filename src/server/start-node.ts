@@ -8,6 +8,7 @@ import type { Logger } from '../observe/logger.js';
 import type { NameRedaction } from '../observe/name-redaction.js';
 import { readMasterKeys } from '../storage/encryption/key-source.js';
 import { type OpenedLogPort, openLog } from '../storage/log/log.js';
+import { demandFitStorage } from '../storage/unfit-storage.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { BootstrapRefused, warnOfSettings } from './bootstrap/bootstrap.js';
 import { answerInitRequest, removeInitRequest } from './bootstrap/init-request.js';
@@ -68,6 +69,7 @@ export async function startNode(
     const misplaced = misplacedDataIn(options.dataDirectory);
     if (misplaced !== '') throw new BootstrapRefused(misplaced);
     checkStandaloneDirectory(options);
+    if (!options.allowsUnsafeStorage) demandFitStorage(options.dataDirectory);
     const threads = await openIoThreads(options.ioThreads, security, logger, onThreadFailure);
     cleanup.add(() => threads?.close());
     const chosen = await openHttpEngine(options, security, logger, threads, files.limit);
@@ -79,6 +81,7 @@ export async function startNode(
     cleanup.add(() => opened.log.close());
     await probes?.listen();
     refuseNewerDirectory(options.dataDirectory, opened.state);
+    security.recordStart();
     if (names !== null) names.key = await openRedactionKey(options.dataDirectory);
     const current: CurrentMembers = { read: null };
     const notify = systemdNotify(logger);

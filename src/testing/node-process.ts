@@ -55,7 +55,7 @@ export class NodeProcess {
       program,
       ...['serve', '--node-id=1', `--data=${path.join(this.directory, 'data')}`, '--bootstrap'],
       ...[`--client=${client}`, `--clients=1=${client}`, `--peer=${peer}`, `--peers=1=${peer}`],
-      ...[`--http=${http}`, '--no-ballast', '--until-stdin-ends', ...flags],
+      ...[`--http=${http}`, '--no-ballast', '--unsafe-storage', '--until-stdin-ends', ...flags],
     ];
     if (hasTls) {
       // A process of its own keeps the X.509 library and its globals out of the application.

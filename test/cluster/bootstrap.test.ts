@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import t from 'tap';
+import { unfitFileSystem } from '../../src/storage/unfit-storage.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { sized } from './acceptance/size.js';
 import { runCli } from './harness/cli.js';
@@ -21,7 +22,8 @@ t.test('real nodes found themselves, elect, and agree', async (t) => {
       .split('\n')
       .filter((line) => line.includes('"serving"'));
     t.equal(serving.length, 1, 'one line says that the node serves');
-    matchExactly(t, JSON.parse(serving[0] ?? ''), { level: 'info', node: nodeId, durable: true });
+    const durable = unfitFileSystem(cluster.dataDirectory(nodeId)) === '';
+    matchExactly(t, JSON.parse(serving[0] ?? ''), { level: 'info', node: nodeId, durable });
   }
 });
 

@@ -26,12 +26,17 @@ function untilReady(node: Addresses): Promise<boolean> {
   return waitFor('readiness', async () => (await probe(node, '/readyz')).startsWith('200'));
 }
 
-t.test('a node without peers is a cluster, and stays that cluster', async (t) => {
+t.test('a node without peers waits for init, and then stays that cluster', async (t) => {
   const [at, other] = [await reserve(), await reserve()];
-  const serve = ['serve', '--data', path.join(t.testdir(), 'data'), ...flagsOf(at)];
+  const data = path.join(t.testdir(), 'data');
+  const serve = ['serve', '--data', data, ...flagsOf(at)];
   const clusters: unknown[] = [];
-  for (const _start of [1, 2]) {
+  for (const isEmpty of [true, false]) {
     const node = new Cli(t, serve);
+    if (isEmpty) {
+      await waitFor('waiting', async () => /^503 .*holdfast init/.test(await probe(at, '/readyz')));
+      t.match((await runInProcess(['init', '--data', data])).out, /^cluster \w{32} is created/);
+    }
     await untilReady(at);
     clusters.push(await waitFor('the log', () => /"cluster":"(\w+)"/.exec(node.out)?.[1]));
     if (clusters.length === 1)

@@ -51,6 +51,7 @@ t.test('a node serves and stops while nobody reads its log', async (t) => {
   t.throws(fillPipe, { code: 'EAGAIN' });
   const [client, peer, http] = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`);
   const flags = ['--client', client!, '--peer', peer!, '--http', http!, '--no-ballast'];
+  flags.push('--bootstrap', '--unsafe-storage');
   const node = spawn(
     process.execPath,
     [compiledFile('src/cli/main.ts'), 'serve', '--data', path.join(directory, 'data'), ...flags],

@@ -10,7 +10,13 @@ import { waitFor } from './harness/wait-for.js';
 t.test('a data directory inside the data directory is never passed over', async (t) => {
   const directory = t.testdir();
   const restored = path.join(directory, 'restored');
-  const inner = new Cli(t, ['serve', '--data', restored, ...flagsOf(await reserve())]);
+  const inner = new Cli(t, [
+    'serve',
+    '--bootstrap',
+    '--data',
+    restored,
+    ...flagsOf(await reserve()),
+  ]);
   await waitFor('the node to serve', () => inner.out.includes('"serving"'));
   await stop(t, inner);
   const [at, other, data] = [await reserve(), await reserve(), path.join(directory, 'data')];

@@ -36,6 +36,7 @@ import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
 import {
   anyText,
   DIR,
+  oneOf,
   optional,
   readFlags,
   repeated,
@@ -51,6 +52,13 @@ import { PORT_FLAGS } from '../port-flags.js';
 
 const DATA_DEFAULT = '.holdfast';
 const PORT_MAX = 65_535;
+const LISTEN = optional(
+  'listen',
+  oneOf(['0.0.0.0', '::'] as const, 'ADDRESS'),
+  'with --nodes 1: serve clients and HTTP on 0.0.0.0 or ::, as a container for tests must; ' +
+    'whoever reaches them can do everything',
+  'loopback only',
+);
 
 /** Creates the cluster's directory. Throws CliError FOLDER_UNUSABLE. */
 function makeDataDirectory(directory: string): void {
@@ -121,6 +129,24 @@ function nodeFlags(input: CommandInput): string[] {
   ];
 }
 
+/**
+ * The flags for --listen. Only a single node can have them, because nodes and shards send clients
+ * to each other's loopback addresses. Throws OptionError.
+ */
+function listenFlags(input: CommandInput, shards: readonly DevShard[]): string[] {
+  const host = LISTEN.read(input);
+  if (host === undefined) return [];
+  const [node, ...others] = shards.flatMap(({ nodes }) => nodes);
+  if (node === undefined || others.length > 0) {
+    throw new OptionError('--listen', 'needs --nodes 1, and no shards');
+  }
+  if (input.flag('auth')) {
+    throw new OptionError('--listen', 'cannot be combined with --auth; use holdfast setup');
+  }
+  const at = ({ port }: Endpoint): string => formatEndpoint({ host, port });
+  return ['--insecure', `--client=${at(node.client)}`, `--http=${at(node.http)}`];
+}
+
 /** Runs all checks that are possible before a node starts. */
 async function prepare(
   input: CommandInput,
@@ -169,7 +195,7 @@ async function run(input: CommandInput): Promise<number> {
   const directory = path.resolve(input.text('data') ?? DATA_DEFAULT);
   const shards = readShards(input, directory);
   const { nodes } = shards[0] as DevShard;
-  const flags = nodeFlags(input);
+  const flags = [...nodeFlags(input), ...listenFlags(input, shards)];
   const plans = await prepare(input, directory, shards);
   const started = plans.flatMap((plan) => plan.started);
   flags.push(...devKeyFlags(directory, nodes, input.flag('encrypt')));
@@ -222,7 +248,8 @@ export const devCommand: CommandSpec = {
     'Node i serves clients on the base port + i, HTTP on the base port + 100 + i and other nodes ' +
     'on the base port + 200 + i. The cluster is bootstrapped when all data directories are ' +
     'empty. After that it starts with a majority of its nodes, and the others are reported. The ' +
-    'nodes reserve no disk space (--no-ballast). Their logs are in DIR/logs.',
+    'nodes reserve no disk space (--no-ballast), and accept any storage (--unsafe-storage). ' +
+    'Their logs are in DIR/logs.',
   arguments: [],
   options: [
     optional(
@@ -244,6 +271,7 @@ export const devCommand: CommandSpec = {
       'the base from which the ports are numbered',
       String(BASE_PORT_DEFAULT),
     ),
+    LISTEN,
     repeated(
       'setting',
       anyText('NAME=VALUE'),

@@ -22,6 +22,7 @@ import {
   removeFirstToken,
   writeFirstToken,
 } from '../../server/security/first-token.js';
+import { readSecurityRecord, SecurityRefused } from '../../server/security/security-record.js';
 import { type Identity, readIdentity, statePath } from '../../storage/scrub/state-check.js';
 import { withVariable } from '../encryption-flags.js';
 import { CONFIG_FLAG } from '../serve/flags.js';
@@ -32,6 +33,14 @@ const ADVICE = 'Run this on a member’s machine, as the node’s user or as roo
 
 function identityIn(directory: string): Identity | null {
   return existsSync(statePath(directory)) ? readIdentity(directory) : null;
+}
+
+function requiresAuth(directory: string): boolean {
+  try {
+    return readSecurityRecord(directory).wasAuthRequired === true;
+  } catch (error) {
+    throw error instanceof SecurityRefused ? new CliError('FOLDER_UNUSABLE', error.message) : error;
+  }
 }
 
 function write(directory: string, work: () => void): void {
@@ -50,11 +59,12 @@ class Initialization {
   waitsFor = '';
   private isRequested = false;
   private isOffered = false;
+  /** Null while authentication is neither asked for nor required by the node. */
+  private token: NewToken | null = null;
 
   constructor(
     private readonly directory: string,
-    /** Null without --auth. */
-    private readonly token: NewToken | null,
+    private readonly wantsAuth: boolean,
     private readonly output: Output,
   ) {}
 
@@ -63,6 +73,8 @@ class Initialization {
     const { directory } = this;
     const identity = identityIn(directory);
     if (!identity?.state) return false;
+    // A node records this before it stores a bootstrap record, so it is read after the identity.
+    if (this.wantsAuth || requiresAuth(directory)) this.token ??= newToken();
     const isSecured = this.token === null || this.offer(this.token);
     if (identity.bootstrapRecord) {
       if (isSecured) this.print(hexOf(identity.bootstrapRecord.clusterId));
@@ -115,7 +127,7 @@ async function initialize(
 ): Promise<void> {
   const stop = untilStopped();
   const deadline = performance.now() + timeoutMs;
-  const work = new Initialization(directory, input.flag('auth') ? newToken() : null, input.output);
+  const work = new Initialization(directory, input.flag('auth'), input.output);
   try {
     do {
       if (work.poll()) return;
@@ -147,9 +159,11 @@ export const initCommand: CommandSpec = {
   details:
     'Run it once, beside any one node, after starting all of them. It needs no credentials, only ' +
     'write access to that node’s data directory, and changes nothing if the cluster exists. Keep ' +
-    'it out of start scripts: after a loss of all data it would create a cluster whose fencing ' +
-    'tokens start again, where `holdfast restore` is needed. With --auth, standard output has ' +
-    'the token and nothing else. That also serves an existing cluster that admits nobody yet.',
+    'it out of start scripts: after a loss of all data it would create a cluster that knows ' +
+    'none of the running leases, where `holdfast restore` is needed. --auth is implied if the ' +
+    'node requires authentication, as it does beyond loopback. Standard output then has the ' +
+    'token and nothing else. That also serves an existing cluster that admits nobody yet, and ' +
+    'fails if authentication is on already.',
   arguments: [],
   options: [
     withVariable(CONFIG_FLAG),
@@ -159,7 +173,7 @@ export const initCommand: CommandSpec = {
   ],
   examples: [
     { args: 'init --config /etc/holdfast/holdfast.yaml', description: 'on one of the machines' },
-    { args: 'init --auth --data /var/lib/holdfast', description: 'a cluster that is never open' },
+    { args: 'init --auth --data /var/lib/holdfast', description: 'authentication on loopback too' },
   ],
   run,
 };

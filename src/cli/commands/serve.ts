@@ -34,8 +34,9 @@ export const serveCommand: CommandSpec = {
   summary: 'run one node of a cluster',
   details:
     'A flag overrides its environment variable, and that overrides the file of --config ' +
-    '(docs/operations/configuration.md). With --peers, a node with an empty data directory ' +
-    'waits until `holdfast init` or --bootstrap creates the cluster.\n\n' +
+    '(docs/operations/configuration.md). A node with an empty data directory waits until ' +
+    '`holdfast init` or --bootstrap creates the cluster. A node that listens beyond loopback ' +
+    'needs certificates, and admits only callers with credentials.\n\n' +
     'Logs JSON lines to standard output, including `serving` when it is ready. On SIGTERM, ' +
     'SIGINT or SIGHUP the node shuts down gracefully: it transfers leadership, answers the ' +
     'requests that it can, and closes its log. No signal reloads the configuration, and ' +
@@ -43,10 +44,13 @@ export const serveCommand: CommandSpec = {
   arguments: [],
   options: SERVE_FLAGS.map(withVariable),
   examples: [
-    { args: 'serve --data ./data', description: 'a single node on loopback' },
     {
-      args: 'serve --data /var/lib/holdfast --peers 1=db-1,2=db-2,3=db-3',
-      description: 'on each of three machines; then run `holdfast init` on one of them',
+      args: 'serve --data ./data',
+      description: 'a single node on loopback; then run `holdfast init`',
+    },
+    {
+      args: 'serve --config /etc/holdfast/holdfast.yaml',
+      description: 'on each machine, with the files from `holdfast setup`',
     },
     {
       args: 'serve --config /etc/holdfast/holdfast.yaml --check',

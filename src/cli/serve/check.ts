@@ -13,11 +13,12 @@ import { formatTable } from '../../ops/terminal/output.js';
 import { formatSize } from '../../ops/terminal/size.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
 import { memoryAvailable } from '../../server/memory.js';
-import { demandSafeSetup } from '../../server/security/exposure.js';
+import { demandSafeStart } from '../../server/security/exposure.js';
 import { readSecurityRecord } from '../../server/security/security-record.js';
 import { optionWarnings, type ServeOptions } from '../../server/serve-options.js';
 import { readMasterKey } from '../../storage/encryption/key-source.js';
 import { parseMasterKey } from '../../storage/encryption/master-key.js';
+import { demandFitStorage } from '../../storage/unfit-storage.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { SERVE_FLAGS } from './flags.js';
 import { type Given, type GivenValues, isMemberList, isPath } from './given.js';
@@ -38,7 +39,8 @@ function derivedValues(options: ServeOptions): Readonly<Record<string, string>> 
     'heartbeat-ms': String(options.timers.heartbeatTicks * TICK_MS),
     'election-timeout-ms': String(options.timers.electionTicks * TICK_MS),
     'memory-max': formatSize(memoryAvailable()),
-    bootstrap: String(options.bootstrap),
+    'auth-required': String(options.isAuthRequired),
+    'tls-required': String(options.isTlsForced),
     'log-tail-entries': String(options.compaction.tailEntries),
     'feature-level-max': String(options.featureLevelMax),
     'otlp-endpoint': options.spansUrl ?? '',
@@ -75,7 +77,11 @@ async function checkDataDirectory(options: ServeOptions): Promise<void> {
   }
   const misplaced = misplacedDataIn(directory);
   if (misplaced !== '') throw new Error(misplaced);
-  demandSafeSetup(options, readSecurityRecord(directory));
+  demandSafeStart(options, readSecurityRecord(directory));
+}
+
+async function checkStorage({ allowsUnsafeStorage, dataDirectory }: ServeOptions): Promise<void> {
+  if (!allowsUnsafeStorage) demandFitStorage(dataDirectory);
 }
 
 /** Why the node could not use its data directory, its certificates or its key file. */
@@ -83,6 +89,7 @@ async function fileFaults(options: ServeOptions): Promise<string[]> {
   const { tlsFiles, nodeId, keySources } = options;
   const results = await Promise.allSettled([
     checkDataDirectory(options),
+    checkStorage(options),
     tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
     keySources?.current.kind === 'file' && readMasterKey(keySources.current),
   ]);

@@ -133,13 +133,18 @@ export const SERVE_ROWS = {
     'further CAs, which are trusted for client certificates only; may be repeated',
   ),
   tlsCrls: repeated('tls-crl', FILE, 'revocation lists, in PEM or DER; may be repeated'),
+  isInsecure: toggle(
+    'insecure',
+    'listen beyond loopback without requiring TLS and authentication; until the cluster has ' +
+      'both, whoever reaches a port can do everything',
+  ),
   isAuthRequired: toggle(
     'auth-required',
-    'admit no caller while authentication is off; `holdfast init --auth` turns it on',
+    'admit no caller until `holdfast init` turns authentication on; implied beyond loopback',
   ),
   isTlsForced: toggle(
     'tls-required',
-    'never use plain text, whatever the cluster’s setting `tls` is',
+    'never use plain text, whatever the cluster’s setting `tls` is; implied beyond loopback',
   ),
   connectionsPerAddress: optional(
     'connections-per-address',
@@ -215,6 +220,11 @@ export const SERVE_ROWS = {
   redactsNames: toggle(
     'redact-names',
     'replace lock names in the log by a keyed hash; spans never hold a name',
+  ),
+  allowsUnsafeStorage: toggle(
+    'unsafe-storage',
+    'start on NFS, SMB or a file system in memory, or without a kernel lock; this risks lost ' +
+      'data and two holders',
   ),
   noBallast: toggle(
     'no-ballast',

@@ -8,7 +8,7 @@ import { isLoopback } from '../../net/dial.js';
 import { readMemberList } from '../../ops/terminal/flag-values.js';
 import { OptionErrors, orFirstError } from '../../ops/terminal/option-error.js';
 import { isWildcard, type MemberAddress, type NodeAddresses } from '../../server/serve-options.js';
-import { type Endpoint, formatEndpoint, PORT_MAX } from '../../wire/client/transport.js';
+import { type Endpoint, PORT_MAX } from '../../wire/client/transport.js';
 import type { ServeFlags } from './flags.js';
 
 /** What identifies this machine in a list of peers. */
@@ -26,7 +26,7 @@ interface AddressFlags extends ServeFlags {
 
 type Hosts = ReadonlyMap<number, Endpoint>;
 
-const CLIENT_PORT = 7_401;
+export const CLIENT_PORT = 7_401;
 const HTTP_OFFSET = 100;
 const PEER_OFFSET = 200;
 const LOOPBACK = '127.0.0.1';
@@ -81,19 +81,11 @@ function httpOf(flags: AddressFlags, client: Endpoint): Endpoint | null {
   return isComplete ? null : shifted(client, HTTP_OFFSET);
 }
 
-/** Several machines with a forgotten --peers must not each become a cluster that clients reach. */
 function standalone(flags: AddressFlags, errors: OptionErrors): NodeAddresses {
   const { nodeId = 1 } = flags;
-  const exposed = [flags.client, flags.peer, flags.http].find((at) => at && !isLoopback(at.host));
   if (flags.clients !== undefined || flags.joins || nodeId !== 1) {
     const other = flags.joins ? '--join' : nodeId === 1 ? '--clients' : `node id ${nodeId}`;
     errors.add('--peers', `is required with ${other}: name every member as ID=HOST:PORT`);
-  } else if (exposed !== undefined && !flags.bootstrap) {
-    errors.add(
-      '--peers',
-      `is required for a node that listens beyond loopback (${formatEndpoint(exposed)}): name ` +
-        'every member as ID=HOST:PORT, or pass --bootstrap for a cluster of this node alone',
-    );
   }
   const client = flags.client ?? { host: LOOPBACK, port: CLIENT_PORT };
   const peer = flags.peer ?? { host: LOOPBACK, port: client.port + PEER_OFFSET };

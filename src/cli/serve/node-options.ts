@@ -13,7 +13,11 @@ import { type FlagInput, readFlags } from '../../ops/terminal/flag-rows.js';
 import { readSettings } from '../../ops/terminal/flag-values.js';
 import type { OptionErrors } from '../../ops/terminal/option-error.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
-import type { NodeAddresses, ServeOptions } from '../../server/serve-options.js';
+import {
+  exposedListeners,
+  type NodeAddresses,
+  type ServeOptions,
+} from '../../server/serve-options.js';
 import { HEARTBEATS_PER_TIMEOUT_LEAST, SERVE_ROWS, type ServeFlags } from './flags.js';
 import { type Machine, readAddresses } from './node-addresses.js';
 import { readSpans } from './span-options.js';
@@ -37,6 +41,16 @@ function readTlsFiles(flags: ServeFlags, errors: OptionErrors): ServeOptions['tl
     ...(clientCas.length > 0 && { clientCas }),
     ...(crls.length > 0 && { crls }),
   };
+}
+
+/** A listener beyond loopback implies --tls-required and --auth-required. */
+function impliedSecurity(
+  { isInsecure, isTlsForced, isAuthRequired }: ServeFlags,
+  addresses: NodeAddresses,
+): Pick<ServeOptions, 'isTlsForced' | 'isAuthRequired' | 'implied'> {
+  if (isInsecure || exposedListeners(addresses) === '') return {};
+  const implied = { isTlsForced: !isTlsForced, isAuthRequired: !isAuthRequired };
+  return { isTlsForced: true, isAuthRequired: true, implied };
 }
 
 /**
@@ -98,7 +112,7 @@ export function readServeOptions(
   checkCombinations(flags, addresses, errors);
   const derived = {
     tlsFiles: readTlsFiles(flags, errors),
-    bootstrap: flags.bootstrap || addresses?.isStandalone === true,
+    ...(addresses && impliedSecurity(flags, addresses)),
     settings: readSettings('--setting', flags.settings, errors),
     featureLevelMax: flags.featureLevelMax ?? FEATURE_LEVEL_MAX,
     timers: readTimers(flags, errors),

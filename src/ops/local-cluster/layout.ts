@@ -14,7 +14,11 @@ const LOOPBACK = '127.0.0.1';
 
 /** Tuning for node processes that share two cores. A node on its own machine needs none. */
 export const NODE_FLAGS: readonly string[] = ['--max-semi-space-size=16', '--v8-pool-size=1'];
-export const NODE_ENVIRONMENT: Readonly<Record<string, string>> = { UV_THREADPOOL_SIZE: '2' };
+export const NODE_ENVIRONMENT: Readonly<Record<string, string>> = {
+  UV_THREADPOOL_SIZE: '2',
+  // Temporary directories are often in memory.
+  HOLDFAST_UNSAFE_STORAGE: 'true',
+};
 
 /**
  * The environment for a node that this program configures through flags. It lacks the variables

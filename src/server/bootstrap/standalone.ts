@@ -10,9 +10,10 @@ import {
   isUnfinished,
   makeDirectories,
 } from '../../storage/log/directories.js';
-import { readIdentity, statePath } from '../../storage/scrub/state-check.js';
+import { statePath } from '../../storage/scrub/state-check.js';
 import type { ServeOptions } from '../serve-options.js';
 import { BootstrapRefused } from './bootstrap.js';
+import { readableIdentity } from './readable-identity.js';
 
 type Options = Pick<ServeOptions, 'dataDirectory' | 'isStandalone' | 'members' | 'nodeId'>;
 
@@ -29,17 +30,11 @@ function refuseMember(dataDirectory: string, memberIds: readonly number[]): neve
   );
 }
 
-/** Null if the directory is new or unreadable. Opening the log reports the latter. */
+/** Null if the directory is new or unreadable. */
 function recordedIds(dataDirectory: string): readonly number[] | 'none' | null {
-  if (!fs.existsSync(statePath(dataDirectory))) return null;
-  try {
-    const { state, bootstrapRecord } = readIdentity(dataDirectory);
-    if (state?.bootstrapRecord === null) return 'none';
-    return bootstrapRecord?.members.map(({ nodeId }) => nodeId) ?? null;
-  } catch (error) {
-    if (error instanceof Error && 'syscall' in error) return null;
-    throw error;
-  }
+  const { state, bootstrapRecord } = readableIdentity(dataDirectory) ?? {};
+  if (state?.bootstrapRecord === null) return 'none';
+  return bootstrapRecord?.members.map(({ nodeId }) => nodeId) ?? null;
 }
 
 /** Changes nothing on disk. Throws BootstrapRefused. */

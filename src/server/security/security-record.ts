@@ -12,6 +12,10 @@ export interface SecurityRecord {
   readonly isEncryptionRequired: boolean;
   /** The applied index at which they were seen. A state up to this index may be older. */
   readonly index: number;
+  /** True if the node was last started so that it admits nobody without authentication. */
+  readonly wasAuthRequired?: boolean;
+  /** The term with which a restore wrote the directory, until a node starts on it. */
+  readonly restoredTerm?: number | undefined;
 }
 
 /** A refusal to start that needs an operator's action, which the message names. */
@@ -37,6 +41,8 @@ export function readSecurityRecord(dataDirectory: string): SecurityRecord {
       auth_enabled: auth,
       encryption_required: encryption,
       index,
+      auth_required: wasAuthRequired,
+      restored_term: restoredTerm,
     } = JSON.parse(fs.readFileSync(file, 'utf8'));
     if (typeof tls === 'boolean' && typeof auth === 'boolean' && Number.isSafeInteger(index)) {
       return {
@@ -44,6 +50,8 @@ export function readSecurityRecord(dataDirectory: string): SecurityRecord {
         isAuthEnabled: auth,
         isEncryptionRequired: encryption === true,
         index,
+        ...(wasAuthRequired === true && { wasAuthRequired }),
+        ...(Number.isSafeInteger(restoredTerm) && { restoredTerm }),
       };
     }
   } catch {
@@ -51,7 +59,8 @@ export function readSecurityRecord(dataDirectory: string): SecurityRecord {
   }
   throw new SecurityRefused(
     `${file} is damaged or unreadable. Delete it, and if the cluster requires TLS, start the ` +
-      'node with --tls-required. The node then writes the file again.',
+      'node with --tls-required, and with --auth-required if it has authentication. The node ' +
+      'then writes the file again.',
   );
 }
 
@@ -64,6 +73,13 @@ export function writeSecurityRecord(dataDirectory: string, record: SecurityRecor
     auth_enabled: isAuthEnabled,
     index,
     ...(record.isEncryptionRequired && { encryption_required: true }),
+    ...(record.wasAuthRequired && { auth_required: true }),
+    restored_term: record.restoredTerm,
   };
   replaceFile(file, `${JSON.stringify(json)}\n`);
+}
+
+/** Tells a restored directory apart from one that has served callers without credentials. */
+export function markRestored(dataDirectory: string, restoredTerm: number): void {
+  writeSecurityRecord(dataDirectory, { ...NEVER_SECURED, restoredTerm });
 }

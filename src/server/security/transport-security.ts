@@ -23,8 +23,8 @@ import type { Origin } from '../../replica/base/origin.js';
 import type { Credential } from '../../replica/connections/identity.js';
 import type { TransportStatus } from '../../wire/client/query-reply.js';
 import { Storage } from '../../wire/peer/storage-terms.js';
-import type { ServeOptions } from '../serve-options.js';
-import { demandSafeSetup, exposedListeners, unsafeSetup } from './exposure.js';
+import { exposedListeners, type ServeOptions } from '../serve-options.js';
+import { demandSafeSetup, demandSafeStart, unsafeSetup } from './exposure.js';
 import { readSecurityRecord, type SecurityRecord, writeSecurityRecord } from './security-record.js';
 import type { TransportReadings } from './transport-metrics.js';
 
@@ -75,7 +75,7 @@ export class TransportSecurity implements PortPolicy {
   ): Promise<TransportSecurity> {
     const { tlsFiles, nodeId, dataDirectory } = options;
     const record = readSecurityRecord(dataDirectory);
-    demandSafeSetup(options, record);
+    demandSafeStart(options, record);
     const reloader = tlsFiles ? await CertificateReloader.open(tlsFiles, nodeId, logger) : null;
     const security = new TransportSecurity(options, reloader, record, logger, places);
     security.logWarnings();
@@ -110,6 +110,15 @@ export class TransportSecurity implements PortPolicy {
   credentials(): PeerCredentials {
     const { certificate, isTlsRequired } = this;
     return { tls: certificate?.pem ?? null, trust: certificate?.trust, isTlsRequired };
+  }
+
+  /** Records whether this start requires authentication. Call it once the directory is locked. */
+  recordStart(): void {
+    const { wasAuthRequired = false, restoredTerm, ...settings } = this.record;
+    const { isAuthRequired = false } = this.options;
+    if (wasAuthRequired === isAuthRequired && restoredTerm === undefined) return;
+    this.record = { ...settings, wasAuthRequired: isAuthRequired };
+    this.store();
   }
 
   /** Follows the replicated state from now on. Throws SecurityRefused. */
@@ -281,7 +290,7 @@ export class TransportSecurity implements PortPolicy {
       if (isTlsRequired !== this.record.isTlsRequired) {
         this.logger.info({}, `the setting tls is ${isTlsRequired ? 'required' : 'optional'}`);
       }
-      this.record = { ...this.applied, index: node.appliedIndex() };
+      this.record = { ...this.record, ...this.applied, index: node.appliedIndex() };
       this.store();
     } else if (this.writeFault !== '') this.store();
     for (const port of this.ports) port.review();

@@ -24,6 +24,16 @@ function loadAddon(): Addon {
   }
 }
 
+/** Why this platform has no kernel locks; '' if it has them. */
+export function missingKernelLocks(): string {
+  try {
+    loadAddon();
+    return '';
+  } catch (error) {
+    return (error as NoKernelLocks).message;
+  }
+}
+
 /**
  * Opens `file` and locks it without waiting. Returns the descriptor, which holds the lock until it
  * is closed, or null when another descriptor has a conflicting lock.

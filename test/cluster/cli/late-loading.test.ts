@@ -25,7 +25,15 @@ t.test('a node loads no file once it serves, and lock none once its job runs', a
   const loadsOf = (name: string): string => readFileSync(path.join(cwd, name), 'utf8');
   const [client, peer, http] = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`);
   const flags = ['--client', client!, '--peer', peer!, '--http', http!, '--no-ballast'];
-  const serve = [...PROGRAM, 'serve', '--data', 'data', ...flags];
+  const serve = [
+    ...PROGRAM,
+    'serve',
+    '--data',
+    'data',
+    '--bootstrap',
+    '--unsafe-storage',
+    ...flags,
+  ];
   const node = spawn(process.execPath, serve, { ...recording('serve'), stdio: 'ignore' });
   t.teardown(() => void node.kill('SIGKILL'));
   const ended = once(node, 'exit');

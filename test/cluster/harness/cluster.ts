@@ -505,6 +505,8 @@ export class Cluster {
     const environment = {
       ...NODE_ENVIRONMENT,
       ...steady,
+      // An older build would refuse the flag.
+      ...(this.options.nodeHost && { HOLDFAST_INSECURE: 'true' }),
       ...this.options.nodeEnvironment?.(nodeId),
     };
     const child = spawn(command, rest, {

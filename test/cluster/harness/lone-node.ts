@@ -13,7 +13,8 @@ export async function reserve(): Promise<Addresses> {
 }
 
 export function flagsOf(addresses: Addresses): string[] {
-  return [...Object.entries(addresses).map(([name, at]) => `--${name}=${at}`), '--no-ballast'];
+  const listeners = Object.entries(addresses).map(([name, at]) => `--${name}=${at}`);
+  return [...listeners, '--no-ballast', '--unsafe-storage'];
 }
 
 export async function stop(t: Test, node: Cli): Promise<void> {

@@ -23,7 +23,13 @@ async function waitingPair(t: Test, program?: string) {
   const lists = [`--peers=1=${at[0]},2=${at[1]}`, `--clients=1=${at[2]},2=${at[3]}`];
   const start = (id: number, ...more: string[]): Cli => {
     const own = [`--node-id=${id}`, `--data=${directory}/${id}`, `--http=${at[3 + id]}`];
-    return new Cli(t, ['serve', '--no-ballast', ...lists, ...own, ...more], {}, undefined, program);
+    return new Cli(
+      t,
+      ['serve', '--no-ballast', '--unsafe-storage', ...lists, ...own, ...more],
+      {},
+      undefined,
+      program,
+    );
   };
   return { start, data: `${directory}/1`, endpoints: at.slice(2, 4), url: `http://${at[5]}` };
 }
@@ -77,6 +83,7 @@ t.test('--auth-required admits nobody before init --auth, and forbids auth disab
 
 t.test('--auth-required does not start with a peer port that trusts strangers', async (t) => {
   const words = ['serve', '--check', '--data', t.testdir(), '--bootstrap', '--peer=192.0.2.1:1'];
+  words.push('--insecure');
   const err = /authentication is required, but/;
   matchExactly(t, await runCli(t, [...words, '--auth-required']), { status: 78, err });
 });

@@ -137,7 +137,7 @@ t.test('SIGUSR1 neither opens the debugger nor stops a node', async (t) => {
 t.test('with authentication and without TLS, the peer port must stay on loopback', async (t) => {
   // No machine has this address, so the node could not listen on it.
   const serve = ['serve', `--data=${cluster.dataDirectory(2)}`, '--node-id=2', '--http=off'];
-  serve.push('--peers=1=192.0.2.1:7601,2=192.0.2.2:7601', '--peer=192.0.2.2:7601');
+  serve.push('--peers=1=192.0.2.1:7601,2=192.0.2.2:7601', '--peer=192.0.2.2:7601', '--insecure');
   for (const words of [serve, [...serve, '--check']]) {
     const { status, out, err } = await runCli(t, words);
     t.equal(status, 78);

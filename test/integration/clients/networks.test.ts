@@ -44,7 +44,15 @@ async function useNameServers(scratch: string): Promise<NameServer[]> {
 function startNode(scratch: string, id: number): Cli {
   const list = (port: number) => IDS.map((each) => `${each}=${hostOf(each)}:${port}`).join(',');
   return new Cli(t, [
-    ...['serve', '--node-id', `${id}`, '--data', `${scratch}/${id}`, '--no-ballast'],
+    ...[
+      'serve',
+      '--node-id',
+      `${id}`,
+      '--data',
+      `${scratch}/${id}`,
+      '--no-ballast',
+      '--unsafe-storage',
+    ],
     ...['--peers', list(PORTS.peer), '--clients', list(PORTS.client)],
     ...Object.entries(PORTS).flatMap(([kind, port]) => [`--${kind}`, `${ipOf(id)}:${port}`]),
     ...[hostOf(id), 'locks.test', NAT].flatMap((name) => ['--http-name', name]),

@@ -24,7 +24,7 @@ t.test('a second node is refused, and the first one keeps its directory', async 
   const [client, peer] = [cluster.endpoint(1), cluster.peerEndpoint(1)];
   const { status, text } = inContainer(
     ...['serve', '--node-id', '1', '--data', directory, '--client', client, '--peer', peer],
-    ...['--clients', `1=${client}`, '--peers', `1=${peer}`],
+    ...['--clients', `1=${client}`, '--peers', `1=${peer}`, '--unsafe-storage'],
   );
   t.match(text, /FOLDER_LOCKED.*Stop the process of another container or host first/);
   t.not(status, 0);

@@ -199,17 +199,20 @@ t.test('addresses that are left out follow from the others', async (t) => {
   t.match((await ids('db-2:7601,db-2:7602'))[0], /--node-id: .* nodes 1, 2 all name this machine/);
 });
 
-t.test('only a node without any sign of a cluster bootstraps itself', async (t) => {
-  matchExactly(t, await optionsOf({ file: 'data: d' }), { isStandalone: true, bootstrap: true });
-  matchExactly(t, await optionsOf({ file: 'data: d\npeers: db-2' }), { bootstrap: false });
-  const signs = ['node-id: 2', 'client: 0.0.0.0:7401', 'http: db:7501', 'clients: a', 'join: true'];
-  for (const line of [...signs, 'peers:', 'peers: []', 'peerz: a']) {
-    t.match((await problemsOf({ file: `data: d\n${line}` })).join(), /peers/, line);
-  }
-  for (const env of [{ HOLDFAST_PEERS: '' }, { HOLDFAST_PEERZ: 'a' }]) {
-    t.match((await problemsOf({ file: 'data: d', env })).join(), /HOLDFAST_PEERS/);
-  }
-});
+t.test(
+  'only a node without any sign of a cluster is single, and none bootstraps itself',
+  async (t) => {
+    matchExactly(t, await optionsOf({ file: 'data: d' }), { isStandalone: true, bootstrap: false });
+    matchExactly(t, await optionsOf({ file: 'data: d\npeers: db-2' }), { bootstrap: false });
+    const signs = ['node-id: 2', 'clients: a', 'join: true'];
+    for (const line of [...signs, 'peers:', 'peers: []', 'peerz: a']) {
+      t.match((await problemsOf({ file: `data: d\n${line}` })).join(), /peers/, line);
+    }
+    for (const env of [{ HOLDFAST_PEERS: '' }, { HOLDFAST_PEERZ: 'a' }]) {
+      t.match((await problemsOf({ file: 'data: d', env })).join(), /HOLDFAST_PEERS/);
+    }
+  },
+);
 
 t.test('the variables of Kubernetes and of client commands do not configure a node', async (t) => {
   const subjects = [{ nodeId: 1, hosts: ['a'] }, { principal: 'me' }];
