@@ -20,6 +20,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   Locks: ['lock', 'get', 'ls', 'explain', 'watch', 'elect', 'lease', 'session', 'guard'],
   Cluster: [
     'dev',
+    'setup',
     'serve',
     'init',
     'config',

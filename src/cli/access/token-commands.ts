@@ -1,7 +1,7 @@
 /** `holdfast auth token …`: creates, revokes and lists bearer tokens. Only `create` prints one. */
 import { checkTokenId } from '../../client/access/auth.js';
 import { checkAccessName } from '../../client/access/requests.js';
-import type { ListedToken } from '../../client/index.js';
+import type { CreatedToken, ListedToken } from '../../client/index.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -52,20 +52,25 @@ function readLifetimeMs(input: CommandInput): number | undefined {
   throw new OptionError('--expires-in', `give 1s to 36500d, not '${text}'; omit it for never`);
 }
 
-async function create(input: CommandInput): Promise<number> {
-  const lifetimeMs = readLifetimeMs(input);
-  const created = await changing(input, (client, why) => {
-    const expiresAtMs = lifetimeMs && Date.now() + lifetimeMs;
-    return client.auth.createToken(input.args[0] ?? '', { expiresAtMs }, why);
-  });
+/** Prints the token alone on standard output. `more` is added to the JSON. */
+export function printToken(input: CommandInput, created: CreatedToken, more: object = {}): number {
   const { token, id, principal, revision } = created;
-  const json = { token, principal, ...tokenJson(created), revision };
+  const json = { token, principal, ...tokenJson(created), revision, ...more };
   input.output.result({ ...json, ...notePending(input, created) }, [token]);
   if (!input.output.isJson) {
     const expiry = describeExpiry(created);
     input.output.note(`the token ${id} of ${principal} ${expiry}; it cannot be shown again`);
   }
   return ExitCode.Ok;
+}
+
+async function create(input: CommandInput): Promise<number> {
+  const lifetimeMs = readLifetimeMs(input);
+  const created = await changing(input, (client, why) => {
+    const expiresAtMs = lifetimeMs && Date.now() + lifetimeMs;
+    return client.auth.createToken(input.args[0] ?? '', { expiresAtMs }, why);
+  });
+  return printToken(input, created);
 }
 
 async function revoke(input: CommandInput): Promise<number> {

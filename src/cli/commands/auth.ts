@@ -17,6 +17,7 @@ import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { syncLines } from '../../views/sync-status.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
+import { addCommand } from '../access/add-command.js';
 import { bindingCommands, describeBindings } from '../access/binding-commands.js';
 import { describePrivileged } from '../access/cautions.js';
 import { issuerCommands } from '../access/issuer-commands.js';
@@ -191,6 +192,7 @@ export const authCommands: readonly CommandSpec[] = [
     examples: [{ args: 'auth disable --reason "rollback"', description: 'undo `auth enable`' }],
     run: disable,
   },
+  addCommand,
   ...principalCommands,
   ...roleCommands,
   ...tokenCommands,

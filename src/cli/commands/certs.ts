@@ -22,7 +22,8 @@ const HOST_NAME = /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/;
 /** RFC 5280 allows a common name 64 characters. */
 const PRINCIPAL = /^[!-~]{1,64}$/;
 
-function parseHost(option: string, text: string): string {
+/** Throws OptionError unless a certificate can name this host. */
+export function parseHost(option: string, text: string): string {
   const host = text.trim().replace(/^\[(.*)\]$/, '$1');
   // The X.509 library writes only the hexadecimal form of an IPv6 address correctly.
   if (isIP(host) === 6 && !host.includes('%'))

@@ -45,6 +45,7 @@ export const LOADERS: readonly Loader[] = [
   ['profile', async () => (await import('./profile.js')).profileCommands],
   ['completion', async () => (await import('./completion.js')).completionCommand],
   ['certs', async () => (await import('./certs.js')).certsCommands],
+  ['setup', async () => (await import('./setup.js')).setupCommand],
   ['serve', async () => (await import('./serve.js')).serveCommand],
   ['init', async () => (await import('./init.js')).initCommand],
   ['config', async () => (await import('./config.js')).configCommands],

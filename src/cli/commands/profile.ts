@@ -21,6 +21,7 @@ import {
   withPathsFrom,
 } from '../profiles/profile-entry.js';
 import {
+  checkProfileName,
   defaultNameOf,
   NO_PROFILE,
   profileNamed,
@@ -60,10 +61,7 @@ function check(profile: Profile, input: CommandInput): void {
 
 async function set(input: CommandInput): Promise<number> {
   const [name = ''] = input.args;
-  if (!/^[A-Za-z0-9][\w.-]{0,63}$/.test(name) || name === NO_PROFILE) {
-    const wanted = `up to 64 of A-Z a-z 0-9 . _ -, other than ${NO_PROFILE}`;
-    throw new OptionError('NAME', `give ${wanted}, not '${name}'`);
-  }
+  checkProfileName('NAME', name);
   const flags = await editProfiles(input.output, ({ file, byName }) => {
     const before = readEntry(byName.get(name) ?? {});
     const isGiven = (key: string): boolean => input.text(key) !== undefined || input.flag(key);

@@ -29,6 +29,13 @@ export interface Profiles {
 /** Selects no profile, even if there is a default. */
 export const NO_PROFILE = 'none';
 
+/** Throws OptionError unless a new profile may have this name. */
+export function checkProfileName(option: string, name: string): void {
+  if (/^[A-Za-z0-9][\w.-]{0,63}$/.test(name) && name !== NO_PROFILE) return;
+  const wanted = `up to 64 of A-Z a-z 0-9 . _ -, other than ${NO_PROFILE}`;
+  throw new OptionError(option, `give ${wanted}, not '${name}'`);
+}
+
 export function profilesPath(environment: NodeJS.ProcessEnv = process.env): string {
   const base = environment['XDG_CONFIG_HOME'] || path.join(homedir(), '.config');
   return path.resolve(base, 'holdfast', 'profiles.json');
