@@ -17,7 +17,8 @@ COPY LICENSE /opt/holdfast/
 RUN apt-get update \
  && apt-get install -y --no-install-recommends 'tini=0.19.0-*' \
  && rm -rf /var/lib/apt/lists/*
-# Without other configuration the image runs a single node. Mount your own file over this one.
+# Without other configuration the image runs a single node, which waits for `holdfast init`.
+# Mount your own file over this one.
 RUN mkdir -p /etc/holdfast && echo 'data: /var/lib/holdfast/data' > /etc/holdfast/holdfast.yaml
 ENV HOLDFAST_CONFIG=/etc/holdfast/holdfast.yaml
 RUN ln -s /opt/holdfast/dist/cli/main.js /usr/local/bin/holdfast \

@@ -1,4 +1,4 @@
-# A second shard on the machines of holdfast.yaml, with the same certificates. Its ports are 7411,
+# A second shard on the machines of the first, with the same certificates. Its ports are 7411,
 # 7511 and 7611. docs/operations/sharding.md has the steps.
 data: /var/lib/holdfast/s1
 peers:

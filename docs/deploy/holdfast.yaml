@@ -1,4 +1,5 @@
-# The same file on every node: a node finds its id by its host name.
+# The same file on every node of compose.yaml: a node finds its id by its host name. For machines,
+# `holdfast setup` writes such a file.
 # docs/operations/configuration.md explains the keys.
 data: /var/lib/holdfast/data
 peers:

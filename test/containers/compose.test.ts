@@ -26,7 +26,7 @@ const untilHealthy = () => lab.until('holdfast status --require-healthy');
 
 t.test('Compose gives a secured cluster, also under a strict umask', { bail: true }, async (t) => {
   await lab.shell('umask 077');
-  await lab.follow('deploying', '2. ', 1);
+  await lab.follow('containers', 'The deployment files', 1);
   await lab.follow('containers', 'Compose', 1);
   const check = 'podman healthcheck run holdfast-holdfast-1-1';
   t.not(await lab.type(check).ended, 0, 'a node is not healthy before init');

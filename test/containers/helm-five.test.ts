@@ -58,6 +58,7 @@ t.test('lock and status work through a port-forward to a follower', async (t) =>
 });
 
 t.test('a scrape with the settings of the PodMonitor gets the metrics', async (t) => {
+  await lab.follow('deploying', '7. ', 1);
   const [address] = await ofPods(lab, '.status.podIP');
   const name = 'holdfast.holdfast.svc';
   const scrape = `curl -sf --cacert certs/ca.crt --oauth2-bearer "$(cat prometheus.token)" \\

@@ -19,7 +19,7 @@ const lab = await Lab.kubernetes(t, 7);
 let observer: Observer;
 
 t.test('the cluster is created', { bail: true }, async (t) => {
-  await lab.follow('deploying', '2. ', 1);
+  await lab.follow('containers', 'The deployment files', 1);
   await lab.follow('containers', 'Kubernetes without Helm', 1);
   await lab.until(`[ $(${KUBECTL} get pods | grep -c Running) = 3 ]`);
   await lab.follow('containers', 'Kubernetes without Helm', 2);

@@ -33,7 +33,7 @@ t.test('the cluster is created', { bail: true }, async (t) => {
   await lab.until(`[ $(${KUBECTL} get pods | grep -c Running) = 3 ]`);
   await lab.shell(released('containers', 'Kubernetes', 2));
   await untilHealthy(lab);
-  await lab.follow('deploying', '5. ', 1);
+  await lab.shell(released('deploying', '5. ', 1));
   t.match(await untilHealthy(lab), '3 of 3 up');
   observer = await Observer.start(lab);
 });

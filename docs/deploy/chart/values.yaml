@@ -21,7 +21,8 @@ resources:
 # otherwise limited to a node's memory, the canary to 512Mi, and the check of an upgrade to 128Mi.
 toolResources: {}
 
-# Choose fast block storage of several Gi. NFS does not work. You can set these only once.
+# Choose fast block storage of several Gi. Nodes refuse NFS and SMB.
+# You can set these only once.
 storage:
   size: 10Gi
   className: ""

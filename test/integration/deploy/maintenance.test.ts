@@ -12,6 +12,7 @@ const PATIENCE_MS = 120_000;
 
 const site = await Site.open(t, [...systemd.NODES, 'holdfast-4']);
 await systemd.deploy(site);
+await site.shell('cp "$(npm root -g)"/holdfast/docs/deploy/{prometheus.yml,nginx.conf} .');
 const token = await systemd.holdLock(site, 'held');
 
 const follow = (heading: string): Promise<string> => systemd.follow(site, PAGE, heading);
@@ -90,7 +91,7 @@ t.test('a new machine takes the place of an old one', async (t) => {
   t.match(await follow('Replace a machine'), /3 of 3 up/);
   const members = await site.shell('holdfast member list');
   t.match(members, /node 2 +voter +holdfast-2:7401\nnode 4 +voter +holdfast-4:7401\n$/);
-  const files = 'holdfast.yaml prometheus.yml nginx.conf haproxy.cfg holdfast-client.env';
+  const files = 'holdfast.yaml prometheus.yml nginx.conf holdfast-client.env';
   t.equal(await site.shell(`grep -l holdfast-3 ${files} || true`), '');
   // The proxies check this name, and the nodes must start with their new file.
   t.match(

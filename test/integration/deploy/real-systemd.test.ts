@@ -23,9 +23,7 @@ async function follow(page: string, heading: string): Promise<string> {
   let output = '';
   for (const block of blocksOf(page, heading)) {
     const alone = block.replaceAll('in 1 2 3', 'in 1').replaceAll(/[, ]holdfast-[23](:7401)?/g, '');
-    // Each command takes many seconds, and nothing scrapes the metrics here.
-    const script = alone.replaceAll(/^.*(scraper|prometheus).*\n/gm, '');
-    output += await machine.run(`[ ! -d ${WORK} ] || cd ${WORK}\n${script}[ $? = 0 ]`);
+    output += await machine.run(`[ ! -d ${WORK} ] || cd ${WORK}\n${alone}[ $? = 0 ]`);
   }
   return output;
 }
@@ -53,14 +51,15 @@ t.test('a node that waits for its bootstrap has started, and serves in its sandb
     printf '#!/bin/sh\\n[ "$1" != root ] || echo /usr/local/lib/node_modules' > npm
     chmod 755 ssh npm; touch ~/holdfast.tgz`);
   await follow('deploying.md', '2. ');
-  await shell(`sed -i '/^  [23]: /d' holdfast.yaml
-    sed -i 's/,holdfast-[23]:7401//g' holdfast-client.env`);
+  await follow('maintenance.md', 'Copy the scripts');
+  await shell("sed -i 's/,holdfast-[23]:7401//g' holdfast-client.env");
   await follow('deploying.md', '3. ');
   const [state, status] = await show('holdfast', 'ActiveState', 'StatusText');
   t.equal(state, 'active');
   t.match(status, /^not ready: .*holdfast init/);
   for (const step of ['4. ', '5. ']) await follow('deploying.md', step);
-  t.match(await follow('deploying.md', '6. '), /1 of 1 up; serving.*\n\d+\n$/s);
+  t.match(await follow('deploying.md', '6. '), /^\d+$/m);
+  t.match(await shell('holdfast status'), '1 of 1 up; serving');
   t.strictSame(await show('holdfast', 'StatusText', 'NRestarts'), ['started', '0']);
   const [pid] = await show('holdfast', 'MainPID');
   t.match(await machine.run(`cat /proc/${pid}/status`), /NoNewPrivs:\s1\nSeccomp:\s2/);

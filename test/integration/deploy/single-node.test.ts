@@ -19,7 +19,9 @@ t.test('on a machine with only IPv6', async (t) => {
   await server.run('ip link set eth0 up; ip addr add fd00::1/64 dev eth0 nodad');
   const hosts = ['127.0.0.1 localhost', '::1 localhost', '127.0.1.1 holdfast', 'fd00::1 holdfast'];
   fs.writeFileSync(server.file('/etc/hosts'), `${hosts.join('\n')}\n`);
-  const node = await serve('holdfast serve --data /var/lib/six --peers 1=holdfast --bootstrap');
+  const node = await serve(
+    'holdfast serve --data /var/lib/six --peers 1=holdfast --bootstrap --insecure',
+  );
   t.teardown(() => site.kill(node));
 
   t.test('names of IPv4 loopback addresses reach the node', async (t) => {
@@ -36,7 +38,7 @@ t.test('on a machine with only IPv6', async (t) => {
 });
 
 t.test('a node names the file that it may not use', async (t) => {
-  const line = 'sudo -u 1000 holdfast serve --data /var/lib/own';
+  const line = 'sudo -u 1000 holdfast serve --data /var/lib/own --bootstrap';
   await server.run('install -d -o 1000 /var/lib/own');
   await site.kill(await serve(line));
   for (const file of ['/state/lock.mdb', '/state/data.mdb', '/log', '/LOCK.kernel', '']) {
@@ -49,11 +51,12 @@ t.test('a node names the file that it may not use', async (t) => {
 
 t.test('the flags of containers.md let other machines use a single node', async (t) => {
   await site.assign(1);
-  const [flags] = /serve --client .*/.exec(readPage('docs/operations/containers.md')) ?? [];
-  const node = await serve(`holdfast ${flags} --data /var/lib/shared`);
+  const [flags] = /dev --nodes 1 --listen .*/.exec(readPage('docs/operations/containers.md')) ?? [];
+  const node = server.start(['sh', '-c', `exec holdfast ${flags}`]);
+  await node.until('the cluster', () => node.output.includes('cluster ready'));
   t.match(await operator.run('holdfast lock a --endpoints holdfast:7401 -- echo ran'), 'ran\n');
   t.match(await operator.run('curl -sSf http://holdfast:7501/v1/locks/a'), '"name":"a"');
-  t.notMatch(node.output, 'no IPv4 address');
+  t.match(await operator.run('holdfast status --endpoints holdfast:7401'), '1 of 1 up');
 });
 
 t.test('a node that is process 1 ends when its disk fails', async (t) => {

@@ -1,7 +1,7 @@
 /** Follows docs/operations/deploying.md, and then moves the nodes. */
 import t from 'tap';
 import { blocksOf, Site } from './site.js';
-import { installSystemd, NODES, untilReady } from './systemd.js';
+import { fetchPackage, installSystemd, NODES, untilReady } from './systemd.js';
 
 const site = await Site.open(t, NODES);
 const { operator, servers } = site;
@@ -20,6 +20,7 @@ async function onAll(script: string): Promise<string[]> {
 
 t.test('serve --data alone is a single node at the default addresses', async (t) => {
   const node = operator.start(['holdfast', 'serve', '--data', '/var/lib/alone']);
+  await operator.run('holdfast init --data /var/lib/alone');
   await node.until('readiness', () => operator.run('curl -sf localhost:7501/readyz'));
   t.match(await operator.run('holdfast lock a -- printenv HOLDFAST_TOKEN'), /^\d+$/m);
   const addresses = (await operator.run('ss -Htln')).match(/\S+:\d+/g)?.sort();
@@ -27,15 +28,21 @@ t.test('serve --data alone is a single node at the default addresses', async (t)
   await site.kill(node);
 });
 
+t.test('ten command lines lead from the package to a lock', async (t) => {
+  const lines = [1, 2, 3, 4, 5, 6].flatMap(step).join('').trim().split('\n');
+  const commands = lines.filter((line) => !/^(for .*; do|done)$/.test(line));
+  t.ok(commands.length <= 10, `${commands.length} lines, each once for all machines`);
+});
+
 t.test('the page gives three nodes with TLS, authentication and metrics', async (t) => {
   await installSystemd(site);
-  await follow(2);
-  await follow(3);
+  await fetchPackage(site);
+  for (const number of [1, 2, 3]) await follow(number);
   t.equal(await servers[0]?.run('systemd-analyze verify /etc/holdfast/holdfast.service'), '');
   t.match(await follow(4), /cluster \w+ is created/);
   await untilReady(site);
   await follow(5);
-  t.match(await follow(6), /leader.*\n\d+\n$/s);
+  t.match(await follow(6), /^\d+$/m);
   const home = { HOME: site.directory };
   t.match(await operator.run('cd /; holdfast status', home), /3 of 3 up/, 'also in a new shell');
 
@@ -46,7 +53,8 @@ t.test('the page gives three nodes with TLS, authentication and metrics', async 
   t.equal(await status('http://holdfast-2:7501/metrics'), '403');
   t.equal(await site.type('holdfast lock other --auth-token-file worker.token -- true').ended, 77);
 
-  const [start = '', query = ''] = step(7);
+  const [token = '', start = '', query = ''] = step(7);
+  await site.shell(token);
   const prometheus = site.type(start);
   const isUp = async () => (await operator.run(query)).match(/=> 1 /g)?.length === 3;
   t.ok(await prometheus.until('three scrapes', isUp));

@@ -67,17 +67,21 @@ export function runBlock(site: Site, block: string): Promise<string> {
   return site.shell(`${block}[ $? = 0 ]`);
 }
 
-/** Follows steps 1 to 4 of deploying.md. */
+/** Puts the package where step 1 of deploying.md expects it. */
+export async function fetchPackage(site: Site): Promise<void> {
+  fs.writeFileSync(path.join(site.directory, 'holdfast.tgz'), PACKAGE);
+  await site.shell('cd');
+}
+
+/** Follows steps 1 to 4 of deploying.md, and copies the scripts of maintenance.md. */
 export async function deploy(site: Site): Promise<void> {
   await installSystemd(site);
-  for (const name of NODES) {
-    fs.writeFileSync(path.join(site.directory, name, 'home/holdfast.tgz'), PACKAGE);
-    await site.shell(`ssh ${name} sudo npm install -g ./holdfast.tgz`);
-  }
-  await follow(site, 'deploying.md', '2. ');
+  await fetchPackage(site);
+  for (const step of ['1. ', '2. ']) await follow(site, 'deploying.md', step);
   // A busy machine then causes no election in the middle of a step.
-  await site.shell("echo 'election-timeout-ms: 2000' >> holdfast.yaml");
+  await site.shell("echo 'election-timeout-ms: 2000' | tee -a holdfast.yaml nodes/*/holdfast.yaml");
   for (const step of ['3. ', '4. ']) await follow(site, 'deploying.md', step);
+  await follow(site, 'maintenance.md', 'Copy the scripts');
   await untilReady(site);
 }
 
