@@ -25,7 +25,8 @@ function demandOwnRole({ name, rules }: ListedRole, prefix: string): void {
   const granted = rules.flatMap((rule) => rule.verbs.map((verb) => `${verb} ${rule.prefix}`));
   const wanted = VERBS.map((verb) => `${verb} ${prefix}`);
   if (granted.length === wanted.length && wanted.every((each) => granted.includes(each))) return;
-  const advice = `choose another name, or change it with ${holdfastCommand('auth role grant', name)}`;
+  const grant = holdfastCommand('auth role grant', name);
+  const advice = `choose another name, or change it with ${grant}`;
   throw new CliError('PRINCIPAL_EXISTS', `the role ${name} exists with other rules; ${advice}`);
 }
 

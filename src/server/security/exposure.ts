@@ -16,7 +16,7 @@ export const NEEDS_MASTER_KEY =
   '--encryption-key-file or --encryption-key-command';
 
 const STAY_OPEN = 'set HOLDFAST_INSECURE=true on every node';
-const SECURE_RUNNING = 'secure it (docs/operations/security.md#secure-a-running-cluster)';
+const SECURE_RUNNING = 'have secured the cluster as in docs/operations/security.md';
 
 /** What the directory has served without, and this node would require unasked; '' for nothing. */
 function newlyRequired({ implied, dataDirectory }: ServeOptions, record: SecurityRecord): string {

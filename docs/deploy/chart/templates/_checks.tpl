@@ -8,7 +8,7 @@ If `holdfast init` has never run here, delete the unused claims as in "Start aga
 {{- if not .Values.image }}
 {{- fail "image is required. Build the image, push it to your registry, and set image=NAME:TAG. See docs/operations/containers.md." }}
 {{- end }}
-{{- $variables := list "CONFIG" "CHECK" "NODE_ID" "DATA" "PEERS" "CLIENTS" "BOOTSTRAP" "JOIN" "TLS_CERT" "TLS_KEY" "TLS_CA" "AUTH_REQUIRED" "TLS_REQUIRED" "ZONE" "MEMORY_MAX" "UNTIL_STDIN_ENDS" }}
+{{- $variables := list "CONFIG" "CHECK" "NODE_ID" "DATA" "PEERS" "CLIENTS" "BOOTSTRAP" "JOIN" "TLS_CERT" "TLS_KEY" "TLS_CA" "AUTH_REQUIRED" "INSECURE" "TLS_REQUIRED" "ZONE" "MEMORY_MAX" "UNTIL_STDIN_ENDS" }}
 {{- range .Values.env }}
 {{- if and (hasPrefix "HOLDFAST_" .name) (has (trimPrefix "HOLDFAST_" .name) $variables) }}
 {{- $advice := hasPrefix "HOLDFAST_TLS_" .name | ternary " Give certificates with the values under tls." "" }}
