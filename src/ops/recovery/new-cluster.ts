@@ -24,6 +24,7 @@ import { ID_BYTES, METADATA_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limit
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { shardNumbered } from '../../schema/shards/layout.js';
+import { markRestored } from '../../server/security/security-record.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
@@ -192,6 +193,7 @@ function writeMember(
   const { diskId } = members.find((member) => member.nodeId === nodeId)!;
   const bootstrapRecord = encodeBootstrap(record);
   const isEncrypted = Boolean(keys);
+  markRestored(dataDirectory, term);
   demandRoom(dataDirectory);
   StateStore.write(dataDirectory, {
     term,
