@@ -27,6 +27,7 @@ import { newToken } from '../../net/bearer-token.js';
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { shardNumbered } from '../../schema/shards/layout.js';
+import { markRestored } from '../../server/security/security-record.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
@@ -207,6 +208,7 @@ function writeMember(
   const { diskId } = members.find((member) => member.nodeId === nodeId)!;
   const bootstrapRecord = encodeBootstrap(record);
   const isEncrypted = Boolean(keys);
+  markRestored(dataDirectory, term);
   demandRoom(dataDirectory);
   StateStore.write(dataDirectory, {
     term,
