@@ -12,6 +12,7 @@ import { anyText, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import { CHANGE_OPTIONS, changing, collect } from './access-command.js';
+import { WIDE } from './role-commands.js';
 import { printToken } from './token-commands.js';
 
 const VERBS: readonly Verb[] = ['lock', 'list', 'watch'];
@@ -47,7 +48,7 @@ async function add(input: CommandInput): Promise<number> {
     if (principal !== undefined) demandOwnPrincipal(principal);
     if (role !== undefined) demandOwnRole(role, prefix);
     // A prefix that the grant refuses leaves nothing behind.
-    await client.auth.grant(name, { verbs: VERBS, prefix }, why);
+    await client.auth.grant(name, { verbs: VERBS, prefix, wide: WIDE.read(input) }, why);
     await client.auth.setPrincipal(name, { roles: [name], login: 'token' }, why);
     const created = await client.auth.createToken(name, {}, why);
     for (const { id } of principal?.tokens ?? []) {
@@ -68,7 +69,7 @@ export const addCommand: CommandSpec = {
     'it after a failure; each run creates a token. Exits with 1 if a different role or ' +
     'principal has that name.',
   arguments: [{ name: 'NAME', summary: 'the name of the service', isRequired: true }],
-  options: [PREFIX, ...CHANGE_OPTIONS],
+  options: [PREFIX, WIDE, ...CHANGE_OPTIONS],
   examples: [{ args: 'auth add worker --prefix jobs/', description: 'save what it prints' }],
   run: add,
 };

@@ -95,7 +95,7 @@ const PREFIX: OptionSpec = optional(
   anyText('PREFIX'),
   'the locks whose names start with it',
 );
-const WIDE = toggle('wide', 'allow no prefix, or one with a * or without a final separator');
+export const WIDE = toggle('wide', 'allow no prefix, or one with a * or without a final separator');
 
 export const roleCommands: readonly CommandSpec[] = [
   {

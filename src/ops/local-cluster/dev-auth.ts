@@ -6,12 +6,16 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isHoldfastError } from '../../client/errors.js';
 import { Commands } from '../../schema/commands.js';
+import { ErrorReason } from '../../schema/reasons.js';
 import {
   DEV_RECOVERY_PRINCIPAL,
+  RESTORE_TOKEN_FILE,
   writeRecoveryToken,
 } from '../../server/security/recovery-token.js';
 import { readSecurityRecord, SecurityRefused } from '../../server/security/security-record.js';
+import { ifThere } from '../../storage/if-exists.js';
 import type { Json } from '../../views/event-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
@@ -44,12 +48,18 @@ async function isSettled(node: LocalNode, credentials: CommandCredentials): Prom
   }
 }
 
+/** A restored cluster admits the administrator only when its operator has opened it. */
+function isUnopened(error: unknown): boolean {
+  return isHoldfastError(error) && error.details.reason === ErrorReason.AwaitingAuth;
+}
+
 export class DevAuth {
   readonly tokenFile: string;
   /** What lets `dev` ask the nodes for their status. */
   readonly credentials: CommandCredentials;
   private readonly earlierToken: string | undefined;
   private readonly recoveryToken: string | undefined;
+  private readonly isNewlyRestored: boolean;
 
   /** Call it before the nodes start. A cluster that has authentication keeps it without --auth. */
   constructor(
@@ -65,7 +75,11 @@ export class DevAuth {
     const token =
       secured.length === 0 ? undefined : writeRecoveryToken(secured, DEV_RECOVERY_PRINCIPAL);
     this.recoveryToken = token;
-    this.credentials = { ...tls, ...(token && { authToken: () => token }) };
+    // Restored nodes have not noted yet that they need credentials.
+    const restored = () => readFileSync(path.join(directory, RESTORE_TOKEN_FILE), 'utf8').trim();
+    const known = token ?? ifThere(restored, undefined);
+    this.isNewlyRestored = known !== token;
+    this.credentials = { ...tls, ...(known && { authToken: () => known }) };
   }
 
   /**
@@ -74,7 +88,7 @@ export class DevAuth {
    */
   async enforce(isRunning: (node: LocalNode) => boolean): Promise<string | null> {
     const { recoveryToken, earlierToken, nodes, tls } = this;
-    if (!this.isWanted && recoveryToken === undefined) return null;
+    if (this.isNewlyRestored || (!this.isWanted && recoveryToken === undefined)) return null;
     const token = await setUpAdministrator({
       endpoints: clientAddresses(nodes),
       tls: tls.tls,
@@ -92,7 +106,7 @@ export class DevAuth {
     if (token === null) return null;
     const credentials = { ...tls, authToken: () => token };
     for (const node of nodes) {
-      while (isRunning(node) && !(await isSettled(node, credentials).catch(() => false))) {
+      while (isRunning(node) && !(await isSettled(node, credentials).catch(isUnopened))) {
         await delay(POLL_MS);
       }
     }

@@ -27,7 +27,8 @@ import { newToken } from '../../net/bearer-token.js';
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { shardNumbered } from '../../schema/shards/layout.js';
-import { markRestored } from '../../server/security/security-record.js';
+import { RESTORE_TOKEN_FILE } from '../../server/security/recovery-token.js';
+import { writeRestoredRecord } from '../../server/security/security-record.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
@@ -57,7 +58,6 @@ import { demandEmpty, writeWhole } from './whole-directory.js';
 const CHUNK_BYTES = 1 << 20;
 /** More than a new log or state store takes. */
 const STATE_ROOM_BYTES = 2 << 20;
-const TOKEN_FILE = 'restore.token';
 const SECRET_FILE = { mode: 0o600, flush: true };
 
 export interface NewClusterPlan {
@@ -208,7 +208,7 @@ function writeMember(
   const { diskId } = members.find((member) => member.nodeId === nodeId)!;
   const bootstrapRecord = encodeBootstrap(record);
   const isEncrypted = Boolean(keys);
-  markRestored(dataDirectory, term);
+  writeRestoredRecord(dataDirectory, term);
   demandRoom(dataDirectory);
   StateStore.write(dataDirectory, {
     term,
@@ -274,7 +274,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
       writeMember(dataDirectory, nodeId, record, machine, entry, keys);
       demandSound(dataDirectory, machine, masterKeys);
     }
-    if (isClosed) fs.writeFileSync(path.join(draft, TOKEN_FILE), `${token}\n`, SECRET_FILE);
+    if (isClosed) fs.writeFileSync(path.join(draft, RESTORE_TOKEN_FILE), `${token}\n`, SECRET_FILE);
     syncDirectory(draft);
     plan.onProgress?.({ ...writing, done: nodeIds.length });
     // The revision bump depends on the current second. Wait it out, so that any later restore gets
@@ -294,7 +294,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     ],
     graceMs: inputs.graceMs,
     estimateMs,
-    tokenFile: isClosed ? path.join(directory, TOKEN_FILE) : null,
+    tokenFile: isClosed ? path.join(directory, RESTORE_TOKEN_FILE) : null,
     digest: machine.digest(),
     directories: nodeIds.map((nodeId) => memberDirectory(directory, nodeId)),
   };

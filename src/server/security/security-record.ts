@@ -80,6 +80,6 @@ export function writeSecurityRecord(dataDirectory: string, record: SecurityRecor
 }
 
 /** Tells a restored directory apart from one that has served callers without credentials. */
-export function markRestored(dataDirectory: string, restoredTerm: number): void {
+export function writeRestoredRecord(dataDirectory: string, restoredTerm: number): void {
   writeSecurityRecord(dataDirectory, { ...NEVER_SECURED, restoredTerm });
 }

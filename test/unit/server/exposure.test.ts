@@ -7,7 +7,7 @@ import { configure } from '../../../src/cli/serve/configuration.js';
 import { flagsFor } from '../../../src/cli/serve/configured-nodes.js';
 import { issueInto, tlsArguments } from '../../../src/ops/certificates/certificate-directory.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
-import { markRestored } from '../../../src/server/security/security-record.js';
+import { writeRestoredRecord } from '../../../src/server/security/security-record.js';
 import { StateStore } from '../../../src/storage/log/state-store.js';
 import { hideOlderFiles } from '../../../src/storage/private-files.js';
 import { demandFitStorage } from '../../../src/storage/unfit-storage.js';
@@ -94,7 +94,7 @@ t.test('a directory that has served unprotected is not closed unasked', async (t
 
 t.test('a directory that has never been open starts', async (t) => {
   const restored = memberWith(null);
-  markRestored(restored, TERM);
+  writeRestoredRecord(restored, TERM);
   for (const data of [
     restored,
     memberWith({ tls_required: true, auth_enabled: true }),
