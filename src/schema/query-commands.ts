@@ -303,6 +303,12 @@ export const QUERY_COMMANDS = {
       needed('oldest_revision', 'uint', 'the oldest revision that this node has'),
       revisionField('the last revision that this node has applied'),
       needed('cluster_id', 'id', 'with a revision, it identifies an event'),
+      needed(
+        'events_left',
+        'uint',
+        'how many events of any name follow the page, without those from before the node’s ' +
+          'last start or snapshot install; nodes of 0.6.0 omit it',
+      ),
     ],
     http: { method: 'GET', path: '/v1/audit', answer: 'AuditPage' },
   },

@@ -12,7 +12,7 @@ export function auditEventOf(row: unknown, clusterId: string): AuditJson {
 }
 
 export function auditPageOf(reply: Reply): Json {
-  const [rows, next, oldest, revision, cluster] = reply.fields;
+  const [rows, next, oldest, revision, cluster, left] = reply.fields;
   const clusterId = hexOf(cluster);
   return {
     events: (Array.isArray(rows) ? rows : []).map((row) => auditEventOf(row, clusterId)),
@@ -20,6 +20,8 @@ export function auditPageOf(reply: Reply): Json {
     oldest_revision: Number(oldest),
     revision: Number(revision),
     cluster_id: clusterId,
+    // A node of 0.6.0 does not count them, and its elections skip no revisions.
+    events_left: Number(left ?? Math.max(0, Number(revision) + 1 - Number(next))),
     cluster_time: reply.clusterTimeMs,
   };
 }

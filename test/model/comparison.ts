@@ -103,13 +103,13 @@ export class Comparison {
   }
 
   /** Applies one entry to both; throws with the whole log at the first difference. */
-  applyEntry(draft: DraftEntry, coverage: Coverage): void {
+  applyEntry(draft: DraftEntry, coverage: Coverage, revisionFloor = 0): void {
     this.now += roundUp(draft.advanceMs, this.history.gridMs);
     const commands: ModelCommand[] = [];
     const featureLevel = levelAt(this.entries.length, this.kind);
     this.entries.push({ stamp: this.now, featureLevel, commands });
     try {
-      const step = this.compareEntry(draft, commands, featureLevel);
+      const step = this.compareEntry(draft, commands, featureLevel, revisionFloor);
       coverage.addStep(commands, step);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
@@ -132,11 +132,12 @@ export class Comparison {
     draft: DraftEntry,
     commands: ModelCommand[],
     featureLevel: number,
+    revisionFloor: number,
   ): ModelStep {
     const wanted: ModelOutcome[] = [];
     const got: ModelOutcome[] = [];
-    this.naive.beginEntry(this.now, featureLevel);
-    this.production.beginEntry(this.now, featureLevel);
+    this.naive.beginEntry(this.now, featureLevel, revisionFloor);
+    this.production.beginEntry(this.now, featureLevel, revisionFloor);
     for (const pick of draft.drafts) {
       const command = resolveDraft(this.naive, this.history, pick);
       commands.push(command);

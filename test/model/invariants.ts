@@ -60,6 +60,12 @@ export class InvariantChecker {
   check(step: ModelStep, now = 0): void {
     this.now = now;
     for (const event of step.events) {
+      if (event.kind === EventKind.Jumped) {
+        const isRise = event.place === this.revision && event.revision > this.revision;
+        demand(isRise && event === step.events[0], 'a jump rises, and begins its entry', event);
+        this.revision = event.revision;
+        continue;
+      }
       demand(event.revision === this.revision + 1, 'revisions are consecutive', event);
       this.revision = event.revision;
       this.checkEvent(event, this.firstOfSet(event));

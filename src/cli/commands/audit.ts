@@ -80,7 +80,6 @@ async function show(input: CommandInput): Promise<number> {
     const given = input.text('from') ?? (isFollowing ? undefined : 'oldest');
     const start = given === undefined ? null : readFrom(given);
     let from = start === 'oldest' ? await oldestOf(pages) : start;
-    const first = from ?? 1;
     let checkedAtMs = performance.now();
     for (let printed = 0, isFirst = true; !signal.aborted; isFirst = false) {
       const page = await pages.page({ prefix, from, limit: AUDIT_ROWS_MAX, waitMs });
@@ -101,7 +100,7 @@ async function show(input: CommandInput): Promise<number> {
       }
       from = page.next;
       if (!isFollowing && page.next > page.revision) break;
-      const [done, total] = [page.next - first, page.revision + 1 - first];
+      const [done, total] = [printed, printed + page.eventsLeft];
       const progress = { step: 'reading the audit stream', unit: 'events', done, total } as const;
       await input.output.waitForReader(isFollowing ? undefined : progress);
     }

@@ -27,6 +27,8 @@ export interface WirePage {
   readonly next: number;
   readonly oldest: number;
   readonly revision: number;
+  /** At least so many events follow. Revisions jump, so their difference is no count. */
+  readonly eventsLeft: number;
   readonly clusterId: string;
   /** Of the state that was read: compare the times of the events with it alone. */
   readonly clusterTimeMs: number;
@@ -174,7 +176,9 @@ export class AuditPages implements ConnectionListener {
     if (![next, oldest, revision].every(Number.isSafeInteger)) throw malformed('a page');
     const events = page['events'] as readonly Json[];
     const clusterId = String(page['cluster_id']);
-    return { events, next, oldest, revision, clusterId, clusterTimeMs: reply.clusterTimeMs };
+    const eventsLeft = Number(page['events_left']);
+    const { clusterTimeMs } = reply;
+    return { events, next, oldest, revision, eventsLeft, clusterId, clusterTimeMs };
   }
 
   #turnAway(): void {

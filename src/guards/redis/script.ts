@@ -1,6 +1,8 @@
 /** Runs `guard.lua`, whose header defines the arguments and replies. */
+
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { decimalOf } from '../../collections/decimal.js';
 import { describe } from '../arguments.js';
 import type { Fence } from '../fence.js';
 import type { CallId } from './call-ids.js';
@@ -44,7 +46,7 @@ export class GuardScript {
     const { mark, fence, batch, callId } = call;
     const args = ['EVALSHA', this.#digest, `${batch.keys.length + 1}`, mark];
     for (const key of batch.keys) args.push(key);
-    args.push(`${fence.token}`, fence.kind, `${batch.commands.length}`);
+    args.push(decimalOf(fence.token), fence.kind, `${batch.commands.length}`);
     for (const command of batch.commands) {
       args.push(`${command.length}`);
       for (const word of command) args.push(word);

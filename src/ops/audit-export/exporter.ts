@@ -37,7 +37,7 @@ export interface ExportPlan {
 export interface Stream {
   readonly position: Position;
   readonly source: AuditSource;
-  /** Committed revisions that are not delivered yet. */
+  /** Committed events that are not delivered yet. */
   lag: number;
   /** True while none of its nodes answers. */
   isAway: boolean;
@@ -156,11 +156,10 @@ export class Exporter {
   }
 
   private async follow(stream: Stream): Promise<void> {
-    const { position } = stream;
     for (;;) {
       const page = await this.patiently(!this.plan.isOnce, stream, () => this.nextPage(stream));
       if (page === undefined) return;
-      stream.lag = page.revision - (position.next ?? page.next) + 1;
+      stream.lag = page.events.length + page.eventsLeft;
       const isCaughtUp = page.next > page.revision;
       const delivered = this.lastDelivery.then(() => this.deliver(stream, page));
       this.lastDelivery = delivered.catch(() => undefined);
@@ -179,7 +178,7 @@ export class Exporter {
     const hasAdvanced = page.next !== position.next;
     position.next = page.next;
     if (hasAdvanced) this.plan.positions.save();
-    stream.lag = page.revision - page.next + 1;
+    stream.lag = page.eventsLeft;
     this.plan.onChange();
     return true;
   }

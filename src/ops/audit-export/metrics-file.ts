@@ -22,7 +22,7 @@ export function metricsText(metrics: DeliveryMetrics): string {
   const rows: readonly (readonly [string, string, string, number])[] = [
     ['holdfast_audit_delivered_total', 'counter', 'Events that the sink has taken.', delivered],
     ['holdfast_audit_dead_letters_total', 'counter', 'Events that the sink refused.', dead],
-    ['holdfast_audit_lag_revisions', 'gauge', 'Revisions that are not delivered yet.', lag],
+    ['holdfast_audit_lag_revisions', 'gauge', 'Events that are not delivered yet.', lag],
     [
       'holdfast_audit_sink_away',
       'gauge',

@@ -64,7 +64,7 @@ export class ListenerTable {
     if (first === NONE) {
       this.places[row] = place;
       this.next[row] = NONE;
-      this.byPlace.insert(place >>> 0, row);
+      this.byPlace.insert(place | 0, row);
     } else {
       this.places[row] = -place;
       this.next[row] = this.next[first] as number;
@@ -76,7 +76,7 @@ export class ListenerTable {
   take(place: number): Listener[] | undefined {
     let row = this.find(place);
     if (row === NONE) return undefined;
-    this.byPlace.remove(place >>> 0, row);
+    this.byPlace.remove(place | 0, row);
     const listeners: Listener[] = [];
     for (; row !== NONE; row = this.next[row] as number) {
       const connection = this.connections[row] as Connection;
@@ -118,7 +118,7 @@ export class ListenerTable {
     this.connections[to] = this.connections[from] as Connection;
     const place = this.places[to] as number;
     let rows = 1;
-    if (place > 0) this.byPlace.move(place >>> 0, from, to);
+    if (place > 0) this.byPlace.move(place | 0, from, to);
     else {
       let before = this.find(-place);
       for (; this.next[before] !== from; rows += 1) before = this.next[before] as number;
@@ -128,7 +128,7 @@ export class ListenerTable {
   }
 
   private find(place: number): number {
-    let row = this.byPlace.find(place >>> 0);
+    let row = this.byPlace.find(place | 0);
     while (row !== NONE && this.places[row] !== place) row = this.byPlace.findNext();
     return row;
   }

@@ -33,7 +33,7 @@ export class EventRing {
   oldest = 1;
   /** The revision that the next event is to have. */
   next = 1;
-  private jumps = new RevisionJumps();
+  private jumps = new RevisionJumps(1);
   private capacity = WATCH_EVENTS_LEAST;
   private labels = new Int32Array(this.capacity);
   private principals = new Uint32Array(this.capacity);
@@ -70,7 +70,7 @@ export class EventRing {
     this.first = revision;
     this.oldest = revision;
     this.next = revision;
-    this.jumps = new RevisionJumps();
+    this.jumps = new RevisionJumps(revision);
     this.options.clear();
   }
 
@@ -82,6 +82,11 @@ export class EventRing {
   /** The number of events from `from` up to, but not including, `to`. */
   distance(from: number, to: number): number {
     return this.jumps.ordinalOf(to) - this.jumps.ordinalOf(from);
+  }
+
+  /** The number of events from `revision` on. Those from before the ring began are left out. */
+  countFrom(revision: number): number {
+    return Math.max(0, this.distance(Math.max(revision, this.jumps.since), this.next));
   }
 
   /** Takes the events that `machine` holds: those of an entry, or of a part of it. */

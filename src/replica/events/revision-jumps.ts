@@ -9,16 +9,32 @@ interface Jump {
   readonly ordinal: number;
 }
 
+/** So many jumps are remembered beyond the oldest event that is kept, to count a reader's lag. */
+const JUMPS_KEPT_MIN = 1_024;
+
 export class RevisionJumps {
-  private newest: Jump = { revision: 0, ordinal: 0 };
+  private newest: Jump;
   /** In rising order. The last is `newest`. */
-  private jumps = [this.newest];
+  private jumps: Jump[];
+
+  /** Ordinals count from the revision `first`, so that they are small integers in V8. */
+  constructor(first: number) {
+    this.newest = { revision: first, ordinal: 0 };
+    this.jumps = [this.newest];
+  }
+
+  /** Ordinals are exact from this revision on. */
+  get since(): number {
+    return (this.jumps[0] as Jump).revision;
+  }
 
   /** The event that would have had the revision `next` has `revision`. */
   add(next: number, revision: number, oldestKept: number): void {
     const ordinal = this.ordinalOf(next);
+    const spare = Math.max(0, this.jumps.length - JUMPS_KEPT_MIN);
+    this.jumps.splice(0, Math.min(spare, this.find('revision', oldestKept)));
     this.newest = { revision, ordinal };
-    this.jumps = [...this.jumps.slice(this.find('revision', oldestKept)), this.newest];
+    this.jumps.push(this.newest);
   }
 
   /** A skipped revision has the ordinal of the next event. */

@@ -196,7 +196,8 @@ function give(state: ReadContext, read: AuditRead, rows: readonly AuditRow[]): v
   const { machine, options, counters } = state;
   const oldest = oldestAudited(state);
   const { shown, next } = shownRows(machine.access, rightsOf(state, connection), rows, read.next);
-  const page = { rows: shown, next, oldest, revision: machine.revision };
+  const eventsLeft = next > machine.revision ? 0 : Math.max(1, state.events.countFrom(next));
+  const page = { rows: shown, next, oldest, revision: machine.revision, eventsLeft };
   // With an attribution in each row a page can exceed half a frame, so it starts a new one.
   connection.sealFrame();
   const out = connection.beginItem();

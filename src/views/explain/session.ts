@@ -14,7 +14,7 @@ import { hexOf, type Json } from '../event-json.js';
 import type { LockJson } from '../json-types.js';
 import { countAt, listAt, lockJson } from '../lock-json.js';
 import { EXPLAIN_CAUSES, type ExplainCause, explanationOf } from './lock.js';
-import { answered, type ExplainSteps, UNNAMED_LOCK } from './question.js';
+import { answered, type ExplainSteps, type Steps, UNNAMED_LOCK } from './question.js';
 import { about, sentencesJson } from './sentences.js';
 import { counted, durationOf } from './words.js';
 
@@ -143,6 +143,22 @@ function endSentence({ endEvent }: SessionHistory, now: number): string {
   return `it ended with revision ${revision}, ${durationOf(now - Number(at))} ago${by}.`;
 }
 
+/** The revision that lies EXPLAIN_VISITS_MAX events before `last`, or else `oldest`. */
+function* firstToExamine(oldest: number, last: number): Steps<number> {
+  let first = last - EXPLAIN_VISITS_MAX + 1;
+  while (first > oldest) {
+    const asked = operationOf(Commands.Audit, { prefix: '', revision: first, limit: 1, waitMs: 0 });
+    const [row] = listAt((yield* answered(asked)).fields, 0);
+    const event = row === undefined ? null : auditEventOf(row, '');
+    const previous = event?.previous_revision;
+    if (event === null || previous === undefined || previous >= first) break;
+    if (event.revision === first) break;
+    // The revisions that the jump has skipped are no events.
+    first = previous + 1 - (event.revision - first);
+  }
+  return Math.max(oldest, first);
+}
+
 /** Reads a session's recent events, then the locks that they name. */
 export function* sessionSteps(session: Uint8Array): ExplainSteps {
   const asked = operationOf(Commands.Explain, {
@@ -154,7 +170,7 @@ export function* sessionSteps(session: Uint8Array): ExplainSteps {
   const [state] = listAt(first.fields, 2);
   const last = countAt(first.fields, 4);
   const bounds = yield* answered(operationOf(Commands.Audit, { prefix: '', limit: 1, waitMs: 0 }));
-  const oldest = Math.max(countAt(bounds.fields, 2), last - EXPLAIN_VISITS_MAX + 1);
+  const oldest = yield* firstToExamine(countAt(bounds.fields, 2), last);
   const history = new SessionHistory(hexOf(session));
   for (let next = oldest; next <= last; ) {
     const page = yield* answered(

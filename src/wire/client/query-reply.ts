@@ -225,6 +225,8 @@ export interface AuditPage {
   readonly oldest: number;
   /** The last revision that this node has applied. */
   readonly revision: number;
+  /** The events after the page, as far as this node has applied them since it started. */
+  readonly eventsLeft: number;
 }
 
 /** events, next_revision, oldest_revision, revision, cluster_id */
@@ -235,6 +237,6 @@ export function encodeAuditPage(
   page: AuditPage,
   clusterId: Uint8Array,
 ): void {
-  const fields = [page.rows, page.next, page.oldest, page.revision, clusterId];
+  const fields = [page.rows, page.next, page.oldest, page.revision, clusterId, page.eventsLeft];
   encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, fields);
 }

@@ -357,7 +357,7 @@ const AUDITS: readonly Example[] = [
     const cause = [310, 1, 38, 12, SESSION, null, null, null, null];
     const release = [49, 2, 'jobs/hourly', 47, 0, 1, 1, 9_600, ...cause];
     const grant = [50, 1, 'jobs/hourly', 50, 46, 0, 1, 9_600, ...cause];
-    const page = { rows: [release, grant], next: 51, oldest: 1, revision: 64 };
+    const page = { rows: [release, grant], next: 51, oldest: 1, revision: 64, eventsLeft: 14 };
     encodeAuditPage(out, 22, 9_650, page, CLUSTER);
   }),
   reply('a forced end (cause 5), with its actor and reason', (out) => {
@@ -367,6 +367,7 @@ const AUDITS: readonly Example[] = [
       next: 66,
       oldest: 1,
       revision: 65,
+      eventsLeft: 0,
     };
     encodeAuditPage(out, 30, 9_750, page, CLUSTER);
   }),

@@ -7,6 +7,7 @@ import { type ShardTheme, shardThemeOf } from '../shards/plan.js';
 import type { Range } from '../sweep.js';
 import { ACCESS_PLANTS } from './access-plants.js';
 import type { Patch } from './image.js';
+import { JUMP_PLANTS } from './jump-plants.js';
 import { LOCK_PLANTS } from './lock-plants.js';
 import { MEMBER_PLANTS } from './member-plants.js';
 import { OPERATOR_PLANTS } from './operator-plants.js';
@@ -62,4 +63,5 @@ export const PLANTS: readonly Plant[] = [
   ...PRIMITIVE_PLANTS,
   ...SHARD_PLANTS,
   ...RUN_PLANTS,
+  ...JUMP_PLANTS,
 ];

@@ -205,6 +205,14 @@ const BUGS: readonly Plant[] = [
     replace: 'baseAt(baseTime, [], revisions)',
   },
   {
+    name: 'a rejoin ignores the operator’s floor',
+    theme: 'restores',
+    checker: 'tokens',
+    file: REJOIN,
+    find: 'plan.revisionFloor ?? 0',
+    replace: '0',
+  },
+  {
     name: 'a client has one sample of cluster time for all shards',
     theme: 'moves',
     checker: 'safe deadline',

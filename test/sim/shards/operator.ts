@@ -10,6 +10,7 @@ import type { ShardSet } from '../../../src/ops/shards/shard-set.js';
 import { liveShards } from '../../../src/schema/shards/layout.js';
 import { pick } from '../client/plan.js';
 import { savedCopy } from '../saved-state.js';
+import { YEAR_MS } from '../sim-clocks.js';
 import { type Aim, ShardCommand } from './command.js';
 import { PREFIXES, TTL_MS_MAX } from './plan.js';
 import type { ShardsScene } from './scene.js';
@@ -23,6 +24,8 @@ export interface Backup {
 }
 
 export class ShardOperator {
+  private hasSeenFastClocks = false;
+
   constructor(private readonly scene: ShardsScene) {}
 
   get shardNames(): string[] {
@@ -141,13 +144,29 @@ export class ShardOperator {
     scene.shards.set(name, scene.startSite(name, origin, world.chance(0.5) ? old : undefined));
   }
 
+  /** Restarts a shard whose clocks are a year ahead, so that its tokens jump as far. */
+  async electWithFastClocks(name: string): Promise<void> {
+    const { scene } = this;
+    const site = scene.shard(name);
+    scene.fault('fast clocks', name);
+    this.hasSeenFastClocks = true;
+    for (const node of site.cluster.nodes) node.clockErrorMs = YEAR_MS;
+    scene.crash(site, site.cluster.nodes, 10);
+    await scene.until(5_000, () => site.cluster.serving() !== undefined);
+  }
+
   rejoin(): Promise<string> {
     const { scene } = this;
+    // `holdfast status` has then told the operator to look for the highest token.
+    const revisions = this.hasSeenFastClocks
+      ? scene.sites.map(({ machine }) => machine.revision)
+      : [];
+    const revisionFloor = Math.max(0, ...revisions);
     const graceMs = scene.plan.hasSharedSessions ? TTL_MS_MAX : undefined;
     const seeds = [...scene.shards.values()].map(({ addresses }) => addresses);
     return new ShardCommand(scene, 'rejoin').run(
       scene.world.chance(0.5) ? seeds : seeds.reverse(),
-      (set) => rejoinShards(set, { unixSeconds: scene.unixSeconds, graceMs }),
+      (set) => rejoinShards(set, { unixSeconds: scene.unixSeconds, graceMs, revisionFloor }),
     );
   }
 

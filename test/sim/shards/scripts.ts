@@ -19,6 +19,7 @@ import { IN_TIME, User } from './user.js';
 type Script = (scene: ShardsScene, operator: ShardOperator, users: User[]) => Promise<void>;
 
 const RESTORES = ['target', 'source', 'all', 'twice', 'two'] as const;
+const FAST_CLOCKS_EVERY = 5;
 const OUTAGE_MS = DEADLINE_MS + 1_000;
 
 function ownerOf(scene: ShardsScene, name: string): string {
@@ -144,6 +145,9 @@ const restores: Script = async (scene, operator, users) => {
     void operator.rejoin();
   }
   await (kind === 'twice' || kind === 'all' ? scene.sleep(TTL_MS_MAX + 500) : scene.sleep(0, 600));
+  if (kind !== 'twice' && world.seed % FAST_CLOCKS_EVERY === 0) {
+    await operator.electWithFastClocks(last);
+  }
   // This lease outlives its cluster, and another client asks for the name as early as it can.
   const lease = await holder.acquire([QUIET.name], { session: null });
   if (lease !== undefined) void holder.hold(lease, TTL_MS_MAX).then(() => holder.release(lease));

@@ -92,7 +92,7 @@ t.test('a correctly delivered stream passes, and each rule can fail', async (t) 
   };
   matches(ROWS.slice(0, 4), /durability: force-release coperator-1 .*was told 5: not so/);
   matches(changed(3, { fencing_token: 7 }), /durability: release c1-2 .*was told 3: not so/);
-  matches([...ROWS.slice(0, 2), ...ROWS.slice(3)], /event stream: revision 4 at 3/);
+  matches([...ROWS.slice(0, 2), ...ROWS.slice(3)], /event stream: revision 4 follows 2/);
   matches(changed(4, { place: 0 }), /fifo: 4 barges past 2/);
   matches(changed(2, { type: 'granted', fencing_token: 2, place: 0 }), /exclusion: I1: .* as 2/);
   matches(changed(5, { command: 'expire_session' }), /once: .* was forced at 5 by expire_session/);
@@ -158,5 +158,5 @@ t.test('a node may lack only the events before a snapshot that it installed', as
   t.match(said([], { baseIndex: 49 }), /begins with revision 0, not 5/);
   t.equal(said(whole.slice(0, 3), { wipedRevision: 3 }), '');
   t.match(said(whole.slice(0, 3), { wipedRevision: 4 }), /ends with 3, of 4/);
-  t.match(said(whole, {}, whole.slice(0, 4)), /4 of 5 events are known/);
+  t.match(said(whole, {}, whole.slice(0, 4)), /the stream ends with 4, of 5/);
 });

@@ -43,11 +43,13 @@ export class SyntheticStream implements StreamNode {
 
   async page(from: number | null): Promise<StreamPage> {
     const { revision } = this;
-    if (from === null) return { events: [], next: revision + 1, oldest: OLDEST, revision };
+    if (from === null)
+      return { events: [], next: revision + 1, oldest: OLDEST, revision, eventsLeft: 0 };
     this.onPage(from);
     const length = Math.min(AUDIT_ROWS_MAX, revision + 1 - from);
     const events = Array.from({ length }, (_, at) => eventAt(from + at));
-    return { events, next: from + length, oldest: OLDEST, revision };
+    const next = from + length;
+    return { events, next, oldest: OLDEST, revision, eventsLeft: revision + 1 - next };
   }
 
   async list(): Promise<LockPage> {

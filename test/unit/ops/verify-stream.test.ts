@@ -232,14 +232,14 @@ class FakeNode implements StreamNode {
   async page(from: number | null): Promise<StreamPage> {
     this.pages += 1;
     const { oldest, revision } = this;
-    if (from === null) return { events: [], next: revision + 1, oldest, revision };
+    if (from === null) return { events: [], next: revision + 1, oldest, revision, eventsLeft: 0 };
     if (this.isCutOnce) {
       this.isCutOnce = false;
       throw new HoldfastError(ErrorCode.Compacted, { message: 'no longer kept' });
     }
     const events = this.events.filter((event) => Number(event['revision']) >= from).slice(0, 2);
     const next = Number(events.at(-1)?.['revision'] ?? from - 1) + 1;
-    return { events, next, oldest, revision };
+    return { events, next, oldest, revision, eventsLeft: revision + 1 - next };
   }
 
   async list(cursor: string | null): Promise<LockPage> {

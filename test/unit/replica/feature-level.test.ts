@@ -84,7 +84,7 @@ t.test('what needs a higher level is refused before the log, with the level', as
 
 t.test('the election raises the level to the floor, although a member is down', async (t) => {
   const world = new World(4);
-  const cluster = new SimCluster(world);
+  const cluster = new SimCluster(world, { upgrades: true });
   cluster.crash(cluster.nodes[0]!);
   world.run(10 * SECOND_US, () => cluster.serving() !== undefined);
   t.equal(cluster.serving()?.replica?.featureLevel, FEATURE_LEVEL_FLOOR, 'from its first moment');

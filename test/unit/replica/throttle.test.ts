@@ -66,8 +66,8 @@ for (const role of ['leader', 'follower'] as const) {
     t.ok(admitted > 0 && admitted * metadata.length <= THROTTLE_BYTES_PER_S_LEAST, `${admitted}`);
     catchUp();
     pass(2 * SECOND_US);
-    t.equal(burst(400), 0);
     t.equal(slow.replica!.status().counters['snapshots_lagging'], 1);
+    t.equal(burst(400), 0);
     t.strictSame(urgencies.slice(0, 2), [false, true], 'the next snapshot does not yield the CPU');
   });
 }

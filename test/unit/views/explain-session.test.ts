@@ -73,6 +73,20 @@ function rowOf(event: Told, revision: number): unknown[] {
   return [...head, 1, command, 1, by, null, said?.[0] ?? null, said?.[1] ?? null, null];
 }
 
+t.test('revisions that an election has skipped do not count as examined events', async (t) => {
+  const [previous, jump] = [1.9e15, 1.9e15 + 1e9];
+  const jumped = rowOf({ kind: EventKind.Jumped, name: '', place: previous }, jump);
+  const steps = explainSteps({ name: null, session: MINE, request: null, lease: null });
+  const head = { correlation: 1, code: ErrorCode.Ok, clusterTimeMs: NOW, isReplay: false };
+  const answer = (fields: unknown[]) =>
+    steps.next({ ...head, message: '', retryAfterMs: -1, fields });
+  steps.next();
+  answer([null, [], ['unknown', 0, 0, 0, 0], null, jump + 9, 80, null, [], null]);
+  answer([[], jump + 10, 1, jump + 9, new Uint8Array(16)]);
+  const { operation } = answer([[jumped], jump + 1, 1, jump + 9, new Uint8Array(16)]).value;
+  t.equal((operation as unknown[])[2], previous + 1 - (EXPLAIN_VISITS_MAX - 10));
+});
+
 const HELD = { kind: Granted, token: 1, by: MINE };
 
 t.test('a live session is explained from the locks that it holds and waits for', (t) => {

@@ -16,6 +16,9 @@ const (
 	unlimitedWaitMs = 1<<32 - 1
 )
 
+// Tokens are as large as a cluster's, so that a column or a variable of 32 bits fails in tests.
+const firstRevision int64 = 1_900_000_000_000_001
+
 type object = map[string]any
 
 // refusal is the member "error" of a response.
@@ -116,7 +119,7 @@ type machine struct {
 	now     int64
 	claims  []*claim // These have not ended, and are in the order of their arrival.
 	leases  map[string]*claim
-	events  []event // The event with revision r is at index r-1.
+	events  []event // The event with revision r is at index r-firstRevision.
 	stamped int     // The events before this index have their leader.
 }
 
@@ -258,6 +261,11 @@ func (m *machine) grant(c *claim) {
 	m.issue(c)
 }
 
+// revision is that of the newest event.
+func (m *machine) revision() int64 {
+	return firstRevision - 1 + int64(len(m.events))
+}
+
 // move gives a lease to another session, under a new id and token.
 func (m *machine) move(c *claim, to *session) {
 	moved := *c
@@ -268,7 +276,7 @@ func (m *machine) move(c *claim, to *session) {
 }
 
 func (m *machine) issue(c *claim) {
-	c.state, c.token = held, int64(len(m.events)+1)
+	c.state, c.token = held, m.revision()+1
 	m.renew(c)
 	id := newID()
 	c.grant = merge(m.period(c.deadline, c.TTLMs), object{
@@ -328,7 +336,7 @@ func (m *machine) force(name string) []*claim {
 func (m *machine) emit(kind string, c *claim, cause string) {
 	for _, name := range c.names {
 		e := event{
-			Type: kind, Revision: int64(len(m.events) + 1), Name: name, Token: c.token,
+			Type: kind, Revision: m.revision() + 1, Name: name, Token: c.token,
 			Cause: cause,
 		}
 		if kind == "ended" && m.leader(name) != nil {
@@ -363,7 +371,7 @@ func (m *machine) lock(name string) object {
 		"name": name, "mode": nil, "holder": m.row(m.leader(name)), "holders": rows,
 		"holder_count": len(holders), "permits_taken": permitsOf(taken),
 		"waiters":       len(m.on(name, waiting)),
-		"last_revision": 0, "revision": len(m.events), "cluster_time": m.now,
+		"last_revision": 0, "revision": m.revision(), "cluster_time": m.now,
 	}
 	for _, c := range taken {
 		lock["mode"] = c.Mode

@@ -47,18 +47,21 @@ type watcher struct {
 	messages
 	server     *server
 	isElection bool
-	sent       int // The stream has dealt with the events up to this revision.
+	sent       int64 // The stream has dealt with the events up to this revision.
 	leader     *claim
 }
 
 // watch fixes the starting point of a stream.
 func (s *server) watch(r request, isElection bool) *watcher {
-	w := &watcher{request: r, server: s, isElection: isElection, sent: len(s.events)}
-	if first, err := strconv.Atoi(r.query.Get("revision")); err == nil && first > 0 {
+	w := &watcher{request: r, server: s, isElection: isElection, sent: s.revision()}
+	if first, err := strconv.ParseInt(r.query.Get("revision"), 10, 64); err == nil && first > 0 {
+		if first < firstRevision {
+			first = firstRevision
+		}
 		w.sent = first - 1
 	}
 	for _, e := range s.events {
-		if e.Name == r.target && e.Revision <= int64(w.sent) {
+		if e.Name == r.target && e.Revision <= w.sent {
 			w.leader = e.leader
 		}
 	}
@@ -110,11 +113,11 @@ func (w *watcher) collect(timeout <-chan time.Time) bool {
 	s := w.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w.sent >= len(s.events) && !s.await(w.ctx, timeout) {
+	if w.sent >= s.revision() && !s.await(w.ctx, timeout) {
 		return false
 	}
-	for w.sent < len(s.events) {
-		e := s.events[w.sent]
+	for w.sent < s.revision() {
+		e := s.events[w.sent+1-firstRevision]
 		w.sent++
 		if w.matches(e.Name) && !w.isElection {
 			w.add(e.Type, e)

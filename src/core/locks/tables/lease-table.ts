@@ -54,17 +54,17 @@ export class LeaseTable extends ClaimTable {
   }
 
   findToken(token: number): number {
-    let slot = this.byToken.find(token >>> 0);
+    let slot = this.byToken.find(token | 0);
     while (slot !== NONE && this.token[slot] !== token) slot = this.byToken.findNext();
     return slot;
   }
 
   indexToken(slot: number): void {
-    this.byToken.insert((this.token[slot] as number) >>> 0, slot);
+    this.byToken.insert((this.token[slot] as number) | 0, slot);
   }
 
   unindexToken(slot: number): void {
-    this.byToken.remove((this.token[slot] as number) >>> 0, slot);
+    this.byToken.remove((this.token[slot] as number) | 0, slot);
   }
 
   changeId(slot: number, id: Int32Array): void {
@@ -170,7 +170,7 @@ export class LeaseTable extends ClaimTable {
     }
     if (this.isSetEntry(to)) return;
     this.byId.move(this.id0[to] as number, from, to);
-    this.byToken.move((this.token[to] as number) >>> 0, from, to);
+    this.byToken.move((this.token[to] as number) | 0, from, to);
     const session = this.session[to] as number;
     if (session === NONE) return;
     const { firstLease, lastLease } = sessions;

@@ -32,7 +32,7 @@ export class WaitTable extends ClaimTable {
   private readonly byPlace = new HashIndex();
 
   findPlace(place: number): number {
-    let slot = this.byPlace.find(place >>> 0);
+    let slot = this.byPlace.find(place | 0);
     while (slot !== NONE) {
       if (this.place[slot] === place) return slot;
       slot = this.byPlace.findNext();
@@ -45,13 +45,13 @@ export class WaitTable extends ClaimTable {
     this.place[slot] = place;
     this.previousInSession[slot] = NONE;
     this.nextInSession[slot] = NONE;
-    this.byPlace.insert(place >>> 0, slot);
+    this.byPlace.insert(place | 0, slot);
     return slot;
   }
 
   /** The row must be ordinary. */
   remove(slot: number): void {
-    this.byPlace.remove((this.place[slot] as number) >>> 0, slot);
+    this.byPlace.remove((this.place[slot] as number) | 0, slot);
     this.deadlines.remove(slot);
     const metadata = this.metadata[slot] as number;
     if (metadata !== 0) this.store.release(metadata);
@@ -68,7 +68,7 @@ export class WaitTable extends ClaimTable {
     if (after === NONE) locks.setLastWait(lock, to);
     else this.previousInQueue[after] = to;
     if (this.isSetEntry(to)) return;
-    this.byPlace.move((this.place[to] as number) >>> 0, from, to);
+    this.byPlace.move((this.place[to] as number) | 0, from, to);
     const session = this.session[to] as number;
     if (session === NONE) return;
     const { firstWait, lastWait } = sessions;

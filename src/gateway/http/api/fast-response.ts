@@ -2,6 +2,7 @@
  * Writes the JSON text of a new grant, a renewal or a release without building an object. Anything
  * else is left to responses.ts, whose results it must match.
  */
+import { decimalOf } from '../../../collections/decimal.js';
 import { Commands } from '../../../schema/commands.js';
 import { hexOf } from '../../../views/event-json.js';
 import { countAt } from '../../../views/lock-json.js';
@@ -36,12 +37,16 @@ function grantText({ fields, clusterTimeMs }: Reply, asked: Asked): string | nul
   if ((more['names'] as readonly string[]).length > 1) return null;
   const name = escaped(subject);
   const expiresAt = countAt(fields, 3);
+  const token = countAt(fields, 1);
+  const revision = countAt(fields, 2);
+  const tokenText = decimalOf(token);
+  const revisionText = revision === token ? tokenText : decimalOf(revision);
   const numbered = sequenced
     ? `,"sequence":${sequenced.sequence},"session_id":"${sequenced.session_id}"`
     : '';
   return (
-    `{"name":"${name}","lease_id":"${hexOf(fields[0])}","fencing_token":${countAt(fields, 1)}` +
-    `,"revision":${countAt(fields, 2)},"expires_at":${expiresAt},"ttl_ms":${countAt(fields, 4)}` +
+    `{"name":"${name}","lease_id":"${hexOf(fields[0])}","fencing_token":${tokenText}` +
+    `,"revision":${revisionText},"expires_at":${expiresAt},"ttl_ms":${countAt(fields, 4)}` +
     `,"hold_ms_max":${countAt(fields, 5)},"expires_in_ms":${leftMs(expiresAt, clusterTimeMs)}` +
     `,"fencing":"${fields[6] === 1 ? 'best-effort' : 'required'}","mode":"${more['mode']}` +
     `","names":["${name}"],"cluster_time":${clusterTimeMs}` +
@@ -53,14 +58,15 @@ function renewalText({ fields, clusterTimeMs }: Reply, leaseId: string): string 
   const expiresAt = countAt(fields, 0);
   return (
     `{"lease_id":"${leaseId}","expires_at":${expiresAt},"ttl_ms":${countAt(fields, 1)}` +
-    `,"fencing_token":${countAt(fields, 2)},"expires_in_ms":${leftMs(expiresAt, clusterTimeMs)}` +
+    `,"fencing_token":${decimalOf(countAt(fields, 2))}` +
+    `,"expires_in_ms":${leftMs(expiresAt, clusterTimeMs)}` +
     `,"cluster_time":${clusterTimeMs}}`
   );
 }
 
 function releaseText({ fields, clusterTimeMs }: Reply, leaseId: string): string {
   return (
-    `{"lease_id":"${leaseId}","released":true,"revision":${countAt(fields, 0)}` +
+    `{"lease_id":"${leaseId}","released":true,"revision":${decimalOf(countAt(fields, 0))}` +
     `,"cluster_time":${clusterTimeMs},"replay":false}`
   );
 }

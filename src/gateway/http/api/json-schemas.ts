@@ -215,6 +215,7 @@ const STRUCTURED: Properties = {
     oldest_revision: COUNT,
     revision: COUNT,
     cluster_id: ID,
+    events_left: COUNT,
     cluster_time: TIME,
   }),
   SessionPage: inventoryPage('sessions'),

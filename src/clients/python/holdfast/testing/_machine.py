@@ -12,6 +12,8 @@ from .._errors import Json
 from .._ids import new_id
 from .._waits import WAIT_UNLIMITED_MS
 
+FIRST_REVISION = 1_900_000_000_000_001
+"""Tokens are as large as a cluster's, so that a column of 32 bits fails in tests."""
 DAY_MS = 86_400_000
 SESSION_TTL_MS = 30_000
 LEASE_TTL_MS = 30_000
@@ -82,9 +84,14 @@ class Machine:
         """The claims that have not ended, in the order of their arrival."""
         self.leases: dict[str, Claim] = {}
         self.events: list[Json] = []
-        """The event with revision r is at index r - 1."""
+        """The event with revision r is at index r - FIRST_REVISION."""
         self.leaders: list[Claim | None] = []
         """For each event, the oldest holder of its lock once the operation was complete."""
+
+    @property
+    def revision(self) -> int:
+        """The revision of the newest event."""
+        return FIRST_REVISION - 1 + len(self.events)
 
     def on(self, name: str, *states: str) -> list[Claim]:
         return [each for each in self.claims if name in each.names and each.state in states]
@@ -145,7 +152,7 @@ class Machine:
             raise Refusal("BAD_REQUEST", message, field="owner")
         self.claims.append(claim)
         if busy:
-            claim.place = len(self.events) + 1
+            claim.place = self.revision + 1
             self._emit("queued", claim, None)
         else:
             self._grant(claim)
@@ -164,7 +171,7 @@ class Machine:
         self._issue(moved)
 
     def _issue(self, claim: Claim) -> None:
-        claim.state, claim.token = "held", len(self.events) + 1
+        claim.state, claim.token = "held", self.revision + 1
         self.renew(claim)
         claim.grant = self.period(claim.deadline, claim.ttl_ms) | {
             "name": claim.names[0],
@@ -222,7 +229,7 @@ class Machine:
         for name in claim.names:
             event = {
                 "type": "share_ended" if kind == "ended" and self.leader(name) else kind,
-                "revision": len(self.events) + 1,
+                "revision": self.revision + 1,
                 "name": name,
                 "fencing_token": claim.token,
                 "place": claim.place,
@@ -261,7 +268,7 @@ class Machine:
             "permits_taken": sum(each.option("permits") for each in taken),
             "waiters": len(self.on(name, "waiting")),
             "last_revision": next((each["revision"] for each in changes), 0),
-            "revision": len(self.events),
+            "revision": self.revision,
             "cluster_time": self.now,
             **({"delay": delay.delay, "unavailable_until": delay.deadline} if delay else {}),
         }

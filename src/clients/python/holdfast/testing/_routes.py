@@ -11,7 +11,7 @@ from urllib.parse import unquote
 from .._errors import Json
 from .._ids import new_id
 from . import _machine
-from ._machine import SHOWN_OPTIONS, Claim, Machine, Refusal, Session, in_range
+from ._machine import FIRST_REVISION, SHOWN_OPTIONS, Claim, Machine, Refusal, Session, in_range
 
 Message = tuple[str, Json]
 PROGRESS_S = 2
@@ -253,8 +253,8 @@ class Routes:
             return each == name if name else each.startswith(query.get("prefix", ""))
 
         with self.settled() as machine:
-            sent = int(query.get("revision", len(machine.events) + 1)) - 1
-            pairs = zip(machine.events[:sent], machine.leaders, strict=False)
+            sent = max(int(query.get("revision", machine.revision + 1)), FIRST_REVISION) - 1
+            pairs = zip(machine.events[: sent + 1 - FIRST_REVISION], machine.leaders, strict=False)
             leader = [None, *(leader for event, leader in pairs if event["name"] == name)][-1]
             messages: list[Message] = []
             if query.get("snapshot") == "true":
@@ -265,9 +265,10 @@ class Routes:
             yield from messages or [("progress", {"revision": sent})]
             messages = []
             with self._changed:
-                if len(machine.events) <= sent and not self._is_closed:
+                if machine.revision <= sent and not self._is_closed:
                     self._changed.wait(PROGRESS_S)
-                for event, after in zip(machine.events[sent:], machine.leaders[sent:], strict=True):
+                at = sent + 1 - FIRST_REVISION
+                for event, after in zip(machine.events[at:], machine.leaders[at:], strict=True):
                     sent += 1
                     if matches(event["name"]) and not is_election:
                         messages.append((event["type"], event))
