@@ -61,7 +61,7 @@ t.test('a name that begins with U+FEFF is read as it is, and lists end', async (
   );
   const audited = new Set<string>();
   for await (const page of client.audit({ from: 'oldest', follows: false })) {
-    for (const { name } of page.events) audited.add(name);
+    for (const { type, name } of page.events) if (type !== 'jumped') audited.add(name);
   }
   t.strictSame([...audited], names);
   for await (const item of client.watchPrefix('\ufeffl', { fromRevision: 1 })) {

@@ -127,7 +127,8 @@ async function nodeFaults(nodeId: number, delivered: readonly string[]): Promise
   const { counters } = await cluster.status(nodeId);
   const oldest = counters['oldest_audited_revision'] ?? 1;
   process.stdout.write(`node ${nodeId} tells ${told.length} events from revision ${oldest} on\n`);
-  const isSame = delivered.slice(oldest - 1).every((line, at) => line === told[at]);
+  const kept = delivered.filter((line) => eventOf(line).revision >= oldest);
+  const isSame = kept.every((line, at) => line === told[at]);
   return isSame ? [] : [`node ${nodeId}: its events differ from those delivered`];
 }
 

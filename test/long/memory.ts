@@ -71,7 +71,8 @@ try {
   await cluster.restart(lagging);
   await cluster.settled(120_000);
   peaks.push(report('after a node has caught up'));
-  const readers = [granted - 20_000, granted - 40_000].map(async (from) => {
+  const { revision } = await cluster.status(await cluster.leader());
+  const readers = [revision - 20_000, revision - 40_000].map(async (from) => {
     for await (const _ of client.audit({ from: Math.max(1, from) })) break;
   });
   await Promise.all([...readers, snapshot()]);

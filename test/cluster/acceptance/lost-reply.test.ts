@@ -3,6 +3,7 @@ import { connect } from '../../../src/client/index.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import type { PackValue } from '../../../src/wire/msgpack/writer.js';
+import { readEvents } from '../harness/audit-pages.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 import {
@@ -33,6 +34,13 @@ t.teardown(() => client.close());
 async function revision(): Promise<number> {
   const [status] = await cluster.settled(60_000);
   return status?.revision ?? -1;
+}
+
+/** The number of events after `before`, without the jumps of elections. */
+async function eventsAfter(t: Test, before: number): Promise<number> {
+  await cluster.settled(60_000);
+  const connection = await connectionTo(t, cluster.endpoint(await cluster.leader(60_000)));
+  return (await readEvents(connection, before + 1)).length;
 }
 
 async function connectionTo(t: Test, endpoint: string): Promise<RawConnection> {
@@ -97,7 +105,7 @@ t.test('an acquire whose reply was lost gives the same lease on the next leader'
   const grant = grantIn(first);
   t.equal(grant.token, token, 'the same token');
   await cluster.restart(leader);
-  t.equal(await revision(), before + 1, 'one grant in the log');
+  t.equal(await eventsAfter(t, before), 1, 'one grant in the log');
   const again = await acquireNow(t, 'acquire-1', name);
   t.strictSame(again, grant, 'and the same lease id, as often as it is asked for');
 });
@@ -123,7 +131,7 @@ t.test('an acquire that was queued finds its place on the next leader', async (t
   t.equal(grant.token, revisionIn(released) + 1, 'granted in the entry of the release');
   t.equal((await client.get(name)).holder?.token, grant.token);
   await cluster.restart(leader);
-  t.equal(await revision(), before + 3, 'queued, released, granted: once each');
+  t.equal(await eventsAfter(t, before), 3, 'queued, released, granted: once each');
 });
 
 t.test('a grant after a wait whose reply was lost is found by its request id', async (t) => {
@@ -149,7 +157,7 @@ t.test('a grant after a wait whose reply was lost is found by its request id', a
   t.equal(grantIn(first).token, token);
   t.equal(token, before + 2);
   await cluster.restart(leader);
-  t.equal(await revision(), before + 2, 'released, granted: nothing else');
+  t.equal(await eventsAfter(t, before), 2, 'released, granted: nothing else');
 });
 
 t.test('a release whose reply was lost answers released, and spares the next hold', async (t) => {
@@ -167,7 +175,7 @@ t.test('a release whose reply was lost answers released, and spares the next hol
   t.equal(revisionIn(first), before + 1, 'the revision of the one release');
   t.equal((await client.get(name)).holder?.token, next.token, 'the newer hold stays');
   await cluster.restart(leader);
-  t.equal(await revision(), before + 2, 'one release and one grant in the log');
+  t.equal(await eventsAfter(t, before), 2, 'one release and one grant in the log');
 
   const connection = await connectionTo(t, cluster.endpoint(await cluster.leader(60_000)));
   const other = await connection.call(releaseOperation('release-2', held.leaseId));

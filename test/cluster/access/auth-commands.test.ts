@@ -164,7 +164,10 @@ t.test('audit and watch show changes, reads and refusals with their principals',
   t.match(text, /a privileged read, by quotas of root/);
   t.match(text, /refused: FORBIDDEN, by auth_status of worker, principal 3 \[address=[^\]]+\]$/m);
   t.notMatch(text, /hf_|\u202e/);
-  t.match(await show(['watch', '--prefix=', '--from=1', '--count=1']), /roles or authentication/);
+  t.match(
+    await show(['watch', '--prefix=', '--from=1', '--count=2']),
+    /raised the revision from 0.*roles or authentication/s,
+  );
   await using client = await connect({ endpoints: cluster.endpoints, authToken: root });
   await client.auth.setPrincipal('new', {}, { actor: 'a', reason: 'b', requestId: 'mine' });
   t.equal((await json('explain --request mine')).name, null, 'such a request has no lock');

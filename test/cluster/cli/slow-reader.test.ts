@@ -21,7 +21,7 @@ for (let first = 0; first < LOCKS; first += 1_000) {
   await Promise.all(names.map((name) => client.acquire(name, options)));
 }
 
-for (const command of ['audit', 'ls', `watch --prefix= --from 1 --count ${LOCKS}`]) {
+for (const command of ['audit', 'ls', `watch --prefix= --from 1 --count ${LOCKS + 1}`]) {
   for (const comesBack of [true, false]) {
     t.test(`${command} waits for a reader that ${comesBack ? 'goes on' : 'leaves'}`, async (t) => {
       const words = [...command.split(' '), '--json', '--timeout=60s'];

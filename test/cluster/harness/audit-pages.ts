@@ -2,11 +2,13 @@
 
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
+import { EventKind } from '../../../src/schema/events.js';
 import type { RawConnection } from '../acceptance/raw-connection.js';
 
 /** What tests look at of an event. */
 export interface AuditedRow {
   readonly revision: number;
+  readonly kind: number;
   readonly name: string;
   readonly requestId: string;
 }
@@ -28,13 +30,14 @@ export async function readPage(
   const [rows, next, , revision] = reply.fields as [unknown[][], number, number, number];
   const rowOf = (row: unknown[]): AuditedRow => ({
     revision: Number(row[0]),
+    kind: Number(row[1]),
     name: String(row[2]),
     requestId: String(row[11]),
   });
   return { rows: rows.map(rowOf), next, revision };
 }
 
-/** Every event from `from` on. */
+/** Every event from `from` on, except the jumps of elections. */
 export async function readEvents(
   connection: RawConnection,
   from: number,
@@ -43,7 +46,7 @@ export async function readEvents(
   const all: AuditedRow[] = [];
   for (let next = from; ; ) {
     const page = await readPage(connection, next, limit);
-    all.push(...page.rows);
+    all.push(...page.rows.filter(({ kind }) => kind !== EventKind.Jumped));
     if (page.next > page.revision) return all;
     next = page.next;
   }

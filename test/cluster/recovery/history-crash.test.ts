@@ -56,6 +56,7 @@ const STATES: readonly [string, (directories: Directories) => void][] = [
 
 const cluster = await Cluster.start({ test: t, nodes: 1, nodeArguments: () => WORDS });
 const names: string[] = [];
+const tokens: number[] = [];
 
 /** Acquires locks, each in an entry of its own, and makes two snapshots meanwhile. */
 async function acquireAndSnapshot(): Promise<void> {
@@ -63,7 +64,7 @@ async function acquireAndSnapshot(): Promise<void> {
   for (let snapshot = 0; snapshot < 2; snapshot += 1) {
     for (let at = 0; at < EVENTS_PER_SNAPSHOT; at += 1) {
       const name = `event/${names.length + 1}`;
-      grantIn(await caller.call(acquireOperation(name, name, TTL_MS)));
+      tokens.push(grantIn(await caller.call(acquireOperation(name, name, TTL_MS))).token);
       names.push(name);
     }
     await replaceSnapshot(cluster, 1);
@@ -76,8 +77,8 @@ async function demandEvents(t: Test): Promise<void> {
   const rows = await readEvents(connection, 1);
   connection.close();
   t.strictSame(
-    rows,
-    names.map((name, at) => ({ revision: at + 1, name, requestId: name })),
+    rows.map(({ revision, name, requestId }) => [revision, name, requestId]),
+    names.map((name, at) => [tokens[at], name, name]),
     `${names.length} events, each once, in order`,
   );
 }

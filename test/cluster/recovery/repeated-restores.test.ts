@@ -6,10 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
-import {
-  RESTORE_REVISION_BUMP,
-  REVISIONS_PER_SECOND,
-} from '../../../src/core/locks/revision-floors.js';
+import { RESTORE_REVISION_BUMP, restoreFloor } from '../../../src/core/locks/revision-floors.js';
 import { compiledFile } from '../../repo/paths.js';
 import { Cluster } from '../harness/cluster.js';
 import { endWait, memberArguments, scratch } from '../harness/restored-cluster.js';
@@ -20,7 +17,7 @@ const PROGRAM = compiledFile('src/cli/main.ts');
 const CONSENT = '--i-know-that-acknowledged-operations-may-be-lost';
 const WAIT_MS = 60_000;
 
-const clockFloor = (unixMs = Date.now()) => Math.floor(unixMs / 1_000) * REVISIONS_PER_SECOND;
+const clockFloor = (unixMs = Date.now()) => restoreFloor(Math.floor(unixMs / 1_000));
 
 /** A cluster of one node that is replaced at every restore. */
 class Site {
@@ -110,7 +107,7 @@ t.test('I2: a cluster that an earlier release restored twice', async (t) => {
   site.stopClockAt(unixMs + 60_000);
   t.ok(ahead > clockFloor(unixMs + 60_000), 'its counter is ahead of the clock');
   const ofLast = await site.restore('last');
-  t.match(ofLast.out, /warning .*older backup.*--revision-floor/s);
+  t.match(ofLast.out, /warning .*ahead.*--revision-floor/s);
   const token = await site.serve(ofLast.to, null);
   t.ok(token > ahead + RESTORE_REVISION_BUMP / 2, 'the bump is kept');
   const ofFirst = await site.restore('first', '--revision-floor', String(token));

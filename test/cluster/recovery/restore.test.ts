@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import {
   RESTORE_REVISION_BUMP,
   REVISIONS_PER_SECOND,
+  secondReaching,
 } from '../../../src/core/locks/revision-floors.js';
 import { RESTORED_REVISION_MAX } from '../../../src/limits.js';
 import { planDev } from '../../../src/ops/local-cluster/dev-plan.js';
@@ -13,6 +14,7 @@ import { BASE_PORT_DEFAULT, localNodes } from '../../../src/ops/local-cluster/la
 import { type RestorePlan, restoreBackup } from '../../../src/ops/recovery/restore.js';
 import { recoverUnsafely } from '../../../src/ops/recovery/unsafe-recover.js';
 import { restoreStart } from '../../../src/server/disk/start-state.js';
+import { writeBackupRecord } from '../../../src/storage/backup/backup-directory.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import { checkDirectory } from '../../../src/storage/scrub/directory-check.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -86,7 +88,7 @@ t.test('every member starts from its directory, with the same state', async (t) 
   const { cluster } = await restoreBackup(plan);
   t.ok(cluster.revision >= record.revision + RESTORE_REVISION_BUMP);
   t.ok(cluster.revision >= beforeS * REVISIONS_PER_SECOND);
-  const second = cluster.revision / REVISIONS_PER_SECOND;
+  const second = secondReaching(cluster.revision);
   t.ok(Math.floor(Date.now() / 1_000) > second, 'it ends in a later second than it names');
   t.equal(cluster.revisionBefore, record.revision);
   t.equal(cluster.graceMs, 48 * 3_600_000, 'the longest TTL and lock delay that are allowed');
@@ -119,6 +121,16 @@ t.test('every member starts from its directory, with the same state', async (t) 
   await restoreBackup({ ...plan, to: local, members: nodes });
   const { isBootstrapping, wiped } = planDev(local, nodes);
   t.strictSame([isBootstrapping, wiped], [false, []], 'npm start goes on from there');
+});
+
+t.test('a clock before the time of the backup is refused, unless a floor is given', async (t) => {
+  const { to, record, plan } = fixture(t);
+  const later = { ...record, takenAt: Math.floor(Date.now() / 1_000) + 3_600 };
+  fs.rmSync(path.join(plan.from, 'BACKUP.json'));
+  writeBackupRecord(plan.from, later);
+  await t.rejects(restoreBackup(plan), { message: /Correct the clock, or give --revision-floor/ });
+  t.notOk(fs.existsSync(to));
+  await t.resolves(restoreBackup({ ...plan, revisionFloor: 1 }));
 });
 
 t.test('a second restore begins above the first, whatever it was asked', async (t) => {

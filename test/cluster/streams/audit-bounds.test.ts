@@ -29,9 +29,10 @@ const cluster = await Cluster.start({
 const http = new HttpClient();
 t.teardown(() => http.close());
 const filler = new LeaderCaller(cluster);
+const tokens: number[] = [];
 for (let at = 1; at <= EVENTS; at += 1) {
   const name = `event/${at}`;
-  grantIn(await filler.call(acquireOperation(name, name, TTL_MS)));
+  tokens.push(grantIn(await filler.call(acquireOperation(name, name, TTL_MS))).token);
 }
 filler.close();
 const baseIndex = async () => (await cluster.status(1)).counters['log_base_index'] ?? 0;
@@ -41,6 +42,7 @@ await cluster.kill(1);
 await cluster.restart(1);
 await cluster.leader();
 const connection = await RawConnection.open(cluster.endpoint(1));
+const { revision: last } = await cluster.status(1);
 t.teardown(() => connection.close());
 await http.learn(cluster.httpUrl(1));
 
@@ -62,19 +64,19 @@ async function overHttp(from: number): Promise<number[]> {
     const url = `${cluster.httpUrl(1)}/v1/audit?revision=${next}&limit=${PAGE_ROWS}`;
     const { status, text, json } = await http.get(url);
     if (status !== 200) throw new Error(`revision ${next}: ${status} ${text}`);
-    for (const event of json.events) revisions.push(event.revision);
+    for (const { type, revision } of json.events) if (type !== 'jumped') revisions.push(revision);
     if (json.next_revision > json.revision) return revisions;
     next = json.next_revision;
   }
 }
 
 t.test('readers at more places than the thread keeps each get every event in order', async (t) => {
-  t.ok((await counterOf('oldest_revision')) > 100, 'most are in no memory');
-  const starts = Array.from({ length: READERS }, (_, at) => 1 + at * 7);
+  t.ok((await counterOf('oldest_revision')) > (tokens[100] ?? 0), 'most are in no memory');
+  const starts = Array.from({ length: READERS }, (_, at) => tokens[at * 7] ?? 0);
   const read = await Promise.all([...starts.map(overTcp), ...starts.map(overHttp)]);
   for (const [at, revisions] of read.entries()) {
     const from = starts[at % READERS] ?? 0;
-    const wanted = Array.from({ length: EVENTS - from + 1 }, (_, step) => from + step);
+    const wanted = tokens.filter((token) => token >= from);
     t.strictSame(revisions, wanted, `from revision ${from}`);
   }
   t.equal(await counterOf('audits_compacted'), 0, 'nobody was told that it is gone');
@@ -82,7 +84,7 @@ t.test('readers at more places than the thread keeps each get every event in ord
 
 t.test('one page more than may be out is OVERLOADED, over TCP and HTTP', async (t) => {
   const waits = Array.from({ length: AUDIT_READS_MAX }, () =>
-    connection.call([CommandKind.Audit, null, EVENTS + 1, null, WAIT_MS]),
+    connection.call([CommandKind.Audit, null, last + 1, null, WAIT_MS]),
   );
   await waitFor(
     'every page to wait',
@@ -90,7 +92,7 @@ t.test('one page more than may be out is OVERLOADED, over TCP and HTTP', async (
   );
   const other = await RawConnection.open(cluster.endpoint(1));
   t.teardown(() => other.close());
-  for (const from of [EVENTS + 1, 1]) {
+  for (const from of [last + 1, 1]) {
     const refused = await other.call([CommandKind.Audit, null, from, null, WAIT_MS]);
     t.equal(refused.code, ErrorCode.Overloaded, `from ${from}`);
     t.ok(refused.retryAfterMs > 0, `come back after ${refused.retryAfterMs} ms`);
@@ -101,7 +103,7 @@ t.test('one page more than may be out is OVERLOADED, over TCP and HTTP', async (
     t.ok(Number(answer.headers['retry-after']) >= 1);
   }
   const grant = grantIn(await other.call(acquireOperation('last', 'event/last', TTL_MS)));
-  t.equal(grant.token, EVENTS + 1, 'locks are not touched');
+  t.equal(grant.token, last + 1, 'locks are not touched');
   const pages = await Promise.all(waits);
   const complete = pages.filter(({ code, fields }) => {
     return code === ErrorCode.Ok && (fields[0] as unknown[]).length === 1;
@@ -113,7 +115,7 @@ t.test('one page more than may be out is OVERLOADED, over TCP and HTTP', async (
 t.test('pages that wait for a caller who hung up make room', async (t) => {
   const gone = await RawConnection.open(cluster.endpoint(1));
   for (let at = 0; at < AUDIT_READS_MAX; at += 1) {
-    gone.request([CommandKind.Audit, null, EVENTS + 2, null, WAIT_MS]);
+    gone.request([CommandKind.Audit, null, last + 2, null, WAIT_MS]);
   }
   await waitFor('every page to wait', async () => {
     return (await counterOf('audit_reads')) === AUDIT_READS_MAX;

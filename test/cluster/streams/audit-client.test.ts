@@ -6,6 +6,7 @@ import { sized } from '../acceptance/size.js';
 import { Cli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { compact, NO_LOG_TAIL } from '../harness/compact.js';
+import { outOfSequence, withoutJumps } from '../harness/revision-gaps.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const NO_HISTORY = [...NO_LOG_TAIL, '--history-mib', '0'];
@@ -37,21 +38,18 @@ t.test('a consumer that ends and begins again has every event once, over kills',
     await cluster.leader();
     await (await client.acquire(`while/${victim}`, { session: null })).release();
     granted += 6;
-    await waitFor('what happened', () => told.length >= 2 * granted);
+    await waitFor('what happened', () => withoutJumps(told).length >= 2 * granted);
     stop.abort();
     await consuming;
     await cluster.restart(victim);
     await cluster.settled();
   }
-  t.same(
-    told.map((event) => event.revision),
-    told.map((_, at) => at + 1),
-  );
-  t.equal(told.length, 2 * granted);
+  t.same(outOfSequence(told), []);
+  t.equal(withoutJumps(told).length, 2 * granted);
   t.equal(new Set(told.map((event) => event.id)).size, told.length);
   t.same(
-    told.map((event) => event.command),
-    told.map(({ type }) => (type === 'granted' ? 'acquire' : 'release')),
+    withoutJumps(told).map((event) => event.command),
+    withoutJumps(told).map(({ type }) => (type === 'granted' ? 'acquire' : 'release')),
   );
 });
 
@@ -105,17 +103,14 @@ t.test('COMPACTED says from where the nodes still have it', async (t) => {
   });
   t.ok(oldest > 1);
   // Options that began since may have moved every event so far out of the log.
-  await (await client.acquire('b', { session: null })).release();
+  const { revision: last } = await (await client.acquire('b', { session: null })).release();
   // A node that does not lead may be asked before it has applied that.
-  const revisions = await waitFor('what is left, to its end', async () => {
-    const found: number[] = [];
+  const events = await waitFor('what is left, to its end', async () => {
+    const found: AuditEvent[] = [];
     for await (const page of client.audit({ from: 'oldest', follows: false })) {
-      found.push(...page.events.map(({ revision }) => revision));
+      found.push(...page.events);
     }
-    return found.at(-1) === 22 ? found : null;
+    return found.at(-1)?.revision === last ? found : null;
   });
-  t.same(
-    revisions,
-    revisions.map((_, at) => (revisions[0] ?? 0) + at),
-  );
+  t.same(outOfSequence(events.slice(1), events[0]?.revision), []);
 });

@@ -16,6 +16,7 @@ import { Cluster } from '../harness/cluster.js';
 import { compact, NO_LOG_TAIL } from '../harness/compact.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
 import { type Change, differences, LogWitness } from '../harness/log-witness.js';
+import { outOfSequence, withoutJumps } from '../harness/revision-gaps.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const TTL_MS = 3_600_000;
@@ -68,7 +69,7 @@ t.test(
       fs.existsSync(file) ? eventsIn(fs.readFileSync(file, 'utf8')) : [];
     const deliveredAtLeast = (count: number) =>
       waitFor(`${count} events to be delivered`, async () =>
-        delivered().length >= count ? true : null,
+        withoutJumps(delivered()).length >= count ? true : null,
       );
 
     let child = consumer();
@@ -97,13 +98,9 @@ t.test(
     });
     child.kill('SIGTERM');
     const rows = delivered();
+    t.same(outOfSequence(rows), [], 'each once, in order, none missing');
     t.same(
-      rows.map((row) => row.revision),
-      names.map((_, at) => at + 1),
-      'each once, in order, none missing',
-    );
-    t.same(
-      rows.map((row) => [row.name, row.request_id]),
+      withoutJumps(rows).map((row) => [row.name, row.request_id]),
       names.map((name) => [name, name]),
     );
 
@@ -112,7 +109,10 @@ t.test(
       t.same(eventsIn(out), rows, `node ${nodeId} tells the same, from its own disk`);
     }
     const { counters, appliedIndex } = await cluster.status(leader);
-    t.ok((counters['oldest_revision'] ?? 0) > 50, 'the oldest events were in no memory');
+    t.ok(
+      (counters['oldest_revision'] ?? 0) > (rows[50]?.revision ?? 0),
+      'the oldest events were in no memory',
+    );
     t.equal(counters['oldest_audited_revision'], 1, 'nothing was cut');
     const changes = await witness.changesUpTo(appliedIndex);
     t.same(differences(rows, changes), [], 'another reader finds just these in the logs');

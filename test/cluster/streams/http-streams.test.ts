@@ -6,6 +6,7 @@ import { pass, sized } from '../acceptance/size.js';
 import { Cluster } from '../harness/cluster.js';
 import { FrameClient } from '../harness/frame-client.js';
 import { HttpClient, SseClient, type SseMessage } from '../harness/http-client.js';
+import { outOfSequence } from '../harness/revision-gaps.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const TTL_MS = 3_600_000;
@@ -170,9 +171,9 @@ t.test('leaders are killed in the middle: streams go on, a key has one effect', 
   t.equal(grants.length, granted, `one grant for each key; refusals ${[...failures].join(' ')}`);
   t.equal(kills.length, 2 * granted, 'and one end');
   t.same(
-    stream.events.map((each) => Number(each.id)),
-    stream.events.map((_, at) => at + 1),
-    'every revision from 1 on, once, in order',
+    outOfSequence(stream.events.map(({ id, data }) => ({ ...data, revision: Number(id) }))),
+    [],
+    'every event from the first on, once, in order',
   );
   const late = new SseClient(`${cluster.httpUrl(cluster.nodeIds[0] ?? 0)}/v1/watch?revision=1`);
   t.teardown(() => late.close());

@@ -5,6 +5,7 @@ import { sized } from '../acceptance/size.js';
 import { runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
+import { outOfSequence, withoutJumps } from '../harness/revision-gaps.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const cluster = await Cluster.start({ test: t, nodes: sized(3, 5) });
@@ -39,13 +40,10 @@ t.test('I9: the iterable goes on over killed nodes: every event once, in order',
   }
   const grants = (): LockEvent[] => events.filter((event) => event.type === 'granted');
   await waitFor('every grant', () => (grants().length >= tokens ? true : null));
-  await waitFor('every end', () => (events.length >= 2 * tokens ? true : null));
+  await waitFor('every end', () => (withoutJumps(events).length >= 2 * tokens ? true : null));
   stop.abort();
   await watching;
-  t.same(
-    events.map((event) => event.revision),
-    events.map((_, at) => at + 1),
-  );
+  t.same(outOfSequence(events), []);
   t.equal(grants().length, tokens);
   t.ok(client.counters.watchesResumed > 0, 'its own node was among the killed');
 });

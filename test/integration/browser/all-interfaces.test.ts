@@ -79,7 +79,7 @@ t.test(title, async (t) => {
   t.teardown(() => socket.terminate());
   socket.on('message', (text) => {
     const { event, data } = JSON.parse(String(text));
-    if (event !== 'progress') messages.push(`${data.revision} ${data.name}`);
+    if (event === 'granted') messages.push(`${data.revision} ${data.name}`);
   });
   const callers = new Callers();
   callers.start('curl', byCurl(base));

@@ -45,7 +45,7 @@ t.test('each command measures its steps, and erases the line before its result',
     ['verify --backup b', /^loading the state .* 100%/],
     [`restore --from b --to r ${memberArguments(3).join(' ')}`, /100% {2}3 of 3 directories$/],
     ['verify --folder r/node-1', /^replaying the log .* 100% {2}(\d+) of \1 entries$/],
-    ['verify', /^node 1: reading the audit stream .*100% {2}3 of 3 events$/],
+    ['verify', /^node 1: reading the audit stream .*100% {2}4 of 4 events$/],
     [`verify --scrub --http ${new URL(cluster.httpUrl(1)).host}`, /^scrubbing the disks {2}\d/],
   ];
   for (const [words, wanted] of cases) {
@@ -82,8 +82,8 @@ t.test('a long list or stream shows progress, unless a pipe reads it', async (t)
   await Promise.all(names.map((name) => client.acquire(name, { ttlMs: 600_000 })));
   const cases: readonly (readonly [string, RegExp])[] = [
     ['ls > locks', /^listing {2}10,000 locks$/],
-    ['audit > events', /^reading the audit stream .* of 10,003 events$/],
-    ['audit send --once --to sent --checkpoint point', /^delivering .* of 10,003 events$/],
+    ['audit > events', /^reading the audit stream .* of 10,004 events$/],
+    ['audit send --once --to sent --checkpoint point', /^delivering .* of 10,004 events$/],
   ];
   for (const [words, wanted] of cases) {
     const { drawn } = await atTerminal(`holdfast ${words}`);

@@ -7,7 +7,7 @@ import type { BackupRecord } from '../../../src/storage/backup/backup-record.js'
 import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import { CLUSTER_ID, machineWith } from './snapshots/snapshot-maker.js';
 
-export const TAKEN_AT = 1_800_000_000;
+export const TAKEN_AT = 1_700_000_000;
 
 /** Writes the backup of the state at `index` in term 3 into `directory`, in several chunks. */
 export function makeBackup(directory: string, index: number): BackupRecord {
