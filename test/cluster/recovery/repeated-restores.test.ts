@@ -98,6 +98,39 @@ t.test('I2: tokens rise after restores of A, of a later B, and of A again', asyn
   t.ok(recovered.above <= clockFloor(), 'and leaves it below that of any later restore');
 });
 
+t.test('I2: a cluster on empty disks continues above the lost one', async (t) => {
+  const site = new Site(t);
+  const lost = await site.serve(null, null);
+  t.ok((await site.serve(null, null)) > lost);
+});
+
+t.test('I2: after an election with a fast clock, status fails and a floor is enough', async (t) => {
+  const site = new Site(t);
+  fs.writeFileSync(site.at('node-clock'), '0');
+  const cluster = await Cluster.start({
+    test: t,
+    nodes: 1,
+    hasHttp: false,
+    nodeFlags: [`--import=${compiledFile('test/cluster/harness/shifted-clock.ts')}`],
+    nodeEnvironment: () => ({ TEST_CLOCK_FILE: site.at('node-clock') }),
+  });
+  const endpoints = ['--endpoints', cluster.endpointList];
+  const backUp = (name: string) =>
+    site.run('backup', '--to', site.at(name), ...endpoints, '--peers', cluster.peerEndpoint(1));
+  await backUp('older');
+  await t.resolves(site.run('status', ...endpoints));
+  fs.writeFileSync(site.at('node-clock'), String(200 * 365 * 86_400_000));
+  await cluster.restart(1);
+  const { revision } = await cluster.status(await cluster.leader());
+  const failure = { code: 79, stdout: /Tokens are ahead .* until 2089.*--revision-floor/ };
+  await t.rejects(site.run('status', '--require-healthy', ...endpoints), failure);
+  await t.resolves(backUp('newer'));
+  await cluster.close();
+  const ofOlder = await site.restore('older', '--revision-floor', String(revision));
+  t.ok((await site.serve(ofOlder.to, null)) > revision);
+  t.ok((await site.restore('newer')).above > revision, 'the jump has left room for the bump');
+});
+
 t.test('I2: a cluster that an earlier release restored twice', async (t) => {
   const stored = new Unpacked<RestoredTwiceContents>(t, 'restored-twice');
   const { token: ahead, unixMs } = stored.contents;

@@ -20,6 +20,7 @@ import { FRAME_VERSION } from '../../../src/wire/client/frame.js';
 import { BOOTSTRAP_FORMAT } from '../../../src/wire/disk/bootstrap-record.js';
 import {
   ENTRY_FORMAT,
+  ENTRY_FORMAT_JUMP,
   ENTRY_FORMAT_TIMED,
   ENTRY_HEADER_BYTES,
   OPERATION_PREFIX_BYTES,
@@ -52,6 +53,7 @@ const FORMATS: Numbers = {
   PEER_HEADER_BYTES,
   ENTRY_FORMAT,
   ENTRY_FORMAT_TIMED,
+  ENTRY_FORMAT_JUMP,
   ENTRY_HEADER_BYTES,
   OPERATION_PREFIX_BYTES,
   BOOTSTRAP_FORMAT,

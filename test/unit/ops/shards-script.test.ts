@@ -6,6 +6,7 @@ import { FEATURE_LEVEL_FLOOR } from '../../../src/schema/commands.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import { blocksOf } from '../../integration/deploy/site.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import { projectFile } from '../../repo/paths.js';
 import { HOLDFAST, runScript } from './script-shell.js';
 
 /** A script gets this path wrong if it splits it, or fails to quote it. */
@@ -74,6 +75,17 @@ t.test('a command that fails gives an error, and no path', async (t) => {
   const script = '. ./shards.sh; data=/earlier; use_shard main; echo "$? $data"';
   const end = runScript(deployment(t), script, { holdfast: 'exit 64' });
   matchExactly(t, end, { stdout: /^64 \n$/, stderr: /^Cannot read holdfast.yaml/ });
+});
+
+t.test('tokens that are ahead of the clock stop no script, and other failures do', async (t) => {
+  for (const script of ['shards.sh', 'kubernetes.sh']) {
+    const codes = [0, 79, 1, 69].map((code) => {
+      const file = projectFile(`docs/deploy/${script}`);
+      const line = `. '${file}'; holdfast() { return ${code}; }; cluster_status`;
+      return runScript(t.testdir({}), line).status;
+    });
+    t.strictSame(codes, [0, 0, 1, 69], script);
+  }
 });
 
 t.test('an upgrade is not prepared while a shard is below the floor', async (t) => {

@@ -135,6 +135,24 @@ t.test(
   },
 );
 
+t.test('from level 13, an entry of format 3 ends with a floor and the wall clock', async (t) => {
+  const reader = new EntryReader();
+  const entropy = new Uint8Array(ENTROPY_BYTES);
+  for (const wallTimeMs of [0, 7]) {
+    const data = new EntryWriter().close(5, 13, entropy, wallTimeMs, 2 ** 51 + 1);
+    const trailer = `0008000000000001000000000000000${wallTimeMs}`;
+    t.strictSame([data[0], Buffer.from(data.subarray(32)).toString('hex')], [3, trailer]);
+    t.ok(reader.open(data));
+    t.strictSame([reader.revisionFloor, wallTimeOf(data)], [2 ** 51 + 1, wallTimeMs]);
+    t.notOk(reader.open(data.subarray(0, 40)), 'a part of the trailer is missing');
+    t.notOk(reader.open(data.slice().fill(12, 3, 4)), 'the level is too low');
+    t.notOk(reader.open(data.slice().fill(0, 32, 40)), 'the floor is 0');
+  }
+  t.ok(reader.open(new EntryWriter().close(5, 13, entropy, 7)));
+  t.equal(reader.revisionFloor, 0, 'the next entry has none');
+  t.throws(() => new EntryWriter().close(5, 12, entropy, 7, 1), /every member can apply a jump/);
+});
+
 t.test('an unknown format and any reserved bit are refused', async (t) => {
   const writer = new EntryWriter();
   const reader = new EntryReader();
