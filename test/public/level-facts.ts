@@ -31,7 +31,7 @@ import {
 } from '../../src/schema/shards/layout.js';
 import { VERB_ROWS } from '../../src/schema/verbs.js';
 import { FEATURE_LEVEL_TAIL } from '../../src/storage/tail/write-ahead-tail.js';
-import { FEATURE_LEVEL_WALL_TIME } from '../../src/wire/disk/entry.js';
+import { FEATURE_LEVEL_JUMP, FEATURE_LEVEL_WALL_TIME } from '../../src/wire/disk/entry.js';
 
 export type Fact = readonly [level: number, text: string];
 
@@ -57,6 +57,7 @@ const THRESHOLDS = {
   FEATURE_LEVEL_WALL_TIME,
   FEATURE_LEVEL_SYNC_V2,
   FEATURE_LEVEL_REMOVALS,
+  FEATURE_LEVEL_JUMP,
 };
 
 /** With another value of one of these, a node would accept an entry that a released one refuses. */

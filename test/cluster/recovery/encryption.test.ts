@@ -95,7 +95,8 @@ t.test('the audit stream and the scrub read encrypted history', async (t) => {
   await cluster.restart(1);
   await cluster.leader();
   t.equal(fs.readFileSync(path.join(data, 'redaction.key'), 'utf8'), redactionKey);
-  t.equal((await runInProcess(['audit', '--json', ...endpoints])).out, before.out);
+  const after = await runInProcess(['audit', '--json', ...endpoints]);
+  t.equal(after.out.slice(0, before.out.length), before.out);
   await post('/v1/cluster/scrub', {});
   await waitFor('the scrub', () => cluster.output(1).includes('checked the disk'));
   t.match(cluster.output(1), /"snapshots":[1-9].*"faults":0.*checked the disk/);

@@ -64,10 +64,12 @@ for (const role of ['leader', 'follower'] as const) {
     const { burst, catchUp, pass, slow, urgencies } = stuck(role);
     const admitted = 400 - burst(400);
     t.ok(admitted > 0 && admitted * metadata.length <= THROTTLE_BYTES_PER_S_LEAST, `${admitted}`);
+    // Entries for a follower may be deferred. They would make its next snapshot lag too.
+    pass(SECOND_US);
     catchUp();
     pass(2 * SECOND_US);
-    t.equal(slow.replica!.status().counters['snapshots_lagging'], 1);
     t.equal(burst(400), 0);
+    t.equal(slow.replica!.status().counters['snapshots_lagging'], 1);
     t.strictSame(urgencies.slice(0, 2), [false, true], 'the next snapshot does not yield the CPU');
   });
 }

@@ -26,5 +26,5 @@ export async function agedNode(t: Test) {
   t.teardown(() => server.close());
   const endpoints = `${HOST}:${await server.listen()}`;
   const url = `http://${await serve(t, { node, clusterId: '01'.repeat(16) })}`;
-  return { node, endpoints, url, passEdge: () => node.pass(3_000) };
+  return { node, endpoints, url, passEdge: () => node.pass(3_001) };
 }

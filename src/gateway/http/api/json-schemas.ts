@@ -13,6 +13,7 @@ import {
   WAITER_ROW,
 } from '../../../schema/rows/lock-rows.js';
 import { IMPAIRMENTS } from '../../../views/tolerance.js';
+import { FEATURE_LEVEL_JUMP } from '../../../wire/disk/entry.js';
 import { ACCESS_SCHEMAS, NEW_TOKEN } from './access-schemas.js';
 import { inventoryPage, SCRUB, STATUS } from './admin-schemas.js';
 import { HEALTH, TRAFFIC } from './health-schemas.js';
@@ -215,7 +216,7 @@ const STRUCTURED: Properties = {
     oldest_revision: COUNT,
     revision: COUNT,
     cluster_id: ID,
-    events_left: COUNT,
+    events_left: addedAt(FEATURE_LEVEL_JUMP, COUNT),
     cluster_time: TIME,
   }),
   SessionPage: inventoryPage('sessions'),
