@@ -91,7 +91,7 @@ async function judgeCluster(remains: Remains, watcher: ChaosWatcher): Promise<Ve
   ];
 }
 
-/** Names move between shards, so a shard's streams are only compared, and judged by `holdfast verify`. */
+/** Names move, so a shard's streams are only compared, and judged by `holdfast verify`. */
 async function judgeShard({ site, history, say }: Remains, shard: number): Promise<Verdict[]> {
   const cluster = site.clusters[shard]!;
   await settle(cluster);

@@ -7,7 +7,7 @@ import { pooledCopy } from './sim-network.js';
 const packr = new Packr({ useRecords: false, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: 'number' });
 
-/** msgpackr writes an integer from 2^32 up as a float, which nodes refuse, unless it is a BigInt. */
+/** msgpackr writes a number from 2^32 up as a float, which nodes refuse, and a BigInt as an int. */
 function widen(field: unknown): unknown {
   return Number.isSafeInteger(field) && Number(field) >= 2 ** 32 ? BigInt(Number(field)) : field;
 }

@@ -210,7 +210,8 @@ export const statusCommand: CommandSpec = {
     'and the grace period of a restore follow the table. Exits with 0 if a leader is ' +
     'serving, 69 if none is, and 1 if two nodes applied the same entries but have different ' +
     'digests. Otherwise it exits with 79 while fencing tokens are more than about a minute ' +
-    'ahead of this machine’s clock. The revision is the number of the last event of any lock. Cluster time is the ' +
+    'ahead of this machine’s clock. The revision is the number of the last event of any lock. ' +
+    'Cluster time is the ' +
     'clock for leases and waits; it stands still while there are none to time. The level is the ' +
     'cluster’s active feature level, followed by the node’s own if that is higher ' +
     '(docs/operations/upgrading.md). The version is that of the node’s Holdfast. If ' +

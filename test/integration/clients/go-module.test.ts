@@ -76,7 +76,9 @@ func main() { fmt.Printf("%T", library.Token) }`,
   'main_test.go': `package main
 import ("testing"; library "${LIBRARY}"; "${modulePath}/holdfasttest")
 func TestToken(t *testing.T) {
-  if token, err := library.Token(holdfasttest.New(t).Client()); token < 1<<32 { t.Fatal(token, err) }
+  if token, err := library.Token(holdfasttest.New(t).Client()); token < 1<<32 {
+    t.Fatal(token, err)
+  }
 }`,
 });
 
