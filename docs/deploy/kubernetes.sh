@@ -11,6 +11,11 @@ in_namespace() {
   kubectl -n "${KUBE_NAMESPACE:-holdfast}" "$@"
 }
 
+# Runs holdfast status. Tokens that are ahead of the clock (exit code 79) stop no maintenance.
+cluster_status() {
+  holdfast status "$@" || { local code=$?; [ "$code" = 79 ] || return "$code"; }
+}
+
 # Prints NAME,REVISION,STARTED,READY,DELETED for each pod, the lowest first.
 list_pods() {
   local fields='{.metadata.name},{.metadata.labels.controller-revision-hash},'
@@ -190,7 +195,7 @@ may_stop() {
   [[ ${1:-} =~ ^holdfast-[0-9]+$ ]] || { echo 'Name a pod, such as holdfast-2.' >&2; return 64; }
   pod=$(choose_pod) && stopping=$(list_pods) || return
   stopping=$(sed -n 's/,.*,.*,.*,..*//p' <<< "$stopping")
-  status=$(POD=$pod holdfast status --json) &&
+  status=$(POD=$pod cluster_status --json) &&
     in_namespace exec -i "$pod" -- node -e '
       function mayStop(stopped, { quorums, voters, faulty, links }) {
         if (quorums) return quorums.some((nodes) => !nodes.some((id) => stopped.includes(id)));
@@ -350,7 +355,7 @@ replace_outdated_pods() {
       return 0
     elif ((SECONDS < stop_after)); then
       reason='waiting for DNS caches'
-    elif reason=$(holdfast status --require-healthy 2>&1) ||
+    elif reason=$(cluster_status --require-healthy 2>&1) ||
       { [[ $reason = *'low on disk space'* ]] && next=$(first_to_stop "${outdated[@]}"); }; then
       if reason=$(evict_pod "$next"); then
         echo "replacing $next"

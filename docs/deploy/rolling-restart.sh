@@ -88,7 +88,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM
 
 echo 'waiting until all members are healthy'
-wait_for holdfast status --require-healthy
+wait_for cluster_status --require-healthy
 all_members=$(member_addresses)
 for host in "$@"; do find_nodes "$host"; done
 for host in "$@"; do
@@ -102,7 +102,7 @@ for host in "$@"; do
     exit 1
   fi
   start_nodes ''
-  wait_for holdfast status --require-healthy
+  wait_for cluster_status --require-healthy
   finished+=" $host"
 done
 echo 'done: all members are healthy'

@@ -129,11 +129,16 @@ copy_configuration() (
   done
 )
 
+# Runs holdfast status. Tokens that are ahead of the clock (exit code 79) stop no maintenance.
+cluster_status() {
+  holdfast status "$@" || { local code=$?; [ "$code" = 79 ] || return "$code"; }
+}
+
 # Prints what a JavaScript expression makes of `shards`, the status of each shard. It fails unless
 # every shard serves.
 from_status() {
   local status
-  status=$(holdfast status --json) || { echo 'Not every shard serves; see holdfast status.' >&2; return 69; }
+  status=$(cluster_status --json) || { echo 'Not every shard serves; see holdfast status.' >&2; return 69; }
   node -p "const all = JSON.parse(fs.readFileSync(0)), shards = all.shards ?? [all]; $1" <<< "$status"
 }
 

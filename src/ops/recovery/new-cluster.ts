@@ -15,11 +15,11 @@ import { MS_PER_S } from '../../collections/units.js';
 import { type RestoreMark, restoreOf } from '../../core/locks/access/restore-mark.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
+import { revisionBumpOf } from '../../core/locks/revision-floors.js';
 import {
   allowedHoldMs,
   type RestoredLayout,
   type RestoreInputs,
-  revisionBumpOf,
 } from '../../core/locks/snapshot/restored-state.js';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import { ID_BYTES, METADATA_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
@@ -49,7 +49,7 @@ import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { writeValue } from '../../wire/msgpack/writer.js';
 import { OptionError } from '../terminal/option-error.js';
-import { floorWarnings } from './floor-warnings.js';
+import { demandClockPast, floorWarnings } from './floor-warnings.js';
 import { demandEmpty, writeWhole } from './whole-directory.js';
 
 /** The snapshot chunk size. A restored state is small, because it has no leases. */
@@ -128,6 +128,7 @@ async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<Restor
   const unixSeconds = secondsNow();
   const ageSeconds = Math.max(0, unixSeconds - savedAt);
   const inputs = { unixSeconds, ageSeconds, revisionFloor, graceMs, placement: plan.placement };
+  demandClockPast(savedAt, inputs);
   const revision = revisionBumpOf(machine.revision, inputs);
   if (revision <= RESTORED_REVISION_MAX) return { ...inputs, mark };
   const message = `the counter would be ${revision}, at most ${RESTORED_REVISION_MAX} leaves room`;

@@ -23,8 +23,6 @@ import { restartSync } from '../sync/start.js';
 
 const TAG_GRACE = 12;
 
-export { revisionBumpOf };
-
 export interface RestoredLayout extends Layout {
   readonly self: number;
 }
