@@ -64,6 +64,8 @@ for (const role of ['leader', 'follower'] as const) {
     const { burst, catchUp, pass, slow, urgencies } = stuck(role);
     const admitted = 400 - burst(400);
     t.ok(admitted > 0 && admitted * metadata.length <= THROTTLE_BYTES_PER_S_LEAST, `${admitted}`);
+    // Entries for a follower may be deferred. They would make its next snapshot lag too.
+    pass(SECOND_US);
     catchUp();
     pass(2 * SECOND_US);
     t.equal(burst(400), 0);
