@@ -172,3 +172,8 @@ assertLimit(AUDIT_WAIT_MS_MAX < REQUEST_DEADLINE_MAX_MS, 'a page can wait within
 assertLimit(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN, 'three heartbeats may be lost');
 assertLimit(APPEND_BYTES_MAX <= LOG_WINDOW_BYTES, 'the newest entry stays in memory');
 assertLimit(LOG_APPENDS_PAUSE + 32 < LOG_APPENDS_MAX, 'terms and votes still fit a full log queue');
+
+/** After this, a node of a replaced cluster counts as stopped. One that runs calls more often. */
+export const OLD_NODE_SILENT_MS = 3_000;
+/** The same for a shard, which calls one address after the other, and may wait for each. */
+export const OLD_SHARD_SILENT_MS = 15_000;

@@ -256,7 +256,3 @@ export const DISK_RECOVERED_MS = 10_000;
 
 /** If the clocks of its voters disagree, a new leader waits so long for those of the others. */
 export const VOTER_CLOCKS_WAIT_MS = 200;
-/** After this, a node of a replaced cluster counts as stopped. One that runs calls more often. */
-export const OLD_NODE_SILENT_MS = 3_000;
-/** The same for a shard, which calls one address after the other, and may wait for each. */
-export const OLD_SHARD_SILENT_MS = 15_000;

@@ -23,6 +23,7 @@ import type { WaitWatchers } from './connections/wait-watchers.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
 import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
+import type { Predecessor } from './members/predecessor.js';
 import { carriesClock } from './members/voter-clocks.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
@@ -40,7 +41,6 @@ import { type Health, readHealth, readVerdict, roleOf, type Verdict } from './re
 import { type NodeReport, readReport } from './read/node-report.js';
 import { pendingAgeMs, readStatus, readSummary, type Summary } from './read/status.js';
 import { readSyncStatus } from './read/sync-status.js';
-import type { Predecessor } from './restore/predecessor.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
 import { onFetched } from './snapshot/install.js';
 import { ReplicaState } from './state.js';

@@ -32,6 +32,7 @@ import { createCounters } from './counters.js';
 import { EventRing } from './events/event-ring.js';
 import { Watches } from './events/watch-table.js';
 import type { WaitingChange } from './members/context.js';
+import { Predecessor } from './members/predecessor.js';
 import { VoterClocks } from './members/voter-clocks.js';
 import { ReplicaMetrics } from './metrics.js';
 import type { FetchedSnapshot, LogState } from './ports.js';
@@ -42,7 +43,6 @@ import { AuditReads } from './read/audit-reads.js';
 import { Freshness } from './read/freshness.js';
 import { PendingReads } from './read/pending-reads.js';
 import { SharedConfigCache } from './read/shared-config-cache.js';
-import { Predecessor } from './restore/predecessor.js';
 import { Compaction, DEFAULT_POLICY } from './snapshot/compaction-state.js';
 import { DigestWork } from './snapshot/digest-work.js';
 

@@ -2,6 +2,7 @@
  * The work of a tick: Raft timers, request deadlines and keep-alives of waits. A tick never expires
  * a lease; only an entry's stamp does (I8).
  */
+
 import { US_PER_MS } from '../collections/units.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../core/locks/command.js';
 import { Role } from '../core/raft/effects.js';
@@ -22,6 +23,7 @@ import { transferLeadership } from './members/leader-transfer.js';
 import { checkCondition } from './read/health.js';
 import { expireRelays } from './read/relays.js';
 import type { ReplicaState } from './state.js';
+import { jumpBeforeGrants } from './write/after-restore.js';
 import { checkFreeSpace } from './write/low-disk.js';
 import { reportEncryption } from './write/seen-encryption.js';
 import { leaveSlowDisk } from './write/slow-disk.js';
@@ -49,6 +51,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   keepWaits(state, nowUs);
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
+  jumpBeforeGrants(state);
   reportEncryption(state);
   if (state.isShuttingDown) transferLeadership(state);
 }

@@ -86,7 +86,12 @@ function cliNames(): string[] {
   return [
     ...COMMANDS.flatMap(({ path, options }) => [
       `cli ${path.join(' ')}`,
-      ...options.map(({ name, kind }) => `cli ${path.join(' ')} --${name} (${kind})`),
+      // An option that may be repeated also takes a single text.
+      ...options.flatMap(({ name, kind }) =>
+        (kind === 'list' ? [kind, 'text'] : [kind]).map(
+          (as) => `cli ${path.join(' ')} --${name} (${as})`,
+        ),
+      ),
     ]),
     ...Object.entries(CLI_CODES).map(([code, { status }]) => `cli code ${code} = ${status}`),
     ...DRILL_NAMES.map((name) => `drill ${name}`),

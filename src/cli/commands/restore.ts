@@ -58,12 +58,10 @@ export const restoreCommand: CommandSpec = {
   details:
     'Checks the backup, writes a data directory for each member, reads them back, and publishes ' +
     'them all with one rename. An interrupted restore leaves nothing that a node would start ' +
-    'from. The new cluster has a new cluster id and new disk ids, so it refuses nodes of the old ' +
-    'cluster or of another restore. Its tokens are larger than all earlier ones, unless an ' +
-    'earlier restore put them ahead of the clock; then pass --revision-floor. All leases, ' +
-    'sessions and request ids are dropped. The cluster waits for `admin open`, which this command ' +
-    'prints. It refuses while the old cluster answers, unless you give --copy. The audit stream starts with an event that ' +
-    'records what was restored, by whom and why. With a key, the new directories are ' +
+    'from. The new cluster has a new cluster id, and no leases, sessions or request ids. Its ' +
+    'tokens are larger than all earlier ones, unless those were ahead of the clock; then pass ' +
+    '--revision-floor. It waits for `admin open`, which this command prints. The command refuses ' +
+    'while the old cluster answers, unless you give --copy. With a key, the new directories are ' +
     'encrypted.\n\n' +
     'It creates one shard, and prints its name. From a backup of all shards, choose that shard ' +
     'with --shard. The command refuses addresses that belong to another shard.',

@@ -2,19 +2,17 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { MS_PER_S } from '../../collections/units.js';
-import { restorePrincipalOf } from '../../core/locks/access/restore-mark.js';
+import { OLD_NODE_SILENT_MS } from '../../limits.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import type { NodeStatus } from '../../ops/cluster/node-status.js';
-import { trustLines } from '../../ops/recovery/trust-text.js';
-import { readConfig } from '../../ops/shards/config-copy.js';
+import { readTrust } from '../../ops/recovery/trust-text.js';
 import { ShardLink } from '../../ops/shards/link.js';
 import { conflict } from '../../ops/shards/refusal.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { OLD_NODE_SILENT_MS } from '../../replica/limits.js';
 import { Commands } from '../../schema/commands.js';
 import { CALLER_TEXTS, Caller, callerOf } from '../../views/restore-status.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
@@ -83,11 +81,9 @@ async function openAt(input: CommandInput, options: ClusterOptions, link: ShardL
     throw conflict('this is a restored shard, which holdfast shard rejoin opens');
   }
   const before = await survey(options);
-  const { config } = await readConfig(link);
-  const principal = restorePrincipalOf(link.clusterId);
-  const isClosed = config.get('principal')?.has(principal) === true;
-  const trusted = trustLines(config, principal);
-  for (const line of trusted) input.output.note(line);
+  const { principal, lines } = await readTrust(link);
+  const isClosed = principal !== null;
+  for (const line of lines) input.output.note(line);
   if (isClosed) await confirmTrust(input, before.counters['restore_saved_at']);
   const shortens = await confirmEstimate(input, before);
   // The operator may have taken a while.

@@ -1,10 +1,13 @@
 /** Lists who could use a restored cluster once it is opened, for its operator to check. */
 import { textBytes } from '../../collections/byte-text.js';
 import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
+import { restorePrincipalOf } from '../../core/locks/access/restore-mark.js';
 import type { ConfigRecords } from '../../core/locks/shards/shared-config.js';
 import { conditionsOf } from '../../schema/binding-claims.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { Config } from '../shards/config-changes.js';
+import { readConfig } from '../shards/config-copy.js';
+import type { ShardLink } from '../shards/link.js';
 import { formatTable } from '../terminal/output.js';
 
 function recordsOf<Kind extends keyof ConfigRecords>(
@@ -22,7 +25,7 @@ function describeBinding(binding: ConfigRecords['binding']): string {
 }
 
 /** One line for each record. The principal `own` ends with the opening, so it is left out. */
-export function trustLines(config: Config, own: string): string[] {
+function trustLines(config: Config, own: string): string[] {
   const [[, auth] = []] = recordsOf(config, 'auth');
   const rows = [
     auth?.isAuthEnabled
@@ -50,4 +53,17 @@ export function trustLines(config: Config, own: string): string[] {
   ];
   const others = rows.filter(([, name]) => name !== own);
   return formatTable(others.map((row) => row.map((cell) => decodeText(textBytes(cell)))));
+}
+
+export interface Trust {
+  /** The administrator that the restore has added; null once it is removed. */
+  readonly principal: string | null;
+  readonly lines: readonly string[];
+}
+
+export async function readTrust(link: ShardLink): Promise<Trust> {
+  const { config } = await readConfig(link);
+  const own = restorePrincipalOf(link.clusterId);
+  const principal = config.get('principal')?.has(own) ? own : null;
+  return { principal, lines: trustLines(config, own) };
 }

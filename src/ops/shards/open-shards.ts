@@ -4,14 +4,14 @@
  * Invariant: a restored shard admits the credentials of its backup only after it has the source's
  * revocations. It is still detached then, so it passes none of these changes on.
  */
-import { restorePrincipalOf } from '../../core/locks/access/restore-mark.js';
 import { allowedHoldMs } from '../../core/locks/snapshot/restored-state.js';
 import type { ShardStatus } from '../../replica/read/shard-reads.js';
 import { Commands } from '../../schema/commands.js';
 import type { Settings } from '../../schema/settings.js';
 import { DETACHED_REQUEST } from '../../schema/shards/layout.js';
 import { RECOVERY_PRINCIPAL } from '../../server/security/recovery-token.js';
-import { copyConfig, readConfig } from './config-copy.js';
+import { readTrust } from '../recovery/trust-text.js';
+import { copyConfig } from './config-copy.js';
 import type { Shard, ShardSet } from './shard-set.js';
 
 interface GracePlan {
@@ -45,8 +45,8 @@ export async function openShards(
   restored: readonly Shard[],
 ): Promise<void> {
   for (const shard of new Set([source, ...restored].filter(({ map }) => !map.attached))) {
-    const subject = restorePrincipalOf(shard.link.clusterId);
-    if (!(await readConfig(shard.link)).config.get('principal')?.has(subject)) continue;
+    const { principal: subject } = await readTrust(shard.link);
+    if (subject === null) continue;
     await copyConfig(set, source, shard, false, [subject, RECOVERY_PRINCIPAL]);
     await shard.link.change(Commands.PrincipalRemove, { subject }, DETACHED_REQUEST);
     set.useOwnCredentials(shard);

@@ -7,9 +7,10 @@ import type { Attachments } from '../connections/attachments.js';
 import type { Connection } from '../connections/connection.js';
 import type { RelayTable } from '../connections/relay-table.js';
 import type { MembersContext } from '../members/context.js';
+import type { FloorContext } from '../members/leader-floor.js';
+import type { Predecessor } from '../members/predecessor.js';
 import type { ReplicaMetrics } from '../metrics.js';
 import type { Shrinker } from '../quotas/shrinker.js';
-import type { Predecessor } from '../restore/predecessor.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
 import type { DigestWork } from '../snapshot/digest-work.js';
 import type { AuditReads } from './audit-reads.js';
@@ -17,7 +18,7 @@ import type { Freshness } from './freshness.js';
 import type { PendingReads } from './pending-reads.js';
 import type { SharedConfigCache } from './shared-config-cache.js';
 
-export interface ReadContext extends AccessContext, MembersContext {
+export interface ReadContext extends AccessContext, MembersContext, FloorContext {
   open: PendingBatch;
   readonly reads: PendingReads;
   readonly sharedConfig: SharedConfigCache;

@@ -31,8 +31,8 @@ import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
 import { SEND_HELLO_FIRST } from '../read/sync-answers.js';
-import { mayRefuseAfterRestore, refuseAfterRestore } from '../restore/admission.js';
 import { admitRun } from './admit-run.js';
+import { isAfterRestore, refuseAfterRestore } from './after-restore.js';
 import { makeRoomForToken } from './expired-tokens.js';
 import { beatIfBusy } from './heartbeats.js';
 import { chargeThrottle, isOverThrottle, isShed } from './overload.js';
@@ -119,6 +119,7 @@ function admitOperation(
   const row = commandRow(command.kind) as CommandRow;
   if (!isAllowed(state, connection, correlation, row)) return;
   if (command.hasOptions && refuseAboveLevel(state, connection, correlation, row)) return;
+  if (isAfterRestore(state) && refuseAfterRestore(state, connection, correlation)) return;
   const { writer, open } = state;
   const isHigh = row.priority === 'high';
   const hasAccounts = connection.accounts.length > 0;
@@ -135,7 +136,6 @@ function admitOperation(
     return;
   }
   if (state.machine.shards.isSharded && refuseInShard(state, connection, correlation, row)) return;
-  if (mayRefuseAfterRestore(state) && refuseAfterRestore(state, connection, correlation)) return;
   if (!tryCharge(state, connection, correlation, row)) return;
   if (isThrottled) chargeThrottle(state, connection, row, nowUs);
   if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);

@@ -22,7 +22,7 @@ import { chargeRates } from '../quotas/node-quotas.js';
 import { boundsWaits, countByName } from '../quotas/operation-quotas.js';
 import { chargeRun, needsWaitCheck, roomInQuotas } from '../quotas/run-room.js';
 import type { ReadContext } from '../read/context.js';
-import { mayRefuseAfterRestore } from '../restore/admission.js';
+import { isAfterRestore } from './after-restore.js';
 import { isPaused } from './shard-admission.js';
 
 /**
@@ -63,7 +63,7 @@ export function admitRun(state: ReadContext, connection: Connection, nowUs: numb
 /** The number of ordinary operations that no bound could refuse. It may be too low, or negative. */
 function roomFor(state: ReadContext, connection: Connection): number {
   if (!connection.hasHandshake || !isServing(state)) return 0;
-  if (state.throttle.lag > 0 || state.freeSpace.isShort || mayRefuseAfterRestore(state)) return 0;
+  if (state.throttle.lag > 0 || state.freeSpace.isShort || isAfterRestore(state)) return 0;
   if (connection.waiting >= CONNECTION_WAITS_MAX) return 0;
   const undecided = state.pending.operations + state.open.count;
   const unshed = Math.min(PENDING_REQUESTS_MAX, state.shedder.limit) - undecided;

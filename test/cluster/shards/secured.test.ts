@@ -79,7 +79,7 @@ t.test('when all shards are lost, main owns everything after a confirmation', as
   await shards.restore('main', backup, '--shard', 'main');
   const { endpointList } = await shards.restore('s1', backup);
   const rejoin = ['shard', 'rejoin', '--at', endpointList, ...shards.joinFlags];
-  const question = /token +root .*all the shards: main, s1\?/s;
+  const question = /token +admin .*all the shards: main, s1\?/s;
   matchExactly(t, await shards.run(...rejoin), { status: 1, err: question });
   const { grace_ms } = await shards.rejoin('--at', endpointList, '--yes');
   t.equal(grace_ms, 48 * 3_600_000, '--yes does not vouch for the estimate');

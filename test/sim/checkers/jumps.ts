@@ -21,7 +21,7 @@ export function checkJumps(entries: readonly LedgerEntry[], wrongClocks: number[
     const isFirst = before?.term !== term || levelIn(before.data) < LEVEL_JUMP;
     const floor = floorIn(data);
     const isDue = isFirst && levelIn(data) >= LEVEL_JUMP;
-    verdict.demand(isDue === floor > 0, () => `entry ${index} has the floor ${floor}`);
+    verdict.demand(!isDue || floor > 0, () => `entry ${index} has the floor ${floor}`);
     if (floor === 0) continue;
     verdict.demand(revision >= floor, () => `entry ${index} leaves ${revision}, below ${floor}`);
     verdict.demand(floor <= FLOOR_MAX, () => `entry ${index} spends the counter: ${floor}`);

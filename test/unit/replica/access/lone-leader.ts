@@ -128,7 +128,8 @@ export class LoneLeader {
   plain: number[] = [];
   joinedIndex = 0;
   keepsBytes = false;
-  /** These three apply from the next `start` on. */
+  /** These four apply from the next `start` on. */
+  hasWallClock = false;
   usesRuns = true;
   featureLevel = FEATURE_LEVEL_MAX;
   port: Partial<SecurityPort> = {};
@@ -201,6 +202,7 @@ export class LoneLeader {
       },
       peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
       clock: { nowUs: () => this.nowUs },
+      ...(this.hasWallClock && { unixMs: () => this.unixMs }),
       entropy: { fill16: (target, at) => target.set(hashToken(this.id()).subarray(0, 16), at) },
       turn: { soon: () => undefined, after: () => undefined },
       security: this.security(wasAuthEnabled),

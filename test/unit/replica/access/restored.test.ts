@@ -3,12 +3,14 @@ import t from 'tap';
 import { hexOf } from '../../../../src/collections/bytes.js';
 import { restorePrincipalOf } from '../../../../src/core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import { electionFloor } from '../../../../src/core/locks/revision-floors.js';
+import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../../../src/limits.js';
 import { newToken } from '../../../../src/net/bearer-token.js';
-import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../../../src/replica/limits.js';
 import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import { PeerVerdict } from '../../../../src/wire/peer/messages.js';
+import { grantIn } from '../../../cluster/acceptance/operations.js';
 import { type Caller, LoneLeader, outcomeOf } from './lone-leader.js';
 
 const [OLD_ID, NEW_ID] = ['07'.repeat(16), '01'.repeat(16)];
@@ -25,6 +27,7 @@ function restore(old: LoneLeader, replaces = [OLD_ID], idByte = 1): LoneLeader {
   const id = new Uint32Array(new Uint8Array(16).fill(idByte).buffer);
   const node = new LoneLeader({}, undefined, null, idByte);
   node.rootToken = token;
+  node.hasWallClock = true;
   node.startFrom(machineOf(old).restored(inputs, id));
   return node;
 }
@@ -88,6 +91,29 @@ t.test('an old node is told to stop serving only by a cluster that can grant', a
   t.equal(acquire(node), 'OK');
   t.equal(call(), PeerVerdict.Replaced);
   t.equal(acquire(node), 'OK', 'a node that comes back does not stop the new cluster');
+});
+
+t.test('the first token is above those of any election of the old nodes meanwhile', async (t) => {
+  const endings: Record<string, (node: LoneLeader) => unknown> = {
+    'the wait is shortened': shorten,
+    'the wait runs out': (node) => node.pass(GRACE_MS),
+  };
+  for (const [name, end] of Object.entries(endings)) {
+    const node = restore(oldCluster());
+    const waiter = node.root.send([node.acquire('a', { waitMs: 3 * GRACE_MS })], 3 * GRACE_MS);
+    node.pass(5_000);
+    const oldToken = electionFloor(node.unixMs);
+    end(node);
+    node.pass(100);
+    t.ok(grantIn(node.root.replies.get(waiter)!).token > oldToken, name);
+  }
+  const node = restore(oldCluster().enable());
+  node.pass(GRACE_MS + 5_000);
+  const oldToken = electionFloor(node.unixMs);
+  const worker = node.connect(node.principal('late'));
+  node.change(Commands.PrincipalRemove, OWN);
+  t.equal(acquire(node, worker), 'OK');
+  t.ok(machineOf(node).revision > oldToken, 'it is opened after the wait');
 });
 
 t.test('a copy tells nobody to stop', async (t) => {

@@ -10,14 +10,16 @@
 import { US_PER_MS } from '../../collections/units.js';
 import { restoreOf } from '../../core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
+import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
 import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
-import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../limits.js';
 import type { ClockPort } from '../ports.js';
 
 export class Predecessor {
+  /** True from the time that grants are held back until the counter has jumped again. */
+  owesJump = false;
   /** False until the first call, so that the hot path reads no clock. */
-  hasCalled = false;
+  private hasCalled = false;
   private readonly startedMs: number;
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
   private shardCalledMs = Number.NEGATIVE_INFINITY;

@@ -1,0 +1,72 @@
+/**
+ * Holds back the grants of a restored cluster until it may serve.
+ *
+ * Invariant (I2): from level 13, its revision counter jumps once more before its first grant. Old
+ * nodes may have had an election, and so a jump, after this cluster's own.
+ */
+import { restoreOf } from '../../core/locks/access/restore-mark.js';
+import { CommandKind } from '../../schema/commands.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { CALLER_TEXTS, Caller, CLOSED_TEXT } from '../../views/restore-status.js';
+import { FEATURE_LEVEL_JUMP } from '../../wire/disk/entry.js';
+import { isServing } from '../base/context.js';
+import { proposeLevel } from '../batches/batching.js';
+import type { Connection } from '../connections/connection.js';
+import { replyRefusal } from '../connections/replies.js';
+import { clockFloor } from '../members/leader-floor.js';
+import { isDecided } from '../quotas/operation-quotas.js';
+import type { ReadContext } from '../read/context.js';
+
+/** An operator has to act, so an earlier retry is pointless. */
+const RETRY_MS = 1_000;
+/** Waiters are granted as the grace period ends, so the jump comes this much earlier. */
+const JUMP_AHEAD_MS = 2_000;
+
+function isHeldBack({ access, predecessor }: ReadContext): boolean {
+  return access.identities.firstTrusted > 0 || predecessor.caller !== Caller.None;
+}
+
+/** False if `refuseAfterRestore` would do nothing. */
+export function isAfterRestore(state: ReadContext): boolean {
+  return state.predecessor.owesJump || isHeldBack(state);
+}
+
+function jump(state: ReadContext): void {
+  const { loggedLevel } = state;
+  if (loggedLevel >= FEATURE_LEVEL_JUMP) proposeLevel(state, loggedLevel, clockFloor(state).floor);
+}
+
+/** Call it on each tick. */
+export function jumpBeforeGrants(state: ReadContext): void {
+  const { machine, predecessor } = state;
+  const isInGrace = machine.grantsFrom > machine.now + JUMP_AHEAD_MS;
+  if (isInGrace || isHeldBack(state)) predecessor.owesJump = restoreOf(machine) !== undefined;
+  else if (predecessor.owesJump) {
+    predecessor.owesJump = false;
+    if (isServing(state)) jump(state);
+  }
+}
+
+/**
+ * Replies and returns true if the command may not be logged. A decided retry always may. It can
+ * close the open batch.
+ */
+export function refuseAfterRestore(
+  state: ReadContext,
+  connection: Connection,
+  correlation: number,
+): boolean {
+  const { command, predecessor, access, machine } = state;
+  const isAcquire = command.kind === CommandKind.Acquire;
+  if (!isAcquire && command.kind !== CommandKind.ShortenGrace) return false;
+  const closed = isAcquire && access.identities.firstTrusted > 0 ? CLOSED_TEXT : '';
+  const text = CALLER_TEXTS[predecessor.caller] || closed;
+  if (text === '' || isDecided(state, command)) {
+    if (!isAcquire && machine.grantsFrom > 0) jump(state);
+    else jumpBeforeGrants(state);
+    return false;
+  }
+  if (isAcquire) replyRefusal(state, connection, correlation, ErrorCode.Overloaded, text, RETRY_MS);
+  else replyRefusal(state, connection, correlation, ErrorCode.Conflict, text);
+  return true;
+}
