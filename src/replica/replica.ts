@@ -230,6 +230,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     if (message.kind === MessageKind.HeartbeatReply) {
       state.freeSpace.onReport(message.from, message.freeMiB);
       state.conditions.onReport(message.from, message.hintTerm, message.term);
+      state.predecessor.onReport(message.from, message.hintTerm);
       state.throttle.onReport(message.from, message.hintIndex, state.options.clock.nowUs());
     }
     if (carriesClock(message)) {

@@ -23,7 +23,7 @@ import { transferLeadership } from './members/leader-transfer.js';
 import { checkCondition } from './read/health.js';
 import { expireRelays } from './read/relays.js';
 import type { ReplicaState } from './state.js';
-import { jumpBeforeGrants } from './write/after-restore.js';
+import { followRestore } from './write/after-restore.js';
 import { checkFreeSpace } from './write/low-disk.js';
 import { reportEncryption } from './write/seen-encryption.js';
 import { leaveSlowDisk } from './write/slow-disk.js';
@@ -51,7 +51,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   keepWaits(state, nowUs);
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
-  jumpBeforeGrants(state);
+  followRestore(state);
   reportEncryption(state);
   if (state.isShuttingDown) transferLeadership(state);
 }

@@ -199,7 +199,7 @@ export class Node {
         onPeerState: (nodeId, isUp) => isUp || this.clients.closeRelaysOf(nodeId),
         onNewerMembers: (reported) => this.replica.learnMembers(reported),
         onRemoved,
-        judgeOldCluster: (id, isBackup) => this.replica.predecessor.judge(id, isBackup),
+        judgeOldCluster: (id) => this.replica.predecessor.judge(id),
         onVerdict: (verdict) => replacement.onVerdict(verdict, this.changes.wasReady),
       },
       this.files.dials.relays,

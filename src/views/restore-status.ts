@@ -11,8 +11,8 @@ export const CALLER_TEXTS: Readonly<Record<Caller, string>> = {
     'cluster if it is a rehearsal',
   [Caller.Shard]:
     'a shard of the old cluster still runs, and this restored cluster would grant its names. ' +
-    'Stop this cluster, and restore it again with --shard main --layout-from and that shard’s ' +
-    'address',
+    'Stop this cluster, and restore it again with --shard, and with that shard’s address as ' +
+    '--layout-from',
 };
 
 export const CLOSED_TEXT =

@@ -12,7 +12,7 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hexOf, wordsOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
-import { type RestoreMark, restoreOf } from '../../core/locks/access/restore-mark.js';
+import { type RestoreMark, restoreOf, successorId } from '../../core/locks/access/restore-mark.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { revisionBumpOf } from '../../core/locks/revision-floors.js';
@@ -136,8 +136,15 @@ async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<Restor
   throw new OptionError('--revision-floor', `${message}; look at it and at this machine’s clock`);
 }
 
-/** Creates the bootstrap record that all members share, with a random cluster id and disk ids. */
-function newBootstrapRecord({ members, machine }: NewClusterPlan): BootstrapRecord {
+/** Creates the bootstrap record that all members share, with a new cluster id and disk ids. */
+function newBootstrapRecord(plan: NewClusterPlan, unixSeconds: number): BootstrapRecord {
+  const {
+    members,
+    machine,
+    replaces: [oldId],
+  } = plan;
+  const drawn = hexOf(randomBytes(ID_BYTES));
+  const id = oldId === undefined ? drawn : successorId(oldId, drawn, unixSeconds);
   const rows = members.map(({ nodeId, peer, client }) => {
     const diskId = new Uint8Array(randomBytes(ID_BYTES));
     return {
@@ -150,7 +157,7 @@ function newBootstrapRecord({ members, machine }: NewClusterPlan): BootstrapReco
     };
   });
   return {
-    clusterId: new Uint8Array(randomBytes(ID_BYTES)),
+    clusterId: new Uint8Array(Buffer.from(id, 'hex')),
     members: rows.sort((left, right) => left.nodeId - right.nodeId),
     membersIndex: 0,
     settings: { ...machine.settings },
@@ -256,7 +263,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
   const { replaces, savedAt } = plan;
   const estimateMs = Math.max(plan.graceMs ?? 0, plan.machine.greatestTtlMs);
   const inputs = await inputsOf(plan, { replaces, savedAt, estimateMs, tokenHash: hexOf(hash) });
-  const record = newBootstrapRecord(plan);
+  const record = newBootstrapRecord(plan, inputs.unixSeconds);
   const machine = plan.machine.restored(inputs, wordsOf(record.clusterId));
   const entry = announcement(machine, term, reason);
   const nodeIds = members.map(({ nodeId }) => nodeId);

@@ -1,21 +1,10 @@
 /** Keeps a restore from creating a second cluster beside one that still answers. */
 import { hexOf } from '../../collections/bytes.js';
-import { ID_BYTES } from '../../limits.js';
-import { PEER_HANDSHAKE_MS_MAX } from '../../net/limits.js';
+import { areRelated } from '../../core/locks/access/restore-mark.js';
 import { askIdentity } from '../../net/peers/bootstrap-client.js';
 import { CredentialsRefused, type PeerCredentials } from '../../net/peers/node-socket.js';
-import { PeerCall } from '../../net/peers/peer-call.js';
-import { checksum } from '../../net/peers/peer-socket.js';
-import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import { readRecord } from '../../server/bootstrap/bootstrap-peers.js';
 import { type Endpoint, splitAddress } from '../../wire/client/transport.js';
-import {
-  decodePeerHelloReply,
-  encodePeerHello,
-  PEER_VERSION,
-  PeerKind,
-  PeerVerdict,
-} from '../../wire/peer/messages.js';
 import { RestoreRefused } from './restore-refused.js';
 
 export interface OldCluster {
@@ -24,32 +13,13 @@ export interface OldCluster {
   readonly peers: readonly string[];
 }
 
-/** A backup client's hello is no sign of life, so it changes nothing at the node. */
-async function replaces(at: Endpoint, id: string, credentials: PeerCredentials): Promise<boolean> {
-  const options = { credentials, answerMsMax: PEER_HANDSHAKE_MS_MAX, errorPrefix: '' };
-  const hello = {
-    version: PEER_VERSION,
-    featureLevel: FEATURE_LEVEL_MAX,
-    nodeId: 0,
-    clusterId: Buffer.from(id, 'hex'),
-    diskId: new Uint8Array(ID_BYTES),
-  };
-  const call = await PeerCall.open(at, options);
-  const { verdict } = await call
-    .ask((out) => encodePeerHello(out, hello, checksum, PeerKind.BackupHello), decodePeerHelloReply)
-    .finally(() => call.close());
-  return verdict === PeerVerdict.Replaced;
-}
-
 /** What runs at `at`, or '' if it has nothing to do with the old cluster. */
 async function identify(at: Endpoint, old: OldCluster, given: PeerCredentials): Promise<string> {
   const { record } = await askIdentity(at, undefined, given);
   if (record === null) return '';
-  if (old.ids.includes(hexOf(readRecord(record).clusterId))) return 'a node of the old cluster';
-  for (const id of old.ids) {
-    if (await replaces(at, id, given)) return 'a node of an earlier restore';
-  }
-  return '';
+  const id = hexOf(readRecord(record).clusterId);
+  if (old.ids.includes(id)) return 'a node of the old cluster';
+  return old.ids.some((each) => areRelated(id, each)) ? 'a node of an earlier restore' : '';
 }
 
 async function look(address: string, old: OldCluster, given: PeerCredentials): Promise<string> {

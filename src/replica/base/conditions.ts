@@ -10,6 +10,9 @@ export const Condition = {
   DiskLow: 4,
   /** The disk has been slow for more than one short stall. */
   DiskLasting: 8,
+  /** It was restored, and a node or a shard of the old cluster calls it. */
+  OldNodeCalls: 16,
+  OldShardCalls: 32,
   /** This bit and the following ones: it cannot reach the first member, the second, and so on. */
   Unreached: 256,
 } as const;

@@ -9,6 +9,8 @@ import { US_PER_MS } from '../../collections/units.js';
 import { CLOCK_STEP_MS_MAX } from '../limits.js';
 
 export class ClusterClock {
+  /** A clock that stands still only makes deadlines later. */
+  isStopped = false;
   private runningMs = 0;
   private lastStampMs = 0;
   private lastRunUs = 0;
@@ -29,7 +31,7 @@ export class ClusterClock {
   advance(nowUs: number): void {
     const elapsedMs = (nowUs - this.lastRunUs) / US_PER_MS;
     this.lastRunUs = nowUs;
-    if (elapsedMs > 0) this.runningMs += Math.min(elapsedMs, CLOCK_STEP_MS_MAX);
+    if (elapsedMs > 0 && !this.isStopped) this.runningMs += Math.min(elapsedMs, CLOCK_STEP_MS_MAX);
   }
 
   /**

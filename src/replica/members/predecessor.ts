@@ -1,28 +1,33 @@
 /**
  * Notes the calls that were meant for the cluster which this restored one replaces. They show that
- * a part of it still grants locks.
+ * a part of it still grants locks. Followers report them to the leader.
  *
- * Invariants:
- * - While such calls go on, this node admits no acquire and does not shorten the grace period.
- * - An old node that was calling before this cluster could grant is never told to stop serving. It
- *   may be production, and this a rehearsal.
+ * Invariant: an old node that was calling before this cluster could grant is never told to stop
+ * serving. It may be production, and this a rehearsal.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import { restoreOf } from '../../core/locks/access/restore-mark.js';
+import { isReplacedBy, restoreOf } from '../../core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
 import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
+import { Condition } from '../base/conditions.js';
 import type { ClockPort } from '../ports.js';
+
+/** One shard is enough to hold the cluster back, so not all need to be remembered. */
+const SHARDS_MAX = 256;
 
 export class Predecessor {
   /** True from the time that grants are held back until the counter has jumped again. */
   owesJump = false;
-  /** False until the first call, so that the hot path reads no clock. */
+  /** False until the first call or report, so that the hot path reads no clock. */
   private hasCalled = false;
   private readonly startedMs: number;
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
-  private shardCalledMs = Number.NEGATIVE_INFINITY;
+  /** By the caller's cluster id. */
+  private readonly shardCalledMs = new Map<string, number>();
+  /** By node id, of the members whose last report had a caller. */
+  private readonly reports = new Map<number, { caller: Caller; atMs: number }>();
 
   constructor(
     private readonly machine: () => LockMachine,
@@ -35,37 +40,74 @@ export class Predecessor {
     return this.clock.nowUs() / US_PER_MS;
   }
 
-  get caller(): Caller {
+  /** The cluster ids of the shards that call, and that the layout does not have. */
+  get unknownShards(): string[] {
+    const { shards } = this.machine().shards;
+    return [...this.shardCalledMs].flatMap(([id, atMs]) => {
+      const isKnown = shards.some(({ cluster_id }) => cluster_id === id);
+      return isKnown || this.nowMs - atMs >= OLD_SHARD_SILENT_MS ? [] : id;
+    });
+  }
+
+  /** A detached shard owns nothing, and its rejoin may find the shards that it does not know. */
+  private get ownCaller(): Caller {
     if (!this.hasCalled) return Caller.None;
-    if (this.nowMs - this.shardCalledMs < OLD_SHARD_SILENT_MS) return Caller.Shard;
+    if (this.machine().shards.isAttached && this.unknownShards.length > 0) return Caller.Shard;
     return this.nowMs - this.nodeCalledMs < OLD_NODE_SILENT_MS ? Caller.Node : Caller.None;
   }
 
-  private has(clusterId: string): boolean {
-    return restoreOf(this.machine())?.replaces.includes(clusterId) === true;
+  /** What calls this node, or a member that reports to it. */
+  get caller(): Caller {
+    if (!this.hasCalled) return Caller.None;
+    const recent = [...this.reports.values()].filter(
+      ({ atMs }) => this.nowMs - atMs < OLD_NODE_SILENT_MS,
+    );
+    const worst = Math.max(this.ownCaller, ...recent.map(({ caller }) => caller)) as Caller;
+    const isOver = this.nowMs - Math.max(...this.shardCalledMs.values()) >= OLD_SHARD_SILENT_MS;
+    this.hasCalled = worst !== Caller.None || !isOver;
+    return worst;
   }
 
-  /** Returns the answer to the hello of a caller of that cluster, or null for a stranger. */
-  judge(clusterId: string, isBackup: boolean): PeerVerdict | null {
-    if (!this.has(clusterId)) return null;
-    if (isBackup || (this.caller === Caller.None && !this.isWaiting)) return PeerVerdict.Replaced;
+  /** The bits that this node adds to its heartbeat replies. */
+  get condition(): number {
+    const { ownCaller } = this;
+    if (ownCaller === Caller.None) return 0;
+    return ownCaller === Caller.Shard ? Condition.OldShardCalls : Condition.OldNodeCalls;
+  }
+
+  onReport(nodeId: number, condition: number): void {
+    const isShard = (condition & Condition.OldShardCalls) !== 0;
+    if (!isShard && (condition & Condition.OldNodeCalls) === 0) {
+      this.reports.delete(nodeId);
+      return;
+    }
+    this.hasCalled = true;
+    this.reports.set(nodeId, { caller: isShard ? Caller.Shard : Caller.Node, atMs: this.nowMs });
+  }
+
+  /** Returns the answer to the hello of a node of that cluster, or null for a stranger. */
+  judge(clusterId: string): PeerVerdict | null {
+    if (!isReplacedBy(clusterId, this.machine())) return null;
+    if (this.caller === Caller.None && !this.isWaiting) return PeerVerdict.Replaced;
     this.hasCalled = true;
     this.nodeCalledMs = this.nowMs;
     return PeerVerdict.BeingReplaced;
   }
 
-  /** A restore that knows its shards owns nothing until it rejoins, so their calls are harmless. */
-  onShardCall(clusterId: string): void {
-    if (this.machine().shards.isSharded || !this.has(clusterId)) return;
+  /** The cluster `from` has asked for the shard whose id is `to`. */
+  onShardCall(to: string, from: string): void {
+    if (from === to || !isReplacedBy(to, this.machine())) return;
+    if (this.shardCalledMs.size >= SHARDS_MAX) this.shardCalledMs.clear();
     this.hasCalled = true;
-    this.shardCalledMs = this.nowMs;
+    this.shardCalledMs.set(from, this.nowMs);
   }
 
-  /** True until the grace period has been shortened or is over. */
+  /** True until it is opened, and its grace period has been shortened or is over. */
   private get isWaiting(): boolean {
     const machine = this.machine();
-    if (machine.shards.isSharded) return !machine.shards.isAttached;
-    return machine.grantsFrom === restoreOf(machine)?.grantsFrom;
+    if (machine.firstTrusted > 0 || !machine.shards.isAttached) return true;
+    const { grantsFrom } = machine;
+    return grantsFrom > 0 && grantsFrom === restoreOf(machine)?.grantsFrom;
   }
 
   /** For the status. Empty unless this cluster was restored. */

@@ -9,6 +9,8 @@ import { type Message, MessageKind } from '../../core/raft/message.js';
 
 /** A further report is not worth waiting for if it could change the time by no more than this. */
 const AGREEMENT_MS = 2_000;
+/** An older report counts as none, because that clock may have been set since. */
+const REPORT_US_MAX = 60_000 * US_PER_MS;
 
 /** These have the sender's wall clock in `logTerm`. Nodes of 0.6.0 send 0, and ignore it. */
 export function carriesClock({ kind }: Message): boolean {
@@ -22,19 +24,20 @@ export interface MajorityTime {
 }
 
 export class VoterClocks {
-  /** By node id: its wall clock less this node's monotonic clock, in ms. */
-  private readonly offsetsMs = new Map<number, number>();
+  /** By node id: its wall clock, and this node's monotonic clock at that time. */
+  private readonly reports = new Map<number, { unixMs: number; atUs: number }>();
 
   /** A report of 0 is none. */
   onReport(nodeId: number, unixMs: number, nowUs: number): void {
-    if (unixMs > 0) this.offsetsMs.set(nodeId, unixMs - nowUs / US_PER_MS);
+    if (unixMs > 0) this.reports.set(nodeId, { unixMs, atUs: nowUs });
   }
 
   /** The time that a majority has reached. With fewer reports, it is the lowest of them, or 0. */
   majorityTime(voters: readonly number[], nowUs: number): MajorityTime {
     const falling = voters
-      .flatMap((nodeId) => this.offsetsMs.get(nodeId) ?? [])
-      .map((offsetMs) => offsetMs + nowUs / US_PER_MS)
+      .flatMap((nodeId) => this.reports.get(nodeId) ?? [])
+      .filter(({ atUs }) => nowUs - atUs <= REPORT_US_MAX)
+      .map(({ unixMs, atUs }) => unixMs + (nowUs - atUs) / US_PER_MS)
       .sort((left, right) => right - left);
     const last = majorityOf(voters.length) - 1;
     const least = falling[last];

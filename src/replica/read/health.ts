@@ -90,7 +90,7 @@ export function impairmentCounters(state: ReadContext): Record<Impairment, numbe
 export function checkCondition(state: ReadContext, ticks: number): void {
   const { conditions, diskDelay } = state;
   diskDelay.onTicks(ticks, state.lastAppendId, state.durableAppendId);
-  conditions.own = unreachedBits(state);
+  conditions.own = unreachedBits(state) | state.predecessor.condition;
   if (isStalled(state)) conditions.own |= Condition.Stalled;
   if (diskDelay.isSlow) conditions.own |= Condition.DiskSlow;
   if (diskDelay.isLasting) conditions.own |= Condition.DiskLasting;

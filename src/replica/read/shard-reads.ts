@@ -46,6 +46,8 @@ export type ShardStatus = {
   readonly detour_ms_left: number;
   /** How many changes of the configuration a restored backup had seen. */
   readonly restored_changes: number;
+  /** The cluster ids of the shards that call this restored one, and that its layout lacks. */
+  readonly unknown_shards?: readonly string[];
 };
 
 const OLD_CLIENTS_NAMED_MAX = 10;
@@ -59,6 +61,7 @@ export function shardStatus(state: ReadContext): ShardStatus {
   const { shards, now } = machine;
   const old = [...connections].filter((each) => each.hasHandshake && !each.knowsShards);
   const names = [...new Set(old.map(nameOf))];
+  const { unknownShards } = state.predecessor;
   return {
     feature_level: machine.featureLevel,
     used: machine.hasGranted,
@@ -70,6 +73,7 @@ export function shardStatus(state: ReadContext): ShardStatus {
     grace_ms_left: Math.max(0, machine.grantsFrom - now),
     detour_ms_left: Math.max(0, shards.detourUntil - now),
     restored_changes: sizeOf(syncOf(machine.access).restored),
+    ...(unknownShards.length > 0 && { unknown_shards: unknownShards }),
   };
 }
 

@@ -1,8 +1,11 @@
 /**
  * Holds back the grants of a restored cluster until it may serve.
  *
- * Invariant (I2): from level 13, its revision counter jumps once more before its first grant. Old
- * nodes may have had an election, and so a jump, after this cluster's own.
+ * Invariants:
+ * - While a part of the old cluster calls, no acquire is admitted, and the grace period is neither
+ *   shortened nor running. So no waiter is granted at its end either.
+ * - From level 13, the revision counter jumps once more before the first grant (I2). Old nodes may
+ *   have had an election, and so a jump, after this cluster's own.
  */
 import { restoreOf } from '../../core/locks/access/restore-mark.js';
 import { CommandKind } from '../../schema/commands.js';
@@ -37,8 +40,9 @@ function jump(state: ReadContext): void {
 }
 
 /** Call it on each tick. */
-export function jumpBeforeGrants(state: ReadContext): void {
-  const { machine, predecessor } = state;
+export function followRestore(state: ReadContext): void {
+  const { machine, predecessor, clusterClock } = state;
+  clusterClock.isStopped = machine.grantsFrom > machine.now && predecessor.caller !== Caller.None;
   const isInGrace = machine.grantsFrom > machine.now + JUMP_AHEAD_MS;
   if (isInGrace || isHeldBack(state)) predecessor.owesJump = restoreOf(machine) !== undefined;
   else if (predecessor.owesJump) {
@@ -63,7 +67,7 @@ export function refuseAfterRestore(
   const text = CALLER_TEXTS[predecessor.caller] || closed;
   if (text === '' || isDecided(state, command)) {
     if (!isAcquire && machine.grantsFrom > 0) jump(state);
-    else jumpBeforeGrants(state);
+    else followRestore(state);
     return false;
   }
   if (isAcquire) replyRefusal(state, connection, correlation, ErrorCode.Overloaded, text, RETRY_MS);

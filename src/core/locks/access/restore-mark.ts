@@ -15,6 +15,8 @@ import { type RestoreRecord, Switch, TOKEN_ID_DIGITS } from './records.js';
 
 /** A record names this many of the clusters that came before. */
 const REPLACED_MAX = 8;
+/** Positions in the hexadecimal id of a restored cluster. */
+const [TIME_AT, ORIGIN_AT] = [14, 22];
 
 type MarkedState = Pick<MachineState, 'access' | 'clusterId'>;
 
@@ -31,6 +33,29 @@ export function restorePrincipalOf(clusterId: string): string {
 export function restoreOf({ access, clusterId }: MarkedState): RestoreRecord | undefined {
   const record = access.get('switch', Switch.Restored);
   return typeof record === 'object' && record.clusterId === clusterId ? record : undefined;
+}
+
+/**
+ * The id of a cluster that replaces `oldId`: random digits, the time, and the last digits of the old
+ * id. No backup knows a later restore, but by this two restores of one cluster know their order.
+ */
+export function successorId(oldId: string, randomId: string, unixSeconds: number): string {
+  const time = Math.min(unixSeconds, 2 ** 32 - 1)
+    .toString(16)
+    .padStart(8, '0');
+  return randomId.slice(0, TIME_AT) + time + oldId.slice(ORIGIN_AT);
+}
+
+/** True if both ids go back to one cluster, by restores that were not copies. */
+export function areRelated(leftId: string, rightId: string): boolean {
+  return leftId.slice(ORIGIN_AT) === rightId.slice(ORIGIN_AT);
+}
+
+export function isReplacedBy(id: string, state: MarkedState): boolean {
+  const replaces = restoreOf(state)?.replaces ?? [];
+  if (replaces.length === 0 || replaces.includes(id)) return replaces.length > 0;
+  const { clusterId } = state;
+  return areRelated(id, clusterId) && id.slice(TIME_AT) < clusterId.slice(TIME_AT);
 }
 
 /** Marks `state`, which has just been derived from the state of the cluster `sourceId`. */

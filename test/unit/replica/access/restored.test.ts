@@ -1,9 +1,14 @@
 /** A restored cluster admits nobody of its backup, and grants nothing beside its predecessor. */
 import t from 'tap';
-import { hexOf } from '../../../../src/collections/bytes.js';
-import { restorePrincipalOf } from '../../../../src/core/locks/access/restore-mark.js';
+import { hexOf, wordsOf } from '../../../../src/collections/bytes.js';
+import {
+  isReplacedBy,
+  restorePrincipalOf,
+  successorId,
+} from '../../../../src/core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import { electionFloor } from '../../../../src/core/locks/revision-floors.js';
+import { Message, MessageKind } from '../../../../src/core/raft/message.js';
 import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../../../src/limits.js';
 import { newToken } from '../../../../src/net/bearer-token.js';
 import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
@@ -76,18 +81,20 @@ t.test('a restore of a cluster that was never opened distrusts its token too', a
 
 t.test('an old node is told to stop serving only by a cluster that can grant', async (t) => {
   const node = restore(oldCluster());
-  const call = (id = OLD_ID) => node.replica.predecessor.judge(id, false);
+  const call = (id = OLD_ID) => node.replica.predecessor.judge(id);
   t.equal(call('09'.repeat(16)), null, 'a stranger is none');
-  t.equal(node.replica.predecessor.judge(OLD_ID, true), PeerVerdict.Replaced);
-  t.equal(counters(node)['restore_caller'], 0, 'the probe of a restore is no call');
+  const waiter = node.root.send([node.acquire('a', { waitMs: 3 * GRACE_MS })], 3 * GRACE_MS);
+  node.pass(100);
   for (let ms = 0; ms < GRACE_MS + 2_000; ms += 1_000) {
     if (call() !== PeerVerdict.BeingReplaced) t.fail(`production is stopped after ${ms} ms`);
     node.pass(1_000);
   }
-  t.equal(acquire(node), 'OVERLOADED', 'the wait is over, but the old nodes still call');
+  t.equal(acquire(node), 'OVERLOADED');
+  t.notOk(node.root.replies.get(waiter)?.code === 0, 'the wait does not run out meanwhile');
   t.equal(shorten(node), 'CONFLICT');
-  t.equal(counters(node)['restore_estimate_ms_left'], ESTIMATE_MS - 1_000, 'from the last call');
+  t.ok(counters(node)['restore_estimate_ms_left']! >= ESTIMATE_MS - 1_000, 'nor does the estimate');
   node.pass(OLD_NODE_SILENT_MS);
+  t.equal(shorten(node), 'OK');
   t.equal(acquire(node), 'OK');
   t.equal(call(), PeerVerdict.Replaced);
   t.equal(acquire(node), 'OK', 'a node that comes back does not stop the new cluster');
@@ -116,10 +123,44 @@ t.test('the first token is above those of any election of the old nodes meanwhil
   t.ok(machineOf(node).revision > oldToken, 'it is opened after the wait');
 });
 
+t.test('a cluster that was never opened stops no serving node, even after its wait', async (t) => {
+  const node = restore(oldCluster().enable());
+  node.pass(GRACE_MS + 1_000);
+  t.equal(node.replica.predecessor.judge(OLD_ID), PeerVerdict.BeingReplaced);
+});
+
+t.test('calls that reach only a follower hold the leader back', async (t) => {
+  const [leader, follower] = [restore(oldCluster()), restore(oldCluster())];
+  const report = () => {
+    follower.pass(20);
+    const reply = new Message(MessageKind.HeartbeatReply, 2, 1);
+    reply.hintTerm = Reflect.get(follower.replica, 'state').conditions.own;
+    leader.replica.onMessage(reply);
+  };
+  follower.replica.predecessor.judge(OLD_ID);
+  report();
+  t.strictSame([shorten(leader), acquire(leader)], ['CONFLICT', 'OVERLOADED']);
+  follower.pass(OLD_NODE_SILENT_MS);
+  report();
+  t.equal(shorten(leader), 'OK');
+});
+
+t.test('of two restores of one cluster, the later replaces the earlier', async (t) => {
+  const old = machineOf(oldCluster());
+  const [first, second] = ['f', '0'].map((digit, at) => {
+    const id = successorId(OLD_ID, digit.repeat(32), 1_800_000_000 + at);
+    const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs: 1, tokenHash: '' };
+    const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs: 1, mark };
+    return old.restored(inputs, wordsOf(Buffer.from(id, 'hex')));
+  }) as [LockMachine, LockMachine];
+  t.ok(isReplacedBy(first.clusterId, second));
+  t.notOk(isReplacedBy(second.clusterId, first));
+});
+
 t.test('a copy tells nobody to stop', async (t) => {
   const node = restore(oldCluster(), []);
   t.equal(shorten(node), 'OK');
-  t.equal(node.replica.predecessor.judge(OLD_ID, false), null);
+  t.equal(node.replica.predecessor.judge(OLD_ID), null);
 });
 
 t.test('nothing is granted while a shard of the old cluster calls', async (t) => {
