@@ -89,6 +89,15 @@ function checkValue(args: readonly string[], at: number, options: readonly Optio
   throw new OptionError(option, `is missing its value, ${IF_EMPTY}; ${advice}`);
 }
 
+/** `admin disable --prefix $EMPTY --literal` would disable the names that start with that flag. */
+function checkPrefixValue({ options }: CommandSpec, args: readonly string[]): void {
+  for (let at = 0; at < args.length && args[at] !== '--'; ) {
+    const length = optionLength(args, at, options);
+    if (length === 2 && args[at] === '--prefix') checkValue(args, at, options);
+    at += Math.max(1, length);
+  }
+}
+
 /** Inserts `--` before the first word of the command to run, unless one comes earlier. */
 function withDashes(spec: CommandSpec, args: readonly string[]): readonly string[] {
   let operandsLeft = spec.arguments.findIndex(({ isVariadic }) => isVariadic === true);
@@ -186,6 +195,7 @@ export function arrangeArguments(
   if (spec === undefined) return { spec, path, args: [...path, ...rest, ...leading] };
   const args = withDataAsFolder(spec, [...leading, ...rest]);
   try {
+    checkPrefixValue(spec, args);
     return { spec, path, args: [...path, ...withDashes(spec, args)] };
   } catch (error) {
     if (!(error instanceof OptionError)) throw error;

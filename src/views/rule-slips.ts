@@ -38,6 +38,14 @@ function starFault(text: string): string {
   return `${fault}. Give the prefix ${start}`;
 }
 
+/** A space at either end cannot be seen in a list, and a final % is a pattern of SQL. */
+function edgeFault(text: string): string {
+  const [edge] = /^\s|[\s%]$/u.exec(text) ?? [];
+  return edge
+    ? `${JSON.stringify(text)} matches only names that have that ${JSON.stringify(edge)}`
+    : '';
+}
+
 function separatorFault(prefix: string): string {
   const [given, other] = [prefix, `${prefix}-other`].map((text) => JSON.stringify(text));
   return `the prefix ${given} also covers ${other}. End it with a separator, such as / or :`;
@@ -47,6 +55,7 @@ function separatorFault(prefix: string): string {
 export function patternSlip({ name, prefix }: Target): Slip | null {
   const [field, text = ''] = name === undefined ? ['prefix', prefix] : ['name', name];
   if (text.includes('*')) return slip(field, starFault(text), 'literal');
+  if (edgeFault(text) !== '') return slip(field, edgeFault(text), 'literal');
   if (!name?.endsWith('/')) return null;
   const fault = `${JSON.stringify(name)} is one lock, not those under it. Give it as a prefix`;
   return slip(field, fault, 'literal');
@@ -64,6 +73,7 @@ export function grantSlip(verbs: readonly string[], prefix: string): Slip | null
     return slip('prefix', `${fault}. Give a prefix, such as "jobs/"`, 'wide');
   }
   if (prefix.includes('*')) return slip('prefix', starFault(prefix), 'wide');
+  if (edgeFault(prefix) !== '') return slip('prefix', edgeFault(prefix), 'wide');
   return ENDS_WITHIN_WORD.test(prefix) ? slip('prefix', separatorFault(prefix), 'wide') : null;
 }
 
@@ -71,6 +81,8 @@ export function grantSlip(verbs: readonly string[], prefix: string): Slip | null
 export function valueSlip(conditions: readonly Condition[]): Slip | null {
   for (const { value, byPrefix } of conditions) {
     if (value.includes('*')) return slip('value', starFault(value), 'wide');
+    if (byPrefix && /^[a-z]+:\/\/?$/i.test(value))
+      return slip('value', `the prefix ${JSON.stringify(value)} covers every host`, 'wide');
     if (byPrefix && ENDS_WITHIN_WORD.test(value))
       return slip('value', separatorFault(value), 'wide');
   }

@@ -16,11 +16,14 @@ import { WIDE } from './role-commands.js';
 import { printToken } from './token-commands.js';
 
 const VERBS: readonly Verb[] = ['lock', 'list', 'watch'];
-const PREFIX = optional(
-  'prefix',
-  anyText('PREFIX'),
-  'the service may use the locks whose names start with it; required',
-);
+const PREFIX = {
+  ...optional(
+    'prefix',
+    anyText('PREFIX'),
+    'the service may use the locks whose names start with it; required',
+  ),
+  repeatAdvice: 'Give one prefix in each command',
+};
 
 function demandOwnRole({ name, rules }: ListedRole, prefix: string): void {
   const granted = rules.flatMap((rule) => rule.verbs.map((verb) => `${verb} ${rule.prefix}`));

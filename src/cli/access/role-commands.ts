@@ -90,11 +90,10 @@ const VERBS = {
   isList: true,
   choices: GRANTABLE_VERBS,
 };
-const PREFIX: OptionSpec = optional(
-  'prefix',
-  anyText('PREFIX'),
-  'the locks whose names start with it',
-);
+const PREFIX: OptionSpec = {
+  ...optional('prefix', anyText('PREFIX'), 'the locks whose names start with it'),
+  repeatAdvice: 'Give one prefix in each command',
+};
 export const WIDE = toggle('wide', 'allow no prefix, or one with a * or without a final separator');
 
 export const roleCommands: readonly CommandSpec[] = [

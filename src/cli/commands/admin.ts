@@ -43,11 +43,14 @@ export const ADMIN_OPTIONS: readonly OptionSpec[] = [
 /** Timeout for reading the holders before a forced release, which goes ahead without them. */
 const LOOK_MS_MAX = 1_000;
 
-const PREFIX: OptionSpec = optional(
-  'prefix',
-  anyText('PREFIX'),
-  'apply to every lock with this prefix instead of NAME; empty for all locks',
-);
+const PREFIX: OptionSpec = {
+  ...optional(
+    'prefix',
+    anyText('PREFIX'),
+    'apply to every lock with this prefix instead of NAME; empty for all locks',
+  ),
+  repeatAdvice: 'Give one prefix in each command',
+};
 
 function readAdminOptions(input: CommandInput, deadlineMs: number): AdminOptions {
   const requestId = input.text('request');

@@ -2,9 +2,14 @@
 import { hexOf } from '../../collections/bytes.js';
 import { areRelated } from '../../core/locks/access/restore-mark.js';
 import { askIdentity } from '../../net/peers/bootstrap-client.js';
-import { CredentialsRefused, type PeerCredentials } from '../../net/peers/node-socket.js';
+import {
+  CredentialsRefused,
+  NO_CREDENTIALS,
+  type PeerCredentials,
+} from '../../net/peers/node-socket.js';
 import { readRecord } from '../../server/bootstrap/bootstrap-peers.js';
-import { type Endpoint, splitAddress } from '../../wire/client/transport.js';
+import type { MemberAddress } from '../../server/serve-options.js';
+import { type Endpoint, formatEndpoint, splitAddress } from '../../wire/client/transport.js';
 import { RestoreRefused } from './restore-refused.js';
 
 export interface OldCluster {
@@ -35,13 +40,31 @@ async function look(address: string, old: OldCluster, given: PeerCredentials): P
   return `a node answers at ${address}, and does not tell your credentials its cluster`;
 }
 
-/** Rejects with RestoreRefused OLD_CLUSTER_RUNS. A node that is cut off cannot be noticed. */
-export async function demandOldStopped(old: OldCluster, given: PeerCredentials): Promise<void> {
-  const found = await Promise.all([...new Set(old.peers)].map((each) => look(each, old, given)));
+export interface ReplacingPlan {
+  readonly members: readonly MemberAddress[];
+  /** True: the result replaces nothing, so the old cluster may run. */
+  readonly isCopy?: boolean;
+  /** To ask whatever answers at an address for its cluster. */
+  readonly credentials?: PeerCredentials;
+}
+
+/**
+ * Resolves with the ids that the new cluster replaces. Rejects with RestoreRefused OLD_CLUSTER_RUNS
+ * if an old node answers: anywhere, or for a copy at one of its own addresses. A node that is cut
+ * off cannot be noticed.
+ */
+export async function replacedIds(
+  old: OldCluster,
+  plan: ReplacingPlan,
+): Promise<readonly string[]> {
+  const { members, isCopy, credentials = NO_CREDENTIALS } = plan;
+  const peers = isCopy ? members.map(({ peer }) => formatEndpoint(peer)) : old.peers;
+  const found = await Promise.all([...new Set(peers)].map((at) => look(at, old, credentials)));
   const running = found.filter(Boolean).join('; ');
-  if (running === '') return;
-  const message =
-    `Stop the old nodes first, or both clusters would grant the same locks: ${running}. To ` +
-    'rehearse, or to make a cluster for tests, add --copy.';
+  if (running === '') return isCopy ? [] : old.ids;
+  const message = isCopy
+    ? `Give the copy addresses of its own with --peers: ${running}.`
+    : `Stop the old nodes first, or both clusters would grant the same locks: ${running}. To ` +
+      'rehearse on other machines, or to make a cluster for tests, add --copy.';
   throw new RestoreRefused('OLD_CLUSTER_RUNS', message);
 }

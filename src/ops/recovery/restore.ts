@@ -3,9 +3,7 @@
 import { hostname, userInfo } from 'node:os';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { RestoredLayout } from '../../core/locks/snapshot/restored-state.js';
-import { NO_CREDENTIALS, type PeerCredentials } from '../../net/peers/node-socket.js';
 import { type Layout, liveShards, shardNumbered } from '../../schema/shards/layout.js';
-import type { MemberAddress } from '../../server/serve-options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
@@ -14,24 +12,19 @@ import { namedShard } from '../shards/refusal.js';
 import { OptionError } from '../terminal/option-error.js';
 import { backupFor, recordsBeside } from './backup-set.js';
 import { lineageOf, type NewCluster, writeNewCluster } from './new-cluster.js';
-import { demandOldStopped, type OldCluster } from './old-cluster.js';
+import { type OldCluster, type ReplacingPlan, replacedIds } from './old-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
 import { demandFreeAddresses, type Placement } from './taken-addresses.js';
 import { demandEmpty } from './whole-directory.js';
 
-export interface RestorePlan {
+export interface RestorePlan extends ReplacingPlan {
   /** The backup directory, which may be a backup of all shards. */
   readonly from: string;
   /** The directory to create. */
   readonly to: string;
-  readonly members: readonly MemberAddress[];
   readonly revisionFloor: number;
   /** The least wait, even if the operator trusts the estimate; null for none. */
   readonly graceMs: number | null;
-  /** True: the result replaces nothing, so the old cluster may run. */
-  readonly isCopy?: boolean;
-  /** To ask whatever answers at the old addresses for its cluster. */
-  readonly credentials?: PeerCredentials;
   /** The operator's reason; '' for none. */
   readonly reason: string;
   /** Any of these opens the backup, and the current one encrypts the new directories. */
@@ -113,15 +106,14 @@ export async function restoreBackup(
   const names = liveShards(place).map(({ name }) => name);
   const records = [record, ...recordsBeside(from, names)];
   if (!plan.reusesAddresses) await demandFreeAddresses(members, place, records);
-  const old = plan.isCopy ? { ids: [], peers: [] } : oldClusterOf(machine, place, records);
-  await demandOldStopped(old, plan.credentials ?? NO_CREDENTIALS);
+  const replaces = await replacedIds(oldClusterOf(machine, place, records), plan);
   const rest = { placement, machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
   return {
     record,
     cluster: await writeNewCluster({
       directory: to,
       members,
-      replaces: old.ids,
+      replaces,
       onProgress,
       ...rest,
     }),

@@ -10,8 +10,6 @@ import { hexOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { MembersReading } from '../../core/locks/machine-state.js';
-import { NO_CREDENTIALS, type PeerCredentials } from '../../net/peers/node-socket.js';
-import type { MemberAddress } from '../../server/serve-options.js';
 import type { BackupMember } from '../../storage/backup/backup-record.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
@@ -26,24 +24,19 @@ import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
 import { OptionError } from '../terminal/option-error.js';
 import { lineageOf, type NewCluster, writeNewCluster } from './new-cluster.js';
-import { demandOldStopped } from './old-cluster.js';
+import { type ReplacingPlan, replacedIds } from './old-cluster.js';
 import { reasonOf } from './restore.js';
 import { RestoreRefused } from './restore-refused.js';
 import { demandFreeAddresses } from './taken-addresses.js';
 import { demandEmpty } from './whole-directory.js';
 
-export interface RecoverPlan {
+export interface RecoverPlan extends ReplacingPlan {
   /** The data directories of the surviving nodes. */
   readonly directories: readonly string[];
   readonly to: string;
-  readonly members: readonly MemberAddress[];
   readonly revisionFloor: number;
   readonly graceMs: number | null;
   readonly reason: string;
-  /** True: the result replaces nothing, so the old cluster may run. */
-  readonly isCopy?: boolean;
-  /** To ask whatever answers at the old addresses for its cluster. */
-  readonly credentials?: PeerCredentials;
   /** True: the members may have addresses that the layout gives to other shards. */
   readonly reusesAddresses?: boolean;
   /** Any of these opens a survivor, and the current one encrypts the new directories. */
@@ -200,9 +193,8 @@ async function recoverLocked(plan: RecoverPlan) {
   const voters = votingMembers(taken.bootstrapRecord, machine.members);
   const survey = { clusterId, survivors, taken: survivorOf(taken), revision, missing, voters };
   if (!plan.reusesAddresses) await demandFreeAddresses(members, machine.shards);
-  const replaces = plan.isCopy ? [] : lineageOf(machine);
-  const peers = plan.isCopy ? [] : voters.map(({ peer }) => peer);
-  await demandOldStopped({ ids: replaces, peers }, plan.credentials ?? NO_CREDENTIALS);
+  const peers = voters.map(({ peer }) => peer);
+  const replaces = await replacedIds({ ids: lineageOf(machine), peers }, plan);
   plan.onSurvey(survey);
   const what =
     `unsafely from node ${nodeId} of cluster ${clusterId} at index ${index}, revision ` +

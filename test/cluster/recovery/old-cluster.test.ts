@@ -33,6 +33,8 @@ t.test('old nodes stop when they meet it, unless it is a rehearsal beside them',
   const elsewhere = ['restore', '--from', at('a'), ...memberArguments(1), '--to'];
   const beside = await runInProcess([...elsewhere, at('copy')]);
   matchExactly(t, beside, { status: 1, err: /a node of the old cluster answers at/ });
+  const inPlace = [...elsewhere, at('copy'), '--copy', '--peers', `1=${cluster.peerEndpoint(1)}`];
+  matchExactly(t, await runInProcess(inPlace), { status: 1, err: /addresses of its own/ });
   t.equal((await runInProcess([...elsewhere, at('copy'), '--copy'])).status, 0);
 
   t.comment('a rehearsal without --copy, at the address of a member that is down');

@@ -10,6 +10,7 @@ import { formatEvent } from '../../../src/ops/terminal/event-text.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { EVENT_ROW } from '../../../src/schema/rows/event-rows.js';
 import { viewJson } from '../../../src/views/row-json.js';
+import { grantSlip, patternSlip, valueSlip } from '../../../src/views/rule-slips.js';
 
 async function shown(words: readonly string[]) {
   let [out, err] = ['', ''];
@@ -58,6 +59,19 @@ t.test('a reader’s name or prefix that looks like a pattern is refused', async
     t.equal(status, ExitCode.Usage, line);
     t.match(err, /prefix.*add --literal/);
   }
+});
+
+t.test('a prefix of a rule is neither dropped nor taken from a slip', async (t) => {
+  for (const command of ['admin disable', 'auth role grant r lock', 'auth add r']) {
+    const run = (...words: string[]) => shown([...command.split(' '), '--reason=r', ...words]);
+    t.match((await run('--prefix', 'p/', '--prefix', 'q/')).err, /given twice/, command);
+    t.match((await run('--prefix', '--json')).err, /is missing its value/, command);
+  }
+  for (const prefix of ['jobs/ ', ' jobs/', 'jobs/%']) {
+    t.match(patternSlip({ prefix })?.message, /matches only names that have that/);
+    t.match(grantSlip(['lock'], prefix)?.message, /matches only names that have that/);
+  }
+  t.match(valueSlip([{ claim: '', value: 'spiffe://', byPrefix: true }])?.message, /every host/);
 });
 
 t.test('the inventory is a table for people, and nothing when it is empty', async (t) => {
