@@ -90,7 +90,8 @@ async function openAt(input: CommandInput, options: ClusterOptions, link: ShardL
   const { counters, estimateMsLeft } = await survey(options);
   let leftMs = counters['grace_ms_left'] ?? 0;
   if (shortens && estimateMsLeft !== null) {
-    leftMs = Number((await link.change(Commands.ShortenGrace, { graceMs: estimateMsLeft }))[1]);
+    await link.change(Commands.ShortenGrace, { graceMs: estimateMsLeft });
+    leftMs = Math.min(leftMs, estimateMsLeft);
   }
   // This ends the token of the restore, so it comes last.
   if (isClosed) await link.change(Commands.PrincipalRemove, { subject: principal });

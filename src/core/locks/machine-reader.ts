@@ -6,7 +6,7 @@
 import type { IdWords } from '../../schema/rows/define.js';
 import type { Settings } from '../../schema/settings.js';
 import type { AccessTable } from './access/access-table.js';
-import { firstTrusted } from './access/restore-mark.js';
+import { firstTrusted, hasGrantedSinceRestore } from './access/restore-mark.js';
 import type { Command } from './command.js';
 import { recallResult } from './dedup/requests.js';
 import type { LockEvent } from './event.js';
@@ -154,6 +154,10 @@ export class MachineReader {
   /** The lowest principal that a restored cluster admits until it is opened; otherwise 0. */
   get firstTrusted(): number {
     return firstTrusted(this.state);
+  }
+
+  get hasGrantedSinceRestore(): boolean {
+    return hasGrantedSinceRestore(this.state);
   }
 
   /** The largest TTL in the state, ms. */

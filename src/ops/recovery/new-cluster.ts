@@ -138,13 +138,8 @@ async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<Restor
 
 /** Creates the bootstrap record that all members share, with a new cluster id and disk ids. */
 function newBootstrapRecord(plan: NewClusterPlan, unixSeconds: number): BootstrapRecord {
-  const {
-    members,
-    machine,
-    replaces: [oldId],
-  } = plan;
-  const drawn = hexOf(randomBytes(ID_BYTES));
-  const id = oldId === undefined ? drawn : successorId(oldId, drawn, unixSeconds);
+  const { members, machine, replaces } = plan;
+  const id = successorId(replaces, hexOf(randomBytes(ID_BYTES)), unixSeconds);
   const rows = members.map(({ nodeId, peer, client }) => {
     const diskId = new Uint8Array(randomBytes(ID_BYTES));
     return {

@@ -8,6 +8,7 @@
 import { US_PER_MS } from '../../collections/units.js';
 import { isReplacedBy, restoreOf } from '../../core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
+import { allowedHoldMs } from '../../core/locks/snapshot/restored-state.js';
 import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
 import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
@@ -24,6 +25,9 @@ export class Predecessor {
   private hasCalled = false;
   private readonly startedMs: number;
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
+  /** A lease that the old nodes have granted until their last call may last until then. */
+  private oldLeasesEndMs = 0;
+  private grantsFrom = 0;
   /** By the caller's cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
   /** By node id, of the members whose last report had a caller. */
@@ -81,6 +85,9 @@ export class Predecessor {
       this.reports.delete(nodeId);
       return;
     }
+    // A member that is still replaying does not know yet that the cluster has granted.
+    if (!isShard && this.machine().hasGrantedSinceRestore) return;
+    if (!isShard) this.noteOldLeases();
     this.hasCalled = true;
     this.reports.set(nodeId, { caller: isShard ? Caller.Shard : Caller.Node, atMs: this.nowMs });
   }
@@ -88,7 +95,9 @@ export class Predecessor {
   /** Returns the answer to the hello of a node of that cluster, or null for a stranger. */
   judge(clusterId: string): PeerVerdict | null {
     if (!isReplacedBy(clusterId, this.machine())) return null;
-    if (this.caller === Caller.None && !this.isWaiting) return PeerVerdict.Replaced;
+    const mayGrant = this.caller === Caller.None && this.waitMsLeft === 0 && !this.isWaiting;
+    if (mayGrant || this.machine().hasGrantedSinceRestore) return PeerVerdict.Replaced;
+    this.noteOldLeases();
     this.hasCalled = true;
     this.nodeCalledMs = this.nowMs;
     return PeerVerdict.BeingReplaced;
@@ -102,12 +111,34 @@ export class Predecessor {
     this.shardCalledMs.set(from, this.nowMs);
   }
 
-  /** True until it is opened, and its grace period has been shortened or is over. */
   private get isWaiting(): boolean {
-    const machine = this.machine();
-    if (machine.firstTrusted > 0 || !machine.shards.isAttached) return true;
-    const { grantsFrom } = machine;
-    return grantsFrom > 0 && grantsFrom === restoreOf(machine)?.grantsFrom;
+    const { firstTrusted, shards, grantsFrom, now } = this.machine();
+    return firstTrusted > 0 || !shards.isAttached || grantsFrom > now;
+  }
+
+  private noteOldLeases(): void {
+    this.oldLeasesEndMs = this.nowMs + allowedHoldMs(this.machine().settings);
+  }
+
+  /** What is left of the wait that the last call of an old node has begun. */
+  get waitMsLeft(): number {
+    if (this.oldLeasesEndMs === 0) return 0;
+    if (this.oldLeasesEndMs <= this.nowMs || this.machine().hasGrantedSinceRestore) {
+      this.oldLeasesEndMs = 0;
+    }
+    return Math.ceil(Math.max(0, this.oldLeasesEndMs - this.nowMs));
+  }
+
+  /** The operator states that no old lease lasts longer than this. */
+  shortenWait(msLeft: number): void {
+    this.oldLeasesEndMs = Math.min(this.oldLeasesEndMs, this.nowMs + msLeft);
+  }
+
+  /** A follower learns of that statement from the grace period. */
+  onTick(): void {
+    const { grantsFrom, now } = this.machine();
+    if (grantsFrom > 0 && grantsFrom < this.grantsFrom) this.shortenWait(grantsFrom - now);
+    this.grantsFrom = grantsFrom;
   }
 
   /** For the status. Empty unless this cluster was restored. */

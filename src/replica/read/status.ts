@@ -76,7 +76,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     ...impairmentCounters(state),
     stuck: Number(raft.role === Role.Leader && isStuck(state)),
     disks_short: state.freeSpace.isShort ? 1 : 0,
-    grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
+    grace_ms_left: Math.max(state.predecessor.waitMsLeft, machine.grantsFrom - machine.now),
     ...state.predecessor.counters(),
     snapshot_index: state.compaction.snapshotIndex,
     log_base_index: raft.baseIndex,

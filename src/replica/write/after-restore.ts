@@ -4,10 +4,12 @@
  * Invariants:
  * - While a part of the old cluster calls, no acquire is admitted, and the grace period is neither
  *   shortened nor running. So no waiter is granted at its end either.
+ * - After the last call of an old node, the whole wait begins again.
  * - From level 13, the revision counter jumps once more before the first grant (I2). Old nodes may
  *   have had an election, and so a jump, after this cluster's own.
  */
 import { restoreOf } from '../../core/locks/access/restore-mark.js';
+import { Role } from '../../core/raft/effects.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { CALLER_TEXTS, Caller, CLOSED_TEXT } from '../../views/restore-status.js';
@@ -22,11 +24,14 @@ import type { ReadContext } from '../read/context.js';
 
 /** An operator has to act, so an earlier retry is pointless. */
 const RETRY_MS = 1_000;
+const WAIT_TEXT =
+  'old nodes have run after the restore, so the grace period has begun again; see holdfast status';
 /** Waiters are granted as the grace period ends, so the jump comes this much earlier. */
 const JUMP_AHEAD_MS = 2_000;
 
 function isHeldBack({ access, predecessor }: ReadContext): boolean {
-  return access.identities.firstTrusted > 0 || predecessor.caller !== Caller.None;
+  const isContested = predecessor.caller !== Caller.None || predecessor.waitMsLeft > 0;
+  return isContested || access.identities.firstTrusted > 0;
 }
 
 /** False if `refuseAfterRestore` would do nothing. */
@@ -42,12 +47,16 @@ function jump(state: ReadContext): void {
 /** Call it on each tick. */
 export function followRestore(state: ReadContext): void {
   const { machine, predecessor, clusterClock } = state;
-  clusterClock.isStopped = machine.grantsFrom > machine.now && predecessor.caller !== Caller.None;
-  const isInGrace = machine.grantsFrom > machine.now + JUMP_AHEAD_MS;
+  predecessor.onTick();
+  const leftMs = machine.grantsFrom - machine.now;
+  const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
+  clusterClock.isStopped = leftMs > 0 && isTooShort;
+  const isInGrace = leftMs > JUMP_AHEAD_MS;
   if (isInGrace || isHeldBack(state)) predecessor.owesJump = restoreOf(machine) !== undefined;
   else if (predecessor.owesJump) {
-    predecessor.owesJump = false;
     if (isServing(state)) jump(state);
+    // Another node jumps when it is elected.
+    predecessor.owesJump = !isServing(state) && state.raft.role === Role.Leader;
   }
 }
 
@@ -64,8 +73,10 @@ export function refuseAfterRestore(
   const isAcquire = command.kind === CommandKind.Acquire;
   if (!isAcquire && command.kind !== CommandKind.ShortenGrace) return false;
   const closed = isAcquire && access.identities.firstTrusted > 0 ? CLOSED_TEXT : '';
-  const text = CALLER_TEXTS[predecessor.caller] || closed;
+  const waiting = isAcquire && predecessor.waitMsLeft > 0 ? WAIT_TEXT : '';
+  const text = CALLER_TEXTS[predecessor.caller] || closed || waiting;
   if (text === '' || isDecided(state, command)) {
+    if (!isAcquire && text === '') predecessor.shortenWait(command.graceMs);
     if (!isAcquire && machine.grantsFrom > 0) jump(state);
     else followRestore(state);
     return false;

@@ -92,6 +92,10 @@ t.test('I2: tokens rise after restores of A, of a later B, and of A again', asyn
   t.ok(second > first);
   const again = await site.create(['restore', '--from', site.at('a')], 3);
   t.ok(again.above > second, `${again.above} is above ${second}`);
+  // As if the node had run since. Within the second of its restore, it is ahead of the clock.
+  for (const file of fs.readdirSync(`${again.to}/node-1`, { recursive: true })) {
+    fs.utimesSync(`${again.to}/node-1/${file}`, new Date(), new Date());
+  }
   const survivor = ['--folder', `${again.to}/node-1`, '--reason', 'a test', CONSENT];
   const recovered = await site.create(['unsafe-recover', ...survivor]);
   t.ok(recovered.above > again.above, 'unsafe-recover raises the counter too');

@@ -155,10 +155,9 @@ export interface RestoreRecord {
   readonly savedAt: number;
   /** How long the holders that the state knew of could still be at work. */
   readonly estimateMs: number;
-  /** The revision, the cluster time and the end of the grace period right after the restore. */
+  /** The revision and the cluster time right after the restore. */
   readonly revision: number;
   readonly at: number;
-  readonly grantsFrom: number;
 }
 
 export interface AccessRecords extends SyncRecords {

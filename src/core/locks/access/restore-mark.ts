@@ -36,14 +36,16 @@ export function restoreOf({ access, clusterId }: MarkedState): RestoreRecord | u
 }
 
 /**
- * The id of a cluster that replaces `oldId`: random digits, the time, and the last digits of the old
- * id. No backup knows a later restore, but by this two restores of one cluster know their order.
+ * The id of a cluster that replaces others: random digits, the time, and the old id's last digits.
+ * No backup knows a later restore, but by this two restores of one cluster know their order.
  */
-export function successorId(oldId: string, randomId: string, unixSeconds: number): string {
-  const time = Math.min(unixSeconds, 2 ** 32 - 1)
-    .toString(16)
-    .padStart(8, '0');
-  return randomId.slice(0, TIME_AT) + time + oldId.slice(ORIGIN_AT);
+export function successorId(oldIds: readonly string[], randomId: string, seconds: number): string {
+  const [oldId, olderId = ''] = oldIds;
+  if (oldId === undefined) return randomId;
+  // The clock of an earlier restore may have been fast.
+  const oldTime = areRelated(oldId, olderId) ? parseInt(oldId.slice(TIME_AT, ORIGIN_AT), 16) : 0;
+  const time = Math.min(Math.max(seconds, oldTime + 1), 2 ** 32 - 1);
+  return randomId.slice(0, TIME_AT) + time.toString(16).padStart(8, '0') + oldId.slice(ORIGIN_AT);
 }
 
 /** True if both ids go back to one cluster, by restores that were not copies. */
@@ -60,7 +62,7 @@ export function isReplacedBy(id: string, state: MarkedState): boolean {
 
 /** Marks `state`, which has just been derived from the state of the cluster `sourceId`. */
 export function markRestored(state: MachineState, sourceId: string, mark: RestoreMark): void {
-  const { access, clusterId, revision, now, grantsFrom } = state;
+  const { access, clusterId, revision, now } = state;
   const { savedAt, estimateMs, tokenHash } = mark;
   const earlier = restorePrincipalOf(sourceId);
   for (const { hash } of access.get('principal', earlier)?.tokens ?? []) {
@@ -69,7 +71,7 @@ export function markRestored(state: MachineState, sourceId: string, mark: Restor
   const hadPrincipals = access.all('principal').size > 0;
   access.put('principal', earlier, undefined);
   const replaces = mark.replaces.slice(0, REPLACED_MAX);
-  const record = { clusterId, replaces, savedAt, estimateMs, revision, at: now, grantsFrom };
+  const record = { clusterId, replaces, savedAt, estimateMs, revision, at: now };
   access.put('switch', Switch.Restored, record);
   if (!hadPrincipals) return;
   const number = access.cluster.lastPrincipal + 1;
@@ -84,15 +86,16 @@ export function markRestored(state: MachineState, sourceId: string, mark: Restor
   assert(firstTrusted(state) === number, 'restore: a cluster with principals begins closed');
 }
 
-/** Nodes that do not know the mark may have granted. An upgrade must not shut their clients out. */
-function hasGrantedSince({ leases, ended }: MachineState, revision: number): boolean {
+export function hasGrantedSinceRestore(state: MachineState): boolean {
+  const { leases, ended } = state;
   if (leases.count > 0) return true;
-  return ended.count > 0 && ended.revisionOf(ended.slotAt(ended.count - 1)) > revision;
+  const newest = ended.count > 0 ? ended.revisionOf(ended.slotAt(ended.count - 1)) : 0;
+  return newest > (restoreOf(state)?.revision ?? 0);
 }
 
 /** The lowest number of a principal that a closed cluster admits; 0 if it is not closed. */
 export function firstTrusted(state: MachineState): number {
-  const record = restoreOf(state);
-  if (record === undefined || hasGrantedSince(state, record.revision)) return 0;
+  // Nodes that do not know the mark may have granted. An upgrade must not shut their clients out.
+  if (restoreOf(state) === undefined || hasGrantedSinceRestore(state)) return 0;
   return state.access.get('principal', restorePrincipalOf(state.clusterId))?.number ?? 0;
 }

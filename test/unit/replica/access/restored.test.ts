@@ -11,6 +11,7 @@ import { electionFloor } from '../../../../src/core/locks/revision-floors.js';
 import { Message, MessageKind } from '../../../../src/core/raft/message.js';
 import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../../../src/limits.js';
 import { newToken } from '../../../../src/net/bearer-token.js';
+import { Condition } from '../../../../src/replica/base/conditions.js';
 import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
@@ -129,6 +130,27 @@ t.test('a cluster that was never opened stops no serving node, even after its wa
   t.equal(node.replica.predecessor.judge(OLD_ID), PeerVerdict.BeingReplaced);
 });
 
+t.test('old nodes that call late begin the wait again', async (t) => {
+  const node = restore(oldCluster());
+  const waiter = node.root.send([node.acquire('a', { waitMs: 3 * GRACE_MS })], 3 * GRACE_MS);
+  node.pass(GRACE_MS - 1_000);
+  node.replica.predecessor.judge(OLD_ID);
+  node.pass(2 * ESTIMATE_MS);
+  t.notOk(node.root.replies.get(waiter)?.code === 0, 'a lease of the old nodes may still last');
+  t.equal(acquire(node), 'OVERLOADED');
+  t.equal(shorten(node), 'OK');
+  node.pass(100);
+  t.equal(node.root.replies.get(waiter)?.code, 0);
+});
+
+t.test('a member that was behind does not hold back a cluster that has granted', async (t) => {
+  const node = restore(oldCluster());
+  node.pass(100);
+  t.strictSame([shorten(node), acquire(node)], ['OK', 'OK']);
+  node.replica.predecessor.onReport(2, Condition.OldNodeCalls);
+  t.equal(acquire(node), 'OK');
+});
+
 t.test('calls that reach only a follower hold the leader back', async (t) => {
   const [leader, follower] = [restore(oldCluster()), restore(oldCluster())];
   const report = () => {
@@ -148,13 +170,15 @@ t.test('calls that reach only a follower hold the leader back', async (t) => {
 t.test('of two restores of one cluster, the later replaces the earlier', async (t) => {
   const old = machineOf(oldCluster());
   const [first, second] = ['f', '0'].map((digit, at) => {
-    const id = successorId(OLD_ID, digit.repeat(32), 1_800_000_000 + at);
+    const id = successorId([OLD_ID], digit.repeat(32), 1_800_000_000 + at);
     const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs: 1, tokenHash: '' };
     const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs: 1, mark };
     return old.restored(inputs, wordsOf(Buffer.from(id, 'hex')));
   }) as [LockMachine, LockMachine];
   t.ok(isReplacedBy(first.clusterId, second));
   t.notOk(isReplacedBy(second.clusterId, first));
+  const afterFastClock = successorId([second.clusterId, OLD_ID], 'a'.repeat(32), 1_700_000_000);
+  t.notOk(isReplacedBy(afterFastClock, second), 'no cluster replaces its own successor');
 });
 
 t.test('a copy tells nobody to stop', async (t) => {
