@@ -190,5 +190,5 @@ t.test('dev --encrypt needs no preparation, and without the key a node says so',
     '--http-engine',
     'node',
   ];
-  matchExactly(t, await runCli(t, again), { status: 78, err: /no key was given/ });
+  matchExactly(t, await runCli(t, again), { status: 78, err: /has no master key/ });
 });

@@ -79,7 +79,16 @@ t.test('so do a backup and the data directories of a restore', async (t) => {
   await holdfast('backup', '--to', backup, ...ENDPOINTS);
   t.strictSame(foreignIn(directory), []);
   const empty = serviceDirectory();
-  await holdfast('restore', '--from', backup, '--to', empty, '--peers', '1=127.0.0.1:23601');
+  await holdfast(
+    'restore',
+    '--from',
+    backup,
+    '--to',
+    empty,
+    '--peers',
+    '1=127.0.0.1:23601',
+    '--copy',
+  );
   t.equal(fs.statSync(empty).uid, SERVICE);
   t.strictSame(foreignIn(empty), []);
 });
@@ -131,7 +140,7 @@ t.test('unsafe-recover leaves nothing of root’s in a survivor or in its result
   const directory = serviceDirectory();
   const words = ['--folder', data, '--to', path.join(directory, 'new'), '--reason', 'a test'];
   const consent = '--i-know-that-acknowledged-operations-may-be-lost';
-  await holdfast('unsafe-recover', ...words, '--peers', '1=127.0.0.1:23601', consent);
+  await holdfast('unsafe-recover', ...words, '--peers', '1=127.0.0.1:23601', '--copy', consent);
   t.strictSame([...foreignIn(data), ...foreignIn(directory)], []);
 });
 

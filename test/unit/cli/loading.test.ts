@@ -62,9 +62,10 @@ for (const [line, file] of [
     const command = run(t, line);
     t.match(command.stderr, /USAGE.*--endpoints/);
     t.strictSame(matching(command, COMMAND_FILE), [`cli/commands/${file}.js`]);
-    // The one file of storage reads tokens and certificates.
+    // The one file of storage reads credentials, and `status` compares tokens with the clock.
     const ofNode = matching(command, /^(core|replica|storage|gateway|guards|pino|lmdb)\//);
-    t.strictSame(ofNode, ['storage/small-file.js']);
+    const floors = line.startsWith('status') ? ['core/locks/revision-floors.js'] : [];
+    t.strictSame(ofNode, [...floors, 'storage/small-file.js']);
   });
 }
 

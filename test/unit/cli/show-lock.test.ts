@@ -77,7 +77,7 @@ t.test('a disabled lock says since when, by which rule, by whom and why', async 
     'disabled  since revision 7 by ops@b: restore',
   ]);
   const byPrefix = { ...said, name: '', isPrefix: true };
-  t.match(lockLines({ ...FREE, disabled: byPrefix })[1], 'revision 7 (*) by ops@b');
+  t.match(lockLines({ ...FREE, disabled: byPrefix })[1], 'revision 7 (all names) by ops@b');
 });
 
 t.test('a stale reading says how old it is', async (t) => {
@@ -90,7 +90,7 @@ function status(nodeId: number, leaderId: number, isServing = false): NodeStatus
     nodeId: id,
     endpoint: { host: '127.0.0.1', port: 7_400 + id },
   }));
-  return { nodeId, leaderId, isServing, members } as unknown as NodeStatus;
+  return { nodeId, leaderId, isServing, members, counters: {} } as unknown as NodeStatus;
 }
 
 function ids(nodes: readonly { readonly nodeId: number | null }[]): (number | null)[] {

@@ -43,6 +43,9 @@ export class Follower {
   readonly sent: Message[] = [];
   readonly replica: Replica;
 
+  /** What the other members announce. A new cluster's leader waits until they do. */
+  peerLevel = 0;
+
   constructor(logBytes = 2 ** 30) {
     const { asked, onDisk } = this;
     const members = [1, OWN, 3].map((nodeId) => {
@@ -84,7 +87,7 @@ export class Follower {
       compaction: { entries: 20, logBytes, tailEntries: 1 },
       peers: {
         send: (message) => this.sent.push(message),
-        levelOf: () => 0,
+        levelOf: () => this.peerLevel,
         flush: () => undefined,
       },
       clock: { nowUs: () => (this.nowUs += 10) },

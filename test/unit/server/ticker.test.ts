@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap';
 import { Entry, EntryKind, Message, MessageKind } from '../../../src/core/raft/message.js';
 import { ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, TICK_MS } from '../../../src/limits.js';
+import { FEATURE_LEVEL_FLOOR } from '../../../src/schema/commands.js';
 import { Ticker } from '../../../src/server/ticker.js';
 import { entries, Follower } from '../replica/follower.js';
 
@@ -94,6 +95,7 @@ t.test('a node ticks again while an acknowledgement waits for the disk', async (
 
 t.test('an idle leader wakes only for its heartbeats, every 50 ms', async (t) => {
   const node = tickedNode(t);
+  node.follower.peerLevel = FEATURE_LEVEL_FLOOR;
   node.pass(1_000, () => sentOf(node, MessageKind.PreVote).length > 0);
   node.receive(MessageKind.PreVoteReply, 1, 2);
   node.receive(MessageKind.VoteReply, 1, 2);
