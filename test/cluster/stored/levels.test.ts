@@ -8,12 +8,15 @@ import { readPage } from '../../docs/markdown.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import type { Cluster } from '../harness/cluster.js';
+import { programWithoutExpiry } from '../harness/patched-clocks.js';
 import { endWait, json, memberArguments } from '../harness/restored-cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 import { ARCHIVES, type Archive, type Contents, jsonLines } from './archives.js';
 import { PATIENT, refusesToken, releaseById, relocate, Unpacked } from './unpacked.js';
 
 const LONG = { ttlMs: 600_000, ...PATIENT };
+/** Nobody keeps the stored sessions and waits alive, so a slow machine would lose them. */
+const WITHOUT_EXPIRY = programWithoutExpiry(t);
 
 class Stored extends Unpacked<Contents> {
   readonly keyFlags: string[];
@@ -98,6 +101,8 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
     const count = await stored.countTailRecords();
     t.ok(count > 0, `${count} records are only in the tail`);
   }
+  const { program } = stored;
+  stored.program = WITHOUT_EXPIRY;
   const cluster = await stored.start('data');
   const flags = [...stored.loginFlags, ...(archive.isShard ? ['--shard', 'main'] : [])];
   const read = await runInProcess(
@@ -125,7 +130,12 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   t.equal(await releaseById(cluster.httpUrl(1), leaseId, admin), 200, 'an old lease id works');
   t.ok((await client.get('held/alone', PATIENT)).holder!.token > revision, 'the waiter is granted');
   await stored.checkRules(cluster, archive.level);
-  if (archive.isShard) await stored.checkJournal(cluster, false);
+  if (archive.isShard) {
+    // A shard passes a change on only after some time.
+    stored.program = program;
+    await cluster.restart(1);
+    await stored.checkJournal(cluster, false);
+  }
   const { ticket } = stored.contents;
   if (ticket === undefined) return;
   await using receiver = await connect({ endpoints, ...credentials, ...PATIENT });

@@ -5,6 +5,7 @@ import path from 'node:path';
 import type { Test } from 'tap';
 import { connect, isHoldfastError } from '../../../src/client/index.js';
 import { relocateLocalShards } from '../../../src/ops/local-cluster/local-shards.js';
+import { compiledFile } from '../../repo/paths.js';
 import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
 import { scratch } from '../harness/restored-cluster.js';
 import { fileOf } from './archives.js';
@@ -14,6 +15,8 @@ export const PATIENT = { deadlineMs: 60_000 };
 export class Unpacked<Contents> {
   readonly directory: string;
   readonly contents: Contents;
+  /** What nodes run from their next start on. */
+  program = compiledFile('src/cli/main.ts');
 
   constructor(
     protected readonly t: Test,
@@ -35,6 +38,7 @@ export class Unpacked<Contents> {
       nodes: 1,
       waitsForLeader: false,
       nodeArguments: () => flags,
+      nodeProgram: () => this.program,
       prepareDirectory: (_, to) => fs.renameSync(this.at(name), path.join(to, 'data')),
     });
     if (authToken !== undefined) cluster.credentials = { authToken: () => authToken };

@@ -17,9 +17,9 @@ import org.junit.jupiter.api.Test;
 /** A client that reaches the nodes of a cluster only through proxies, which fail in turn. */
 class RouteTest extends Site {
 
-  /** Two nils, a term, and a key such as 3.1.17. */
+  /** Two nils, a term, and a key: a node id, a dot and 32 digits. */
   private static final Pattern END_OF_HELLO =
-      Pattern.compile("\\xc0\\xc0[\\x01-\\x7f]([\\xa0-\\xbf])\\d+\\.\\d+\\.\\d+");
+      Pattern.compile("\\xc0\\xc0[\\x01-\\x7f](\\xd9)\\x22\\d\\.[0-9a-f]{32}");
 
   // The position of a field in a reply to hello, counted from its key.
   private static final int EXPIRES_IN_MS = 3;
