@@ -85,7 +85,7 @@ t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, asyn
 
   const [whole, stranger] = await Promise.all([
     restore('whole', NODES),
-    restore('stranger', NODES),
+    restore('stranger', NODES, '--copy'),
   ]);
   const ids = [taken, one, whole, stranger].map((each) => each['cluster_id']);
   t.equal(new Set(ids).size, 4, 'every restore is a cluster of its own');

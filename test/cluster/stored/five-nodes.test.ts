@@ -9,10 +9,14 @@ import { type Client, connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { LAST_RELEASE_COMMIT } from '../../model/older-build.js';
 import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
+import { programWithoutExpiry } from '../harness/patched-clocks.js';
 import { waitFor } from '../harness/wait-for.js';
 import type { FiveContents } from './archives.js';
 import { RELEASES, type Release } from './releases.js';
 import { PATIENT, releaseById, Unpacked } from './unpacked.js';
+
+/** Nobody keeps the stored sessions and waits alive, so a slow machine would lose them. */
+const WITHOUT_EXPIRY = programWithoutExpiry(t);
 
 /** The token of each lock that is held. */
 async function heldTokens(client: Client, names: readonly string[]) {
@@ -38,6 +42,7 @@ async function open(t: Test, release: Release, keepsEntry: boolean): Promise<voi
   const cluster = await Cluster.start({
     test: t,
     waitsForLeader: false,
+    nodeProgram: () => WITHOUT_EXPIRY,
     nodePrefix: (nodeId) => (late.has(nodeId) ? ['true'] : []), // `true` ignores its arguments
     prepareDirectory: (id, to) => fs.renameSync(stored.at(`node-${id}`), path.join(to, 'data')),
   });
