@@ -25,9 +25,13 @@ print(lease.state, client.acquire("later").state)
 WITHOUT_HOOKS = "import os, threading, logging, random; os.register_at_fork = lambda **_: None"
 INTERRUPTED = """
 signal.signal(signal.SIGINT, signal.default_int_handler)
+# Python misses a signal that comes just before a blocking call, until that call is interrupted.
+signal.signal(signal.SIGALRM, lambda *_: None)
+signal.setitimer(signal.ITIMER_REAL, 0.1, 0.1)
 try:
     client.acquire("a", wait=None)
 except KeyboardInterrupt:
+    signal.setitimer(signal.ITIMER_REAL, 0)
     print(input())
 """
 FIRST_IN_FINALIZER = """
@@ -113,9 +117,6 @@ class Processes(NodeTest):
         self.hold_back("acquire")
         child = self.start(INTERRUPTED)
         wait_for(lambda: self.node.saw("acquire"))
-        # Python misses a signal that comes just before a blocking call, until that call returns.
-        stat = Path(f"/proc/{child.pid}/stat")
-        wait_for(lambda: not stat.exists() or ") S " in stat.read_text())
         child.send_signal(signal.SIGINT)
         wait_for(lambda: self.node.saw("DELETE /v1/requests/"))
         self.assertEqual(child.communicate("went on\n")[0], "went on\n")
