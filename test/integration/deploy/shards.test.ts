@@ -53,7 +53,7 @@ async function deployRelease(): Promise<void> {
   await release.deploy(site);
   await follow('sharding.md', 'Add a shard');
   await site.shell(`holdfast shard move eu/ --to s1
-    holdfast auth role grant counter lock --wide
+    holdfast auth role grant counter lock
     holdfast auth principal add counter --role counter
     holdfast auth token create counter > counter.token`);
   await follow('maintenance.md', 'Prepare a machine');
