@@ -105,27 +105,27 @@ export async function takeRevocations(from: Shard, to: Shard): Promise<void> {
 }
 
 /** `wanted`, with what `present` has of these principals. */
-function sparing(wanted: Config, present: Config, names: readonly string[]): Config {
+function withPrincipals(wanted: Config, present: Config, names: readonly string[]): Config {
   const config = new Map(wanted);
   for (const kind of ['principal', 'token'] as const) {
-    const spared = [...(present.get(kind) ?? [])].filter(([name, record]) =>
+    const kept = [...(present.get(kind) ?? [])].filter(([name, record]) =>
       names.includes(kind === 'token' ? (record as ConfigRecords['token']).principal : name),
     );
-    config.set(kind, new Map([...spared, ...(wanted.get(kind) ?? [])]));
+    config.set(kind, new Map([...kept, ...(wanted.get(kind) ?? [])]));
   }
   return config;
 }
 
 /**
  * Makes the configuration of `to` that of `from`. Resolves with the number of changes it takes.
- * With `spared` principals, those stay, and so do the credentials of the link.
+ * The principals in `keptNames` are not removed. If there are any, the link keeps its credentials.
  */
 export async function copyConfig(
   set: ShardSet,
   from: Shard,
   to: Shard,
   isDryRun = false,
-  spared: readonly string[] = [],
+  keptNames: readonly string[] = [],
 ): Promise<number> {
   if (await isConfigEqual([from, to])) return 0;
   if (!isDryRun) await takeRevocations(to, from);
@@ -133,13 +133,13 @@ export async function copyConfig(
   let refusals: unknown[] = [];
   for (let round = 0; round <= ROUNDS_MAX; round += 1) {
     const [present, wanted] = await Promise.all([readConfig(to.link), readConfig(from.link)]);
-    const goal = sparing(wanted.config, present.config, spared);
+    const goal = withPrincipals(wanted.config, present.config, keptNames);
     const { additions, removals } = configChanges(present.config, goal);
     count ||= additions.length + removals.length;
     if (isDryRun || additions.length + removals.length === 0) return count;
     refusals = await send(to, additions);
     // The operator's credentials work there now, and the removals may revoke those used so far.
-    if (spared.length === 0) set.useOwnCredentials(to);
+    if (keptNames.length === 0) set.useOwnCredentials(to);
     refusals.push(...(await send(to, removals)));
   }
   const context = `the configuration of ${nameOf(from)} cannot be copied`;
