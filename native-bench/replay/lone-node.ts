@@ -39,6 +39,9 @@ export async function loadProduct(root: string): Promise<Product> {
   return Object.assign({}, ...(await Promise.all(urls.map((url) => import(url)))));
 }
 
+/** A wall clock makes tokens as wide as they are in production. */
+const UNIX_MS = Date.UTC(2027, 0, 1);
+
 export class LoneNode {
   readonly replica: Replica;
   /** The bytes are borrowed for the call. */
@@ -74,6 +77,7 @@ export class LoneNode {
         close: () => Promise.resolve(),
       },
       clock: { nowUs: () => this.steps * STEP_US },
+      unixMs: () => UNIX_MS,
       entropy: { fill16 },
       turn: { soon, after: () => undefined },
     });
