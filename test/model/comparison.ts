@@ -136,8 +136,10 @@ export class Comparison {
   ): ModelStep {
     const wanted: ModelOutcome[] = [];
     const got: ModelOutcome[] = [];
-    this.naive.beginEntry(this.now, featureLevel, revisionFloor);
-    this.production.beginEntry(this.now, featureLevel, revisionFloor);
+    const { restartsGrace } = draft;
+    this.naive.beginEntry(this.now, featureLevel, revisionFloor, restartsGrace);
+    this.production.beginEntry(this.now, featureLevel, revisionFloor, restartsGrace);
+    if (restartsGrace) this.invariants.grantsFrom = this.naive.grantsFrom;
     for (const pick of draft.drafts) {
       const command = resolveDraft(this.naive, this.history, pick);
       commands.push(command);

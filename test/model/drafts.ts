@@ -93,6 +93,7 @@ export interface Draft {
 
 /** One entry: how far the stamp advances, and its commands. */
 export interface DraftEntry {
+  readonly restartsGrace?: boolean;
   readonly advanceMs: number;
   readonly drafts: readonly Draft[];
 }

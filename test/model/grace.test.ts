@@ -1,6 +1,7 @@
 /**
  * The production lock machine and the naive one agree on random logs that begin in the grace period
- * of a restore, which operators shorten. Pauses and restarts from a snapshot change nothing.
+ * of a restore, which operators shorten and old nodes prolong. Pauses and restarts from a snapshot
+ * change nothing.
  */
 
 import t, { type Test } from 'tap';
@@ -21,6 +22,8 @@ const REQUIRED = [
   'grace is not lengthened',
   'grace shortened',
   'grace ended',
+  'grace restarted',
+  'grace restarted with waiters',
   'swept reserved lock',
   'sweep of reserved lock bounded',
   'settled reserved',
@@ -43,7 +46,9 @@ async function checkGrace(t: Test, kind: LogKind): Promise<void> {
     comparison.restore(GRACE_MS);
     if (log.entries.length % 2 === 0) comparison.production.stepsMax = 1;
     for (const [at, { advanceMs, drafts }] of log.entries.entries()) {
-      comparison.applyEntry({ advanceMs, drafts: drafts.map(withShortening) }, coverage);
+      const restartsGrace = log.entries.length % 3 === 0 && at % 7 === 3;
+      const entry = { advanceMs, drafts: drafts.map(withShortening), restartsGrace };
+      comparison.applyEntry(entry, coverage);
       if (at % 11 === 10) comparison.production.restart(500, 3);
     }
     coverage.addPaths(comparison.naive.paths);

@@ -53,7 +53,7 @@ export class InvariantChecker {
 
   constructor(
     private revision = 0,
-    private grantsFrom = 0,
+    public grantsFrom = 0,
   ) {}
 
   /** Checks the events of the next entry against all before. */

@@ -93,7 +93,15 @@ export class NaiveMachine {
   }
 
   /** The first part of an entry: the jump, then idle locks beyond the bound go, then the sweep. */
-  beginEntry(stamp: number, featureLevel: number, floor = 0): void {
+  beginEntry(stamp: number, featureLevel: number, floor = 0, restartsGrace = false): void {
+    const isUnused = this.leases.length + this.delays.length + this.waits.length === 0;
+    if (restartsGrace && (this.isInGrace || isUnused)) {
+      const { leaseTtlMsGreatest: lease, sessionTtlMsGreatest: session } = this.settings;
+      this.grantsFrom = Math.max(this.grantsFrom, stamp + Math.max(lease, session) + lease);
+      this.note(
+        this.isInGrace && !isUnused ? 'grace restarted with waiters' : 'grace restarted',
+      );
+    }
     this.now = stamp;
     this.featureLevel = Math.max(this.featureLevel, featureLevel);
     this.events = [];

@@ -166,14 +166,14 @@ export class ProductionMachine {
   }
 
   /** The first part of an entry. Its 128 bits follow from its index, as if the leader drew them. */
-  beginEntry(stamp: number, featureLevel = 1, floor = 0): void {
+  beginEntry(stamp: number, featureLevel = 1, floor = 0, restartsGrace = false): void {
     this.machine.allowSteps(this.stepsMax);
     if (featureLevel > this.machine.featureLevel) this.machine.raiseLevel(featureLevel);
     this.index += 1;
     const { index } = this;
     const bits = [1, 2, 3, 4].map((lane) => Math.imul(index * 8 + lane, 0x9e3779b1) >>> 0);
     const [bits0 = 0, bits1 = 0, bits2 = 0, bits3 = 0] = bits;
-    this.machine.beginEntry(index, stamp, bits0, bits1, bits2, bits3, floor);
+    this.machine.beginEntry(index, stamp, bits0, bits1, bits2, bits3, floor, restartsGrace);
   }
 
   /** Finishes the paused work, and leaves the machine as few steps as it may have. */

@@ -21,6 +21,7 @@ import { OUT_OF_STEPS } from './jobs.js';
 import { MachineReader } from './machine-reader.js';
 import { MachineState } from './machine-state.js';
 import type { Outcome } from './outcome.js';
+import { restartGrace } from './restart-grace.js';
 import { jumpTo } from './revision-jump.js';
 import type { CommandQueue } from './runs/command-queue.js';
 import type { Run } from './runs/run.js';
@@ -84,10 +85,12 @@ export class LockMachine extends MachineReader {
     entropy2: number,
     entropy3: number,
     revisionFloor = 0,
+    restartsGrace = false,
   ): void {
     const { state } = this;
     assert(index === state.appliedIndex + 1, 'apply: entries come in order, each once');
     assert(stampMs >= state.now, 'I8: cluster time never falls along the log');
+    if (restartsGrace) restartGrace(state, stampMs);
     state.appliedIndex = index;
     state.now = stampMs;
     state.setEntropy(entropy0, entropy1, entropy2, entropy3);

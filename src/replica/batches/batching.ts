@@ -120,10 +120,15 @@ export function proposeNoOp(state: BatchContext, revisionFloor: number): void {
 }
 
 /** Proposes an entry without operations that raises the feature level. */
-export function proposeLevel(state: BatchContext, level: number, revisionFloor = 0): void {
+export function proposeLevel(
+  state: BatchContext,
+  level: number,
+  revisionFloor = 0,
+  restartsGrace = false,
+): void {
   if (state.open.count > 0) closeBatch(state, state.options.clock.nowUs());
   state.loggedLevel = level;
-  propose(state, EntryKind.Batch, revisionFloor);
+  propose(state, EntryKind.Batch, revisionFloor, restartsGrace);
 }
 
 export interface Caller {
@@ -148,7 +153,12 @@ export function proposeAlone(
   state.options.turn.soon();
 }
 
-function propose(state: BatchContext, kind: EntryKind, revisionFloor = 0): void {
+function propose(
+  state: BatchContext,
+  kind: EntryKind,
+  revisionFloor = 0,
+  restartsGrace = false,
+): void {
   const { raft, writer, options, entropy } = state;
   options.entropy.fill16(entropy, 0);
   const operations = writer.count;
@@ -157,7 +167,14 @@ function propose(state: BatchContext, kind: EntryKind, revisionFloor = 0): void 
   const nowUs = options.clock.nowUs();
   const stampMs = state.clusterClock.stamp(nowUs);
   const wallTimeMs = options.security?.unixMs();
-  const data = writer.close(stampMs, state.loggedLevel, entropy, wallTimeMs, revisionFloor);
+  const data = writer.close(
+    stampMs,
+    state.loggedLevel,
+    entropy,
+    wallTimeMs,
+    revisionFloor,
+    restartsGrace,
+  );
   const index = raft.propose(kind, data, nowUs - state.lastProposedUs <= THRIFTY_GAP_US_MAX);
   assert(index > 0, 'propose: this node leads');
   state.lastProposedUs = nowUs;

@@ -21,12 +21,16 @@ const SHARDS_MAX = 256;
 export class Predecessor {
   /** True from the time that grants are held back until the counter has jumped again. */
   owesJump = false;
+  /** The leader's last entry that begins the grace period again. */
+  restartIndex = 0;
   /** False until the first call or report, so that the hot path reads no clock. */
   private hasCalled = false;
   private readonly startedMs: number;
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
   /** A lease that the old nodes have granted until their last call may last until then. */
   private oldLeasesEndMs = 0;
+  /** The cluster time of that call. */
+  private calledAt = 0;
   private grantsFrom = 0;
   /** By the caller's cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
@@ -118,6 +122,16 @@ export class Predecessor {
 
   private noteOldLeases(): void {
     this.oldLeasesEndMs = this.nowMs + allowedHoldMs(this.machine().settings);
+    this.calledAt = this.machine().now;
+  }
+
+  /** True if the replicated state does not show the last call, so that a restart would forget it. */
+  get isCallUnlogged(): boolean {
+    const { waitMsLeft } = this;
+    if (waitMsLeft === 0) return false;
+    const machine = this.machine();
+    if ((restoreOf(machine)?.at ?? 0) < this.calledAt) return true;
+    return this.caller === Caller.Node && machine.grantsFrom - machine.now < waitMsLeft;
   }
 
   /** What is left of the wait that the last call of an old node has begun. */

@@ -31,6 +31,7 @@ export function beginEntry(
     reader.entropy2,
     reader.entropy3,
     reader.revisionFloor,
+    reader.restartsGrace,
   );
 }
 

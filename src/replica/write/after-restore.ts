@@ -4,7 +4,8 @@
  * Invariants:
  * - While a part of the old cluster calls, no acquire is admitted, and the grace period is neither
  *   shortened nor running. So no waiter is granted at its end either.
- * - After the last call of an old node, the whole wait begins again.
+ * - After the last call of an old node, the whole wait begins again. From level 13 that is in the
+ *   log, so it survives a restart and a change of leader.
  * - From level 13, the revision counter jumps once more before the first grant (I2). Old nodes may
  *   have had an election, and so a jump, after this cluster's own.
  */
@@ -44,6 +45,16 @@ function jump(state: ReadContext): void {
   if (loggedLevel >= FEATURE_LEVEL_JUMP) proposeLevel(state, loggedLevel, clockFloor(state).floor);
 }
 
+/** The clock stands still during the calls, so one or two entries are enough for all of them. */
+function logOldCall(state: ReadContext): void {
+  const { predecessor, loggedLevel, raft, machine } = state;
+  if (!isServing(state)) predecessor.restartIndex = 0;
+  else if (loggedLevel >= FEATURE_LEVEL_JUMP && machine.appliedIndex >= predecessor.restartIndex) {
+    proposeLevel(state, loggedLevel, Math.max(1, clockFloor(state).floor), true);
+    predecessor.restartIndex = raft.lastIndex;
+  }
+}
+
 /** Call it on each tick. */
 export function followRestore(state: ReadContext): void {
   const { machine, predecessor, clusterClock } = state;
@@ -51,6 +62,7 @@ export function followRestore(state: ReadContext): void {
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
   clusterClock.isStopped = leftMs > 0 && isTooShort;
+  if (predecessor.isCallUnlogged) logOldCall(state);
   const isInGrace = leftMs > JUMP_AHEAD_MS;
   if (isInGrace || isHeldBack(state)) predecessor.owesJump = restoreOf(machine) !== undefined;
   else if (predecessor.owesJump) {

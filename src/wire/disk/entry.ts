@@ -9,7 +9,8 @@
  * it, so it decides nothing (I8).
  *
  * Format 3 ends with two u64: the floor to which the revision counter jumps before anything else of
- * the entry is applied, and then the wall clock, or 0.
+ * the entry is applied, and then the wall clock, or 0. Its second byte is 1 if the grace period of
+ * a restore begins again.
  */
 import { assert } from '../../collections/assert.js';
 import { copyFew, Viewer } from '../../collections/viewer.js';
@@ -91,7 +92,9 @@ export class EntryWriter {
     entropy: Uint8Array,
     wallTimeMs = 0,
     revisionFloor = 0,
+    restartsGrace = false,
   ): Uint8Array {
+    assert(revisionFloor > 0 || !restartsGrace, 'only a jump begins the grace period again');
     const isTimed = wallTimeMs > 0 && featureLevel >= FEATURE_LEVEL_WALL_TIME;
     let format = isTimed ? ENTRY_FORMAT_TIMED : ENTRY_FORMAT;
     if (revisionFloor > 0) {
@@ -101,7 +104,7 @@ export class EntryWriter {
     }
     if (format !== ENTRY_FORMAT) this.append(Math.max(0, wallTimeMs));
     const bytes = this.bytes;
-    putU32(bytes, 0, (format << 24) | featureLevel);
+    putU32(bytes, 0, (format << 24) | (Number(restartsGrace) << 16) | featureLevel);
     putU32(bytes, 4, this.count);
     putU64(bytes, STAMP_OFFSET, stampMs);
     bytes.set(entropy, ENTROPY_OFFSET);
@@ -151,6 +154,7 @@ export class EntryReader {
   featureLevel = 0;
   /** 0 unless the entry raises the revision counter. */
   revisionFloor = 0;
+  restartsGrace = false;
   /** Operations in the entry. */
   count = 0;
   /** The leader's random bits as four big-endian u32. */
@@ -179,6 +183,7 @@ export class EntryReader {
     if (!isFilled(this.data, data.length - trailerBytes(data))) return false;
     this.featureLevel = (data[2]! << 8) | data[3]!;
     this.revisionFloor = revisionFloorOf(data);
+    this.restartsGrace = data[1] === 1;
     this.count = u32At(data, 4);
     this.stampMs = u64At(data, STAMP_OFFSET);
     this.entropy0 = u32At(data, ENTROPY_OFFSET);
@@ -209,7 +214,7 @@ function hasHeader(data: Uint8Array): boolean {
     data[0] === ENTRY_FORMAT ||
     (isTimed(data) && wallTimeOf(data) > 0) ||
     (revisionFloorOf(data) > 0 && wallTimeOf(data) >= 0);
-  return isKnown && data[1] === 0 && u64At(data, STAMP_OFFSET) >= 0;
+  return isKnown && data[1]! <= Number(hasJump(data)) && u64At(data, STAMP_OFFSET) >= 0;
 }
 
 function isTimed(data: Uint8Array): boolean {

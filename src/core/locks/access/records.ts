@@ -155,8 +155,9 @@ export interface RestoreRecord {
   readonly savedAt: number;
   /** How long the holders that the state knew of could still be at work. */
   readonly estimateMs: number;
-  /** The revision and the cluster time right after the restore. */
+  /** The revision right after the restore. */
   readonly revision: number;
+  /** The cluster time of the restore, or of the last logged call of an old node. */
   readonly at: number;
 }
 

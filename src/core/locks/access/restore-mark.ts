@@ -4,7 +4,7 @@
  * principal, and no acquire.
  *
  * Invariants:
- * - Applying an entry never depends on either record, so they need no feature level.
+ * - No outcome or event of an entry depends on either record, so they need no feature level.
  * - Both name the cluster. A copy of them closes no other shard and no later restore.
  * - Closing changes no record of the backup, so nothing is revoked.
  */

@@ -235,7 +235,7 @@ function attach(state: MachineState, command: Command, outcome: Outcome): RuleVi
   shards.isAttached = true;
   shards.restoredGraceMs = 0;
   state.idleFloor = state.revision;
-  state.grantsFrom = state.now + command.graceMs;
+  state.grantsFrom = Math.max(state.grantsFrom, state.now + command.graceMs);
   return null;
 }
 

@@ -143,6 +143,37 @@ t.test('old nodes that call late begin the wait again', async (t) => {
   t.equal(node.root.replies.get(waiter)?.code, 0);
 });
 
+t.test('the wait that has begun again survives a restart', async (t) => {
+  const moments = { 'in the wait': GRACE_MS - 1_000, 'after the wait': GRACE_MS + 1_000 };
+  for (const [name, ms] of Object.entries(moments)) {
+    const node = restore(oldCluster().enable());
+    node.pass(ms);
+    node.replica.predecessor.judge(OLD_ID);
+    node.pass(OLD_NODE_SILENT_MS + 1_000);
+    node.startFrom(machineOf(node));
+    const worker = node.connect(node.principal('late', 'admin'));
+    node.change(Commands.PrincipalRemove, OWN);
+    t.ok(counters(node)['restore_estimate_ms_left']! > ESTIMATE_MS / 2, `${name}: the estimate`);
+    node.pass(GRACE_MS);
+    t.equal(acquire(node, worker), 'LOCK_BUSY', name);
+    t.equal(outcomeOf(node.ask(Commands.ShortenGrace, { graceMs: 0 }, worker)), 'OK');
+    t.equal(acquire(node, worker), 'OK');
+  }
+});
+
+t.test('old nodes that go on calling do not fill the log with jumps', async (t) => {
+  const node = restore(oldCluster());
+  const callFor = (seconds: number) => {
+    for (let second = 0; second < seconds; second += 1) {
+      node.replica.predecessor.judge(OLD_ID);
+      node.pass(1_000);
+    }
+    return machineOf(node).revision;
+  };
+  node.pass(5_000);
+  t.equal(callFor(3), callFor(30));
+});
+
 t.test('a member that was behind does not hold back a cluster that has granted', async (t) => {
   const node = restore(oldCluster());
   node.pass(100);

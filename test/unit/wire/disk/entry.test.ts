@@ -148,7 +148,11 @@ t.test('from level 13, an entry of format 3 ends with a floor and the wall clock
     t.notOk(reader.open(data.slice().fill(12, 3, 4)), 'the level is too low');
     t.notOk(reader.open(data.slice().fill(0, 32, 40)), 'the floor is 0');
   }
+  const restarting = new EntryWriter().close(5, 13, entropy, 7, 1, true);
+  t.ok(reader.open(restarting) && reader.restartsGrace);
+  t.notOk(reader.open(restarting.fill(2, 1, 2)), 'the other bits are reserved');
   t.ok(reader.open(new EntryWriter().close(5, 13, entropy, 7)));
+  t.notOk(reader.restartsGrace);
   t.equal(reader.revisionFloor, 0, 'the next entry has none');
   t.throws(() => new EntryWriter().close(5, 12, entropy, 7, 1), /every member can apply a jump/);
 });
