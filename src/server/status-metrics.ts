@@ -68,7 +68,7 @@ export const STATUS_METRICS: readonly Family<Summary>[] = [
     '1 while this node reaches the peer port of a member.',
     byPeer('link_'),
   ),
-  statusGauge('lost_entries', '1 while this node lacks entries that it had acknowledged.'),
+  statusGauge('lost_entries', '1 while this node or its leader lacks acknowledged entries.'),
   statusGauge('stalled', '1 while this node is far behind, fetches a snapshot or has a slow disk.'),
   gauge('holdfast_term', 'Raft term.', ({ term }) => term),
   gauge('holdfast_leader', '1 when this node leads.', ({ role }) => Number(role === 'leader')),

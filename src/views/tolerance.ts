@@ -21,8 +21,8 @@ export interface BrokenLink {
 /** Each is the name of a counter. The first that is set is reported. */
 export const IMPAIRMENTS = {
   lost_entries:
-    'has lost entries that it had acknowledged, as if its disk was reverted; replace it ' +
-    '(docs/operations/runbooks.md)',
+    'has lost entries that it had acknowledged, or has committed some that the leader has lost, ' +
+    'as if a disk was reverted; replace it (docs/operations/runbooks.md)',
   disk_slow: 'has a disk that is too slow or hangs',
   stalled: 'is catching up or cannot keep up',
   disk_low: 'is low on disk space, so it cannot help to grant new locks',

@@ -22,6 +22,8 @@ export class Progress {
   wasActive = false;
   /** Its last heartbeat reply says that matchIndex is no longer true. Only the host reads it. */
   hasLostEntries = false;
+  /** It has committed more than this leader's log has, so none of its answers counts. */
+  isAhead = false;
   /** Probe only: an append is out; the next goes after an answer or a heartbeat's answer. */
   isProbeSent = false;
   /** The heartbeat interval has passed: one answer may send again what may have been lost. */

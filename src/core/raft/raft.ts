@@ -147,9 +147,9 @@ export class Raft {
   get commitIndex(): number {
     return this.state.commitIndex;
   }
-  /** True while this node lacks entries that it has acknowledged. */
+  /** True while this node lacks entries that it has acknowledged, or a leader has lacked them. */
   get hasLostEntries(): boolean {
-    return this.state.lostIndex > this.state.log.lastIndex;
+    return this.state.lostIndex > this.state.log.lastIndex || this.state.isAhead;
   }
   get durableIndex(): number {
     return this.state.durableIndex;

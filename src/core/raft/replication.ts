@@ -22,6 +22,7 @@ export function handleAppend(state: RaftState, message: Message): void {
     return;
   }
   if (!log.isMatch(message.index, message.logTerm)) {
+    if (message.index === state.commitIndex) state.isAhead = true;
     const reply = newMessage(state, MessageKind.AppendReply, message.from);
     reply.reject = true;
     reply.index = message.index;
@@ -164,8 +165,10 @@ export function handleSnapshotReply(state: RaftState, message: Message): void {
   handleMatch(state, progress, message.index);
 }
 
-function handleMatch(state: RaftState, progress: Progress, matchIndex: number): void {
-  const index = Math.min(matchIndex, state.log.lastIndex);
+function handleMatch(state: RaftState, progress: Progress, index: number): void {
+  if (index > state.log.lastIndex) progress.isAhead = true;
+  // It would go on acknowledging its own commit index, whatever this leader stores there.
+  if (progress.isAhead) return;
   const isNews = progress.onMatched(index);
   const isCaughtUp =
     progress.state === ProgressState.Probe ||
@@ -192,9 +195,11 @@ export function handleHeartbeat(state: RaftState, message: Message): void {
   const reply = newMessage(state, MessageKind.HeartbeatReply, message.from);
   // The leader caps `commit` at what this node has acknowledged. A shorter log is an old copy,
   // whose last entries may have been replaced since.
-  reply.reject = message.commit > state.log.lastIndex;
-  if (reply.reject) noteLoss(state, message.commit);
+  const isShort = message.commit > state.log.lastIndex;
+  if (isShort) noteLoss(state, message.commit);
   else advanceCommit(state, message.commit);
+  if (message.reject) state.isAhead = true;
+  reply.reject = isShort || state.isAhead;
   reply.context = message.context;
   sendNow(state, reply);
 }

@@ -137,6 +137,7 @@ export function heartbeatTo(state: RaftState, progress: Progress): Message {
   const message = newMessage(state, MessageKind.Heartbeat, progress.nodeId);
   // Capped at matchIndex: the follower's later entries may be from another leader.
   message.commit = Math.min(progress.matchIndex, state.commitIndex);
+  message.reject = progress.isAhead;
   return message;
 }
 

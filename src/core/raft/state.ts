@@ -72,6 +72,8 @@ export class RaftState {
   lostIndex = 0;
   /** The term of the leader that has shown the loss. A log of an earlier term may differ there. */
   lostTerm = 0;
+  /** A leader has lacked entries that this node has committed: other disks were reverted. */
+  isAhead = false;
   /** Last index known to be on this node's disk. */
   durableIndex: number;
 

@@ -60,7 +60,7 @@ export function signsOfLife(state: RaftState): Message[] {
   if (state.role === Role.Leader) return state.progress.map((each) => heartbeatTo(state, each));
   if (state.role !== Role.Follower || state.leaderId === 0) return [];
   const reply = newMessage(state, MessageKind.HeartbeatReply, state.leaderId);
-  reply.reject = state.lostIndex > state.log.lastIndex;
+  reply.reject = state.lostIndex > state.log.lastIndex || state.isAhead;
   return [reply];
 }
 

@@ -96,7 +96,7 @@ export class Impaired {
     else if (kind === 'low') node.freeMib = 100;
     else if (kind === 'slow') node.disk.fsyncUs = [3 * SECOND_US, 7 * SECOND_US];
     else if (kind === 'hung') Object.assign(node.disk, { isHeld: true, silenceUsMax: Infinity });
-    else if (kind === 'reverted') this.revert(node);
+    else if (kind === 'reverted') this.revertTogether([node], 1);
     else if (kind === 'fetching') this.leaveBehind(node);
     else if (kind === 'link') network.cutLink(node.nodeId, others[world.prng.below(2)]!.nodeId);
     else {
@@ -117,18 +117,24 @@ export class Impaired {
     return client.replyTo(asked);
   }
 
-  private revert(node: SimNode): void {
-    const { environments, files } = node.disk.media;
-    const old = [...environments].map(([place, { values }]) => [place, new Map(values)] as const);
-    const backup = files.backup();
-    this.pass(1);
-    this.cluster.crash(node, false);
-    environments.clear();
-    for (const [place, values] of old) {
-      environments.set(place, Object.assign(new StoredEnvironment(), { values }));
+  /** Puts these nodes back by some seconds. `meanwhile` runs while they are down. */
+  revertTogether(nodes: readonly SimNode[], seconds: number, meanwhile?: () => void): void {
+    const copies = nodes.map(({ disk: { media } }) => {
+      const { environments, files } = media;
+      const old = [...environments].map(([place, { values }]) => [place, new Map(values)] as const);
+      return { environments, files, old, backup: files.backup() };
+    });
+    this.pass(seconds);
+    for (const node of nodes) this.cluster.crash(node, false);
+    meanwhile?.();
+    for (const { environments, files, old, backup } of copies) {
+      environments.clear();
+      for (const [place, values] of old) {
+        environments.set(place, Object.assign(new StoredEnvironment(), { values }));
+      }
+      files.restore(backup);
     }
-    files.restore(backup);
-    this.cluster.start(node);
+    for (const node of nodes) this.cluster.start(node);
   }
 
   /** The node needs a snapshot, whose chunks never arrive. */

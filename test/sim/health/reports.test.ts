@@ -187,6 +187,20 @@ t.test('a leader that only a reverted node follows says so, and its restart help
   t.ok(site.grants());
 });
 
+t.test('a node that has committed more than a reverted leader does not count', async (t) => {
+  const { site, leader: newest, first, second } = three(t);
+  site.revertTogether([first, second], 30, () => site.cluster.crash(newest));
+  t.ok(site.grants());
+  site.cluster.start(newest);
+  site.pass(5);
+  t.equal(newest.replica!.verdict().impairment, 'lost_entries');
+  t.match(reasonOf(newest), /or the leader has lost entries/);
+  const leader = site.cluster.serving()!;
+  t.strictSame(leader.replica!.verdict().quorums, [[first.nodeId, second.nodeId]]);
+  site.cluster.crash(leader === first ? second : first);
+  t.notOk(site.grants(), 'it acknowledges nothing that it has not stored');
+});
+
 t.test('a reverted node that restarts still helps to elect no shorter log', async (t) => {
   const { site, leader, first, second } = three(t);
   site.impair(second, 'down');
