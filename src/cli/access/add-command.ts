@@ -10,6 +10,7 @@ import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { CliError } from '../../ops/terminal/exit-codes.js';
 import { anyText, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { RECOVERY_PRINCIPAL } from '../../server/security/recovery-token.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import { CHANGE_OPTIONS, changing, collect } from './access-command.js';
 import { WIDE } from './role-commands.js';
@@ -42,6 +43,10 @@ function demandOwnPrincipal({ name, roles, login }: ListedPrincipal): void {
 
 async function add(input: CommandInput): Promise<number> {
   const name = checkAccessName('principal', input.args[0] ?? '');
+  if (name === RECOVERY_PRINCIPAL) {
+    const text = `auth recover replaces the principal ${name}; choose another name`;
+    throw new CliError('PRINCIPAL_EXISTS', text);
+  }
   const prefix = PREFIX.read(input);
   if (prefix === undefined) throw new OptionError('--prefix', 'is required, as in --prefix jobs/');
   return changing(input, async (client, why, deadline) => {
