@@ -31,7 +31,7 @@ export interface CommandCredentials {
   readonly allowPlainTextToken?: boolean;
 }
 
-type Flags = Pick<CommandInput, 'text' | 'flag'>;
+type Flags = Pick<CommandInput, 'text' | 'flag' | 'isOfProfile'>;
 
 interface GivenFile extends PemFile {
   /** The flag or variable that named it. */
@@ -143,7 +143,8 @@ function readToken(input: Flags, environment: NodeJS.ProcessEnv): CommandCredent
   if (origin?.kind === 'variable') return () => origin.token;
   if (origin?.kind === 'command') return () => origin.command.current();
   const option = '--auth-token-file';
-  return origin && rereading(() => checkToken(option, readText(option, origin.file, false)));
+  const isShown = input.isOfProfile?.('auth-token-file') === true;
+  return origin && rereading(() => checkToken(option, readText(option, origin.file, isShown)));
 }
 
 /** Throws OptionError. */

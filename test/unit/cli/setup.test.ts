@@ -42,6 +42,11 @@ t.test('each node gets its own files and no others, whatever the umask is', asyn
   });
 });
 
+t.test('before init, a command names the file in which the profile expects a token', async (t) => {
+  const err = /cannot read .*first\/root\.token \(ENOENT\)/;
+  matchExactly(t, await runInProcess(['status', '--profile=production']), { status: 64, err });
+});
+
 t.test('no directory, profile or default is overwritten', async (t) => {
   const read = () => [fs.readFileSync(`${root}/first/certs/ca.key`), readProfiles()];
   const before = read();
