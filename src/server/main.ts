@@ -128,7 +128,7 @@ export async function serve(
   let node: RunningNode;
   const events: NodeEvents = {
     onRemoved: () => stopRequest.stop(REMOVED, 'refused'),
-    onReplaced: (reason) => stopRequest.stop(reason, 'refused'),
+    onRefused: (reason) => stopRequest.stop(reason, 'refused'),
     // An I/O thread has no replicated state, so the node can still hand leadership over.
     onThreadFailure: (reason) => stopRequest.stop(`an I/O thread has failed: ${reason}`, 'fault'),
   };

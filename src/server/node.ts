@@ -64,6 +64,8 @@ export interface NodeDependencies extends DiskDependencies {
   readonly files: FileBudget;
   /** Called when this node learns that it was removed from the cluster. */
   readonly onRemoved: () => void;
+  /** Stops this node, which must not serve as it is set up. */
+  readonly onRefused: (reason: string) => void;
   readonly replacement: Replacement;
 }
 
@@ -125,7 +127,9 @@ export class Node {
     this.peers = this.openPeers(options, dependencies, featureLevel);
     const disk = new NodeDisk(options, dependencies, this.peers, () => this.replica);
     this.disk = disk;
-    this.callers = new ReplicaSecurity(options, security, this.peers.links, logger, record);
+    const { links } = this.peers;
+    const { onRefused } = dependencies;
+    this.callers = new ReplicaSecurity(options, security, links, logger, record, onRefused);
     this.replica = new Replica({
       security: this.callers,
       onAccess: () => security.reviewSoon(),

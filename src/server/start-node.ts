@@ -47,7 +47,7 @@ export interface RunningNode {
 /** The reasons for which a node asks to be stopped. */
 export interface NodeEvents {
   onRemoved(): void;
-  onReplaced(reason: string): void;
+  onRefused(reason: string): void;
   onThreadFailure(reason: string): void;
 }
 
@@ -60,7 +60,7 @@ export async function startNode(
   options: ServeOptions,
   logger: Logger,
   stop: AbortSignal,
-  { onRemoved, onReplaced, onThreadFailure }: NodeEvents,
+  { onRemoved, onRefused, onThreadFailure }: NodeEvents,
   names: NameRedaction | null,
 ): Promise<RunningNode> {
   const cleanup = new CleanupStack();
@@ -116,8 +116,8 @@ export async function startNode(
     const made = { opened, record, server, start, spans, engine, security, logger, onRemoved };
     await threads?.started();
     threads?.supervise();
-    const replacement = new Replacement(options, onReplaced);
-    const node = new Node(options, { ...made, threads, files, replacement });
+    const replacement = new Replacement(options, onRefused);
+    const node = new Node(options, { ...made, threads, files, replacement, onRefused });
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());
     checkStandaloneMembers(options, node.memberIds);

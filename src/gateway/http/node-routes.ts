@@ -168,7 +168,8 @@ export function whyNotReady(health: Health): string {
 export function whyNotServing(health: Health): string {
   if (health.isShuttingDown) return 'the node is stopping';
   if (health.isCertificateExpired) return 'the certificate of this node or of its CA has expired';
-  if (health.hasLostEntries) return 'this node or the leader has lost entries that were acknowledged';
+  if (health.hasLostEntries)
+    return 'this node or the leader has lost entries that were acknowledged';
   if (health.leaderId === 0) return 'no leader is known';
   if (health.awaitedMembers?.length) {
     return `a new cluster needs every member; start node ${health.awaitedMembers.join(', ')}`;

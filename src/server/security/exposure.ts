@@ -18,6 +18,11 @@ export const NEEDS_MASTER_KEY =
 const STAY_OPEN = 'set HOLDFAST_INSECURE=true on every node';
 const SECURE_RUNNING = 'have secured the cluster as in docs/operations/security.md';
 
+export const JOINED_OPEN =
+  'this node listens beyond loopback, so it needs authentication, but it has joined a cluster ' +
+  `without authentication, whose clients it would refuse. To keep them, ${STAY_OPEN}. To refuse ` +
+  'them instead, start with --auth-required';
+
 /** What the directory has served without, and this node would require unasked; '' for nothing. */
 function newlyRequired({ implied, dataDirectory }: ServeOptions, record: SecurityRecord): string {
   const lacking = [

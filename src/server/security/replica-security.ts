@@ -17,7 +17,7 @@ import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { Storage } from '../../wire/peer/storage-terms.js';
 import type { ServeOptions } from '../serve-options.js';
-import { NEEDS_MASTER_KEY } from './exposure.js';
+import { JOINED_OPEN, NEEDS_MASTER_KEY } from './exposure.js';
 import { FirstToken } from './first-token.js';
 import { NodeRequests } from './node-requests.js';
 import { submitRecoveryToken } from './recovery-token.js';
@@ -43,6 +43,7 @@ export class ReplicaSecurity implements SecurityPort {
     private readonly links: PeerLinks,
     private readonly logger: Logger,
     record: Pick<BootstrapRecord, 'membersIndex' | 'startsClosed'>,
+    private readonly refuse: (reason: string) => void,
   ) {
     this.joinedIndex = record.membersIndex;
     this.startsClosed = record.startsClosed === true;
@@ -76,11 +77,17 @@ export class ReplicaSecurity implements SecurityPort {
   check(): void {
     this.verifier.refreshKeys();
     void this.firstToken?.check();
+    const isUnasked = this.serve.implied?.isAuthRequired && !this.startsClosed;
+    if (isUnasked && this.joinedIndex > 0 && this.isClosed) this.refuse(JOINED_OPEN);
+  }
+
+  private get isClosed(): boolean {
+    return this.gate?.isClosed === true && !this.gate.isUnsure;
   }
 
   get warnings(): string[] {
-    const isClosed = this.gate?.isClosed && !this.gate.isUnsure;
-    return [isClosed ? CLOSED_MESSAGE : '', this.storageWarning(), ...this.verifier.warnings];
+    const closed = this.isClosed ? CLOSED_MESSAGE : '';
+    return [closed, this.storageWarning(), ...this.verifier.warnings];
   }
 
   private storageWarning(): string {

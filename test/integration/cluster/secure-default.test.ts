@@ -59,7 +59,7 @@ if (isIsolated(import.meta.url)) {
     t.equal((await as(worker.out, 'ls', 'jobs/')).status, 0);
     t.equal((await as(worker.out, 'ls', 'other/')).status, 77);
     matchExactly(t, await add('worker', 'jobs/'), { status: 0, err: /an earlier token/ });
-    for (const name of ['worker', 'root', 'admin']) {
+    for (const name of ['worker', 'root', 'admin', 'recovery']) {
       matchExactly(t, await add(name, 'other/'), { status: 1, out: '' }, name);
     }
     matchExactly(t, await as(token, 'auth', 'add', 'a'), { status: 64, err: /--prefix/ });
@@ -91,6 +91,25 @@ if (isIsolated(import.meta.url)) {
     const { out: token } = await init('restored/node-1');
     t.match((await as(token, 'auth', 'whoami')).out, /root/);
     await stop(t, node);
+  });
+
+  t.test('a node that joins an open cluster stops before it can lock clients out', async (t) => {
+    const open = await started(t, [...serve('joined'), '--insecure', '--bootstrap']);
+    await issueInto({ directory: root, subjects: [{ nodeId: 2, hosts: ['127.0.0.1'] }] });
+    const words = ['serve', '--node-id=2', `--data=${root}/joining`, '--join', '--no-ballast'];
+    words.push('--client=0.0.0.0:7402', `--clients=1=${ENDPOINT},2=127.0.0.1:7402`);
+    words.push('--peers=1=127.0.0.1:7601,2=127.0.0.1:7602', ...tlsArguments(root, 2));
+    const joining = await started(t, words, 'member add 2');
+    const disk = /--disk (\w+)/.exec(joining.out)![1]!;
+    const places = ['--peer=127.0.0.1:7602', '--client=127.0.0.1:7402', '--reason=test'];
+    const adding = plain('member', 'add', '2', '--disk', disk, ...places);
+    const out = /has joined a cluster without authentication.*HOLDFAST_INSECURE=true/;
+    matchExactly(t, await joining.ended, { status: 78, out });
+    const node = await started(t, [...words, '--insecure']);
+    t.equal((await adding).status, 0);
+    t.equal((await runInProcess(['get', 'a', TIMEOUT], '127.0.0.1:7402')).err, '');
+    await stop(t, node);
+    await stop(t, open);
   });
 
   t.test('only serve refuses a directory in memory', async (t) => {
