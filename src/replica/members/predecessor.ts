@@ -125,7 +125,7 @@ export class Predecessor {
     this.calledAt = this.machine().now;
   }
 
-  /** True if the replicated state does not show the last call, so that a restart would forget it. */
+  /** True if the replicated state lacks the last call, so that a restart would forget it. */
   get isCallUnlogged(): boolean {
     const { waitMsLeft } = this;
     if (waitMsLeft === 0) return false;
