@@ -19,7 +19,11 @@ const RELEASE_LOST = 'self.release_later(hold.id, hold.asked, "unfinished")';
 export const PYTHON: Plants = {
   'a new key for each acquire': [[CORE, '"request_id": new_id()', '"request_id": name']],
   'the same key on a retry': [
-    ['holdfast/_transport.py', 'attempts += 1', 'attempts += 1; request.body["request_id"] += "x"'],
+    [
+      'holdfast/_transport.py',
+      'step = retry.step(outlook)',
+      'step = retry.step(outlook); request.body["request_id"] += "x" * (step != "at once")',
+    ],
   ],
   'the cancel after an unknown outcome': [NO_CANCEL],
   'the cancel after an abort': [NO_CANCEL],

@@ -6,18 +6,12 @@ from . import _clock
 from ._config import Config, Endpoint
 from ._deployment import Deployment, OtherCluster
 from ._errors import HoldfastError, Replaced, is_paced
+from ._faults import Faults, reasons_of
 from ._http import ANY_SHARD, STREAM, Request
 from ._notices import Log
 
-Faults = dict[Endpoint, HoldfastError]
-"""The last failure of each endpoint in one call."""
-
 _KINDS = ("cluster", "rejoined", "DNS", "TLS", "refused", "timed out")
 """These words tell apart the failures that have no code from a node."""
-
-
-def reasons_of(faults: Faults) -> str:
-    return "; ".join(f"{endpoint}: {fault}" for endpoint, fault in faults.items())
 
 
 def _kind_of(fault: HoldfastError) -> str:
