@@ -5,7 +5,7 @@ import type { Plants } from './omissions.js';
 const NO_CANCEL: Patch = ['acquire.go', 's.cancelLater(p)', ''];
 const FROM_RECEIPT: Patch = ['acquire.go', 'safeDeadline(sentAt,', 'safeDeadline(now(),'];
 const RELEASE_LOST = 'l.session.releaseLater(l.grant.ID, l.terms, unfinished)';
-const ON_FAULT = 'seen[endpoint] = fault';
+const ON_FAULT = 'c.seen[endpoint] = fault';
 const NEW_KEY = 'if t, ok := r.body.(*terms); ok { r.key = newKey(); t.RequestID = r.key }';
 
 export const GO: Plants = {
