@@ -35,6 +35,22 @@ import java.util.concurrent.Executors;
 
 /** The conformance adapter of the Java client. An instance is one request of the suite. */
 public final class Adapter {
+  private static final List<String> FEATURES =
+      List.of(
+          "namespaces",
+          "tasks",
+          "checked_replays",
+          "standby",
+          "lead",
+          "blocks",
+          "proclaims",
+          "warnings",
+          "callbacks",
+          "token_function",
+          "threads",
+          "full_heap",
+          "thread_limit");
+
   private static final Map<Long, Lease> leases = new ConcurrentHashMap<>();
   private static final Map<Long, CompletableFuture<Lease>> aborts = new ConcurrentHashMap<>();
   private static final CompletableFuture<Object> blocksMayEnd = new CompletableFuture<>();
@@ -88,22 +104,7 @@ public final class Adapter {
   private Map<String, ?> run() throws Exception {
     switch (text("op")) {
       case "hello" -> {
-        List<String> features =
-            List.of(
-                "namespaces",
-                "tasks",
-                "checked_replays",
-                "standby",
-                "lead",
-                "blocks",
-                "proclaims",
-                "warnings",
-                "callbacks",
-                "token_function",
-                "threads",
-                "full_heap",
-                "thread_limit");
-        return Map.of("protocol", "binary", "features", features);
+        return Map.of("protocol", "binary", "features", FEATURES);
       }
       case "clock" -> {
         Method now = Class.forName("holdfast.Clock").getDeclaredMethod("now");
