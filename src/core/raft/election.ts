@@ -170,6 +170,7 @@ function becomeLeader(state: RaftState): void {
   state.electionElapsed = 0;
   state.heartbeatElapsed = 0;
   state.leaderlessTerms = 0;
+  state.isAhead = false;
   state.commitLag.reset();
   state.diskLag.reset();
   state.progress = [];

@@ -11,6 +11,7 @@ import { broadcastHeartbeat } from './sending.js';
 import {
   type ForwardedRead,
   newMessage,
+  progressOf,
   type RaftState,
   type ReadRound,
   sendNow,
@@ -22,7 +23,7 @@ export function requestReadIndex(state: RaftState, context: number): void {
     beginRound(state, state.nodeId, context);
     return;
   }
-  if (state.leaderId === 0) {
+  if (state.leaderId === 0 || state.isAhead) {
     state.effects.readsAborted.push(context);
     return;
   }
@@ -125,6 +126,7 @@ function finishRound(state: RaftState, round: ReadRound): void {
     state.effects.readStates.push({ context: round.context, index: round.index });
     return;
   }
+  if (progressOf(state, round.from)?.isAhead) return;
   const reply = newMessage(state, MessageKind.ReadIndexReply, round.from);
   reply.index = round.index;
   reply.context = round.context;

@@ -32,6 +32,7 @@ export function handleAppend(state: RaftState, message: Message): void {
     sendNow(state, reply);
     return;
   }
+  state.isAhead = false;
   const lastNew = message.index + message.entries.length;
   takeEntries(state, message.entries);
   advanceCommit(state, Math.min(message.commit, lastNew));
@@ -87,6 +88,8 @@ function acknowledge(state: RaftState, to: number, index: number): void {
  * already covers the snapshot, the host fetches it and calls installSnapshot.
  */
 export function handleSnapshotOffer(state: RaftState, message: Message): void {
+  // Its log is the only record of what the leader has forgotten.
+  if (state.isAhead) return;
   if (message.index <= state.commitIndex) {
     acknowledge(state, message.from, state.commitIndex);
   } else if (state.log.isMatch(message.index, message.logTerm)) {

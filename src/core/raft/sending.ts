@@ -110,7 +110,7 @@ export function handleEntriesRead(state: RaftState, peer: number, entries: reado
  * transfer may fail, so the offer is repeated until it is answered.
  */
 function offerSnapshot(state: RaftState, progress: Progress): void {
-  if (!progress.isActive) return;
+  if (!progress.isActive || progress.isAhead) return;
   const message = newMessage(state, MessageKind.SnapshotOffer, progress.nodeId);
   message.index = state.log.baseIndex;
   message.logTerm = state.log.baseTerm;
