@@ -182,6 +182,8 @@ export interface SecurityPort {
   readonly isCertificateExpired?: boolean;
   /** True if this node admits nobody while authentication is off. */
   readonly isAuthRequired?: boolean;
+  /** True while a node that joins may yet stop for its settings, so no majority may need it. */
+  readonly mayRefuseCluster?: boolean;
   /** True if the cluster admits nobody until `init --auth` has added its token. */
   readonly startsClosed?: boolean;
   /** Absent: no JSON Web Token is valid. */

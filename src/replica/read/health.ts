@@ -71,6 +71,7 @@ export function readHealth(state: ReadContext): Health {
 /** True if a commit that needed this node would have to wait for it. */
 function isStalled(state: ReadContext): boolean {
   const { raft, freshness, appliedIndex, options } = state;
+  if (state.access.port.mayRefuseCluster) return true;
   const follows = raft.role !== Role.Leader && raft.leaderId !== 0;
   if (follows && freshness.ageMs(appliedIndex, options.clock.nowUs()) > STALLED_AGE_MS) return true;
   return isDiskBehind(state) || state.compaction.phase === Phase.Fetching || state.diskDelay.isSlow;

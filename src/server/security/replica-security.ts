@@ -77,8 +77,13 @@ export class ReplicaSecurity implements SecurityPort {
   check(): void {
     this.verifier.refreshKeys();
     void this.firstToken?.check();
-    const isUnasked = this.serve.implied?.isAuthRequired && !this.startsClosed;
-    if (isUnasked && this.joinedIndex > 0 && this.isClosed) this.refuse(JOINED_OPEN);
+    if (this.mayRefuseCluster && this.isClosed) this.refuse(JOINED_OPEN);
+  }
+
+  get mayRefuseCluster(): boolean {
+    if (!this.serve.implied?.isAuthRequired || this.startsClosed) return false;
+    const isUnsure = !this.wasAuthEnabled && this.gate?.isUnsure !== false;
+    return this.joinedIndex > 0 && (isUnsure || this.isClosed);
   }
 
   private get isClosed(): boolean {

@@ -105,6 +105,7 @@ if (isIsolated(import.meta.url)) {
     const adding = plain('member', 'add', '2', '--disk', disk, ...places);
     const out = /has joined a cluster without authentication.*HOLDFAST_INSECURE=true/;
     matchExactly(t, await joining.ended, { status: 78, out });
+    t.equal((await plain('admin', 'disable', 'b', '--reason=test')).status, 0, 'it was no voter');
     const node = await started(t, [...words, '--insecure']);
     t.equal((await adding).status, 0);
     t.equal((await runInProcess(['get', 'a', TIMEOUT], '127.0.0.1:7402')).err, '');
