@@ -45,6 +45,7 @@ import {
   type SessionReading,
   sessionGrowth,
 } from './queries/sessions.js';
+import { fullGraceMs } from './restart-grace.js';
 import type { ShardState } from './shards/shard-state.js';
 import { sharedConfig } from './shards/shared-config.js';
 import { greatestTtl } from './snapshot/restored-state.js';
@@ -149,6 +150,11 @@ export class MachineReader {
   /** Cluster time before which nothing is granted, 0 for no such time. */
   get grantsFrom(): number {
     return this.state.grantsFrom;
+  }
+
+  /** The length of a grace period that begins again. */
+  get fullGraceMs(): number {
+    return fullGraceMs(this.state);
   }
 
   /** The lowest principal that a restored cluster admits until it is opened; otherwise 0. */

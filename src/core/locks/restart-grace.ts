@@ -12,11 +12,26 @@ import { restoreOf } from './access/restore-mark.js';
 import type { MachineState } from './machine-state.js';
 import { allowedHoldMs } from './snapshot/restored-state.js';
 
+export const FEATURE_LEVEL_RESTART_GRACE = 13;
+
+/** The old nodes have their own settings, so the period is never less than it was at first. */
+export function fullGraceMs(state: MachineState): number {
+  return Math.max(restoreOf(state)?.graceMs ?? 0, allowedHoldMs(state.settings));
+}
+
+/** Starts the period of a shard that has rejoined. It may be longer than that of its restore. */
+export function beginGrace(state: MachineState, graceMs: number): void {
+  state.grantsFrom = Math.max(state.grantsFrom, state.now + graceMs);
+  const record = restoreOf(state);
+  if (record === undefined || state.featureLevel < FEATURE_LEVEL_RESTART_GRACE) return;
+  if (graceMs > record.graceMs) state.access.put('switch', Switch.Restored, { ...record, graceMs });
+}
+
 /** Call it before the state's time becomes `stampMs`, which is that of the new entry. */
 export function restartGrace(state: MachineState, stampMs: number): void {
   const isInGrace = state.grantsFrom > state.now;
   if (!isInGrace && state.leases.count + state.waits.count > 0) return;
-  state.grantsFrom = Math.max(state.grantsFrom, stampMs + allowedHoldMs(state.settings));
+  state.grantsFrom = Math.max(state.grantsFrom, stampMs + fullGraceMs(state));
   const record = restoreOf(state);
   if (record !== undefined) state.access.put('switch', Switch.Restored, { ...record, at: stampMs });
 }

@@ -8,7 +8,6 @@
 import { US_PER_MS } from '../../collections/units.js';
 import { isReplacedBy, restoreOf } from '../../core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { allowedHoldMs } from '../../core/locks/snapshot/restored-state.js';
 import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
 import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
@@ -21,6 +20,8 @@ const SHARDS_MAX = 256;
 export class Predecessor {
   /** True from the time that grants are held back until the counter has jumped again. */
   owesJump = false;
+  /** True while a restart would forget a call. A follower goes on reporting it until then. */
+  isCallUnlogged = false;
   /** The leader's last entry that begins the grace period again. */
   restartIndex = 0;
   /** False until the first call or report, so that the hot path reads no clock. */
@@ -29,8 +30,6 @@ export class Predecessor {
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
   /** A lease that the old nodes have granted until their last call may last until then. */
   private oldLeasesEndMs = 0;
-  /** The cluster time of that call. */
-  private calledAt = 0;
   private grantsFrom = 0;
   /** By the caller's cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
@@ -79,7 +78,7 @@ export class Predecessor {
   /** The bits that this node adds to its heartbeat replies. */
   get condition(): number {
     const { ownCaller } = this;
-    if (ownCaller === Caller.None) return 0;
+    if (ownCaller === Caller.None && !this.isCallUnlogged) return 0;
     return ownCaller === Caller.Shard ? Condition.OldShardCalls : Condition.OldNodeCalls;
   }
 
@@ -121,17 +120,17 @@ export class Predecessor {
   }
 
   private noteOldLeases(): void {
-    this.oldLeasesEndMs = this.nowMs + allowedHoldMs(this.machine().settings);
-    this.calledAt = this.machine().now;
+    this.oldLeasesEndMs = this.nowMs + this.machine().fullGraceMs;
   }
 
-  /** True if the replicated state lacks the last call, so that a restart would forget it. */
-  get isCallUnlogged(): boolean {
-    const { waitMsLeft } = this;
-    if (waitMsLeft === 0) return false;
-    const machine = this.machine();
-    if ((restoreOf(machine)?.at ?? 0) < this.calledAt) return true;
-    return this.caller === Caller.Node && machine.grantsFrom - machine.now < waitMsLeft;
+  /**
+   * Compares the replicated grace period with this node's own wait, and drops the wait once the log
+   * covers it. The state may be `ageMs` old, and cluster time runs no faster than real time.
+   */
+  reviewLog(ageMs: number): void {
+    const { grantsFrom, now } = this.machine();
+    this.isCallUnlogged = this.waitMsLeft > Math.max(0, grantsFrom - now - ageMs);
+    if (!this.isCallUnlogged) this.oldLeasesEndMs = 0;
   }
 
   /** What is left of the wait that the last call of an old node has begun. */
@@ -151,7 +150,7 @@ export class Predecessor {
   /** A follower learns of that statement from the grace period. */
   onTick(): void {
     const { grantsFrom, now } = this.machine();
-    if (grantsFrom > 0 && grantsFrom < this.grantsFrom) this.shortenWait(grantsFrom - now);
+    if (Math.max(grantsFrom, now) < this.grantsFrom) this.shortenWait(grantsFrom - now);
     this.grantsFrom = grantsFrom;
   }
 

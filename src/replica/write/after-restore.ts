@@ -10,6 +10,7 @@
  *   have had an election, and so a jump, after this cluster's own.
  */
 import { restoreOf } from '../../core/locks/access/restore-mark.js';
+import { FEATURE_LEVEL_RESTART_GRACE } from '../../core/locks/restart-grace.js';
 import { Role } from '../../core/raft/effects.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -45,11 +46,16 @@ function jump(state: ReadContext): void {
   if (loggedLevel >= FEATURE_LEVEL_JUMP) proposeLevel(state, loggedLevel, clockFloor(state).floor);
 }
 
+function ageMsOf(state: ReadContext): number {
+  const { freshness, appliedIndex, options } = state;
+  return isServing(state) ? 0 : freshness.ageMs(appliedIndex, options.clock.nowUs());
+}
+
 /** The clock stands still during the calls, so one or two entries are enough for all of them. */
 function logOldCall(state: ReadContext): void {
   const { predecessor, loggedLevel, raft, machine } = state;
   if (!isServing(state)) predecessor.restartIndex = 0;
-  else if (loggedLevel >= FEATURE_LEVEL_JUMP && machine.appliedIndex >= predecessor.restartIndex) {
+  else if (machine.appliedIndex >= predecessor.restartIndex) {
     proposeLevel(state, loggedLevel, Math.max(1, clockFloor(state).floor), true);
     predecessor.restartIndex = raft.lastIndex;
   }
@@ -59,6 +65,7 @@ function logOldCall(state: ReadContext): void {
 export function followRestore(state: ReadContext): void {
   const { machine, predecessor, clusterClock } = state;
   predecessor.onTick();
+  if (machine.featureLevel >= FEATURE_LEVEL_RESTART_GRACE) predecessor.reviewLog(ageMsOf(state));
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
   clusterClock.isStopped = leftMs > 0 && isTooShort;

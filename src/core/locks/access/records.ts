@@ -155,6 +155,8 @@ export interface RestoreRecord {
   readonly savedAt: number;
   /** How long the holders that the state knew of could still be at work. */
   readonly estimateMs: number;
+  /** The whole grace period. */
+  readonly graceMs: number;
   /** The revision right after the restore. */
   readonly revision: number;
   /** The cluster time of the restore, or of the last logged call of an old node. */

@@ -4,7 +4,7 @@
  * principal, and no acquire.
  *
  * Invariants:
- * - No outcome or event of an entry depends on either record, so they need no feature level.
+ * - Below level 13, applying an entry never depends on either record, so they need no level.
  * - Both name the cluster. A copy of them closes no other shard and no later restore.
  * - Closing changes no record of the backup, so nothing is revoked.
  */
@@ -61,7 +61,12 @@ export function isReplacedBy(id: string, state: MarkedState): boolean {
 }
 
 /** Marks `state`, which has just been derived from the state of the cluster `sourceId`. */
-export function markRestored(state: MachineState, sourceId: string, mark: RestoreMark): void {
+export function markRestored(
+  state: MachineState,
+  sourceId: string,
+  mark: RestoreMark,
+  graceMs: number,
+): void {
   const { access, clusterId, revision, now } = state;
   const { savedAt, estimateMs, tokenHash } = mark;
   const earlier = restorePrincipalOf(sourceId);
@@ -71,7 +76,7 @@ export function markRestored(state: MachineState, sourceId: string, mark: Restor
   const hadPrincipals = access.all('principal').size > 0;
   access.put('principal', earlier, undefined);
   const replaces = mark.replaces.slice(0, REPLACED_MAX);
-  const record = { clusterId, replaces, savedAt, estimateMs, revision, at: now };
+  const record = { clusterId, replaces, savedAt, estimateMs, graceMs, revision, at: now };
   access.put('switch', Switch.Restored, record);
   if (!hadPrincipals) return;
   const number = access.cluster.lastPrincipal + 1;

@@ -29,6 +29,7 @@ import type { Command } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
 import type { HashSlotScan, MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { beginGrace } from '../restart-grace.js';
 import { scanHashSlots } from '../shards/hash-slot-scan.js';
 import { namedEvent, once } from './admin.js';
 import type { Handler } from './handler.js';
@@ -235,7 +236,7 @@ function attach(state: MachineState, command: Command, outcome: Outcome): RuleVi
   shards.isAttached = true;
   shards.restoredGraceMs = 0;
   state.idleFloor = state.revision;
-  state.grantsFrom = Math.max(state.grantsFrom, state.now + command.graceMs);
+  beginGrace(state, command.graceMs);
   return null;
 }
 

@@ -90,7 +90,7 @@ export function restoredState(
   const placement = inputs.placement ?? source.shards;
   const { mark, graceMs } = inputs;
   if (placement.shards.length > 0) detach(state, placement, mark?.estimateMs ?? graceMs);
-  if (mark !== undefined) markRestored(state, source.clusterId, mark);
+  if (mark !== undefined) markRestored(state, source.clusterId, mark, graceMs);
   return state;
 }
 

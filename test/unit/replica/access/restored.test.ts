@@ -137,7 +137,7 @@ t.test('old nodes that call late begin the wait again', async (t) => {
   node.replica.predecessor.judge(OLD_ID);
   node.pass(2 * ESTIMATE_MS);
   t.notOk(node.root.replies.get(waiter)?.code === 0, 'a lease of the old nodes may still last');
-  t.equal(acquire(node), 'OVERLOADED');
+  t.equal(acquire(node), 'LOCK_BUSY');
   t.equal(shorten(node), 'OK');
   node.pass(100);
   t.equal(node.root.replies.get(waiter)?.code, 0);

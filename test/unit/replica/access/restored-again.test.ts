@@ -1,0 +1,70 @@
+/** The wait that begins again is as long as the first one, whatever the settings are. */
+import t from 'tap';
+import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import { allowedHoldMs } from '../../../../src/core/locks/snapshot/restored-state.js';
+import { Commands } from '../../../../src/schema/commands.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
+import { LoneLeader, outcomeOf } from './lone-leader.js';
+
+const OLD_ID = '07'.repeat(16);
+const TTL_MS = 60_000;
+const LOWERED = 'leaseTtlMsDefault=5000,leaseTtlMsGreatest=5000';
+const SESSIONS = { sessionTtlMsDefault: 5_000, sessionTtlMsGreatest: 5_000 };
+
+const machineOf = (node: LoneLeader): LockMachine => Reflect.get(node.replica, 'state').machine;
+const oldCluster = () =>
+  new LoneLeader({ ...SESSIONS, leaseTtlMsGreatest: TTL_MS }, undefined, null, 7);
+const acquire = (node: LoneLeader) => node.root.call(node.acquire('a'));
+
+/** With the grace period that ops/recovery/new-cluster.ts computes. */
+function restore(old: LoneLeader, leastMs = 0): LoneLeader {
+  const machine = machineOf(old);
+  const estimateMs = Math.max(machine.greatestTtlMs, leastMs);
+  const graceMs = Math.max(estimateMs, allowedHoldMs(machine.settings));
+  const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs, tokenHash: '' };
+  const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark };
+  const node = new LoneLeader();
+  node.hasWallClock = true;
+  node.startFrom(machine.restored(inputs, new Uint32Array(new Uint8Array(16).fill(1).buffer)));
+  return node;
+}
+
+function passBoth(old: LoneLeader, node: LoneLeader, ms: number): void {
+  old.pass(ms);
+  node.pass(ms);
+}
+
+t.test('a lease of the backup that is longer than its settings allow', async (t) => {
+  const old = oldCluster();
+  const [lease] = old.root.call(old.acquire('a', { ttlMs: TTL_MS })).fields;
+  old.change(Commands.SettingsSet, { changes: LOWERED });
+  const node = restore(old);
+  passBoth(old, node, TTL_MS - 5_000);
+  const renewed = old.root.call(operationOf(Commands.Renew, { lease } as never));
+  t.equal(outcomeOf(renewed), 'OK');
+  node.replica.predecessor.judge(OLD_ID);
+  passBoth(old, node, 15_000);
+  t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
+  t.not(outcomeOf(acquire(node)), 'OK', 'so the new cluster grants nothing');
+});
+
+t.test('the settings are lowered in the restored cluster', async (t) => {
+  const old = oldCluster();
+  const node = restore(old);
+  node.change(Commands.SettingsSet, { changes: LOWERED });
+  passBoth(old, node, 2 * TTL_MS - 5_000);
+  t.equal(outcomeOf(old.root.call(old.acquire('a', { ttlMs: TTL_MS }))), 'OK');
+  node.replica.predecessor.judge(OLD_ID);
+  passBoth(old, node, 15_000);
+  t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
+  t.not(outcomeOf(acquire(node)), 'OK', 'so the new cluster grants nothing');
+});
+
+t.test('the operator’s --grace is longer than the settings allow', async (t) => {
+  const node = restore(oldCluster(), 300_000);
+  node.pass(295_000);
+  node.replica.predecessor.judge(OLD_ID);
+  node.pass(130_000);
+  t.ok(node.replica.predecessor.counters()['restore_estimate_ms_left']! > 150_000);
+  t.not(outcomeOf(acquire(node)), 'OK', 'the period is at least the estimate');
+});
