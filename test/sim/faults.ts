@@ -361,7 +361,7 @@ export class Faults {
     if (victim.refusal === '') {
       this.problems.push(`storage: node ${victim.nodeId} started with ${what}`);
     }
-    const isForGood = world.chance(lastingShare);
+    const isForGood = world.chance(lastingShare) && this.hasBegun;
     return () => {
       // It has another disk by now: an operator has replaced it.
       if (isForGood || victim.diskId !== diskId) return;
@@ -458,7 +458,7 @@ export class Faults {
 
   /** The node comes back with an empty disk and its old id. */
   wipe(victim: SimNode): Undo | null {
-    if (!this.mayRuin(victim)) return null;
+    if (!this.mayRuin(victim) || !this.hasBegun) return null;
     this.cluster.crash(victim);
     victim.disk.media.wipe();
     victim.isWiped = true;
@@ -551,6 +551,11 @@ export class Faults {
       this.cluster.crash(victim);
       this.restart(victim);
     };
+  }
+
+  /** A new cluster needs every member. If it loses one before that, it is created again. */
+  private get hasBegun(): boolean {
+    return this.cluster.nodes.some((node) => node.hasEverCommitted);
   }
 
   /** Its disk may be lost for good: the others are a majority, and stay one meanwhile. */

@@ -106,6 +106,7 @@ export class SimNode {
   /** What it led and had committed after its last turn. */
   private ledBefore = 0;
   private committedBefore = 0;
+  hasEverCommitted = false;
 
   constructor(readonly nodeId: number) {}
 
@@ -132,6 +133,7 @@ export class SimNode {
     const committed = this.parts?.raft.commitIndex ?? 0;
     this.ledBefore = ledTerm;
     this.committedBefore = committed;
+    this.hasEverCommitted ||= committed > 0;
     if (ledTerm === 0 || ledTerm !== ledBefore || committed === committedBefore) return true;
     const entry = this.parts?.raft.entryAt(committed);
     return entry === undefined || entry.term === ledTerm;
