@@ -22,6 +22,8 @@ export interface HardState {
 export interface Loss {
   readonly index: number;
   readonly term: number;
+  /** True if a leader has lacked entries that this node has committed. */
+  readonly isAhead: boolean;
 }
 
 /** A follower needs entries that memory no longer holds: the log thread reads them. */

@@ -15,6 +15,7 @@ import {
   saveHardState,
   sendNow,
   sendWhenDurable,
+  setAhead,
 } from './state.js';
 
 /** Follows `leaderId` (0: unknown) in `term`; a new term forgets the vote of the old. */
@@ -170,7 +171,7 @@ function becomeLeader(state: RaftState): void {
   state.electionElapsed = 0;
   state.heartbeatElapsed = 0;
   state.leaderlessTerms = 0;
-  state.isAhead = false;
+  setAhead(state, false);
   state.commitLag.reset();
   state.diskLag.reset();
   state.progress = [];

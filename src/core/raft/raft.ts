@@ -119,6 +119,7 @@ export class Raft {
     );
     this.state.lostIndex = options.loss?.index ?? 0;
     this.state.lostTerm = options.loss?.term ?? 0;
+    this.state.isAhead = options.loss?.isAhead ?? false;
     for (const entry of options.membershipEntries) noteAppended(this.state, entry);
     if (isBehindBase) saveHardState(this.state);
     assert(options.commitIndex <= log.lastIndex, 'commit hint: not past the end of the log');

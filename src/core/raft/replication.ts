@@ -10,19 +10,30 @@ import { type Entry, type Message, MessageKind } from './message.js';
 import { type Progress, ProgressState } from './progress.js';
 import { releaseHeldReads } from './read-index.js';
 import { sendAppends, sendProbe } from './sending.js';
-import { newMessage, progressOf, type RaftState, sendNow, sendWhenDurable } from './state.js';
+import {
+  newMessage,
+  progressOf,
+  type RaftState,
+  sendNow,
+  sendWhenDurable,
+  setAhead,
+  storeLoss,
+} from './state.js';
 import { continueTransfer } from './transfer.js';
 
 /** Follower: takes the leader's entries (Raft §5.3), answers when they are durable. */
 export function handleAppend(state: RaftState, message: Message): void {
   const log = state.log;
+  // Reverted nodes can use a term again, so even a match would not prove that the logs agree.
+  if (state.isAhead) return;
   if (message.index < state.commitIndex) {
     // Committed entries always match, so the leader can continue from the commit index.
     acknowledge(state, message.from, state.commitIndex);
     return;
   }
   if (!log.isMatch(message.index, message.logTerm)) {
-    if (message.index === state.commitIndex) state.isAhead = true;
+    // A term of 0 is one that the leader has compacted.
+    if (message.index === state.commitIndex && message.logTerm > 0) setAhead(state, true);
     const reply = newMessage(state, MessageKind.AppendReply, message.from);
     reply.reject = true;
     reply.index = message.index;
@@ -32,7 +43,6 @@ export function handleAppend(state: RaftState, message: Message): void {
     sendNow(state, reply);
     return;
   }
-  state.isAhead = false;
   const lastNew = message.index + message.entries.length;
   takeEntries(state, message.entries);
   advanceCommit(state, Math.min(message.commit, lastNew));
@@ -190,7 +200,7 @@ function noteLoss(state: RaftState, index: number): void {
   if (index <= state.lostIndex && state.term === state.lostTerm) return;
   state.lostIndex = Math.max(state.lostIndex, index);
   state.lostTerm = state.term;
-  state.effects.loss = { index: state.lostIndex, term: state.lostTerm };
+  storeLoss(state);
 }
 
 /** Follower: learns the commit index and confirms the read round. */
@@ -201,7 +211,7 @@ export function handleHeartbeat(state: RaftState, message: Message): void {
   const isShort = message.commit > state.log.lastIndex;
   if (isShort) noteLoss(state, message.commit);
   else advanceCommit(state, message.commit);
-  if (message.reject) state.isAhead = true;
+  if (message.reject) setAhead(state, true);
   reply.reject = isShort || state.isAhead;
   reply.context = message.context;
   sendNow(state, reply);

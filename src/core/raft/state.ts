@@ -72,7 +72,10 @@ export class RaftState {
   lostIndex = 0;
   /** The term of the leader that has shown the loss. A log of an earlier term may differ there. */
   lostTerm = 0;
-  /** A leader has lacked entries that this node has committed: other disks were reverted. */
+  /**
+   * A leader has lacked entries that this node has committed: other disks were reverted. The node
+   * then takes no entry and answers no read, unless it is elected.
+   */
   isAhead = false;
   /** Last index known to be on this node's disk. */
   durableIndex: number;
@@ -213,4 +216,14 @@ export function abortReads(state: RaftState): void {
   state.readRounds.length = 0;
   state.readsHeld.length = 0;
   state.readsForwarded.length = 0;
+}
+
+export function storeLoss(state: RaftState): void {
+  state.effects.loss = { index: state.lostIndex, term: state.lostTerm, isAhead: state.isAhead };
+}
+
+export function setAhead(state: RaftState, isAhead: boolean): void {
+  if (state.isAhead === isAhead) return;
+  state.isAhead = isAhead;
+  storeLoss(state);
 }

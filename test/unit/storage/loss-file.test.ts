@@ -12,8 +12,11 @@ t.test('the loss is read again, but only in the cluster that has stored it', asy
   const directory = t.testdir();
   const open = (clusterId: Uint8Array) => openLossFile(directory, clusterId, t.fail);
   t.equal(open(OWN).stored, undefined);
-  open(OWN).store({ index: 7, term: 2 });
-  t.strictSame([open(OWN).stored, open(OTHER).stored], [{ index: 7, term: 2 }, undefined]);
+  for (const isAhead of [false, true]) {
+    const loss = { index: 7, term: 2, isAhead };
+    open(OWN).store(loss);
+    t.strictSame([open(OWN).stored, open(OTHER).stored], [loss, undefined]);
+  }
 });
 
 t.test('a damaged file is not taken for no loss', async (t) => {
@@ -25,6 +28,6 @@ t.test('a damaged file is not taken for no loss', async (t) => {
 t.test('a failed write is reported, and does not end the node', async (t) => {
   const messages: string[] = [];
   const port = openLossFile(`${t.testdir()}/gone`, OWN, (text) => messages.push(text));
-  port.store({ index: 7, term: 2 });
+  port.store({ index: 7, term: 2, isAhead: false });
   t.match(messages.join(), /cannot be written \(ENOENT\)/);
 });
