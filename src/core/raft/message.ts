@@ -56,6 +56,7 @@ export class Message {
   /**
    * Append: index before the first entry (prevLogIndex). AppendReply: the last index known to
    * match, or the refused prevLogIndex. Vote, PreVote: lastLogIndex. ReadIndexReply: the index.
+   * HeartbeatReply: the age in ms of a replaced cluster's unlogged call, which Raft only carries.
    */
   index = 0;
   /**

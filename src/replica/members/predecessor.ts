@@ -20,7 +20,7 @@ const SHARDS_MAX = 256;
 export class Predecessor {
   /** True from the time that grants are held back until the counter has jumped again. */
   owesJump = false;
-  /** True while a restart would forget a call. A follower goes on reporting it until then. */
+  /** True while a restart would forget a call. A follower reports its age until then. */
   isCallUnlogged = false;
   /** The leader's last entry that begins the grace period again. */
   restartIndex = 0;
@@ -28,6 +28,9 @@ export class Predecessor {
   private hasCalled = false;
   private readonly startedMs: number;
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
+  /** The last call of an old node to any member, as far as this one knows. */
+  private oldCallMs = Number.NEGATIVE_INFINITY;
+  private shortenedMs = Number.NEGATIVE_INFINITY;
   /** A lease that the old nodes have granted until their last call may last until then. */
   private oldLeasesEndMs = 0;
   private grantsFrom = 0;
@@ -78,8 +81,20 @@ export class Predecessor {
   /** The bits that this node adds to its heartbeat replies. */
   get condition(): number {
     const { ownCaller } = this;
-    if (ownCaller === Caller.None && !this.isCallUnlogged) return 0;
+    if (ownCaller === Caller.None) return 0;
     return ownCaller === Caller.Shard ? Condition.OldShardCalls : Condition.OldNodeCalls;
+  }
+
+  /** How long ago the call was that this node has not seen in the log; 0 if there is none. */
+  get unloggedAgeMs(): number {
+    return this.isCallUnlogged ? Math.max(1, Math.floor(this.nowMs - this.oldCallMs)) : 0;
+  }
+
+  /** A member that is behind repeats this long after the call was logged, or its wait shortened. */
+  onUnloggedCall(ageMs: number): void {
+    const calledMs = this.nowMs - ageMs;
+    const isSettled = calledMs < this.shortenedMs || this.machine().hasGrantedSinceRestore;
+    if (!isSettled) this.noteOldLeases(calledMs);
   }
 
   onReport(nodeId: number, condition: number): void {
@@ -119,8 +134,9 @@ export class Predecessor {
     return firstTrusted > 0 || !shards.isAttached || grantsFrom > now;
   }
 
-  private noteOldLeases(): void {
-    this.oldLeasesEndMs = this.nowMs + this.machine().fullGraceMs;
+  private noteOldLeases(calledMs = this.nowMs): void {
+    this.oldCallMs = Math.max(this.oldCallMs, calledMs);
+    this.oldLeasesEndMs = Math.max(this.oldLeasesEndMs, calledMs + this.machine().fullGraceMs);
   }
 
   /**
@@ -144,13 +160,18 @@ export class Predecessor {
 
   /** The operator states that no old lease lasts longer than this. */
   shortenWait(msLeft: number): void {
+    this.shortenedMs = this.nowMs;
+    this.limitWait(msLeft);
+  }
+
+  private limitWait(msLeft: number): void {
     this.oldLeasesEndMs = Math.min(this.oldLeasesEndMs, this.nowMs + msLeft);
   }
 
-  /** A follower learns of that statement from the grace period. */
+  /** A follower learns of that statement from the grace period, but not when it was made. */
   onTick(): void {
     const { grantsFrom, now } = this.machine();
-    if (Math.max(grantsFrom, now) < this.grantsFrom) this.shortenWait(grantsFrom - now);
+    if (Math.max(grantsFrom, now) < this.grantsFrom) this.limitWait(grantsFrom - now);
     this.grantsFrom = grantsFrom;
   }
 

@@ -10,6 +10,7 @@ import type { BaseContext } from '../base/context.js';
 import type { FreeSpace } from '../base/free-space.js';
 import { BUSY_BEATS_MS_MAX, BUSY_SLACK_TICKS } from '../limits.js';
 import { ownUnixMs } from '../members/leader-floor.js';
+import type { Predecessor } from '../members/predecessor.js';
 import { carriesClock } from '../members/voter-clocks.js';
 import { carriesCommit, committedBound } from '../read/freshness.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
@@ -18,6 +19,7 @@ export interface HeartbeatContext extends BaseContext {
   readonly conditions: Conditions;
   readonly freeSpace: FreeSpace;
   readonly compaction: Compaction;
+  readonly predecessor: Predecessor;
   readonly lastTickUs: number;
   lastBusyBeatUs: number;
 }
@@ -26,6 +28,7 @@ export interface HeartbeatContext extends BaseContext {
 export function sendWithReports(state: HeartbeatContext, message: Message): void {
   if (message.kind === MessageKind.HeartbeatReply) {
     message.freeMiB = state.freeSpace.ownMib;
+    message.index = state.predecessor.unloggedAgeMs;
     message.hintIndex = state.compaction.lag;
     message.hintTerm = state.conditions.own;
   } else if (carriesCommit(message)) {
