@@ -10,6 +10,8 @@ export interface AccessPolicy {
   readonly isAuthEnabled: boolean;
   /** True while a restarted or joining node has not applied enough to know who may call it. */
   readonly isUnsure: boolean;
+  /** True while this node's own settings may yet stop it, so that it must not remember them. */
+  readonly mayRefuseCluster: boolean;
   readonly isEncryptionRequired: boolean;
   credentialOf(origin: Origin, token: Uint8Array | null): Credential;
   /** True if a caller that is not a member may fetch a snapshot. Both outcomes are audited. */

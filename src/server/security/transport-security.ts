@@ -272,7 +272,7 @@ export class TransportSecurity implements PortPolicy {
   private get applied(): Omit<SecurityRecord, 'index'> {
     const access = this.node?.access();
     if (access === undefined) return this.record;
-    const { isAuthEnabled } = access.isUnsure ? this.record : access;
+    const { isAuthEnabled } = access.isUnsure || access.mayRefuseCluster ? this.record : access;
     const { isTlsRequired, isEncryptionRequired } = access;
     return { isTlsRequired, isAuthEnabled, isEncryptionRequired };
   }

@@ -95,7 +95,8 @@ if (isIsolated(import.meta.url)) {
 
   t.test('a node that joins an open cluster stops before it can lock clients out', async (t) => {
     const open = await started(t, [...serve('joined'), '--insecure', '--bootstrap']);
-    await issueInto({ directory: root, subjects: [{ nodeId: 2, hosts: ['127.0.0.1'] }] });
+    const subjects = [{ nodeId: 2, hosts: ['127.0.0.1'] }];
+    await issueInto({ directory: root, subjects, isNewAuthority: false });
     const words = ['serve', '--node-id=2', `--data=${root}/joining`, '--join', '--no-ballast'];
     words.push('--client=0.0.0.0:7402', `--clients=1=${ENDPOINT},2=127.0.0.1:7402`);
     words.push('--peers=1=127.0.0.1:7601,2=127.0.0.1:7602', ...tlsArguments(root, 2));

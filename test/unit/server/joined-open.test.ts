@@ -19,7 +19,7 @@ const logger = { info: ignore, warn: ignore, error: ignore } as unknown as Logge
 async function joinOpenCluster(dataDirectory: string): Promise<void> {
   const node = new LoneLeader();
   node.joinedIndex = 1;
-  node.port = { isAuthRequired: true };
+  node.port = { isAuthRequired: true, mayRefuseCluster: true };
   node.start(false);
   const place = (port: number) => ({ host: '127.0.0.1', port });
   const options = {
