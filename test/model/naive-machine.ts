@@ -98,9 +98,7 @@ export class NaiveMachine {
     if (restartsGrace && (this.isInGrace || isUnused)) {
       const { leaseTtlMsGreatest: lease, sessionTtlMsGreatest: session } = this.settings;
       this.grantsFrom = Math.max(this.grantsFrom, stamp + Math.max(lease, session) + lease);
-      this.note(
-        this.isInGrace && !isUnused ? 'grace restarted with waiters' : 'grace restarted',
-      );
+      this.note(this.isInGrace && !isUnused ? 'grace restarted with waiters' : 'grace restarted');
     }
     this.now = stamp;
     this.featureLevel = Math.max(this.featureLevel, featureLevel);

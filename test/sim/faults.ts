@@ -361,7 +361,7 @@ export class Faults {
     if (victim.refusal === '') {
       this.problems.push(`storage: node ${victim.nodeId} started with ${what}`);
     }
-    const isForGood = world.chance(lastingShare) && this.hasBegun;
+    const isForGood = world.chance(lastingShare);
     return () => {
       // It has another disk by now: an operator has replaced it.
       if (isForGood || victim.diskId !== diskId) return;
@@ -458,7 +458,7 @@ export class Faults {
 
   /** The node comes back with an empty disk and its old id. */
   wipe(victim: SimNode): Undo | null {
-    if (!this.mayRuin(victim) || !this.hasBegun) return null;
+    if (!this.mayRuin(victim)) return null;
     this.cluster.crash(victim);
     victim.disk.media.wipe();
     victim.isWiped = true;
@@ -562,7 +562,7 @@ export class Faults {
   private mayRuin(victim: SimNode): boolean {
     const { members } = this.cluster;
     if (victim.isRuined || victim.standing === null || members.isChanging) return false;
-    return members.standsWithout([victim]);
+    return this.hasBegun && members.standsWithout([victim]);
   }
 
   private next(): void {

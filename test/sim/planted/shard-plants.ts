@@ -186,7 +186,7 @@ const BUGS: readonly Plant[] = [
     theme: 'restores',
     checker: 'safe deadline',
     file: COMMANDS,
-    find: 'state.grantsFrom = state.now + command.graceMs;',
+    find: 'beginGrace(state, command.graceMs);',
     replace: '',
     also: [{ file: RESTORE, find: 'state.grantsFrom = 0;', replace: '' }],
   },
