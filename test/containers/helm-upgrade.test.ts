@@ -3,14 +3,7 @@ import { execFileSync } from 'node:child_process';
 import t from 'tap';
 import { projectRoot } from '../repo/paths.js';
 import { RELEASE_COMMIT } from './images.js';
-import {
-  createPrincipals,
-  imagesOf,
-  Observer,
-  ofPods,
-  takeToken,
-  untilHealthy,
-} from './kubernetes.js';
+import { imagesOf, Observer, ofPods, takeToken, untilHealthy } from './kubernetes.js';
 import { block, Lab } from './lab.js';
 
 const [OLD, NEW] = ['RELEASED', 'NEW-VERSION'].map((tag) => `registry.example.com/holdfast:${tag}`);
@@ -28,7 +21,8 @@ t.test('the released chart creates the cluster', { bail: true }, async (t) => {
   ${released(1).replace(/^docker run .* holdfast:local/, 'holdfast')}
   ${install.replace(':VERSION', `:RELEASED,${VALUES}`)}
   ${released(4)}`);
-  await createPrincipals(lab);
+  await untilHealthy(lab);
+  await lab.shell(block('deploying', '5. ', 1, RELEASE_COMMIT));
   t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
   observer = await Observer.start(lab);
 });
