@@ -1,5 +1,5 @@
 /**
- * The options of the newest events, by revision. They are packed into pages, because a full ring of
+ * The options of the newest events, by ordinal. They are packed into pages, because a full ring of
  * objects makes each major garbage collection take tens of milliseconds. Ordinary events cost
  * nothing.
  */
@@ -9,7 +9,7 @@ import type { EventOptions } from '../../schema/rows/lease-options.js';
 import { DEFAULT_OPTIONS, EVENT_OPTIONS } from '../../schema/rows/lease-options.js';
 
 const PAGE_ROWS = 1_024;
-/** A row has its revision, the length of its owner, and these. Each but the first may be ABSENT. */
+/** A row has its ordinal plus 1 or else 0, the length of its owner or ABSENT, and these. */
 const NUMBERS = EVENT_OPTIONS.entries.filter(({ key }) => key !== 'owner');
 const FIELDS = 2 + NUMBERS.length;
 const ABSENT = -1;
@@ -23,19 +23,19 @@ interface Page {
 export class OptionsRing {
   private readonly pages = new Map<number, Page>();
 
-  /** Options are kept until `capacity` more revisions have passed. */
+  /** Options are kept until `capacity` more events have passed. */
   constructor(private readonly capacity: number) {}
 
   clear(): void {
     this.pages.clear();
   }
 
-  set(revision: number, options: EventOptions): void {
-    const page = this.pages.get(this.pageNumberOf(revision)) ?? this.addPage(revision);
+  set(ordinal: number, options: EventOptions): void {
+    const page = this.pages.get(this.pageNumberOf(ordinal)) ?? this.addPage(ordinal);
     const { numbers } = page;
-    const row = this.rowOf(revision);
+    const row = this.rowOf(ordinal);
     let at = row * FIELDS;
-    numbers[at++] = revision;
+    numbers[at++] = ordinal + 1;
     numbers[at++] = options.owner?.length ?? ABSENT;
     for (const { key } of NUMBERS) numbers[at++] = Number((options as Values)[key] ?? ABSENT);
     if (options.owner === null) return;
@@ -43,27 +43,27 @@ export class OptionsRing {
     page.owners.set(options.owner, row * OWNER_BYTES_MAX);
   }
 
-  /** Null if the event of `revision` has no options. */
-  get(revision: number): EventOptions | null {
+  /** Null if the event of `ordinal` has no options. */
+  get(ordinal: number): EventOptions | null {
     if (this.pages.size === 0) return null;
-    const page = this.pages.get(this.pageNumberOf(revision));
-    const row = this.rowOf(revision);
-    const isKept = page?.numbers[row * FIELDS] === revision;
+    const page = this.pages.get(this.pageNumberOf(ordinal));
+    const row = this.rowOf(ordinal);
+    const isKept = page?.numbers[row * FIELDS] === ordinal + 1;
     return isKept ? optionsIn(page, row) : null;
   }
 
-  private addPage(revision: number): Page {
+  private addPage(ordinal: number): Page {
     const page = { numbers: new Float64Array(PAGE_ROWS * FIELDS), owners: null };
-    this.pages.set(this.pageNumberOf(revision), page);
+    this.pages.set(this.pageNumberOf(ordinal), page);
     return page;
   }
 
-  private pageNumberOf(revision: number): number {
-    return Math.floor((revision % this.capacity) / PAGE_ROWS);
+  private pageNumberOf(ordinal: number): number {
+    return Math.floor((ordinal % this.capacity) / PAGE_ROWS);
   }
 
-  private rowOf(revision: number): number {
-    return (revision % this.capacity) % PAGE_ROWS;
+  private rowOf(ordinal: number): number {
+    return (ordinal % this.capacity) % PAGE_ROWS;
   }
 }
 

@@ -36,3 +36,11 @@ t.test('a cleared ring has no options', async (t) => {
   ring.clear();
   t.equal(ring.get(1), null);
 });
+
+t.test('the first event after a start has no options of an empty row', async (t) => {
+  const ring = new OptionsRing(CAPACITY);
+  ring.set(1, DEFAULT_OPTIONS);
+  t.equal(ring.get(0), null);
+  ring.set(0, DEFAULT_OPTIONS);
+  t.strictSame(ring.get(0), DEFAULT_OPTIONS);
+});
