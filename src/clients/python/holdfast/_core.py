@@ -213,6 +213,7 @@ class Core:
         asked, sent_at = pending.asked, pending.since
         path = f"/v1/locks/{segment(pending.claim.names[0])}/acquire"
         request = session.request("POST", path, "held")
+        request.subject = pending.claim.names[0]
         is_unlimited = asked["wait_ms"] == WAIT_UNLIMITED_MS
         request.wait_until = sent_at + (CENTURY_S if is_unlimited else asked["wait_ms"] / 1000)
         request.within = partial(_nesting.closest_name, pending.claim.names[0])

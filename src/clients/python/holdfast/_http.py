@@ -78,6 +78,12 @@ class Request:
     """True if it asks a node for its cluster, so that it may go to any node."""
     attempt: Attempt | None = None
     """The newest attempt. Without one, only the timeout ends a wait for a node."""
+    subject: str = ""
+    """The lock of an acquire, or the lease of a release. With it, the request can be batched."""
+    data: bytes | None = None
+    """The body, if it is encoded already."""
+    status: int = 0
+    """The HTTP status of the newest answer."""
 
 
 def check_request(attempt: Attempt | None = None) -> Request:
@@ -339,7 +345,7 @@ def exchange(
         headers["Holdfast-Session-Secret"] = request.secret
     query = f"?{urlencode(request.query)}" if request.query else ""
     target = endpoint.prefix + request.path + query
-    data = None if request.body is None else _JSON.encode(request.body).encode()
+    data = request.data if request.body is None else encode_json(request.body)
     sock, was_in_doubt = connection.sock, request.is_in_doubt
     all_headers = {"Host": _host_of(endpoint), **headers}
     plain = _plain_http.encode(request.method, target, all_headers, data or b"")
@@ -356,6 +362,7 @@ def exchange(
         answer = _plain_http.receive(sock, seconds)
     if isinstance(answer, HTTPResponse):
         return Reply({}, sent_at, endpoint, _plain_http.headers_of(answer), answer, sock)
+    request.status = answer.status
     # After its own request, `http.client` would refuse another one.
     if answer.ends_connection or not plain:
         connection.close()
@@ -363,11 +370,15 @@ def exchange(
         body = json.loads(answer.data or "{}")
     except RecursionError:
         body = None
-    if not _answers(body, request, "queued" if answer.status == QUEUED else request.expects):
+    if not answers(body, request, "queued" if answer.status == QUEUED else request.expects):
         raise ValueError(f"the response with status {answer.status} is not a node's answer")
     if "error" in body and body["error"]["outcome"] == "none":
         request.is_in_doubt = was_in_doubt
     return Reply(body, sent_at, endpoint, answer.headers, None, sock)
+
+
+def encode_json(value: Json) -> bytes:
+    return _JSON.encode(value).encode()
 
 
 def _host_of(endpoint: Endpoint) -> str:
@@ -377,7 +388,7 @@ def _host_of(endpoint: Endpoint) -> str:
     return host if is_default else f"{host}:{endpoint.port}"
 
 
-def _answers(body: object, request: Request, expects: str) -> bool:
+def answers(body: object, request: Request, expects: str) -> bool:
     """Tell the answer from a proxy's page, and from a copy of the answer to another request."""
     if not isinstance(body, dict) or not isinstance(inner := body.get("error", body), dict):
         return False

@@ -75,6 +75,9 @@ class Lanes:
         lane.is_left = True
         self._open()
 
+    def in_use(self, shard: str) -> int:
+        return len(self._busy.get(shard, ()))
+
     def _has_room(self, shard: str) -> bool:
         """Every shard may have one lane, so that a shard that is down does not stop the others."""
         return not self._busy[shard] or sum(map(len, self._busy.values())) < self.limit

@@ -37,6 +37,14 @@ def exclusive(method: M) -> M:
     return cast(M, run)
 
 
+def owns_any(locks: tuple[Any, ...]) -> bool:
+    """Return True if this thread is inside an `exclusive` method with one of these locks."""
+    for lock in locks:
+        if lock._is_owned():
+            return True
+    return False
+
+
 class Gate:
     """One thread waits at it, and any thread opens it. Each wait that passes shuts it again."""
 

@@ -1,8 +1,10 @@
 """Waits: the early answer, the stream of a session, cancels, and the sessions that waits take."""
 
 import asyncio
+import math
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from fake_node import FakeNode, NodeTest, refusal, wait_for
 
@@ -194,6 +196,7 @@ class Waits(NodeTest):
         self.assertEqual(lanes.limit, LANES_LEAST + 1)
 
     def test_a_burst_of_waits_starves_no_other_request_and_ends_in_time(self):
+        self.enterContext(mock.patch("holdfast._transport.CROWD", math.inf))
         self.client.acquire("a")
         gate = self.hold_back("/a/acquire")
         waits = [self.start("a", wait=50) for _ in range(4 * LANES_LEAST)]

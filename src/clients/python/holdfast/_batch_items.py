@@ -1,0 +1,92 @@
+"""An acquire or a release as an item of a batch, and the answer that it gets there.
+
+Invariant: from the moment that an item can be sent, its request is in doubt. Only a node's answer
+or a successful `withdraw` ends that. For example, a signal handler raises in a caller whose item is
+still queued. The item may yet be granted, so the session cancels the acquire.
+"""
+
+import math
+from typing import Literal
+
+from ._config import Endpoint
+from ._errors import HoldfastError, Json, error_of
+from ._http import QUEUED, Reply, Request, answers, encode_json
+from ._peers import Attempt
+from ._threads import Signal
+
+Outcome = Literal["", "served", "failed", "alone"]
+"""An item that must go alone has learnt nothing about its endpoint."""
+
+
+class Item:
+    outcome: Outcome = ""
+    """The other results are set before this."""
+    reply: Reply
+    fault: HoldfastError
+    endpoint: Endpoint
+    attempt: Attempt
+
+    def __init__(self, request: Request, until: float, deadline: float) -> None:
+        self.request, self.signal = request, Signal()
+        self.until, self.deadline = until, deadline
+        """It is not taken after the first time, and its caller leaves at the second."""
+        self._was_in_doubt, request.is_in_doubt = request.is_in_doubt, True
+        self._unclaimed = [True]
+
+    def is_done(self) -> bool:
+        return self.outcome != ""
+
+    def claim(self) -> bool:
+        """Return True to only one of the caller and the sender. A pop is atomic."""
+        try:
+            return self._unclaimed.pop()
+        except IndexError:
+            return False
+
+    def withdraw(self) -> bool:
+        """Return True if the item will never be sent."""
+        if is_own := self.claim():
+            self.request.is_in_doubt = self._was_in_doubt
+        return is_own
+
+    def give_fault(self) -> HoldfastError:
+        """Forget it, because its traceback will refer to this item."""
+        fault = self.fault
+        del self.fault
+        return fault
+
+    def encode(self, batch_secret: str) -> bytes:
+        request = self.request
+        if request.before_send:
+            request.before_send()
+        if request.body is None:
+            flags = dict.fromkeys(request.query, True)
+            return encode_json({"release": {"lease_id": request.subject, **flags}})
+        item: Json = {"acquire": {"name": request.subject, **request.body}}
+        if request.secret != batch_secret:
+            item["session_secret"] = request.secret
+        return encode_json(item)
+
+    def on_sent(self, endpoint: Endpoint, attempt: Attempt) -> None:
+        self.endpoint, self.attempt = endpoint, attempt
+        self.request.before_send, self.request.start_by = None, math.inf
+
+    def end(self, outcome: Outcome, is_in_doubt: bool) -> None:
+        self.request.is_in_doubt = is_in_doubt or self._was_in_doubt
+        self.outcome = outcome
+        self.signal.notify()
+
+    def read(self, batch: Reply, status: object, body: Json) -> bool:
+        """Take the item's result. Return False if later items would hold up their batches."""
+        expects = "queued" if status == QUEUED else self.request.expects
+        if not answers(body, self.request, expects):
+            self.end("alone", True)
+        elif "error" not in body:
+            self.reply = Reply(body, batch.sent_at, batch.endpoint, batch.headers, None, batch.sock)
+            self.end("served", True)
+        else:
+            self.fault = error_of(error := body["error"])
+            holds_up = error.get("field") == "requests"
+            self.end("alone" if holds_up else "failed", error["outcome"] != "none")
+            return not holds_up
+        return True

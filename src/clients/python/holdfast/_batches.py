@@ -1,0 +1,214 @@
+"""Sends the acquires and releases of overlapping calls together, as one request.
+
+A batch is one attempt of each of its calls, and only ever the first. A call that it does not
+decide goes on alone, by the rules of `Transport.call`.
+
+Callers only append to a queue and open a gate, so a signal handler may interrupt them anywhere.
+One thread for each shard takes the items, and workers send them. So a task needs no thread, and a
+blocked event loop holds up no other caller.
+"""
+
+import copy
+import math
+import threading
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
+
+from . import _clock
+from ._batch_items import Item
+from ._config import Endpoint
+from ._errors import HoldfastError, is_retried
+from ._http import Reply, Request
+from ._lanes import Kind
+from ._mutex import Gate
+from ._peers import Attempt
+from ._route import Route
+from ._scope import Job, Scope
+from ._threads import start_thread
+from ._workers import IDLE_S, Workers
+
+CROWD = 4
+"""Fewer calls are quicker alone, because a batch passes through two other threads."""
+ITEMS_MAX = 256
+ITEM_BYTES_MAX = 12 << 10
+BATCHES_MAX = 4
+IN_FLIGHT_PER_QUEUED = 4
+"""A further batch begins when one call is queued for this many in flight. A small batch costs the
+cluster a whole commit, so a few calls do better to go with the next large one."""
+NEAR_S = 0.02
+"""No call waits for that batch for longer than this."""
+START_S = 0.1
+"""A thread that has not begun after this time is started again."""
+
+Send = Callable[[Endpoint, Request, float], Reply]
+
+
+@dataclass(eq=False)
+class _Batch:
+    route: Route
+    endpoint: Endpoint
+    items: list[Item] = field(default_factory=list)
+    texts: list[bytes] = field(default_factory=list)
+    size: int = 0
+    secret: str = ""
+
+
+class Batches:
+    """The batches of one shard."""
+
+    def __init__(
+        self, shard: str, routes: dict[str, Route], scope: Scope, workers: Workers, send: Send
+    ) -> None:
+        self._shard, self._routes, self._scope = shard, routes, scope
+        self._workers, self._send = workers, send
+        self._urgent: deque[Item] = deque()
+        self._queues: dict[Kind | None, deque[Item]] = {
+            "ordinary": deque(),
+            "may wait": deque(),
+            "behind": deque(),
+            "urgent": self._urgent,
+        }
+        self._turns = deque(each for each in self._queues.values() if each is not self._urgent)
+        self._in_flight: set[_Batch] = set()
+        self._gate, self._taking = Gate(), threading.Lock()
+        self._started_at = -math.inf
+        self.crowded_until = 0.0
+        """Until then, a call joins a batch although no other is under way."""
+
+    def add(self, item: Item) -> bool:
+        self._queues[item.request.lane].append(item)
+        return self.wake()
+
+    def wake(self) -> bool:
+        """Make sure that the queued items are taken. Return False if no thread can be started."""
+        self._gate.open()
+        if self._taking.locked() or _clock.now() < self._started_at + START_S or not self._queued():
+            return True
+        try:
+            start_thread(self._take_all)
+        except RuntimeError:
+            return False
+        self._started_at = _clock.now()
+        return True
+
+    def _queued(self) -> int:
+        return sum(map(len, self._queues.values()))
+
+    def _take_all(self) -> None:
+        # An item that is added as this thread ends is seen either here or by its caller's `wake`.
+        while not self._scope.is_cancelled and self._queued():
+            if not self._taking.acquire(blocking=False):
+                return
+            try:
+                self._take_until_idle()
+            finally:
+                self._started_at = -math.inf
+                self._taking.release()
+
+    def _take_until_idle(self) -> None:
+        used_at, due_at = _clock.now(), math.inf
+        while not self._scope.is_cancelled and (now := _clock.now()) < used_at + IDLE_S:
+            queued, batches = self._queued(), list(self._in_flight)
+            in_flight = sum(len(each.items) for each in batches)
+            if queued + in_flight >= CROWD:
+                self.crowded_until = now + NEAR_S
+            if not queued:
+                due_at = math.inf
+                self._gate.wait(IDLE_S)
+                used_at = _clock.now() if self._queued() else used_at
+                continue
+            used_at, due_at = now, min(due_at, now + NEAR_S)
+            if len(batches) >= BATCHES_MAX:
+                self._gate.wait(IDLE_S / 2)
+            elif queued * IN_FLIGHT_PER_QUEUED < in_flight and now < due_at:
+                self._gate.wait(due_at - now)
+            else:
+                self._begin(self._take(now, releases_only=now >= due_at and bool(self._urgent)))
+                due_at = due_at if self._queued() else math.inf
+            used_at = _clock.now()
+
+    def _next(self, releases_only: bool) -> Item | None:
+        """Releases go first. The other kinds take turns, so that a burst starves none of them."""
+        if self._urgent:
+            return self._urgent.popleft()
+        for _ in range(0 if releases_only else len(self._turns)):
+            self._turns.rotate()
+            if self._turns[0]:
+                return self._turns[0].popleft()
+        return None
+
+    def _take(self, now: float, releases_only: bool) -> _Batch:
+        """A node that is slow may be queueing batches. It then prefers those without acquires."""
+        route = self._routes[self._shard]
+        batch = _Batch(route, route.preferred)
+        room = route.batching.room(batch.endpoint)
+        while len(batch.items) < ITEMS_MAX and (item := self._next(releases_only)):
+            if now >= item.until or not item.claim():
+                continue
+            batch.secret = batch.secret or item.request.secret
+            try:
+                text = item.encode(batch.secret) if room else b""
+            except Exception:
+                text = b""  # Its caller meets the same error.
+            if not 0 < len(text) <= ITEM_BYTES_MAX:
+                item.end("alone", False)
+                continue
+            batch.items.append(item)
+            batch.texts.append(text)
+            batch.size += len(text)
+            if batch.size >= room:
+                break
+        return batch
+
+    def _begin(self, batch: _Batch) -> None:
+        if not batch.items:
+            return
+        self._in_flight.add(batch)
+        job = Job(partial(self._deliver, batch))
+        try:
+            self._workers.submit(job)
+        except RuntimeError:
+            job()
+
+    def _deliver(self, batch: _Batch) -> None:
+        request = Request("POST", "/v1/batch", "statuses", shard=self._shard, secret=batch.secret)
+        request.data = b'{"requests":[%b]}' % b",".join(batch.texts)
+        request.attempt = attempt = Attempt(batch.route, 0)
+        for item in batch.items:
+            item.on_sent(batch.endpoint, attempt)
+        try:
+            seconds = max(each.deadline for each in batch.items) - _clock.now()
+            self._share_reply(batch, self._send(batch.endpoint, request, max(0.001, seconds)))
+        except HoldfastError as fault:
+            self._share_fault(batch, request, fault)
+        finally:
+            self._in_flight.discard(batch)
+            # After a fork, these callers are not this process's to wake.
+            for item in [] if self._scope.is_cancelled else batch.items:
+                if not item.outcome:
+                    item.end("alone", request.is_in_doubt)
+            self._gate.open()
+
+    def _share_reply(self, batch: _Batch, reply: Reply) -> None:
+        statuses, results = reply.body["statuses"], reply.body.get("results")
+        if len(batch.items) >= CROWD:
+            self.crowded_until = _clock.now() + NEAR_S
+        is_whole = isinstance(statuses, list) and isinstance(results, list)
+        if not is_whole or not len(statuses) == len(results or ()) == len(batch.items):
+            return batch.route.batching.pause(batch.endpoint, batch.size, is_refused=False)
+        batch.route.batching.on_served(batch.endpoint, batch.size)
+        for item, status, body in zip(batch.items, statuses, results or (), strict=True):
+            if not item.read(reply, status, body):
+                batch.route.batching.pause(batch.endpoint, 0, is_refused=False)
+
+    def _share_fault(self, batch: _Batch, request: Request, fault: HoldfastError) -> None:
+        # OVERLOADED may be that of the queue of batches, which a release should not wait for.
+        is_ordinary = bool(fault.details) and fault.code != "OVERLOADED" and is_retried(fault)
+        if not is_ordinary:
+            batch.route.batching.pause(batch.endpoint, batch.size, request.status // 100 == 4)
+        if is_ordinary or (is_retried(fault) and not request.status):
+            for item in batch.items:
+                item.fault = copy.copy(fault)
+                item.end("failed", request.is_in_doubt)
