@@ -48,7 +48,7 @@ export const PYTHON: Plants = {
   'a state that reads the clock': [
     [LEASE, 'return self._hold.state()\n', 'return self._hold._state\n'],
   ],
-  'a clock that counts a suspend': [[CLOCK, '(_BOOTTIME)', '(time.CLOCK_MONOTONIC)']],
+  'a clock that counts a suspend': [[CLOCK, ', _BOOTTIME)', ', time.CLOCK_MONOTONIC)']],
   'the release of a lost lease': [[CLEANUP, RELEASE_LOST, 'pass']],
   'marking that release as unfinished': [
     [CLEANUP, RELEASE_LOST, RELEASE_LOST.replace('unfinished', '')],

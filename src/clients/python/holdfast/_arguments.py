@@ -53,6 +53,7 @@ class LockOptions(TypedDict, total=False):
     """Allow the acquire inside Django's `atomic`, whose commit comes after the release."""
 
 
+_KEYWORDS = ("wait", *LockOptions.__annotations__)
 _DURATIONS = {
     "ttl": ("ttl_ms", 0.1, DAY_S),
     "min_hold": ("hold_ms_min", 0, DAY_S),
@@ -158,13 +159,17 @@ def election_options(value: str, options: LockOptions) -> LockOptions:
 
 
 def acquire_body(names: tuple[str, ...], options: LockOptions) -> Json:
+    body: Json = {"accepts_hold_max": True}
+    if len(names) > 1:
+        body["more_names"] = names[1:]
+    if not options:
+        return body
     if "wait" in options:
         raise TypeError("try_acquire never waits; use acquire")
-    for key in options.keys() & _ELSEWHERE.keys():
+    for key in options.keys() & _ELSEWHERE:
         raise TypeError(f"{key} is an option only of {_ELSEWHERE[key]}")
-    check_keywords(options, ["wait", *LockOptions.__annotations__])
+    check_keywords(options, _KEYWORDS)
     given = {key: value for key, value in options.items() if value is not None}
-    body: Json = {"accepts_hold_max": True, "more_names": names[1:]}
     for key, (field, least, most) in _DURATIONS.items():
         if key in given:
             body[field] = round(seconds(key, given[key], least, most) * 1000)

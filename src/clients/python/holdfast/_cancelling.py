@@ -10,8 +10,8 @@ import asyncio
 from . import _clock
 from ._blocks import Block
 from ._errors import LeaseLost
+from ._loops import in_loop
 from ._session import SessionHold
-from ._tasks import in_loop
 
 REVIEW_S = 0.05
 """A block that a close has told looks this often whether its lease is still safe."""

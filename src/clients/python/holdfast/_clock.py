@@ -2,6 +2,8 @@
 
 import sys
 import time
+from collections.abc import Callable
+from functools import partial
 
 MARGIN_SHARE = 0.025
 """This safety margin covers a clock rate error of 1 % at both ends."""
@@ -9,15 +11,14 @@ MARGIN_MIN_S = 0.005
 _BOOTTIME: int = getattr(time, "CLOCK_BOOTTIME", 7)
 """Some builds of Python for Linux lack the constant, although the kernel has the clock."""
 
-
-def now() -> float:
-    """Return seconds. `time.monotonic` would stand still during a suspend on Linux and macOS."""
-    if sys.platform == "linux":
-        return time.clock_gettime(_BOOTTIME)
-    elif sys.platform == "win32":
-        return time.monotonic()
-    else:
-        return time.clock_gettime(time.CLOCK_MONOTONIC)
+now: Callable[[], float]
+"""Return seconds. `time.monotonic` would stand still during a suspend on Linux and macOS."""
+if sys.platform == "linux":
+    now = partial(time.clock_gettime, _BOOTTIME)
+elif sys.platform == "win32":
+    now = time.monotonic
+else:
+    now = partial(time.clock_gettime, time.CLOCK_MONOTONIC)
 
 
 def safe_deadline(sent_at: float, period_ms: int) -> float:

@@ -117,7 +117,8 @@ class Core:
             if not scope.process.is_inherited():
                 self.config.report(Activity("acquire_failed", names[0], _since(began), error))
             raise
-        self.config.report(Activity("acquired", names[0], _since(began)))
+        if self.config.on_activity:
+            self.config.report(Activity("acquired", names[0], _since(began)))
         return hold
 
     def _settle(self, claim: Claim, hold: SessionHold | None) -> None:
@@ -211,8 +212,7 @@ class Core:
 
     async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> SessionHold:
         asked, sent_at = pending.asked, pending.since
-        path = f"/v1/locks/{segment(pending.claim.names[0])}/acquire"
-        request = session.request("POST", path, "held")
+        request = session.request("POST", "/v1/locks/{}/acquire", "held")
         request.subject = pending.claim.names[0]
         is_unlimited = asked["wait_ms"] == WAIT_UNLIMITED_MS
         request.wait_until = sent_at + (CENTURY_S if is_unlimited else asked["wait_ms"] / 1000)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from urllib.parse import urlencode
 
 from . import _clock, _plain_http
+from ._arguments import segment
 from ._config import Endpoint
 from ._connection import Connection, CutShort, is_from_signal
 from ._deployment import (
@@ -79,7 +80,8 @@ class Request:
     attempt: Attempt | None = None
     """The newest attempt. Without one, only the timeout ends a wait for a node."""
     subject: str = ""
-    """The lock of an acquire, or the lease of a release. With it, the request can be batched."""
+    """The lock of an acquire, or the lease of a release. It takes the place of `{}` in the path.
+    Only such requests are batched."""
     data: bytes | None = None
     """The body, if it is encoded already."""
     status: int = 0
@@ -344,7 +346,8 @@ def exchange(
     if request.secret:
         headers["Holdfast-Session-Secret"] = request.secret
     query = f"?{urlencode(request.query)}" if request.query else ""
-    target = endpoint.prefix + request.path + query
+    path = request.path.format(segment(request.subject)) if request.subject else request.path
+    target = endpoint.prefix + path + query
     data = request.data if request.body is None else encode_json(request.body)
     sock, was_in_doubt = connection.sock, request.is_in_doubt
     all_headers = {"Host": _host_of(endpoint), **headers}

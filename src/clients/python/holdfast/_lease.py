@@ -25,6 +25,7 @@ from ._errors import (
     forget_nested_work,
 )
 from ._hold import Hold, State, lease_ended
+from ._lazy import lazy
 from ._mutex import Gate
 from ._remainder import REMAINDERS, remainder_of
 from ._scope import PAUSE_MAX_S, Job, Scope, block
@@ -70,7 +71,9 @@ class BaseLease:
         hold = self._hold
         self.name: str = hold.grant["name"]
         self.names: tuple[str, ...] = tuple(hold.grant["names"])
-        self.relative_names = tuple(relative(prefix, each) for each in self.names)
+        self.relative_names: tuple[str, ...] = (
+            tuple(relative(prefix, each) for each in self.names) if prefix else self.names
+        )
         self.relative_name = self.relative_names[0]
         """`name` without the prefix of the namespace that returned this lease."""
         self.token: int = hold.grant["fencing_token"]
@@ -188,8 +191,8 @@ class BaseLease:
             return False
         assert not hold.work(), "a block has joined a released lease"
         try:
-            activity = Activity("released", hold.name, _clock.now() - hold.since)
-            hold.session.transport.config.report(activity)
+            if (config := hold.session.transport.config).on_activity:
+                config.report(Activity("released", hold.name, _clock.now() - hold.since))
             await cleanup.release(scope, hold.id, hold.asked, hold.kind)
             hold.caller = None
         except LeaseLost as error:
@@ -250,10 +253,10 @@ class BaseLease:
 class Lease(BaseLease):
     """A held lock, which the client renews until it is released. `with` releases it."""
 
-    def __init__(self, source: SessionHold | BaseLease, prefix: str = "") -> None:
-        super().__init__(source, prefix)
-        self.lost: threading.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
+    @lazy
+    def lost(self) -> threading.Event:
         """This event is set when the lease is lost or the client closes, but not by a release."""
+        return self._source.lost if isinstance(self._source, Lease) else _Lost(self._hold)
 
     def release(self, *, unfinished: bool = False) -> None:
         """Give the lock up, and raise `LeaseLost` if it was lost before.

@@ -48,6 +48,8 @@ def reentered(claims: Claims, names: tuple[str, ...], body: Json) -> BaseLease |
 
 def refuse_own_wait(claims: Claims, names: tuple[str, ...], body: Json) -> None:
     """With an owner, the cluster reports the deadlock. A maximum hold would end it."""
+    if not begun():
+        return
     permits = body.get("permits", 0)
     leases = {each._hold: each for each in _enclosing(claims, names) if "owner" not in body}
     for lease in leases.values():

@@ -8,14 +8,14 @@ loop. The scope of an asyncio task is in _tasks.py.
 import math
 import sys
 import threading
-from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, Protocol, TypeVar
 
 from . import _clock
 from ._errors import ClientClosed
 from ._mutex import Gate
 from ._process import Process
-from ._threads import Callback, Signal, listening
+from ._threads import Callback, Signal, forget, listen
 
 T = TypeVar("T")
 
@@ -42,25 +42,44 @@ def current_task() -> Any:
         return None
 
 
+class _Cancel(Signal):
+    is_set = False
+
+
+class Sleeper(Protocol):
+    def open(self) -> None:
+        """End the present sleep, or else the next one. Any thread may call this."""
+
+    def sleep(self, seconds: float) -> Awaitable[object] | None:
+        """A thread sleeps inside this, and a task by awaiting the result. It may wake early."""
+
+
+class _ThreadSleeper(Gate):
+    sleep = Gate.wait
+
+
 class Scope:
     """Cancelling a scope ends the calls in it and in the scopes below it with `ClientClosed`."""
 
     is_background = False
+    _sleeper: Callable[[], Sleeper] = _ThreadSleeper
 
     def __init__(self, parent: "Scope | Process", deadline: float = math.inf) -> None:
-        self.deadline = deadline
-        self.process: Process = parent.process if isinstance(parent, Scope) else parent
-        self._parent = parent if isinstance(parent, Scope) else None
-        self._is_cancelled = False
-        self.signals: list[Signal] = [Signal(), *(self._parent.signals if self._parent else ())]
+        self.deadline, self._parent = deadline, parent
+        self.process: Process
+        self.signals: list[_Cancel]
         """One of these is notified when the scope is cancelled."""
+        if isinstance(parent, Scope):
+            self.process, self.signals = parent.process, [_Cancel(), *parent.signals]
+        else:
+            self.process, self.signals = parent, [_Cancel()]
 
     @property
     def is_cancelled(self) -> bool:
-        parent = self._parent
-        return self._is_cancelled or (
-            parent.is_cancelled if parent else self.process.is_inherited()
-        )
+        for each in self.signals:
+            if each.is_set:
+                return True
+        return self.process.is_inherited()
 
     def check(self) -> None:
         if self.is_cancelled:
@@ -68,7 +87,7 @@ class Scope:
             raise ClientClosed(inherited if self.process.is_inherited() else "the client is closed")
 
     def cancel(self) -> None:
-        self._is_cancelled = True
+        self.signals[0].is_set = True
         if not self.process.is_inherited():
             self.signals[0].notify()
 
@@ -85,27 +104,29 @@ class Scope:
 
     async def wait(self, signal: Signal, is_done: Callable[[], object], until: float) -> bool:
         """Wait until `is_done`, and return False if the time comes first."""
-
-        def seconds() -> float:
-            most = PAUSE_MAX_S if self.process.watch() else UNWATCHED_PAUSE_S
-            return 0 if is_done() or self.is_cancelled else min(most, until - _clock.now())
-
-        while not is_done():
-            self.check()
-            if _clock.now() >= until:
-                return False
-            await self._pause([signal, self.process.surprise, *self.signals], seconds)
-        return True
+        if is_done():
+            return True
+        sleeper, signals = self._sleeper(), (signal, self.process.surprise, *self.signals)
+        wake = sleeper.open
+        try:
+            try:
+                listen(wake, signals)  # This comes before each look, so that no signal is missed.
+                while not is_done():
+                    self.check()
+                    if (left := until - _clock.now()) <= 0:
+                        return False
+                    most = PAUSE_MAX_S if self.process.watch() else UNWATCHED_PAUSE_S
+                    if (woken := sleeper.sleep(min(left, most))) is not None:
+                        await woken
+                return True
+            finally:
+                forget(wake, signals)
+        except BaseException:
+            forget(wake, signals)  # A signal handler may have raised inside the `finally`.
+            raise
 
     async def sleep_until(self, moment: float) -> None:
         await self.wait(Signal(), lambda: False, moment)
-
-    async def _pause(self, signals: list[Signal], seconds: Callable[[], float]) -> None:
-        """Ask for the time only while listening, so that no signal is missed."""
-        gate = Gate()
-        with listening(gate.open, signals):
-            if (left := seconds()) > 0:
-                gate.wait(left)
 
 
 class BackgroundScope(Scope):

@@ -4,7 +4,7 @@ import _thread
 import os
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from ._mutex import Gate
@@ -79,19 +79,24 @@ class Signal:
             callback()
 
 
-@contextmanager
-def listening(callback: Callback, signals: list[Signal]) -> Iterator[None]:
-    def forget() -> None:
-        for signal in signals:
-            signal._callbacks.pop(callback, None)
+def listen(callback: Callback, signals: Sequence[Signal]) -> None:
+    for signal in signals:
+        signal._callbacks[callback] = None
 
+
+def forget(callback: Callback, signals: Sequence[Signal]) -> None:
+    for signal in signals:
+        signal._callbacks.pop(callback, None)
+
+
+@contextmanager
+def listening(callback: Callback, signals: Sequence[Signal]) -> Iterator[None]:
     try:
         try:
-            for signal in signals:
-                signal._callbacks[callback] = None
+            listen(callback, signals)
             yield
         finally:
-            forget()
+            forget(callback, signals)
     except BaseException:
-        forget()  # A signal handler may have raised inside the `finally`.
+        forget(callback, signals)  # A signal handler may have raised inside the `finally`.
         raise

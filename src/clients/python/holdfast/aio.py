@@ -23,13 +23,15 @@ from ._decorate import F, Naming, Wrapping, name_maker
 from ._elections import stands_again
 from ._errors import BadRequest, HoldfastError, Json, LeaseLost, LockBusy
 from ._hold import Hold
+from ._lazy import lazy
 from ._lease import BaseLease
+from ._loops import in_loop
 from ._marking import marks_its_caller
 from ._results import covered
 from ._scope import Scope, current_task
 from ._session import SessionHold
 from ._statement import Manager, exit_method
-from ._tasks import TaskScope, in_loop, in_thread
+from ._tasks import TaskScope, in_thread
 from ._transport import BACKOFF_MAX_S
 from ._views import Event, Leader, LockState
 from ._watch import Plan, election_watch, lock_watch, prefix_watch
@@ -41,16 +43,10 @@ L = TypeVar("L", bound="Lease")
 
 
 class _Lost(asyncio.Event):
-    def __init__(self, hold: Hold) -> None:
+    def __init__(self, hold: Hold, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__()
         self._hold = hold
-        loop = asyncio.get_running_loop()
         hold.when_lost(lambda: in_loop(loop, self.set))
-        self._watch_deadline()
-
-    def _watch_deadline(self) -> None:
-        if (seconds := self._hold.unwatched_s()) and not self.is_set():
-            asyncio.get_running_loop().call_later(seconds, self._watch_deadline)
 
     def is_set(self) -> bool:
         return self._hold.state() == "lost"
@@ -59,15 +55,28 @@ class _Lost(asyncio.Event):
         return self.is_set() or await super().wait()
 
 
+def _watch_deadline(hold: Hold) -> None:
+    """Notice a loss in the event loop while the session has no thread."""
+    if (seconds := hold.unwatched_s()) and hold.state() != "lost":
+        asyncio.get_running_loop().call_later(seconds, _watch_deadline, hold)
+
+
 class Lease(BaseLease):
     """A held lock. `async with` releases it, and is cancelled if the lease is lost."""
 
     def __init__(self, source: SessionHold | BaseLease, prefix: str = "") -> None:
         super().__init__(source, prefix)
-        self.lost: asyncio.Event = source.lost if isinstance(source, Lease) else _Lost(self._hold)
+        self._loop = asyncio.get_running_loop()
         self._cancels = True
         self._cancellings: dict[object, list[Cancelling]] = {}
         """For each task, those of its open blocks."""
+        if source is self._hold:
+            _watch_deadline(self._hold)
+
+    @lazy
+    def lost(self) -> asyncio.Event:
+        source = self._source
+        return source.lost if isinstance(source, Lease) else _Lost(self._hold, self._loop)
 
     def _scope(self) -> TaskScope:
         session = self._hold.session

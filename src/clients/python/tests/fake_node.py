@@ -3,6 +3,7 @@
 import itertools
 import json
 import logging
+import math
 import os
 import queue
 import threading
@@ -158,6 +159,7 @@ class NodeTest(unittest.TestCase):
         ):
             self.enterContext(mock.patch(f"holdfast._{limit}", 120))
         self.enterContext(mock.patch("holdfast._closing.STOP_S", 0))
+        self.enterContext(mock.patch("holdfast._transport.CROWD", math.inf))  # It has no batches.
         self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
         clean = {key: value for key, value in os.environ.items() if "HOLDFAST" not in key}
         self.enterContext(mock.patch.dict(os.environ, clean, clear=True))

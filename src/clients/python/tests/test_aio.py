@@ -6,7 +6,7 @@ from unittest import mock
 from fake_node import NodeTest, wait_for
 
 import holdfast.aio
-from holdfast._tasks import in_loop
+from holdfast._loops import in_loop
 
 
 def with_client(test):

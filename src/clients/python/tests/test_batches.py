@@ -1,12 +1,15 @@
 """Overlapping acquires and releases go together, and each call still has its own outcome."""
 
 import asyncio
+import gc
+import itertools
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from fake_node import RivalTest, wait_for
+from test_signals import interrupted
 
 import holdfast
 from holdfast.testing._machine import Refusal
@@ -219,3 +222,25 @@ class Failures(BatchTest):
         with self.client._core.transport.connections.lock:
             self.client.acquire("a")
         self.assertEqual(self.batches, [])
+
+
+class Signals(BatchTest):
+    def test_a_call_that_is_interrupted_anywhere_leaves_no_lock_and_stops_no_batch(self):
+        def is_in_batching(frame, event, function):
+            module = frame.f_globals["__name__"]
+            is_ours = module.startswith(("holdfast._batch", "holdfast._transport"))
+            return is_ours and event in ("call", "c_return", "return")
+
+        session = self.client._core.sessions.all()[0]
+        for number in itertools.count():
+            with interrupted(is_in_batching, number) as raised, self.client.lock(f"n/{number}"):
+                pass
+            if not raised:
+                break
+        gc.collect()
+        wait_for(lambda: not session.pending and not session.holds)
+        self.assertEqual([at for at in range(number) if not self.is_free(f"n/{at}")], [])
+        self.assertGreater(number, 40)
+        self.batches.clear()
+        self.client.acquire("a")
+        self.assertEqual(len(self.batches), 1)

@@ -15,7 +15,6 @@ import holdfast
 import holdfast.aio
 from holdfast._process import Process
 from holdfast._scope import Scope, block
-from holdfast._threads import Signal
 
 MUTEXES = (_thread.LockType, _thread.RLock)
 
@@ -173,7 +172,7 @@ class Signals(NodeTest):
         for number in itertools.count():
             scope = Scope(Process(lambda: None))
             with interrupted(is_in_client, number) as raised:
-                block(scope._pause([Signal(), scope.process.surprise], lambda: 0))
+                block(scope.sleep_until(0))
             gc.collect()
             self.assertFalse(scope.process.surprise.has_listeners(), number)
             if not raised:

@@ -1,7 +1,6 @@
 """Waits: the early answer, the stream of a session, cancels, and the sessions that waits take."""
 
 import asyncio
-import math
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
@@ -165,10 +164,7 @@ class Waits(NodeTest):
     def test_a_waiting_call_does_not_poll(self):
         scope, pauses = Scope(self.client._core.scope), []
 
-        async def pause(signals, seconds):
-            pauses.append(seconds())
-
-        scope._pause = pause
+        scope._sleeper = lambda: mock.Mock(sleep=pauses.append)
         block(scope.wait(Signal(), lambda: pauses, float("inf")))
         self.assertEqual(pauses, [PAUSE_MAX_S])
 
@@ -196,7 +192,6 @@ class Waits(NodeTest):
         self.assertEqual(lanes.limit, LANES_LEAST + 1)
 
     def test_a_burst_of_waits_starves_no_other_request_and_ends_in_time(self):
-        self.enterContext(mock.patch("holdfast._transport.CROWD", math.inf))
         self.client.acquire("a")
         gate = self.hold_back("/a/acquire")
         waits = [self.start("a", wait=50) for _ in range(4 * LANES_LEAST)]
