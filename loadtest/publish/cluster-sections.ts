@@ -102,8 +102,8 @@ resolution of ${format(RATE_STEP)}, and leaves a rate at its first failed round.
 \`npm run bench:publish -- --search ${DESIGN_RATE}\`.`,
     `Such rates take callers that keep many requests in flight on a few connections. Here they were
 the load generator’s eight connections. The clients for TypeScript and Java send requests in the
-same way when their callers share them. Python, and HTTP and Go without
-[batches](reference/http.md#batches), send one operation at a time on each connection. The leader
+same way when their callers share them. HTTP without
+[batches](reference/http.md#batches) sends one operation at a time on each connection. The leader
 then pays for a read and a write for every operation, as it does with many separate clients:`,
     table(['connections, one request in flight on each', 'operations/s', 'p99, ms'], callers),
     `A node with four cores or more starts [I/O threads](operations/network.md#io-threads) to take

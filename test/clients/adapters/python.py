@@ -23,7 +23,7 @@ DURATIONS = {
     "hold_ms_max": "max_hold",
     "lock_delay_ms": "lock_delay",
 }
-FEATURES = ["namespaces", "prefix_watches", "tickets"]
+FEATURES = ["namespaces", "prefix_watches", "tickets", "batches"]
 FEATURES += ["standby", "lead", "blocks", "warnings", "callbacks", "token_function", "proclaims"]
 writing = threading.Lock()
 blocks_may_end = threading.Event()

@@ -115,13 +115,13 @@ async function contend(test: Teardown, shards: Sharded, workers: readonly Worker
     if (children.push(child) > CHILDREN_MAX) children.shift()?.kill();
     if (round % 2 === 1) await child.increment();
   };
-  const goWorkers = workers.filter(({ language }) => language.startsWith('go'));
+  const batching = workers.filter(({ language }) => /^(go|python)/.test(language));
   await Promise.all([
     repeat(FORK_GAP_MS, forkWorker),
     repeat(7_000, disturbCluster),
     repeat(5_500, pauseWorker),
     ...workers.map((worker) => repeat(0, () => worker.increment())),
-    ...goWorkers.map((worker) => repeat(BURST_GAP_MS, () => worker.burst())),
+    ...batching.map((worker) => repeat(BURST_GAP_MS, () => worker.burst())),
   ]);
   for (const name of [owner, other]) count(await readBatches(shards.at(name)));
   console.log(
